@@ -57,8 +57,38 @@ static bool take_hash(void *context, const struct audit_record *record)
 
 enum place { PLACE_PAST, PLACE_LATER, PLACE_FORKED };
 
-/* A record that was pruned, or can't be read, proves no fork. */
-static enum place place_mark(struct view *view, const struct mark *mark)
+struct epoch_search {
+    struct view *view;
+    struct arena arena;
+    uint64_t index, acquired_ms;
+};
+
+static bool visit_epoch(void *context, struct span key, struct span value)
+{
+    struct epoch_search *search = context;
+    struct epoch epoch;
+    (void)key;
+    arena_clear(&search->arena);
+    if (!view_unpack(search->view, &epoch_schema, value, &search->arena, &epoch))
+        return false;
+    if (epoch.index <= search->index)
+        search->acquired_ms = epoch.acquired_ms;
+    return epoch.index > search->index;
+}
+
+/* Every recovery begins with an election. A host that had seen an index before its leader was elected saw another entry there. */
+static bool precedes_its_leader(struct view *view, uint64_t index, const struct mark *mark)
+{
+    const struct store_key epochs = store_key1('l', span_of(NULL, 0));
+    struct epoch_search search = {.view = view, .index = index};
+    arena_init(&search.arena, ARENA_BYTES);
+    view_scan(view, &epochs, true, visit_epoch, &search);
+    arena_done(&search.arena);
+    return search.acquired_ms > store_wall_ms(reader_meta(view_reader(view)), mark->time_ms);
+}
+
+/* @param index  that the host has seen; it decides if the mark's record was pruned */
+static enum place place_mark(struct view *view, const struct mark *mark, uint64_t index)
 {
     const struct store_meta *meta = reader_meta(view_reader(view));
     struct mark own = {.audit_seq = meta->audit_seq, .hash = get_u64(meta->audit_hash)};
@@ -67,14 +97,16 @@ static enum place place_mark(struct view *view, const struct mark *mark)
         return PLACE_LATER;
     if (mark->audit_seq < own.audit_seq)
         (void)!view_audit(view, NULL, true, mark->audit_seq, take_hash, &own, &ignored);
-    return own.audit_seq == mark->audit_seq && own.hash != mark->hash ? PLACE_FORKED : PLACE_PAST;
+    const bool is_forked =
+        own.audit_seq == mark->audit_seq ? own.hash != mark->hash : precedes_its_leader(view, index, mark);
+    return is_forked ? PLACE_FORKED : PLACE_PAST;
 }
 
 static enum place place_host(struct view *view, const struct consensus_status *node,
                              const struct host_seen *seen, const struct mark *mark)
 {
     if (mark->time_ms != 0 && seen->generation <= node->generation)
-        return place_mark(view, mark);
+        return place_mark(view, mark, seen->index);
     if (seen->generation < node->generation) /* it may have seen what the forced quorum lost */
         return PLACE_FORKED;
     return seen->generation > node->generation || seen->index > view_index(view) ? PLACE_LATER : PLACE_PAST;
@@ -106,7 +138,9 @@ static void name_lost_history(struct view *view, const struct host *recorded, co
 {
     struct epoch epoch = {0};
     (void)epoch_last(view_reader(view), arena, &epoch);
-    if (adoption_is_lost_history(recorded->followed))
+    /* A host that is held keeps its mark. With a later one it has lost another history, which no earlier decision covers. */
+    if (adoption_is_lost_history(recorded->followed) &&
+        (recorded->ahead_ms == 0 || mark->time_ms <= recorded->ahead_ms))
         (void)text_print(out->lost, sizeof out->lost, "%s", recorded->followed);
     else
         (void)text_print(out->lost, sizeof out->lost, LOST_HISTORY "%" PRIu64, epoch.term);

@@ -102,9 +102,9 @@ void artifact_report_returns(const struct unit_report *report, json_t *returns)
     for (size_t i = 1; i < JOURNAL_KEPT_MAX && report->kept[i].version[0]; i++)
         if (!report->kept[i].was_rolled_back)
             (void)json_array_append_new(versions, json_string(report->kept[i].version));
-    if (json_array_size(versions) > 0)
-        (void)json_array_append_new(returns,
-                                    json_pack("{s:s, s:O}", "name", report->name, "versions", versions));
+    if (report->now.version[0] || json_array_size(versions) > 0)
+        (void)json_array_append_new(returns, json_pack("{s:s, s:O, s:s}", "name", report->name, "versions",
+                                                       versions, "sha256", report->now.sha256));
     json_decref(versions);
 }
 

@@ -243,19 +243,22 @@ static const char *say_adopted(const struct host *host, const struct version_dif
     const char *way =
         difference->may_return     ? arena_printf(arena, "run autonomy rollout retry %s", difference->plan_id)
         : difference->is_withdrawn ? arena_printf(arena, "run autonomy rollout undo %s", difference->artifact)
-                                   : "release that version again, if no no_rollback is in the way";
-    return arena_printf(
-        arena, "%s has %s %s, and the plans have %s. To keep it, release it again. To follow the plans, %s.",
-        host->host_id, difference->artifact, difference->has, difference->planned, way);
+                                   : "release theirs with --despite adopted, which may cross no_rollback";
+    const char *keep = difference->has_plan && !difference->is_withdrawn
+                           ? arena_printf(arena, "run autonomy rollout undo %s --version %s",
+                                          difference->artifact, difference->planned)
+                           : "release it again";
+    return arena_printf(arena,
+                        "%s has %s %s, and the plans have %s. To keep it, %s. To follow the plans, %s.",
+                        host->host_id, difference->artifact, difference->has, difference->planned, keep, way);
 }
 
 static void survey_adopted(struct fleet_survey *self, const struct host *host, struct arena *arena)
 {
     for (size_t i = 0; i < host->artifact_count && self->adopted_lookups < SAMPLE_HOSTS; i++) {
         const struct host_artifact *row = &host->artifacts[i];
-        const char *version = host_version_on(row);
         struct version_difference difference;
-        if (!host_text_same(row->adopted.version, version != NULL ? version : HOST_NO_VERSION))
+        if (!host_row_is_kept(row))
             continue;
         self->adopted_lookups++;
         if (!plan_find_difference(self->reader, host->host_id, row->told.name, arena, &difference) ||

@@ -205,6 +205,12 @@ bool host_row_is_unplaced(const struct host_artifact *row)
            (text_given(told->offer_id) || row->on != NULL);
 }
 
+bool host_row_is_kept(const struct host_artifact *row)
+{
+    const char *version = host_version_on(row);
+    return host_text_same(row->adopted.version, version != NULL ? version : HOST_NO_VERSION);
+}
+
 struct row_adder {
     struct host *host;
     struct arena *arena;
@@ -231,6 +237,7 @@ static void keep_row(struct host_artifact *row, const struct host_memory *memory
         if (strcmp(memory->returns[i].name, row->told.name) == 0) {
             row->adopted.returns_to = memory->returns[i].versions;
             row->adopted.return_count = memory->returns[i].version_count;
+            row->adopted.sha256 = memory->returns[i].sha256;
         }
 }
 

@@ -49,6 +49,8 @@ enum error_code adoption_prepare_restore(struct fsm *fsm, struct error *error) M
 bool adoption_take_report(struct apply *apply, struct host *host, const struct host_report *report);
 /** Does the host name no version? Then it may be on its way to a lost one, or down on it, whatever the record says. */
 bool host_row_is_unplaced(const struct host_artifact *row);
+/** Does the host still have the version with which it was ahead? */
+bool host_row_is_kept(const struct host_artifact *row);
 /** Does the record say the same as the report? */
 bool adoption_is_recorded(const struct host *host, const struct host_report *report, uint32_t level);
 

@@ -63,9 +63,9 @@ uint32_t adoption_find_differences(struct reader reader, const struct host *host
 struct preview {
     struct view *view;
     struct arena arena; /* of one host */
-    json_t *histories, *history;
+    json_t *histories, *history, *kept;
     const struct host *host;
-    uint64_t hosts, compared;
+    uint64_t hosts, compared, kept_compared;
 };
 
 static void add_one(json_t *object, const char *name)
@@ -85,10 +85,10 @@ static bool has_members(const json_t *row, json_t *members)
     return true;
 }
 
-/* Counts the host in the row of that list which has these members. @param members  taken over */
-static void count_host(const struct preview *self, const char *list_name, json_t *members)
+/* Counts the host in the row that has these members. @param members  taken over @return false: the list is full */
+static bool count_in_list(const struct preview *self, json_t *list, json_t *members)
 {
-    json_t *list = json_object_get(self->history, list_name), *row;
+    json_t *row;
     size_t i = 0;
     while ((row = json_array_get(list, i)) != NULL && !has_members(row, members))
         i++;
@@ -98,13 +98,32 @@ static void count_host(const struct preview *self, const char *list_name, json_t
         json_array_append_new(list, row);
     }
     json_decref(members);
-    if (row == NULL) {
-        json_object_set_new(self->history, "is_cut", json_true());
-        return;
-    }
+    if (row == NULL)
+        return false;
     add_one(row, "hosts");
     if (json_array_size(json_object_get(row, "host_ids")) < HOSTS_NAMED_MAX)
         json_array_append_new(json_object_get(row, "host_ids"), json_string(self->host->host_id));
+    return true;
+}
+
+static void count_host(const struct preview *self, const char *list_name, json_t *members)
+{
+    if (!count_in_list(self, json_object_get(self->history, list_name), members))
+        json_object_set_new(self->history, "is_cut", json_true());
+}
+
+static void add_kept(struct preview *self, const struct host_artifact *row)
+{
+    struct version_difference difference;
+    const bool differs = self->kept_compared++ < COMPARED_HOSTS_MAX &&
+                         plan_find_difference(view_reader(self->view), self->host->host_id, row->told.name,
+                                              &self->arena, &difference) &&
+                         !difference.is_ordered;
+    (void)count_in_list(self, self->kept,
+                        json_pack("{s:s, s:s, s:s?, s:s?}", "artifact", row->told.name, "has",
+                                  row->adopted.version, "sha256",
+                                  text_given(row->adopted.sha256) ? row->adopted.sha256 : NULL, "plan_id",
+                                  differs ? difference.plan_id : NULL));
 }
 
 static void add_version(void *context, const struct version_difference *difference)
@@ -120,18 +139,24 @@ static void add_version(void *context, const struct version_difference *differen
 static void add_flags(struct preview *self)
 {
     const struct host_memory *memory = &self->host->memory;
+    const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(self->view)), self->host->ahead_ms);
     struct kill_switch defined;
     for (const struct field_pair *one = memory->switches;
          one != NULL && one < memory->switches + memory->switch_count; one++) {
         const bool is_defined = name_valid(one->key) &&
                                 kill_switch_read(view_reader(self->view), one->key, &self->arena, &defined);
         count_host(self, "switches_on_hosts",
-                   json_pack("{s:s, s:s, s:b}", "name", one->key, "flags", one->value, "is_defined",
-                             (int)is_defined));
+                   json_pack("{s:s, s:s, s:b, s:b}", "name", one->key, "flags", one->value, "is_defined",
+                             (int)is_defined, "is_ordered", is_defined && defined.reset_ms > since_ms));
     }
-    for (size_t i = 0; i < memory->lack_count; i++)
+    for (size_t i = 0; i < memory->lack_count; i++) {
+        const struct field_pair *one = &memory->lacks[i];
+        const bool is_ordered = name_valid(one->key) &&
+                                kill_switch_was_activated_since(self->view, one->key, since_ms, &self->arena);
         count_host(self, "switches_in_cluster",
-                   json_pack("{s:s, s:s}", "name", memory->lacks[i].key, "flags", memory->lacks[i].value));
+                   json_pack("{s:s, s:s, s:b}", "name", one->key, "flags", one->value, "is_ordered",
+                             (int)is_ordered));
+    }
     for (size_t i = 0; i < memory->flag_count; i++)
         count_host(self, "flags",
                    json_pack("{s:s, s:s}", "key", memory->flags[i].key, "on_hosts", memory->flags[i].value));
@@ -151,12 +176,24 @@ static json_t *find_history(struct preview *self, const char *id)
             return history;
     if (json_array_size(self->histories) == ROWS_MAX)
         return NULL;
-    history = json_pack("{s:s, s:b, s:i, s:i, s:i, s:b, s:[], s:[], s:[], s:[]}", "cluster_id", id,
-                        "is_adopted", (int)adoption_read(view_reader(self->view), id).is_adopted, "hosts", 0,
-                        "hosts_with_other_flags", 0, "hosts_without_details", 0, "is_cut", 0, "versions",
-                        "switches_on_hosts", "switches_in_cluster", "flags");
+    const bool is_adopted = adoption_read(view_reader(self->view), id).is_adopted;
+    history =
+        json_pack("{s:s, s:b, s:i, s:i, s:i, s:b, s:[], s:[], s:[], s:[]}", "cluster_id", id, "is_adopted",
+                  (int)is_adopted, "hosts", 0, "hosts_with_other_flags", 0, "hosts_without_details", 0,
+                  "is_cut", 0, "versions", "switches_on_hosts", "switches_in_cluster", "flags");
+    json_object_set_new(history, "is_refused", json_boolean(!is_adopted && !adoption_is_lost_history(id)));
     json_array_append_new(self->histories, history);
     return history;
+}
+
+static void add_differences(struct preview *self)
+{
+    add_one(self->history, "hosts");
+    add_flags(self);
+    if (self->compared++ < COMPARED_HOSTS_MAX)
+        (void)adoption_find_differences(view_reader(self->view), self->host, add_version, self);
+    else
+        json_object_set_new(self->history, "is_cut", json_true());
 }
 
 static bool visit_host(void *context, struct span key, struct span value)
@@ -168,15 +205,12 @@ static bool visit_host(void *context, struct span key, struct span value)
     if (!view_unpack(self->view, &host_schema, value, &self->arena, &host))
         return false;
     self->hosts++;
-    if (host.followed == NULL || (self->history = find_history(self, host.followed)) == NULL)
-        return true;
     self->host = &host;
-    add_one(self->history, "hosts");
-    add_flags(self);
-    if (self->compared++ < COMPARED_HOSTS_MAX)
-        (void)adoption_find_differences(view_reader(self->view), &host, add_version, self);
-    else
-        json_object_set_new(self->history, "is_cut", json_true());
+    for (size_t i = 0; i < host.artifact_count; i++)
+        if (host_row_is_kept(&host.artifacts[i]))
+            add_kept(self, &host.artifacts[i]);
+    if (host.followed != NULL && (self->history = find_history(self, host.followed)) != NULL)
+        add_differences(self);
     self->host = NULL;
     return true;
 }
@@ -185,7 +219,7 @@ enum error_code view_adoption(struct view *view, json_t **out, struct error *err
 {
     const struct reader reader = view_reader(view);
     const struct store_key all = host_key("");
-    struct preview self = {.view = view, .histories = json_array()};
+    struct preview self = {.view = view, .histories = json_array(), .kept = json_array()};
     struct restored restored;
     arena_init(&self.arena, ARENA_BYTES);
     view_scan(view, &all, false, visit_host, &self);
@@ -194,9 +228,9 @@ enum error_code view_adoption(struct view *view, json_t **out, struct error *err
         (void)find_history(&self, restored.from_cluster);
     arena_done(&self.arena);
     return view_answer(view,
-                       json_pack("{s:I, s:i, s:I, s:o}", "index", (json_int_t)view_index(view), "level",
+                       json_pack("{s:I, s:i, s:I, s:o, s:o}", "index", (json_int_t)view_index(view), "level",
                                  (int)reader_meta(reader)->level, "hosts", (json_int_t)self.hosts,
-                                 "histories", self.histories),
+                                 "histories", self.histories, "kept", self.kept),
                        out, error);
 }
 
@@ -219,6 +253,7 @@ static const struct field switch_fields[] = {
     SHAPE_TEXT("name"),
     SHAPE_TEXT("flags", .help = "the keys that differ because of it, with commas"),
     SHAPE_YES_NO("is_defined", .help = "in this cluster", OR_LEFT_OUT),
+    SHAPE_YES_NO("is_ordered", .help = "it was activated or reset here after the recovery"),
     WHICH_HOSTS,
 };
 static const struct schema switch_shape = SHAPE("adoption switch", switch_fields);
@@ -231,6 +266,7 @@ static const struct schema flag_shape = SHAPE("adoption flag", flag_fields);
 static const struct field history_fields[] = {
     SHAPE_TEXT("cluster_id", .help = "for POST /v1/fleet/adopt"),
     SHAPE_YES_NO("is_adopted"),
+    SHAPE_YES_NO("is_refused", .help = "it is another cluster, so its hosts don't even get kill switches"),
     SHAPE_COUNT("hosts", .help = "that are still ahead"),
     SHAPE_COUNT("hosts_with_other_flags", .help = "from level 5 on"),
     SHAPE_COUNT("hosts_without_details", .help = "of those: their agents are too old, or have yet to answer"),
@@ -241,10 +277,19 @@ static const struct field history_fields[] = {
     SHAPE_LIST("flags", flag_shape),
 };
 static const struct schema history_shape = SHAPE("adoption history", history_fields);
+static const struct field kept_fields[] = {
+    SHAPE_TEXT("artifact"),
+    SHAPE_TEXT("has", .help = "the hosts' version, or `none`"),
+    SHAPE_TEXT("sha256", .help = "of its archive; older agents don't tell", OR_NULL),
+    SHAPE_TEXT("plan_id", .help = "that wants another version, and doesn't move them", OR_NULL),
+    WHICH_HOSTS,
+};
+static const struct schema kept_shape = SHAPE("adoption kept version", kept_fields);
 static const struct field adoption_fields[] = {
     SHAPE_COUNT("index"),
     SHAPE_COUNT("level"),
     SHAPE_COUNT("hosts", .help = "on record, ahead or not"),
     SHAPE_LIST("histories", history_shape),
+    SHAPE_LIST("kept", kept_shape, .help = "versions that hosts have kept since a recovery, adopted or not"),
 };
 const struct schema adoption_shape = SHAPE("adoption", adoption_fields);

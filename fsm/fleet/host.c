@@ -101,6 +101,7 @@ static const struct field return_fields[] = {
     ROW(host_return, name, FIELD_NAME, .required = true, .help = "the artifact"),
     ROW(host_return, versions, FIELD_TEXTS, .count_offset = offsetof(struct host_return, version_count),
         .max = RETURNS_MAX),
+    ARTIFACT_TEXT(host_return, sha256, .max = 2 * DIGEST_BYTES, .help = "of the installed version"),
 };
 static const struct schema return_schema = SCHEMA("host return", struct host_return, return_fields);
 
@@ -154,6 +155,7 @@ static const struct field adopted_fields[] = {
     ROW(host_adopted, since_ms, FIELD_U64),
     ROW(host_adopted, returns_to, FIELD_TEXTS, .count_offset = offsetof(struct host_adopted, return_count),
         .max = RETURNS_MAX),
+    ARTIFACT_TEXT(host_adopted, sha256, .max = 2 * DIGEST_BYTES),
 };
 static const struct schema adopted_schema = SCHEMA("host adopted", struct host_adopted, adopted_fields);
 

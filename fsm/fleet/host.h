@@ -136,6 +136,7 @@ struct host_return {
     const char *name;
     const char **versions;
     size_t version_count;
+    const char *sha256; /* of the version that it has now */
 };
 /** How a host that is ahead (adoption.h) differs from this cluster. Since level 5 */
 struct host_memory {
@@ -206,6 +207,7 @@ struct host_adopted {
     uint64_t since_ms;   /* as `ahead_ms` of its report */
     const char **returns_to;
     size_t return_count;
+    const char *sha256; /* of `version`; NULL or "": unknown */
 };
 
 struct host_artifact {

@@ -155,28 +155,6 @@ static void cover_by_definition(void *snapshot, const struct switch_define *defi
     flag_snapshot_cover(snapshot, definition->name, is_covered_by_definition, definition);
 }
 
-static bool find_activation(void *context, const struct audit_record *record)
-{
-    bool *is_found = context;
-    *is_found = strcmp(record->event_name, EVENT_KILLSWITCH_ACTIVATED) == 0 ||
-                strcmp(record->event_name, EVENT_KILLSWITCH_LOCAL) == 0;
-    return !*is_found;
-}
-
-/* Only the trail knows that the operator has activated a switch that was active already. */
-static bool was_activated_since(struct view *view, const char *name, uint64_t wall_ms, struct arena *arena)
-{
-    struct error ignored = {0}; /* the view keeps it */
-    struct kill_switch found;
-    if (wall_ms == UINT64_MAX || !kill_switch_read(view_reader(view), name, arena, &found))
-        return false;
-    bool is_found = found.activated_ms > wall_ms;
-    if (!is_found)
-        (void)!view_audit(view, &(struct audit_filter){.resource = name, .start_ms = wall_ms + 1}, false, 0,
-                          find_activation, &is_found, &ignored);
-    return is_found;
-}
-
 /* By the switches that are active for all, those that hold at this node alone, and those that it has adopted. */
 static void cover_all(const struct gathering *gathering)
 {
@@ -186,7 +164,8 @@ static void cover_all(const struct gathering *gathering)
     active_switches_read(gathering->view, &arena, &active);
     for (size_t i = 0; i < active.switch_count; i++)
         if (gathering->since_ms == 0 ||
-            was_activated_since(gathering->view, active.switches[i].name, gathering->since_ms, &arena))
+            kill_switch_was_activated_since(gathering->view, active.switches[i].name, gathering->since_ms,
+                                            &arena))
             cover_by_definition(gathering->set, &active.switches[i]);
     arena_done(&arena);
     for (uint32_t i = 0; i < gathering->act_count; i++)

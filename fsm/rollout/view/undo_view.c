@@ -97,7 +97,7 @@ static json_t *missing_archives_json(const struct undo *self, const struct undo_
 
 static json_t *undo_json(struct undo *self, const struct undo_request *request)
 {
-    const char *asked = request->version, *refusal = undo_check_options(self);
+    const char *asked = request->version, *refusal = undo_check_options(self, asked);
     if (refusal != NULL) /* no plan is named, so that a client can't act on it */
         *self = (struct undo){
             .reader = self->reader, .arena = self->arena, .artifact = self->artifact, .all = self->all};

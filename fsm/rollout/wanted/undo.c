@@ -309,6 +309,16 @@ const char *undo_destination(const struct seats *seats)
     return has_refused(seats, &wanted) ? NULL : wanted.version;
 }
 
+/* Has a lost history brought the host to its version, by a release or a rollback? */
+static bool has_left_plans(const struct seats *seats, struct arena *arena)
+{
+    if (!version_same(seats->is.on, seats->is.adopted.version))
+        return false;
+    const struct wanted planned = seats_find_planned(seats, arena);
+    return wanted_decider(seats->plans, seats->count, seats->is.on) == NULL ||
+           (planned.why == WANTED_OFFERED && planned.by->is_suspended);
+}
+
 /* @param plan  by which it runs its version; NULL: by any that isn't meant, or by none */
 static bool forecast(struct undo *self, struct undo_plan *plan, const char *node_id, struct arena *one)
 {
@@ -323,9 +333,14 @@ static bool forecast(struct undo *self, struct undo_plan *plan, const char *node
                                      : decider == NULL || !self->all[decider - seats.plans].is_meant;
     if (seats.is.on == NULL || !counts || (plan == NULL && !undo_has_host(self, &seats.host)))
         return true;
+    bool misses_host = has_left_plans(&seats, one);
     for (uint32_t i = 0; i < self->count; i++)
-        if (self->all[i].is_meant)
+        if (self->all[i].is_meant) {
+            misses_host &= seats.plans[i].is_suspended;
             undo_take_back(self->all[i].plan, &seats.plans[i]);
+        }
+    if (misses_host && self->kept == NULL)
+        self->kept = arena_printf(self->arena, "%s", seats.is.on);
     const char *to = undo_destination(&seats);
     undo_add_move(self, seats.is.on, to);
     undo_note_host(self, &seats, to);

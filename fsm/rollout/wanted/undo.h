@@ -70,6 +70,7 @@ struct undo {
     const struct undo_plan *last;       /* it was taken back, and nothing has happened since; NULL: none */
     bool is_next;                       /* after that one, this version would be taken back as well */
     const char *stays;                  /* a version that hosts run, and can't leave; NULL: none */
+    const char *kept;                   /* a version that hosts have from a lost history; NULL: none */
     struct undo_move *moves;
     const char *stray; /* where some hosts would end up instead of `to`; NULL: none would */
     struct undo_outlook outlook;
@@ -129,8 +130,8 @@ const char *undo_effect(const struct undo *self);
 const char *undo_question(const struct undo *self);
 /** Why it can't be done; NULL: it can. @param asked  the version that was asked for; NULL: none was */
 const char *undo_refusal(const struct undo *self, const char *asked);
-/** Why the labels or the destination can't be used; NULL: they can. */
-const char *undo_check_options(const struct undo *self);
+/** Why the request can't be followed as it is; NULL: it can. */
+const char *undo_check_options(const struct undo *self, const char *asked);
 /** Why the version that was asked for is probably the one to return to; NULL: it looks like the bad one. */
 const char *undo_say_misreading(const struct undo *self, const char *asked);
 /** "; this also turns new-checkout off on 40 hosts", for flags whose needs the moves no longer meet; else "". It reads all flags. */

@@ -218,8 +218,15 @@ static const char *check_destination(const struct undo *self)
                : NULL;
 }
 
-const char *undo_check_options(const struct undo *self)
+const char *undo_check_options(const struct undo *self, const char *asked)
 {
+    if (self->kept != NULL && asked == NULL)
+        return arena_printf(
+            self->arena,
+            "hosts have kept %s %s since the recovery, and the plans have another version, so undo can't "
+            "tell which is bad. "
+            "`autonomy status` names the commands that help; --version withdraws a version that has a plan",
+            self->artifact, self->kept);
     const char *refusal = self->label_count > 0 ? check_labels(self) : NULL;
     return refusal != NULL || self->to == NULL ? refusal : check_destination(self);
 }

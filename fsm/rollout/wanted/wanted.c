@@ -395,6 +395,8 @@ static struct wanted keep_adopted(const struct question *all, struct wanted want
         return stays;
     if (is_new && (its_plan == NULL || to <= its_plan || is_recalled(host, its_plan)))
         return wanted;
+    if (to != NULL && its_plan != NULL && to < its_plan && to->is_suspended)
+        return stays; /* the lost history may have rolled that version back */
     if (is_recalled(host, its_plan))
         return wanted_may_return(all->plans, all->plan_count, host, wanted.version) ||
                        left->despite_no_rollback

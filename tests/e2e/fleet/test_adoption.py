@@ -9,7 +9,7 @@ import shutil
 import subprocess
 
 from edge import Archive, Host, steady, text_of
-from harness import BIN, ROOT, cli, cli_env, main, wait_for
+from harness import BIN, ROOT, cli, cli_env, main, make_records, wait_for
 from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import release, run, versions
 
@@ -68,7 +68,9 @@ def prepare(cluster, hosts):
 
 def get_ahead(cluster, hosts):
     """By a release with no_rollback, a rollback, a flag, an activation and a reset. Returns a check that all of it holds."""
-    release(cluster, pack(cluster, "shop", "2", no_rollback=True))
+    archive = pack(cluster, "shop", "2", no_rollback=True)
+    shutil.copy(archive.path, cluster.folder / "shop-2.tar.gz")
+    release(cluster, archive)
     run(cluster, "rollout", "undo", "mail", "--yes", "--wait")
     run(cluster, "flags", "set", "limit=5")
     reset(cluster, "OLD")
@@ -108,7 +110,7 @@ def follow_the_page(cluster, hosts, is_unmoved):
     assert {"hosts/ahead", "hosts/foreign"} & set(conditions(cluster)) and is_unmoved()
     preview = as_printed(cluster, PREVIEW)
     for words in ("shop is 2 on 2 hosts, and 1 in the plans", "mail is 1 on 2 hosts, and 2 in the plans", "Flag limit is 5 on 2 hosts",
-                  "STOP holds cart on 2 hosts, but not in the cluster", "OLD holds search in the cluster", "only a new release of 1"):
+                  "STOP holds cart on 2 hosts, but not in the cluster", "OLD holds search in the cluster", "shop-1.tar.gz --despite adopted"):
         assert words in preview, (words, preview)
     as_printed(cluster, ADOPT)
     assert "hosts/ahead" in conditions(cluster) and steady(is_unmoved, 3)
@@ -148,8 +150,7 @@ def test_restore():
         assert versions(hosts, "shop") == ["2", "2"] and all(started.count("shop 1") == 1 for started in starts(hosts))
         started = starts(hosts)
         (command,) = re.findall(r"^ +(autonomy release shop-2.tar.gz .*)$", preview, re.M)
-        shutil.copy(pack(cluster, "shop", "2", no_rollback=True).path, cluster.folder / "again.tar.gz")
-        as_printed(cluster, command.replace("shop-2.tar.gz", "again.tar.gz") + " --prove 1s")
+        as_printed(cluster, command + " --prove 1s")
         assert starts(hosts) == started
 
 
@@ -172,6 +173,7 @@ def test_reverted_disks():
         as_printed(cluster, ACCEPT)
         wait_for("the cluster's flags", lambda: all(flags(host) == {"cart": False, "search": False, "limit": 5} for host in hosts))
         wait_followed(cluster)
+        assert "kept mail 1" in refused(cluster, "rollout", "undo", "mail", "--yes")
         assert versions(hosts, "mail") == ["1", "1"]
         run(cluster, *shlex.split("rollout retry mail-2"))
         wait_for("the planned version", lambda: versions(hosts, "mail") == ["2", "2"])
@@ -193,6 +195,91 @@ def test_forced_quorum():
         run(cluster, "kill-switch", "activate", "NEW")
         wait_for("the new switch", lambda: all(flags(host) == {"cart": False, "search": True, "limit": 0} for host in hosts))
         assert "hosts/ahead" in conditions(cluster) and versions(hosts, "shop") == ["2", "2"]
+
+
+def refused(cluster, *words):
+    done = subprocess.run([BIN / "autonomy", *words, "--reason", "test"], env={**os.environ, **cli_env(cluster)}, capture_output=True, text=True, check=False)
+    assert done.returncode == 1, done
+    return done.stderr
+
+
+def test_no_command_claims_to_have_moved_hosts_from_a_lost_version():
+    with fleet(1, nodes=1) as (cluster, hosts):
+        (node,) = cluster.nodes
+        run(cluster, "flags", "define", "cart", "--type", "bool", "--default", "true", "--safe", "false")
+        run(cluster, "kill-switch", "define", "STOP", "--flags", "cart")
+        release(cluster, pack(cluster, "shop", "1"))
+        planned = pack(cluster, "shop", "2")
+        release(cluster, planned)
+        run(cluster, "backup", "download", str(cluster.folder / "backup.tar"), "--archives")
+        release(cluster, pack(cluster, "shop", "3", no_rollback=True))
+        node.kill()
+        shutil.rmtree(node.data)
+        offline(node, "backup", "restore", cluster.folder / "backup.tar", "--confirm")
+        node.start()
+        cluster.wait_leader()
+        assert "won't get this switch" in cli(cli_env(cluster), "kill-switch", "activate", "STOP", "--reason", "test").stderr
+        wait_differences(cluster, 1)
+        preview = as_printed(cluster, PREVIEW)
+        assert "activated since the recovery" in preview and "kill-switch reset" not in preview, preview
+        as_printed(cluster, ADOPT)
+        wait_followed(cluster)
+        assert flags(hosts[0]) == {"cart": False}
+
+        assert "kept shop 3" in refused(cluster, "rollout", "undo", "shop", "--yes")
+        assert "another digest" in refused(cluster, "release", pack(cluster, "shop", "3", works=False).path)
+        assert "--despite adopted" in refused(cluster, "release", planned.path)
+        assert versions(hosts, "shop") == ["3"]
+        run(cluster, "release", str(planned.path), "--despite", "adopted", "--prove", "1s")
+        assert versions(hosts, "shop") == ["2"] and "hosts/adopted" not in conditions(cluster)
+
+
+def test_an_old_decision_doesnt_cover_a_second_recovery():
+    with fleet(1, nodes=1) as (cluster, (host,)):
+        def go_back():
+            revert_disks(cluster, cluster.nodes)
+            cluster.nodes[0].start()
+            wait_differences(cluster, 1)
+
+        run(cluster, "flags", "define", "cart", "--type", "bool", "--default", "true", "--safe", "false")
+        run(cluster, "kill-switch", "define", "STOP", "--flags", "cart")
+        copy_disks(cluster, cluster.nodes)
+        run(cluster, "flags", "set", "cart=false")
+        wait_for("the flag", lambda: flags(host) == {"cart": False})
+        go_back()
+        host.stop()
+        as_printed(cluster, ACCEPT)
+        copy_disks(cluster, cluster.nodes)
+        host.start()
+        wait_followed(cluster)
+        wait_for("the cluster's flag", lambda: flags(host) == {"cart": True})
+        run(cluster, "kill-switch", "activate", "STOP")
+        wait_for("the switch", lambda: flags(host) == {"cart": False})
+        go_back()
+        wait_for("the switch in the preview", lambda: "STOP holds cart on 1 host" in as_printed(cluster, PREVIEW))
+        assert steady(lambda: flags(host) == {"cart": False}, 3)
+
+
+def test_pruning_the_trail_frees_no_host():
+    with fleet(2, nodes=1) as (cluster, (sleeper, ahead)):
+        run(cluster, "flags", "define", "limit", "--type", "integer", "--default", "1", "--safe", "0")
+        wait_for("the flag", lambda: flags(sleeper) == {"limit": 1})
+        sleeper.stop()
+        copy_disks(cluster, cluster.nodes)
+        run(cluster, "flags", "set", "limit=5")
+        wait_for("the flag", lambda: flags(ahead) == {"limit": 5})
+        ahead.stop()
+        revert_disks(cluster, cluster.nodes)
+        cluster.nodes[0].start()
+        cluster.wait_leader()
+        run(cluster, "flags", "set", "limit=2")
+        make_records(cluster, 240)
+        run(cluster, "audit", "prune", "--before-seq", "120", "--yes")
+        sleeper.start()
+        ahead.start()
+        wait_differences(cluster, 1)
+        wait_for("the host that was only behind", lambda: flags(sleeper) == {"limit": 2})
+        assert steady(lambda: flags(ahead) == {"limit": 5}, 3)
 
 
 if __name__ == "__main__":

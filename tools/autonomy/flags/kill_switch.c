@@ -128,6 +128,22 @@ static const struct command kill_switch_list_row = {
     .mcp = {.kind = MCP_READS},
 };
 
+/* A restored cluster has another id, and hosts take nothing from it until they are adopted. */
+static void warn_of_foreign_hosts(struct cli *cli)
+{
+    struct cluster_answer answer;
+    cluster_client_send(cli->client, "GET", "/v1/fleet/adoption", NULL, &answer);
+    const json_t *histories = json_object_get(answer.json, "histories");
+    bool is_unheard = false;
+    for (size_t i = 0; i < json_array_size(histories); i++)
+        is_unheard |= member_is(cli, json_array_get(histories, i), "is_refused", "true");
+    if (is_unheard)
+        fputs("warning: hosts from before the restore won't get this switch until you run `autonomy fleet "
+              "adopt`\n",
+              cli->err);
+    cluster_answer_done(&answer);
+}
+
 static enum cli_exit run_switch_activate(struct cli *cli)
 {
     if (cli_client(cli) == NULL)
@@ -136,6 +152,8 @@ static enum cli_exit run_switch_activate(struct cli *cli)
     const enum cli_exit exit = send_and_warn(
         cli, "POST", cli_on(cli, "local") ? "/activate-here" : "/activate",
         json_pack("{s:s, s:s*}", "reason", cli_value(cli, "reason"), "until", cli_value(cli, "until")));
+    if (exit == CLI_DONE && !cli_on(cli, "local"))
+        warn_of_foreign_hosts(cli);
     const char *local = exit == CLI_UNKNOWN ? hint_activate_locally(cli) : NULL;
     if (local != NULL)
         fprintf(cli->err, "or, also without a quorum:\n  %s\n", local);

@@ -72,6 +72,10 @@ static void print_version(const struct printer *self, const json_t *row, bool is
                          cli_quoted(self->cli, voice_fill(self->cli, "{artifact}-{has}.tar.gz", row))));
     if (!is_kept)
         return;
+    if (has(row, "has_plan") && !has(row, "is_withdrawn"))
+        say_command(self, "To keep the hosts' version and withdraw the planned one, after adoption",
+                    arena_printf(arena, "rollout undo %s --version %s --reason REASON",
+                                 quote(self, row, "artifact"), quote(self, row, "planned")));
     if (has(row, "may_return"))
         say_command(self, "To move the hosts to the planned version, after adoption",
                     arena_printf(arena, "rollout retry %s --reason REASON", quote(self, row, "plan_id")));
@@ -79,10 +83,10 @@ static void print_version(const struct printer *self, const json_t *row, bool is
         say_command(self, "To repeat the rollback, after adoption",
                     arena_printf(arena, "rollout undo %s --reason REASON", quote(self, row, "artifact")));
     else
-        say(self,
-            "    A lost no_rollback may be in the way back, so only a new release of {planned} moves them "
-            "there.",
-            row);
+        say_command(
+            self, "A lost no_rollback may be in the way back. To move the hosts anyway, after adoption",
+            arena_printf(arena, "release %s --despite adopted --reason REASON",
+                         cli_quoted(self->cli, voice_fill(self->cli, "{artifact}-{planned}.tar.gz", row))));
 }
 
 static void print_switches(const struct printer *self, const json_t *history)
@@ -94,6 +98,12 @@ static void print_switches(const struct printer *self, const json_t *history)
     {
         const char *name = quote(self, row, "name");
         say_difference(self, "Kill switch {name} holds {flags} on {hosts#host}, but not in the cluster", row);
+        if (has(row, "is_ordered")) {
+            say(self,
+                "    It was reset since the recovery. The hosts keep it on until you add --accept-flags.",
+                row);
+            continue;
+        }
         if (!has(row, "is_defined"))
             say_command(
                 self, "To define it",
@@ -103,9 +113,12 @@ static void print_switches(const struct printer *self, const json_t *history)
     json_array_foreach(json_object_get(history, "switches_in_cluster"), i, row)
     {
         say_difference(self, "Kill switch {name} holds {flags} in the cluster, but not on {hosts#host}", row);
-        say_command(self, "To keep it off",
-                    arena_printf(arena, "kill-switch reset %s --approver NAME --root-cause CAUSE" WHY,
-                                 quote(self, row, "name")));
+        if (has(row, "is_ordered"))
+            say(self, "    It was activated since the recovery, so adopted hosts get it at once.", row);
+        else
+            say_command(self, "To keep it off",
+                        arena_printf(arena, "kill-switch reset %s --approver NAME --root-cause CAUSE" WHY,
+                                     quote(self, row, "name")));
     }
 }
 

@@ -10,6 +10,8 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/voice.h"
+#include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/archive.h"
 #include "tools/autonomy/rollout/archive_check.h"
@@ -23,9 +25,9 @@
 struct release {
     json_t *artifact, *scope;
     struct artifact about;
-    struct document file; /* of -f, or empty: the plan is built on top of it */
-    const char *plan_id;
-    json_t *existing; /* that plan; NULL: it is to be created */
+    struct document file;               /* of -f, or empty: the plan is built on top of it */
+    const char *plan_id, *next_plan_id; /* the second is free */
+    json_t *existing;                   /* that plan; NULL: it is to be created */
 };
 
 /* The labels of its last stage; NULL: it has none. */
@@ -164,6 +166,7 @@ static enum cli_exit find_plan(struct cli *cli, struct release *self)
         const enum cli_exit exit =
             cli_get_if_there(cli, arena_printf(&cli->arena, "/v1/rollouts/%s?nodes=false", plan_id), &plan);
         if (plan == NULL) {
+            self->next_plan_id = plan_id;
             self->plan_id = self->existing != NULL ? self->plan_id : plan_id;
             return exit;
         }
@@ -177,6 +180,72 @@ static enum cli_exit find_plan(struct cli *cli, struct release *self)
     return cli_fail(cli, CLI_FAILED, "this version has %u plans already; give it a new version",
                     ATTEMPTS_MAX);
 }
+
+/* --- hosts that have kept a version since a recovery --- */
+
+#define ADOPTED "adopted" /* a finding that only this command knows */
+
+/* @return the overrides for the cluster. @param is_found  whether ADOPTED was among them */
+static json_t *split_overrides(struct cli *cli, bool *is_found)
+{
+    json_t *names = cli_typed(cli, "despite") ? cli_split(cli_value(cli, "despite")) : json_array();
+    for (size_t i = json_array_size(names); i-- > 0;)
+        if (strcmp(json_string_value(json_array_get(names, i)), ADOPTED) == 0) {
+            json_array_remove(names, i);
+            *is_found = true;
+        }
+    return names;
+}
+
+static enum cli_exit check_kept_version(struct cli *cli, struct release *self, const json_t *kept)
+{
+    const char *sha256 = member_text(cli, kept, "sha256");
+    bool is_overridden = false;
+    if (member_is(cli, kept, "has", member_text(cli, self->artifact, "version")) && *sha256 &&
+        !member_is(cli, self->artifact, "sha256", sha256))
+        return cli_fail(
+            cli, CLI_FAILED, "%s",
+            printable(
+                cli,
+                voice_fill(cli,
+                           "since the recovery, {artifact} {has} is on {hosts#host} with another digest, and "
+                           "they would keep that file; give the new file a new version",
+                           kept)));
+    if (!member_is(cli, self->existing, "outcome", "completed") ||
+        !member_is(cli, kept, "plan_id", self->plan_id))
+        return CLI_DONE;
+    json_decref(split_overrides(cli, &is_overridden));
+    if (!is_overridden)
+        return cli_fail(
+            cli, CLI_FAILED, "%s",
+            printable(
+                cli,
+                voice_fill(
+                    cli,
+                    "plan {plan_id} has this file already, but since the recovery {artifact} is {has} on "
+                    "{hosts#host}. To move them, even across a lost no_rollback, add --despite " ADOPTED,
+                    kept)));
+    json_decref(self->existing);
+    self->existing = NULL;
+    self->plan_id = self->next_plan_id;
+    return CLI_DONE;
+}
+
+/* The plans don't know these hosts' files. An older node, or a token that may not read hosts, stops no release. */
+static enum cli_exit check_kept_versions(struct cli *cli, struct release *self)
+{
+    struct cluster_answer answer;
+    enum cli_exit exit = CLI_DONE;
+    cluster_client_send(cli->client, "GET", "/v1/fleet/adoption", NULL, &answer);
+    const json_t *rows = json_object_get(answer.json, "kept");
+    for (size_t i = 0; exit == CLI_DONE && i < json_array_size(rows); i++)
+        if (member_is(cli, json_array_get(rows, i), "artifact", member_text(cli, self->artifact, "name")))
+            exit = check_kept_version(cli, self, json_array_get(rows, i));
+    cluster_answer_done(&answer);
+    return exit;
+}
+
+/* --- a new plan --- */
 
 static void print_stages(struct cli *cli, const struct release *self, const json_t *trial)
 {
@@ -268,11 +337,10 @@ static json_t *build_plan(struct cli *cli, const struct release *self)
     if (cli_typed(cli, "prove") || json_object_get(guard, "prove_seconds") == NULL)
         json_object_set_new(guard, "prove_seconds",
                             json_integer((json_int_t)((cli_duration_ms(cli, "prove") + 999) / 1000)));
-    json_object_update_new(
-        guard, json_pack("{s:o, s:b, s:b}", "despite",
-                         cli_typed(cli, "despite") ? cli_split(cli_value(cli, "despite")) : json_array(),
-                         "scope_assumed", !cli_typed(cli, "labels") && !cli_on(cli, "all-hosts"),
-                         "has_matchers", has_matchers(&self->about.worker.metrics)));
+    json_object_update_new(guard,
+                           json_pack("{s:o, s:b, s:b}", "despite", split_overrides(cli, &(bool){false}),
+                                     "scope_assumed", !cli_typed(cli, "labels") && !cli_on(cli, "all-hosts"),
+                                     "has_matchers", has_matchers(&self->about.worker.metrics)));
     return plan;
 }
 
@@ -348,6 +416,8 @@ static enum cli_exit run_release(struct cli *cli)
     if (exit == CLI_DONE)
         exit = find_plan(cli, &self);
     if (exit == CLI_DONE)
+        exit = check_kept_versions(cli, &self);
+    if (exit == CLI_DONE)
         exit = self.existing != NULL ? say_plan_exists(cli, &self) : create_plan(cli, &self);
     document_done(&self.file);
     json_decref(self.artifact);
@@ -385,7 +455,7 @@ static const struct flag with_release[] = {
     {.name = "despite",
      .type = FLAG_WORD,
      .value = "FINDING,...",
-     .help = "override withdrawn, newer, failures, or the freeze of this name; needs --reason"},
+     .help = "override withdrawn, newer, failures, adopted, or the freeze of this name; needs --reason"},
     DRY_RUN_ROW,
     {0}};
 

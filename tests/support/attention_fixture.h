@@ -139,3 +139,8 @@ static const char *alert_says(struct fixture *self, const char *type, const char
 #define assert_plan(text)    assert_string_equal(plan_says(self, "p"), text)
 #define assert_row(id, text) assert_string_equal(row_says(self, id), text)
 #define assert_done(result)  assert_true(result_succeeded((result).code))
+
+FIXTURE_FN void host_says(struct fixture *self, const char *host_id, const char *members)
+{
+    assert_done(run(self, "host.report", "{\"hosts\": [{\"host_id\": \"%s\", %s}]}", host_id, members));
+}

@@ -1,6 +1,8 @@
 /* Goal: each condition holds when it should and reads as it should, the same in the list, on a plan's page and in an alert.
  * Method: commands bring a state about; the last test fails if a row of the table was never seen, or isn't in the manual. */
 #include "support/attention_fixture.h"
+#include "support/node_cases.h"
+#include "support/recovery_cases.h"
 #include "support/stall_cases.h"
 
 /* --- plans with hosts --- */
@@ -351,11 +353,6 @@ static void monitor_that_cannot_decide_waits(void **state)
 
 /* --- hosts --- */
 
-static void host_says(struct fixture *self, const char *host_id, const char *members)
-{
-    assert_done(run(self, "host.report", "{\"hosts\": [{\"host_id\": \"%s\", %s}]}", host_id, members));
-}
-
 static void host_without_a_released_artifact_is_a_problem(void **state)
 {
     struct fixture *self = *state;
@@ -614,26 +611,6 @@ static void verdict_is_not_calm_while_silence_is_unknown(void **state)
     assert_string_equal(answer_at(self, "verdict"), "No known problems");
 }
 
-static void sick_nodes_are_named(void **state)
-{
-    struct fixture *self = *state;
-    cluster.nodes[2].is_crowded = true;
-    assert_row("node/n3", "waits: Node n3 is running out of connections for hosts | At the limit it refuses "
-                          "further hosts. Raise api.connections, and check its open-file limit.");
-    cluster.nodes[2].is_stale = true;
-    cluster.nodes[2].sync_ms = 5000;
-    assert_row("node/n3", "waits: Node n3 is stale: it lacks recent changes | Its disk is slow, or hangs. "
-                          "Its hosts move to other nodes.");
-    cluster.leader = (struct attention_node){.name = "n2", .commit_ms = 400};
-    cluster.faster_voter = (struct attention_node){.name = "n1", .commit_ms = 3};
-    assert_row("node/n2", "waits: Node n2 slows down every change | As leader it needs 400 ms for a change, "
-                          "and n1 would need 3 ms. If this lasts, it hands over leadership.");
-    cluster.has_majority = cluster.nodes[1].reachable = false;
-    cluster.is_cut_off = true;
-    assert_row("node/n1", "harm: Node n1 is cut off: ask another node | The other nodes have a majority, and "
-                          "take changes. Node n1 can't reach n2.");
-}
-
 static void failed_read_is_no_answer(void **state)
 {
     struct fixture *self = *state;
@@ -769,6 +746,8 @@ int main(void)
         attention_test(rollback_that_leaves_hosts_where_they_are),
         attention_test(cancelled_plan_names_a_host_that_was_switching),
         STALL_CASES,
+        attention_test(restored_cluster_names_whom_it_doesnt_reach),
+        stall_test(host_that_is_ahead_has_a_row_until_the_plans_agree),
         attention_test(release_stands_still),
         attention_test(drills_that_are_due_or_running_are_rows),
         attention_test(failures_are_grouped_by_their_reason),
@@ -790,6 +769,7 @@ int main(void)
         attention_test(issuer_without_keys_is_a_row),
         attention_test(verdict_is_not_calm_while_silence_is_unknown),
         attention_test(sick_nodes_are_named),
+        attention_test(damage_has_a_row_for_each_node_and_a_dispute_has_one),
         attention_test(failed_read_is_no_answer),
         attention_test(many_rows_hide_no_worse_one_and_no_kill_switch),
         attention_test(artifacts_come_from_hosts_and_plans_page_by_page),

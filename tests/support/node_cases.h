@@ -1,0 +1,41 @@
+/* Cases of test_attention.c about nodes that are slow, cut off or damaged. */
+#pragma once
+
+#include "support/attention_fixture.h"
+
+static void sick_nodes_are_named(void **state)
+{
+    struct fixture *self = *state;
+    cluster.nodes[2].is_crowded = true;
+    assert_row("node/n3", "waits: Node n3 is running out of connections for hosts | At the limit it refuses "
+                          "further hosts. Raise api.connections, and check its open-file limit.");
+    cluster.nodes[2].is_stale = true;
+    cluster.nodes[2].sync_ms = 5000;
+    assert_row("node/n3", "waits: Node n3 is stale: it lacks recent changes | Its disk is slow, or hangs. "
+                          "Its hosts move to other nodes.");
+    cluster.leader = (struct attention_node){.name = "n2", .commit_ms = 400};
+    cluster.faster_voter = (struct attention_node){.name = "n1", .commit_ms = 3};
+    assert_row("node/n2", "waits: Node n2 slows down every change | As leader it needs 400 ms for a change, "
+                          "and n1 would need 3 ms. If this lasts, it hands over leadership.");
+    cluster.has_majority = cluster.nodes[1].reachable = false;
+    cluster.is_cut_off = true;
+    assert_row("node/n1", "harm: Node n1 is cut off: ask another node | The other nodes have a majority, and "
+                          "take changes. Node n1 can't reach n2.");
+}
+
+static void damage_has_a_row_for_each_node_and_a_dispute_has_one(void **state)
+{
+    struct fixture *self = *state;
+    cluster.damages[0] = (struct attention_damage){"n1", "its log is damaged", DAMAGE_REPAIRING};
+    cluster.damages[1] = (struct attention_damage){"n2", "it differs at 7", DAMAGE_DIFFERS};
+    cluster.damages[2] = (struct attention_damage){"n3", "replace it", DAMAGE_BEYOND_REPAIR};
+    cluster.damage_count = 3;
+    assert_row("damage/n1", "waits: Node n1 is repairing damaged data | Its log is damaged. Check its disk.");
+    assert_row("damage/n2", "waits: Node n2 has another state than the majority | It differs at 7. It serves "
+                            "nothing until it has fetched theirs.");
+    assert_row("damage/n3", "harm: Node n3 has damage that it can't repair | Replace it.");
+    cluster.damages[1].kind = cluster.damages[2].kind = DAMAGE_DISPUTED;
+    assert_non_null(
+        strstr(row_says(self, "cluster/disputed"), "harm: The cluster has nodes whose states differ"));
+    assert_row("damage/n3", "no row");
+}

@@ -13,7 +13,6 @@
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/freeze.h"
 #include "fsm/flags/staging.h"
-#include "fsm/trail/audit.h"
 
 #define SCRATCH_BYTES                                                                                        \
     (1024u * 1024u) /* one switch's record: at most 256 names of 128 bytes and a few sentences */
@@ -517,29 +516,6 @@ const struct command_type switch_activate_command = {
     .safety = COMMAND_REVERSIBLE,
     .urgent = true,
 };
-
-static bool find_activation(void *context, const struct audit_record *record)
-{
-    bool *is_found = context;
-    *is_found = strcmp(record->event_name, EVENT_KILLSWITCH_ACTIVATED) == 0 ||
-                strcmp(record->event_name, EVENT_KILLSWITCH_LOCAL) == 0;
-    return !*is_found;
-}
-
-/* Only the trail knows that the operator has activated a switch that was active already. */
-bool kill_switch_was_activated_since(struct view *view, const char *name, uint64_t wall_ms,
-                                     struct arena *arena)
-{
-    struct error ignored = {0}; /* the view keeps it */
-    struct kill_switch found;
-    if (wall_ms == UINT64_MAX || !kill_switch_read(view_reader(view), name, arena, &found))
-        return false;
-    bool is_found = found.activated_ms > wall_ms;
-    if (!is_found)
-        (void)!view_audit(view, &(struct audit_filter){.resource = name, .start_ms = wall_ms + 1}, false, 0,
-                          find_activation, &is_found, &ignored);
-    return is_found;
-}
 
 /* --- deleting --- */
 

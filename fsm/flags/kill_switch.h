@@ -88,9 +88,6 @@ extern const struct schema kill_switch_schema, switch_define_schema, switch_acti
 
 /** @return false: there is no such switch, built in or defined */
 bool kill_switch_read(struct reader reader, const char *name, struct arena *arena, struct kill_switch *out);
-/** Has anybody activated it after that time, even if it was active already? UINT64_MAX stands for an unknown time. */
-bool kill_switch_was_activated_since(struct view *view, const char *name, uint64_t wall_ms,
-                                     struct arena *arena);
 bool kill_switch_covers(const struct kill_switch *self, const char *flag_key);
 /** The first active switch, by name, that covers the flag. @param name  in the arena */
 bool kill_switch_covering(struct reader reader, const char *flag_key, struct arena *arena, const char **name);

@@ -69,6 +69,8 @@ struct version_difference {
 uint32_t adoption_find_differences(struct reader reader, const struct host *host,
                                    void (*visit)(void *context, const struct version_difference *difference),
                                    void *context);
+/** Has anybody activated the kill switch after that time, even if it was active already? UINT64_MAX stands for an unknown time. */
+bool adoption_finds_activation(struct view *view, const char *name, uint64_t wall_ms, struct arena *arena);
 /** The answer of GET /v1/fleet/adoption. */
 enum error_code view_adoption(struct view *view, struct json_t **out, struct error *error) MUST_USE;
 extern const struct schema adoption_shape;

@@ -8,6 +8,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/view.h"
+#include "fsm/trail/audit.h"
 
 #define ARENA_BYTES        (16u * 1024u * 1024u)
 #define COMPARED_HOSTS_MAX 1000u /* each costs a look at all plans of its artifacts */
@@ -56,6 +57,30 @@ uint32_t adoption_find_differences(struct reader reader, const struct host *host
     if (reader_meta(reader)->level < LEVEL_5) /* from then on, the record has those rows */
         plan_reach_find(reader, host, compare_absent, &self);
     return self.count;
+}
+
+/* --- kill switches --- */
+
+static bool find_activation(void *context, const struct audit_record *record)
+{
+    bool *is_found = context;
+    *is_found = strcmp(record->event_name, EVENT_KILLSWITCH_ACTIVATED) == 0 ||
+                strcmp(record->event_name, EVENT_KILLSWITCH_LOCAL) == 0;
+    return !*is_found;
+}
+
+/* Only the trail knows that the operator has activated a switch that was active already. */
+bool adoption_finds_activation(struct view *view, const char *name, uint64_t wall_ms, struct arena *arena)
+{
+    struct error ignored = {0}; /* the view keeps it */
+    struct kill_switch found;
+    if (wall_ms == UINT64_MAX || !kill_switch_read(view_reader(view), name, arena, &found))
+        return false;
+    bool is_found = found.activated_ms > wall_ms;
+    if (!is_found)
+        (void)!view_audit(view, &(struct audit_filter){.resource = name, .start_ms = wall_ms + 1}, false, 0,
+                          find_activation, &is_found, &ignored);
+    return is_found;
 }
 
 /* --- the preview --- */
@@ -151,8 +176,8 @@ static void add_flags(struct preview *self)
     }
     for (size_t i = 0; i < memory->lack_count; i++) {
         const struct field_pair *one = &memory->lacks[i];
-        const bool is_ordered = name_valid(one->key) &&
-                                kill_switch_was_activated_since(self->view, one->key, since_ms, &self->arena);
+        const bool is_ordered =
+            name_valid(one->key) && adoption_finds_activation(self->view, one->key, since_ms, &self->arena);
         count_host(self, "switches_in_cluster",
                    json_pack("{s:s, s:s, s:b}", "name", one->key, "flags", one->value, "is_ordered",
                              (int)is_ordered));
@@ -186,9 +211,24 @@ static json_t *find_history(struct preview *self, const char *id)
     return history;
 }
 
+/* Nothing would move the host, but new hosts wouldn't get these. */
+static void add_unplanned(struct preview *self)
+{
+    for (size_t i = 0; i < self->host->artifact_count; i++) {
+        const struct host_told *told = &self->host->artifacts[i].told;
+        if (text_given(told->version) && !host_name_is_staged(told->name) &&
+            plan_newest(view_reader(self->view), told->name, &self->arena) == NULL)
+            add_version(self, &(struct version_difference){.artifact = told->name,
+                                                           .has = told->version,
+                                                           .planned = HOST_NO_VERSION,
+                                                           .plan_id = ""});
+    }
+}
+
 static void add_differences(struct preview *self)
 {
     add_one(self->history, "hosts");
+    add_unplanned(self);
     add_flags(self);
     if (self->compared++ < COMPARED_HOSTS_MAX)
         (void)adoption_find_differences(view_reader(self->view), self->host, add_version, self);
@@ -240,7 +280,7 @@ static const struct field version_fields[] = {
     SHAPE_TEXT("artifact"),
     SHAPE_TEXT("has", .help = "the hosts' version, or `none`"),
     SHAPE_TEXT("planned", .help = "the version that this cluster's plans want"),
-    SHAPE_TEXT("plan_id"),
+    SHAPE_TEXT("plan_id", .help = "empty if the artifact has no plan at all"),
     SHAPE_YES_NO("may_return",
                  .help = "a retry of that plan moves the hosts; no_rollback can't be in the way"),
     SHAPE_YES_NO("has_plan", .help = "this cluster has a plan of the hosts' version"),

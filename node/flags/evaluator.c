@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/trail/audit.h"
 #include "fsm/view.h"
 #include "node/flags/active_switches.h"
@@ -164,8 +165,7 @@ static void cover_all(const struct gathering *gathering)
     active_switches_read(gathering->view, &arena, &active);
     for (size_t i = 0; i < active.switch_count; i++)
         if (gathering->since_ms == 0 ||
-            kill_switch_was_activated_since(gathering->view, active.switches[i].name, gathering->since_ms,
-                                            &arena))
+            adoption_finds_activation(gathering->view, active.switches[i].name, gathering->since_ms, &arena))
             cover_by_definition(gathering->set, &active.switches[i]);
     arena_done(&arena);
     for (uint32_t i = 0; i < gathering->act_count; i++)

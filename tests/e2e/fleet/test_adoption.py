@@ -213,6 +213,7 @@ def test_no_command_claims_to_have_moved_hosts_from_a_lost_version():
         release(cluster, planned)
         run(cluster, "backup", "download", str(cluster.folder / "backup.tar"), "--archives")
         release(cluster, pack(cluster, "shop", "3", no_rollback=True))
+        release(cluster, pack(cluster, "pay", "1"))
         node.kill()
         shutil.rmtree(node.data)
         offline(node, "backup", "restore", cluster.folder / "backup.tar", "--confirm")
@@ -222,6 +223,7 @@ def test_no_command_claims_to_have_moved_hosts_from_a_lost_version():
         wait_differences(cluster, 1)
         preview = as_printed(cluster, PREVIEW)
         assert "activated since the recovery" in preview and "kill-switch reset" not in preview, preview
+        assert "autonomy release pay-1.tar.gz" in preview, preview
         as_printed(cluster, ADOPT)
         wait_followed(cluster)
         assert flags(hosts[0]) == {"cart": False}

@@ -70,7 +70,7 @@ static void print_version(const struct printer *self, const json_t *row, bool is
             self, "The cluster has lost its plan and its archive. To bring both back, after adoption",
             arena_printf(arena, "release %s" WHY,
                          cli_quoted(self->cli, voice_fill(self->cli, "{artifact}-{has}.tar.gz", row))));
-    if (!is_kept)
+    if (!is_kept || member_is(self->cli, row, "plan_id", ""))
         return;
     if (has(row, "has_plan") && !has(row, "is_withdrawn"))
         say_command(self, "To keep the hosts' version and withdraw the planned one, after adoption",
@@ -137,7 +137,7 @@ static void print_flag(const struct printer *self, const json_t *row)
     }
     say_difference(self, "Flag {key} is {on_hosts} on {hosts#host}, but not in the cluster", row);
     const char *typed = json_is_string(value) ? json_string_value(value) : member_text(cli, row, "on_hosts");
-    say_command(self, "To keep that value",
+    say_command(self, "To keep that value (if the flag itself was lost, define it first)",
                 arena_printf(&cli->arena, "flags set %s" WHY,
                              cli_quoted(cli, arena_printf(&cli->arena, "%s=%s", member_text(cli, row, "key"),
                                                           typed))));

@@ -88,7 +88,7 @@ const struct command_group command_groups[] = {
     {"fleet", "Hosts with an agent, and what they run"},
     {"rollback", "The runbook's way to preview and execute rollbacks"},
     {"cluster", "Nodes: status, failover, drills, members, upgrades"},
-    {"backup", "Create, download, verify and restore backups of the cluster"},
+    {"backup", "Create, download, verify and restore backups"},
     {"flags", "Settings that programs read while they run"},
     {"kill-switch", "Set flags to their safe values in an emergency"},
     {"incident", "Notes, timeline, and what is still missing"},

@@ -281,8 +281,8 @@ void recovery_check_releases(void)
     }
     recovery.first_release = (uint32_t)fleet.shipped + 1;
     for (uint32_t i = 0; i < recovery.first_release; i++)
-        if (day.versions[i].flaw == FLAW_DRAIN ||
-            day.versions[i].flaw == FLAW_UNDRAIN) /* it would fail any release */
+        if (day.versions[i].flaw >=
+            FLAW_APPLY) /* later versions borrow these hooks, so any release would fail */
             day.versions[i].flaw = FLAW_NONE;
     for (uint32_t i = 0; i < 2; i++) {
         if (!people_release((struct sim_version){.flaw = i == 0 ? FLAW_FRAIL : FLAW_NONE}, true))

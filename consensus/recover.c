@@ -12,6 +12,8 @@
 
 #include "base/check.h"
 
+/* Fuzzed by: configuration */
+
 #define TERMS_SKIPPED (1ull << 20) /* more elections than the old side could hold */
 #define TERMS_OF_NODE 0xffffull    /* and some more, by the node's id */
 

@@ -85,7 +85,7 @@ static void hash_pair(struct contents *self, struct span key, struct span value)
     self->progress.bytes += sizeof lengths + key.bytes + value.bytes;
 }
 
-/* Each call walks anew: an open walk would keep the files that merges have replaced. */
+/* Each call starts a new walk, because an open one would keep the files that merges have replaced. */
 enum error_code contents_read(struct contents *self, uint64_t bytes_max, struct contents_progress *out,
                               struct error *error)
 {

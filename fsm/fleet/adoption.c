@@ -9,6 +9,8 @@
 #include "fsm/fsm_internal.h"
 #include "fsm/rollout/storage/storage.h"
 
+/* Not fuzzed. Input: a number that the state machine has written itself */
+
 #define ARENA_BYTES 4096u
 #define OVERRIDE    "all-"
 
@@ -113,6 +115,7 @@ const struct command_type fleet_adopt_command = {
 
 /* --- a restored cluster --- */
 
+/* Not fuzzed as "restored": only a restore writes it, and no command does */
 static const struct field restored_fields[] = {
     ROW(restored, from_cluster, FIELD_TEXT, .max = CLUSTER_ID_BYTES - 1),
     ROW(restored, moment_ms, FIELD_U64),

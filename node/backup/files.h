@@ -42,7 +42,7 @@ enum error_code backup_make(const struct backup_request *request, struct json_t 
 /** Verifies the checkpoint where it is, and makes the manifest of a backup of it. @param more  further members of that */
 enum error_code backup_describe(const struct backup_request *request, struct json_t *more,
                                 struct json_t **out, struct error *error) MUST_USE;
-/** As it stands in its file; the caller frees it. */
+/** The text of its file; the caller frees it. */
 char *backup_manifest_text(const struct json_t *manifest);
 /** @param name  of the text, for errors  @return ERROR_CORRUPT, or an error of manifest_check() */
 enum error_code backup_manifest_parse(struct span text, const char *name, struct json_t **out,

@@ -223,7 +223,7 @@ static void on_report(void *context, struct peer *peer, const struct scrub_repor
     }
     if (!is_in_round(self, peer))
         return;
-    /* Whoever hashes was told to, so a lost order does no harm. */
+    /* A node that hashes was told to, so a lost order does no harm. */
     self->round.may_hash =
         self->round.may_hash || report->order == ORDER_HASH || report->stage >= SCRUB_HASHING;
     if (report->stage == SCRUB_HASHED && report->hash.bytes == DIGEST_BYTES &&

@@ -8,6 +8,8 @@
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/commands.h"
 
+/* Not fuzzed. Input: a flag's value, which only jansson reads */
+
 #define WHY " --reason \"as before the recovery\""
 
 static bool has(const json_t *object, const char *name)

@@ -198,7 +198,8 @@ def test_forced_quorum():
 
 
 def refused(cluster, *words):
-    done = subprocess.run([BIN / "autonomy", *words, "--reason", "test"], env={**os.environ, **cli_env(cluster)}, capture_output=True, text=True, check=False)
+    done = subprocess.run([BIN / "autonomy", *words, "--reason", "test"], env={**os.environ, **cli_env(cluster)},
+                          capture_output=True, text=True, check=False)
     assert done.returncode == 1, done
     return done.stderr
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/levels.h"
 #include "node/requests/status.h"
 
 /* Fuzzed by: route */
@@ -76,6 +77,12 @@ static void on_answer(void *context, uint32_t place, const struct canvass_answer
     agenda_note_news(&self->service->agenda);
 }
 
+static bool runs_older_build(const struct peers *self, uint64_t node_id)
+{
+    const struct member_row *row = members_find(&self->service->members, node_id);
+    return row != NULL && row->level < LEVEL_5;
+}
+
 void peers_tell(struct peers *self, const struct json_t *report)
 {
     canvass_cancel(&self->canvass);
@@ -83,6 +90,11 @@ void peers_tell(struct peers *self, const struct json_t *report)
         struct error error = {0};
         if (self->all[i].node_id == 0)
             continue;
+        if (runs_older_build(self, self->all[i].node_id)) {
+            self->all[i].stage = SCRUB_OUT;
+            self->all[i].trouble.kind = TROUBLE_NONE;
+            continue;
+        }
         const struct client_request request = {.base = member_url(self->service, self->all[i].node_id),
                                                .path = SCRUB_REPORT_PATH,
                                                .json = report,

@@ -61,7 +61,7 @@ CORRECTED = {"offers the previous version to": "offers an earlier version to", "
              "Mend or remove that file": "Correct or remove that file",
              "hosts are brought back only when the plan names artifact.previous_version":
                  "a host needs artifact.previous_version to go back to, or an agent and an older plan"}
-ADDED_LINES = {"ha status": r"\nHealth \(times in ms\):\n(?:.+\n)+"}
+ADDED_LINES = {"ha status": r"\n(?:Scrub|Health \(times in ms\)):\n(?:.+\n)+"}
 
 
 class Proxy(http.server.ThreadingHTTPServer):

@@ -15,6 +15,7 @@ from runbooks import in_a_checkout, unexplained_variables
 
 GENERATED = {"docs/reference/cli.md"}
 TUTORIAL = {"docs/tutorial.md"}  # starts its own cluster: test_first_hour.py
+RECOVERED = {"docs/runbooks/adopt-hosts.md"}  # needs a cluster that went back in time: test_adoption.py
 # On hosts of their own: test_package.py. For the `on:` blocks of docs/edge.md, see test_edge_package.py and test_edge_control.py.
 MACHINES = {"docs/install.md", "docs/security.md", "docs/runbooks/backup-restore.md", "docs/runbooks/quorum-loss.md",
             "docs/runbooks/skip-entry.md"}
@@ -37,7 +38,8 @@ GIVEN_AGENT = """given_agent() {
 
 def documents():
     files = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-    return [f for f in files if str(f.relative_to(ROOT)) not in GENERATED | TUTORIAL | MACHINES | (PLAIN if SECURE else set())]
+    elsewhere = GENERATED | TUTORIAL | RECOVERED | MACHINES | (PLAIN if SECURE else set())
+    return [f for f in files if str(f.relative_to(ROOT)) not in elsewhere]
 
 
 def blocks(text):

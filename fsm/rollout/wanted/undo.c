@@ -286,6 +286,7 @@ void undo_take_back(const struct plan *plan, struct wanted_plan *seen)
 /* What the host should run once it has had its turn, which it doesn't get where it missed a deadline. */
 static struct wanted decide(const struct seats *seats)
 {
+    wanted_suspend_plans(seats->plans, seats->count, &seats->is); /* undo_take_back() may have changed that */
     const struct wanted now = wanted_version(seats->plans, seats->count, &seats->is, false);
     const struct seat *seat = seat_of(seats, now.waits_for);
     if (seat == NULL || seat_is_late(seat))

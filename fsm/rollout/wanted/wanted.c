@@ -351,6 +351,13 @@ bool wanted_may_return(const struct wanted_plan *plans, size_t plan_count, const
            version_same(host->adopted.version, HOST_NO_VERSION);
 }
 
+/* A suspended plan may roll itself back only because its hosts have moved on. */
+static bool is_recalled(const struct wanted_host *host, const struct wanted_plan *plan)
+{
+    return plan != NULL && wanted_taken_back(plan) && plan->repeated_ms > host->adopted.since_ms &&
+           !(plan->is_suspended && plan->is_automatic);
+}
+
 void wanted_suspend_plans(struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host)
 {
     const uint64_t since_ms = host->adopted.since_ms;
@@ -358,6 +365,11 @@ void wanted_suspend_plans(struct wanted_plan *plans, size_t plan_count, const st
         plan->is_suspended =
             plan->ordered_ms <= since_ms &&
             (plan->retried_ms <= since_ms || !wanted_may_return(plans, plan_count, host, plan->version));
+    /* Once a person has rolled the host's version back, the plans before it are the way back, even if the host never ran them. */
+    const struct wanted_plan *its_plan = wanted_decider(plans, plan_count, host->adopted.version);
+    if (its_plan != NULL && its_plan->ordered_ms <= since_ms && is_recalled(host, its_plan))
+        for (size_t i = (size_t)(its_plan - plans) + 1; i < plan_count; i++)
+            plans[i].is_suspended &= plans[i].phase != PLAN_COMPLETED;
 }
 
 size_t wanted_count_newer(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host,
@@ -369,13 +381,6 @@ size_t wanted_count_newer(const struct wanted_plan *plans, size_t plan_count, co
     while (count < plan_count && plans[count].ordered_ms > host->adopted.since_ms)
         count++;
     return count;
-}
-
-/* A suspended plan may roll itself back only because its hosts have moved on. */
-static bool is_recalled(const struct wanted_host *host, const struct wanted_plan *plan)
-{
-    return plan != NULL && wanted_taken_back(plan) && plan->repeated_ms > host->adopted.since_ms &&
-           !(plan->is_suspended && plan->is_automatic);
 }
 
 static struct wanted keep_adopted(const struct question *all, struct wanted wanted)

@@ -97,9 +97,12 @@ def test_three_lost_machines_come_back_from_one_file_and_roll_back() -> None:
         cluster.wait_ready()
         to_adopt = [{"cluster_id": made["cluster_id"], "hosts": 2}]
         wait_for("both hosts", lambda: json.loads(cli(env, "fleet", "status", "--output", "json").stdout).get("to_adopt") == to_adopt)
+        late.stop()  # so that the rollback comes before it has heard of the adoption
         run(cluster, "fleet", "adopt", made["cluster_id"], "--yes")
         assert versions(hosts) == ["2", "2"]
-        run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
+        run(cluster, "rollout", "undo", "rules", "--yes")
+        late.start()
+        run(cluster, "rollout", "undo", "rules", "--version", "2", "--yes", "--wait")
         assert [(host.artifact("rules") / "current/content").read_bytes() for host in hosts] == [b"1", b"1"]
         wait_for("the old archive at each node", lambda: all((node.data / f"files/{old_sha256}.rules").exists() for node in cluster.nodes))
 

@@ -191,6 +191,8 @@ def test_a_backup_of_a_release_is_restored() -> None:
                 if ask(node, "/v1/ha/level")["level"] >= 3:  # a restored copy does no work until it is activated
                     run(node, "ha", "backup", "activate", "--reason", "the old cluster is gone", "--yes")
                     check(node, release, "cluster_id", "members")
+                if ask(node, "/v1/fleet/adoption")["histories"]:  # with hosts on record, its plans wait for this
+                    run(node, "fleet", "adopt", "--reason", "restored", "--yes")
                 go_on(node)
 
 

@@ -34,6 +34,7 @@ ONE_NODE_LOST = {"AutonomyNodeDown", "AutonomyQuorumDegraded"}
 PLAYED = {"AutonomySplitBrain", "AutonomyLeadershipUnsteady", "AutonomyTwoLeadersInOneTerm", "AutonomyChangesUnknown", "AutonomyChangesSlow",
           "AutonomyLogSyncSlow", "AutonomyLoopStalls", "AutonomyFollowerBehind", "AutonomyStateLost", "AutonomyDiskFull", "AutonomyFenced",
           "AutonomyBreakGlass", "AutonomyAlertsTruncated", "AutonomyAuditMirrorBehind", "AutonomyDescriptorsScarce", "AutonomyTokensEnding",
+          "AutonomyDataBeyondRepair", "AutonomyStatesDisputed", "AutonomyDataRepairing", "AutonomyScrubOverdue",
           "EdgedRelayDeadLetters", "EdgedRelayBehind", "EdgedRelayStoreNearlyFull", "EdgedRelaySuspended", "EdgedRelayDenied",
           "EdgedRelayInboxNearlyFull", "EdgedRelayDropsFiles"}
 

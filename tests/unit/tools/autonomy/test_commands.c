@@ -144,10 +144,10 @@ static void commands_send_what_the_interface_says(void **state)
             arguments[count] = (char *)lines[i].arguments[count - 1];
         struct ran ran = run_arguments(count, arguments);
         fake_stop(server);
-        const bool reads_flags =
-            strcmp(arguments[1], "kill-switch") == 0 &&
-            (strcmp(arguments[2], "activate") == 0 || strcmp(arguments[2], "define") == 0);
-        if (ran.exit != CLI_DONE || server->request_count != (reads_flags ? 2u : 1u)) /* which stay on */
+        /* Both then read which flags stay on, and an activation also whether hosts await adoption. */
+        const char *verb = strcmp(arguments[1], "kill-switch") == 0 ? arguments[2] : "";
+        const size_t requests = strcmp(verb, "activate") == 0 ? 3 : strcmp(verb, "define") == 0 ? 2 : 1;
+        if (ran.exit != CLI_DONE || server->request_count != requests)
             fail_msg("row %zu (%s): exit %d, %zu requests: %s", i, lines[i].request, ran.exit,
                      server->request_count, ran.err);
         const char *request = server->requests[0], *body = strstr(request, "\r\n\r\n") + 4;

@@ -26,8 +26,8 @@ struct seen {
 struct sync_answer {
     struct seen seen;
     const char *history;   /* names the answer's state; "": its node is older */
+    struct span reference; /* if `is_ahead`: the cluster's flags, only to be compared; bytes 0: as before */
     bool is_ahead;         /* this host has seen what the cluster has lost */
-    struct span reference; /* then the cluster's flags, only to be compared; bytes 0: as before */
     bool stale, stay;      /* see struct node_answer */
     const char *hold;      /* why nothing new may be activated now; NULL: it may */
     uint64_t sync_after_ms;

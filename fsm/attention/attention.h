@@ -43,9 +43,8 @@ struct attention_damage {
 struct attention_cluster {
     const char *name; /* of this node */
     struct attention_node nodes[NODES_MAX];
-    uint32_t node_count;
+    uint32_t node_count, damage_count;
     struct attention_damage damages[NODES_MAX + 1];
-    uint32_t damage_count;
     const char *outside; /* why this node takes no part any more; NULL: it does */
     bool has_majority, has_leader, takes_changes;
     uint64_t lost_ms;                           /* when it lost the majority; 0: not known */
@@ -57,11 +56,10 @@ struct attention_cluster {
     bool is_copy, disk_full;
     uint64_t drill_every_ms;               /* drills.every */
     const struct switch_local *local_acts; /* that hold at this node, and aren't on record */
-    uint32_t local_act_count;
+    uint32_t local_act_count, stranger_count;
     const char *missing_archives; /* at this node: "web 1, web 2" */
     uint64_t missing_archive_count;
     const char **strangers; /* hosts that this node refuses, and that the cluster has never known */
-    uint32_t stranger_count;
 };
 
 /* --- attention_view.c --- */

@@ -659,7 +659,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
 {
     struct service *service = self->desk.service;
     struct view *view = NULL;
-    struct host_orders orders;
+    struct host_orders orders = {0};
     const char *hold;
     if (service_view(service, &view, &out->error) != ERROR_OK)
         return HOST_SYNC_REFUSE;

@@ -193,7 +193,7 @@ static const struct setting settings[] = {
     SETTING("scrub.compare_every", KIND_DURATION, scrub.compare_every, scrub_compare_every_ms, 0,
             24ull * HOUR_MS, "1m", false),
     SETTING("scrub.bytes_per_s", KIND_BYTES, scrub.bytes_per_s, scrub_bytes_per_s, MIB / 16, 1024 * GIB,
-            "8MiB", false),
+            "2MiB", false),
     SETTING("slow_turn_ms", KIND_U32, slow_turn_ms, slow_turn_ms, 1, 60000, "100", false),
     SETTING("log_level", KIND_LEVEL, log_level, log_level, 0, 0, "info", false),
 };

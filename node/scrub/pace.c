@@ -1,7 +1,7 @@
 #include "node/scrub/pace.h"
 
-#define SLICE_BYTES_MAX (256u * 1024u) /* about a millisecond of a processor */
-#define SLICES_A_SECOND 10u            /* at least, so that a low rate is even, too */
+#define SLICE_BYTES_MAX (64u * 1024u) /* a change may have to wait for the processor that reads it */
+#define SLICES_A_SECOND 10u           /* at least, so that a low rate is even, too */
 
 bool pace_begin_slice(struct pace *self)
 {

@@ -414,7 +414,7 @@ static const struct field signal_fields[] = {
     SHAPE_WORD("name", signal_kind_names),
     SHAPE_COUNT("value", .help = "null: not measured", OR_NULL),
     SHAPE_COUNT("baseline", .help = "the old version's value; null: not known", OR_NULL),
-    SHAPE_COUNT("limit", .help = "the highest value that is allowed"),
+    SHAPE_COUNT("limit", .help = "the highest value that is allowed; of good answers, the lowest"),
     SHAPE_WORD("verdict", signal_verdict_names),
     SHAPE_WORD("action", signal_action_names, .help = "once the limit is exceeded"),
 };

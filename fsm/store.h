@@ -49,6 +49,7 @@
  *   'k' name                             kill switch
  *   'K' name                             - (active kill switches)
  *   'm' "down/", "list/", "busy/", "group/"  the budget's indexes: rollout/storage/slot_store.h
+ *   'm' "aftercare/" time(8) plan_id     - (completed releases that are still watched)
  *   'm' "freezes"                        struct freezes
  *   'm' "staged"                         struct staging; with "/" and a plan_id, its struct staged_flags
  *   'm' "undo/" key                      struct flag_undo

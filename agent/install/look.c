@@ -147,6 +147,8 @@ static void take_sample(struct unit *self, const struct keeper_status *status)
     if (status->worker > 0 && clock_monotonic_ms() < self->sample_at_ms)
         return;
     sample_take(self->keepers.worker, status, metrics, &self->sample);
+    self->sample.is_reversible = self->artifact.apply_count == 0 && !self->artifact.is_external &&
+                                 self->core.settings->window_count == 0;
     if (!self->sample.unmeasured[0]) /* else the warm-up's last counts are unknown */
         counters_warm(&self->warm_up, metrics, status->began_ms, clock_monotonic_ms(), &self->sample.counted);
     self->sample_at_ms = clock_monotonic_ms() + self->artifact.worker.probe.every_ms;

@@ -9,14 +9,32 @@
 #include "base/levels.h"
 #include "base/schema/schema.h"
 
+#define COUNT_WRAPS_AT UINT64_C(1000000000000) /* a node refuses the whole sample for a larger count */
+
 static void put(json_t *object, const char *name, json_t *value)
 {
     const int failed = json_object_set_new(object, name, value);
     CHECK(failed == 0, "%s has no JSON form", name);
 }
 
+static void add_usage(json_t *json, const struct worker_sample *sample)
+{
+    const struct worker_counts *counted = &sample->counted;
+    const struct {
+        const char *name;
+        uint64_t count;
+    } counts[] = {{"counted_ms", counted->ms}, {"refused", counted->refused},
+                  {"timed", counted->timed},   {"latency_ms", counted->latency_ms},
+                  {"cpu_ms", counted->cpu_ms}, {"counters_id", sample->counters_id}};
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++)
+        if (counts[i].count > 0)
+            put(json, counts[i].name, json_integer((json_int_t)(counts[i].count % COUNT_WRAPS_AT)));
+    if (sample->is_reversible)
+        put(json, "is_reversible", json_true());
+}
+
 /** What a health monitor judges by; the process is known by when it started. */
-static json_t *sample_json(const struct unit_report *report, uint64_t now_ms)
+static json_t *sample_json(const struct unit_report *report, uint64_t node_level, uint64_t now_ms)
 {
     const struct worker_sample *sample = &report->sample;
     char process[24], why[NAME_BYTES_MAX + 1];
@@ -37,6 +55,8 @@ static json_t *sample_json(const struct unit_report *report, uint64_t now_ms)
         put(json, "slow", json_integer((json_int_t)sample->counted.slow));
     if (sample->unmeasured[0])
         put(json, "unmeasured", json_string(sample->unmeasured));
+    if (node_level >= LEVEL_5)
+        add_usage(json, sample);
     return json;
 }
 
@@ -131,7 +151,7 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         put(artifact, "on", json_string(report->now.version));
     if (report->worker.started_ms != 0 && report->now.version[0] &&
         report->doing == UNIT_RESTING) { /* else it is about neither version */
-        put(artifact, "sample", sample_json(report, now_ms));
+        put(artifact, "sample", sample_json(report, node_level, now_ms));
         add_restarts(artifact, &report->worker);
     }
     if (node_level >= LEVEL_3)

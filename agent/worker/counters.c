@@ -6,6 +6,7 @@
 
 #include "agent/install/fetch.h"
 #include "agent/worker/series.h"
+#include "base/archive/regexp.h"
 
 #define METRICS_BYTES_MAX (4u * 1024u * 1024u)
 #define MB                (1024u * 1024u)
@@ -153,6 +154,50 @@ static enum error_code count_slow(const char *page, const struct selector *selec
     return convert_count(buckets.all.sum - buckets.within.sum, name, out, error);
 }
 
+/* --- counts that the artifact needn't name; they are 0 if the page lacks them --- */
+
+static uint64_t sum_optional(const char *page, const struct selector *selector, const char *suffix,
+                             double factor)
+{
+    char name[NAME_BYTES];
+    struct total total = {0};
+    struct error error = {0};
+    size_t existing = 0;
+    snprintf(name, sizeof name, "%s%s", selector->name, suffix);
+    const bool is_read =
+        series_select(page, name, selector, add_series, &total, &existing, &error) == ERROR_OK;
+    return is_read && total.sum * factor < COUNT_MAX ? (uint64_t)(total.sum * factor) : 0;
+}
+
+static void count_refused(const struct artifact_metrics *metrics, const char *page, struct worker_counts *out)
+{
+    struct selector selector;
+    struct regexp *refusals = NULL;
+    struct error error = {0};
+    if (metrics->errors == NULL ||
+        artifact_selector_init(metrics, COUNTER_ERRORS, &selector, &error) != ERROR_OK)
+        return;
+    struct matcher *status = selector_find_status(&selector);
+    if (status != NULL && regexp_new("4..", &refusals, &error) == ERROR_OK) {
+        regexp_free(status->regexp);
+        *status = (struct matcher){.label = status->label, .value = "4..", .regexp = refusals};
+        out->refused = sum_optional(page, &selector, "", 1);
+    }
+    selector_done(&selector);
+}
+
+static void sum_latency(const struct artifact_metrics *metrics, const char *page, struct worker_counts *out)
+{
+    struct selector selector;
+    struct error error = {0};
+    if (metrics->duration == NULL ||
+        artifact_selector_init(metrics, COUNTER_DURATION, &selector, &error) != ERROR_OK)
+        return;
+    out->latency_ms = sum_optional(page, &selector, "_sum", 1000);
+    out->timed = out->latency_ms > 0 ? sum_optional(page, &selector, "_count", 1) : 0;
+    selector_done(&selector);
+}
+
 /* --- the page --- */
 
 static enum error_code measure_counter(const struct artifact_metrics *metrics, enum counter counter,
@@ -201,7 +246,11 @@ enum error_code counters_parse(const struct artifact_metrics *metrics, struct by
     for (enum counter i = 0; i < COUNTERS; i++)
         if (measure_counter(metrics, i, text, &counts[i], matched->text[i], error) != ERROR_OK)
             return error_prefix(error, "%s", artifact_counter_names[i]);
-    *out = (struct worker_counts){counts[COUNTER_ERRORS], counts[COUNTER_REQUESTS], counts[COUNTER_DURATION]};
+    *out = (struct worker_counts){.errors = counts[COUNTER_ERRORS],
+                                  .requests = counts[COUNTER_REQUESTS],
+                                  .slow = counts[COUNTER_DURATION]};
+    count_refused(metrics, text, out);
+    sum_latency(metrics, text, out);
     return ERROR_OK;
 }
 
@@ -238,5 +287,10 @@ void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics,
         self->before = (struct worker_counts){0};
     *counts = (struct worker_counts){.errors = since(counts->errors, self->before.errors),
                                      .requests = since(counts->requests, self->before.requests),
-                                     .slow = since(counts->slow, self->before.slow)};
+                                     .slow = since(counts->slow, self->before.slow),
+                                     .refused = since(counts->refused, self->before.refused),
+                                     .timed = since(counts->timed, self->before.timed),
+                                     .latency_ms = since(counts->latency_ms, self->before.latency_ms),
+                                     .ms = since(counts->ms, self->before.ms),
+                                     .cpu_ms = since(counts->cpu_ms, self->before.cpu_ms)};
 }

@@ -13,6 +13,9 @@
 
 struct worker_counts { /* since the worker started */
     uint64_t errors, requests, slow;
+    uint64_t refused;           /* answered with 4xx, if `errors` selects a status */
+    uint64_t timed, latency_ms; /* the count and the sum of `duration` */
+    uint64_t ms, cpu_ms;        /* not from its page */
 };
 
 /** What was counted before the worker was warm counts for nobody. Zeros before its first use. */

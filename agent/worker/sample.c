@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/worker/group.h"
+#include "base/clock.h"
 #include "base/disk/path.h"
 
 /* Fuzzed by: edge */
@@ -36,6 +37,23 @@ static void add_memory(pid_t process, struct memory *sum)
     sum->own_pages += resident - shared;
     if (shared > sum->shared_pages)
         sum->shared_pages = shared;
+}
+
+/* With the children that it has waited for, so that the sum over a group doesn't fall when one exits. */
+static uint64_t read_cpu_ms(pid_t process)
+{
+    enum { FIRST_TIME = 14, LAST_TIME = 17 }; /* fields, as proc(5) counts them */
+    char path[64], text[1024] = "";
+    uint64_t ticks = 0;
+    snprintf(path, sizeof path, "/proc/%d/stat", (int)process);
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return 0;
+    const char *at = fgets(text, sizeof text, file) != NULL ? strrchr(text, ')') : NULL;
+    (void)fclose(file);
+    for (int field = 2; at != NULL && field <= LAST_TIME; field++, at = strchr(at + 1, ' '))
+        ticks += field >= FIRST_TIME ? strtoull(at, NULL, 10) : 0;
+    return ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
 }
 
 static uint64_t open_files(pid_t process)
@@ -71,6 +89,7 @@ void sample_take(const char *run, const struct keeper_status *status, const stru
     pid_t processes[GROUP_LISTED_MAX] = {status->worker}; /* without a group it stands for all */
     struct group group;
     struct memory memory = {0};
+    uint64_t cpu_ms = 0;
     struct error error = {0};
     *out = (struct worker_sample){0};
     if (status->worker <= 0)
@@ -80,6 +99,7 @@ void sample_take(const char *run, const struct keeper_status *status, const stru
     for (uint32_t i = 0; i < count || i == 0; i++) {
         add_memory(processes[i], &memory);
         take_files(processes[i], out);
+        cpu_ms += metrics->url != NULL ? read_cpu_ms(processes[i]) : 0;
     }
     out->memory_mb = (memory.own_pages + memory.shared_pages) * (uint64_t)sysconf(_SC_PAGESIZE) / MB;
     if (status->memory_bytes > 0)
@@ -87,4 +107,10 @@ void sample_take(const char *run, const struct keeper_status *status, const stru
     out->counts = metrics->url != NULL;
     if (out->counts && counters_read(metrics, &out->counted, &out->matched, &error) != ERROR_OK)
         (void)text_print(out->unmeasured, sizeof out->unmeasured, "%s", error.message);
+    const uint64_t now_ms = clock_monotonic_ms();
+    out->counted.cpu_ms = cpu_ms;
+    out->counted.ms = status->began_ms != 0 && now_ms > status->began_ms ? now_ms - status->began_ms : 0;
+    for (enum counter i = 0; i < COUNTERS; i++)
+        if (artifact_counter(metrics, i) != NULL)
+            out->counters_id += (uint32_t)span_hash(span_text(artifact_counter(metrics, i)));
 }

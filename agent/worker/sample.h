@@ -17,6 +17,8 @@ struct worker_sample {
     struct matched_series matched;
     uint64_t memory_mb;                  /* of all its processes; what they share counts once */
     uint64_t fd_used, fd_limit;          /* of the one that has the fewest left */
+    uint32_t counters_id;                /* a hash of how it counts requests */
+    bool is_reversible;                  /* its version may be switched back and forth at any time */
     bool counts;                         /* its artifact names counters, */
     char unmeasured[NAME_BYTES_MAX + 1]; /* and why they can't be read; "": they can */
 };

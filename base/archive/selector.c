@@ -141,3 +141,15 @@ bool matcher_accepts(const struct matcher *self, const char *value)
         self->regexp != NULL ? regexp_matches(self->regexp, value) : strcmp(self->value, value) == 0;
     return matches != self->negated;
 }
+
+struct matcher *selector_find_status(struct selector *self)
+{
+    static const char *const spellings[][3] = {
+        {"500", "200", "401"}, {"503", "200", "401"}, {"5xx", "2xx", "4xx"}, {"5XX", "2XX", "4XX"}};
+    for (struct matcher *matcher = self->matchers; matcher < self->matchers + self->matcher_count; matcher++)
+        for (size_t i = 0; i < sizeof spellings / sizeof spellings[0]; i++)
+            if (matcher_accepts(matcher, spellings[i][0]) && !matcher_accepts(matcher, spellings[i][1]) &&
+                !matcher_accepts(matcher, spellings[i][2]))
+                return matcher;
+    return NULL;
+}

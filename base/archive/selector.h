@@ -33,5 +33,7 @@ enum error_code selector_init_histogram(struct selector *self, const char *text,
 void selector_done(struct selector *self);
 /** @param value  of the matcher's label, in UTF-8; "" if the series lacks that label */
 bool matcher_accepts(const struct matcher *self, const char *value);
+/** The matcher that selects the status 5xx, and neither 2xx nor 4xx. NULL: there is none */
+struct matcher *selector_find_status(struct selector *self);
 /** The length of the label name that `text` begins with; 0 if there is none. */
 size_t selector_label_length(const char *text);

@@ -84,11 +84,11 @@ static uint64_t microseconds(const struct timeval *time)
     return (uint64_t)time->tv_sec * 1000000 + (uint64_t)time->tv_usec;
 }
 
-void usage_read(const char *data_dir, struct usage *out)
+void usage_read(const char *data_dir, struct process_usage *out)
 {
     struct rlimit limit;
     struct rusage used;
-    *out = (struct usage){.resident_bytes = resident()};
+    *out = (struct process_usage){.resident_bytes = resident()};
     folder_each("/proc/self/fd", count_one, &out->descriptors);
     if (out->descriptors > 0)
         out->descriptors--; /* the one that looked */

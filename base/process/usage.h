@@ -3,14 +3,14 @@
 
 #include <stdint.h>
 
-struct usage {
+struct process_usage {
     uint64_t resident_bytes, descriptors, descriptors_max, cpu_us;
     uint64_t store_bytes, log_bytes, mirror_bytes; /* of the files in the data folder */
 };
 
 /** Asks the kernel; what can't be read is 0. May wait for the disk: not for the loop thread.
  * @param data_dir  NULL: none */
-void usage_read(const char *data_dir, struct usage *out);
+void usage_read(const char *data_dir, struct process_usage *out);
 
 /** What a thread got of the processors and how long it waited for one, since it began, by the kernel's
  * scheduler; the first is exact to a tick of its clock. */

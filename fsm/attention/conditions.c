@@ -45,6 +45,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "was stopped after a bad health check, and still runs on {hosts}", "Its monitor no longer checks it. {why}"},
     [RELEASE_FAILS]         = {"fails", RANK_HARM, UNDO,
         "fails on {of}", "{why}"},
+    [RELEASE_REGRESSED]     = {"release_regressed", RANK_HARM, UNDO,
+        "began to fail {rate} of its requests on {of} after its release", "An outage would look the same, so nothing is rolled back automatically."},
     [RELEASE_WAS_BAD]       = {"was_unhealthy", RANK_HARM, UNDO,
         "had bad health checks less than a minute ago", RUNS " {why}"},
     [RELEASE_STALLED]       = {"rollback_stalled", RANK_HARM, false,

@@ -84,6 +84,8 @@ static enum condition judge_bad_watch(struct view *view, const struct plan *plan
         return RELEASE_UNHEALTHY; /* it was resumed, and its next watch is about to begin */
     if (watch->phase == MONITOR_EXPIRED_DEGRADED)
         return RELEASE_WATCH_ENDED;
+    if (plan->guard.score.doubt == DOUBT_SIGN || plan->guard.score.detail.old_sick_ms != 0)
+        return RELEASE_UNHEALTHY;
     return watch->rated && (watch->error_rate_bps > settings->degraded_bps ||
                             watch->error_rate_bps > settings->error_rate_bps)
                ? RELEASE_ERRORS

@@ -225,6 +225,40 @@ static void find_live(struct release *self)
         find_in_open_stage(self);
 }
 
+/* Without its labels, `undo` would reach other environments. Words that a shell could misread are avoided. */
+static const char *say_undo(const struct plan *plan, struct arena *arena)
+{
+    const struct plan_target *scope = &plan->stages[0].spec.target;
+    const char *command =
+        arena_printf(arena, "undo %s --version %s", plan->artifact.name, plan->artifact.version);
+    bool is_plain = name_valid(plan->artifact.version);
+    for (size_t i = 0; i < scope->label_count; i++) {
+        is_plain &= name_valid(scope->labels[i].key) && name_valid(scope->labels[i].value);
+        command = arena_printf(arena, "%s%s%s=%s", command, i == 0 ? " --labels " : ",", scope->labels[i].key,
+                               scope->labels[i].value);
+    }
+    return is_plain ? command
+                    : arena_printf(arena, "recover %s --strategy rollback --pace staged", plan->plan_id);
+}
+
+static bool find_regression(struct release *self)
+{
+    const struct plan *plan = self->plan;
+    const struct plan_regression *regression = &plan->guard.regression;
+    struct finding *found = &self->found;
+    if (regression->failing == 0 || plan_exposed(plan) == 0)
+        return false;
+    found->condition = RELEASE_REGRESSED;
+    found->count = regression->failing;
+    found->total = regression->hosts;
+    found->rate = words_percent(regression->error_rate_bps, self->arena);
+    found->since_ms = regression->wall_ms;
+    if (!release_has_no_way_back(view_reader(self->view), plan, self->arena))
+        found->remedies[found->remedy_count++] = arena_printf(
+            self->arena, "take it back: autonomy rollout %s --reason REASON", say_undo(plan, self->arena));
+    return true;
+}
+
 /* What went wrong in a release that newer ones have replaced everywhere needs nobody. */
 static void find_completed(struct release *self)
 {
@@ -232,7 +266,7 @@ static void find_completed(struct release *self)
     self->found.condition =
         plan_sum(plan, NODE_OFFERED) > 0 && !plan_is_guarded(plan) ? RELEASE_UNDER_WAY : RELEASE_COMPLETED;
     self->found.since_ms = plan->ended_ms;
-    if (!plan_halted(plan) && plan_sum(plan, NODE_FAILED) == 0)
+    if (find_regression(self) || (!plan_halted(plan) && plan_sum(plan, NODE_FAILED) == 0))
         return;
     if (plan_exposed(plan) == 0 &&
         !version_same(plan_newest(view_reader(self->view), plan->artifact.name, self->arena), plan->plan_id))

@@ -30,6 +30,7 @@ static const struct field evidence_fields[] = {
     ROW(evidence, answered_ms, FIELD_U64),
     ROW(evidence, ran, FIELD_TEXTS, .count_offset = offsetof(struct evidence, ran_count),
         .max = EVIDENCE_RAN_MAX),
+    ROW(evidence, recent, FIELD_STRUCT, .schema = &baseline_schema, .level = LEVEL_5),
 };
 const struct schema evidence_schema = SCHEMA("host evidence", struct evidence, evidence_fields);
 
@@ -96,6 +97,7 @@ static uint64_t take_counters(struct evidence *self, const struct host_told *tol
     self->exits = exits;
     self->counts = told->worker.counts;
     self->counted = told->worker.counted;
+    self->recent = told->worker.recent;
     self->exited_ms = news > 0 ? now_ms : self->exited_ms;
 
     return news;
@@ -240,12 +242,14 @@ void evidence_note_proof(struct apply *apply, const char *host_id, const char *a
     host_write(apply, &host);
 }
 
-const char *evidence_of_harm(const struct host_artifact *row, uint64_t now_ms, struct arena *arena)
+const char *evidence_of_harm(const struct host_artifact *row, uint64_t now_ms, uint64_t excused_ms,
+                             struct arena *arena)
 {
     const struct evidence *self = &row->evidence;
     if (self->crashes >= EXITS_MAX)
         return arena_printf(arena, "the worker of %s exited %u times", self->culprit, EXITS_MAX);
-    if (self->unhealthy_ms != 0 && now_ms >= self->unhealthy_ms + EVIDENCE_UNHEALTHY_MS)
+    if (self->unhealthy_ms != 0 && now_ms >= self->unhealthy_ms + EVIDENCE_UNHEALTHY_MS &&
+        now_ms >= excused_ms + EVIDENCE_UNHEALTHY_MS)
         return arena_printf(arena, "the worker of %s was unhealthy for two minutes", self->culprit);
     return NULL;
 }
@@ -261,4 +265,33 @@ bool evidence_count_requests(const struct host *host, const struct host_artifact
             counts = true;
         }
     return counts;
+}
+
+struct baseline evidence_find_baseline(const struct host *host, const struct host_artifact *row)
+{
+    struct baseline sum = {0};
+    if (row->evidence.has_worker)
+        return row->evidence.recent;
+    for (size_t i = 0; row->told.files && i < host->artifact_count; i++) {
+        const struct evidence *reader = &host->artifacts[i].evidence;
+        if (!is_judged_by(row, &host->artifacts[i]) || !reader->counts)
+            continue;
+        usage_combine(&sum.usage, &reader->recent.usage);
+        sum.fewest_good = usage_add(sum.fewest_good, reader->recent.fewest_good);
+    }
+    return sum;
+}
+
+uint64_t evidence_count_neighbours(const struct host *host, const struct host_artifact *row, uint64_t now_ms,
+                                   uint64_t recent_ms)
+{
+    uint64_t count = 0;
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_artifact *other = &host->artifacts[i];
+        const uint64_t exited_ms = other->evidence.exited_ms;
+        count += other->evidence.has_worker && !is_judged_by(row, other) && !evidence_is_switching(other) &&
+                 !is_being_released(other, now_ms) &&
+                 (!is_up(other) || (exited_ms != 0 && now_ms < exited_ms + recent_ms));
+    }
+    return count;
 }

@@ -30,8 +30,15 @@ bool evidence_is_failing(const struct host_artifact *row, uint64_t now_ms);
 const char *evidence_say_trouble(const struct host_artifact *row, struct arena *arena);
 /** Its plan has completed, so the worker is no longer being released. */
 void evidence_note_proof(struct apply *apply, const char *host_id, const char *artifact);
-/** Why the version has failed on the host; NULL: it hasn't. A worker that was failing before the offer can't fail it. */
-const char *evidence_of_harm(const struct host_artifact *row, uint64_t now_ms, struct arena *arena);
+/** Why the version has failed on the host; NULL: it hasn't. A worker that was failing before the offer can't fail it.
+ * @param excused_ms  being unhealthy before this time doesn't count */
+const char *evidence_of_harm(const struct host_artifact *row, uint64_t now_ms, uint64_t excused_ms,
+                             struct arena *arena);
 /** Adds what the workers that judge the artifact had counted at the last recorded report. @return whether any of them counts */
 bool evidence_count_requests(const struct host *host, const struct host_artifact *row,
                              struct monitor_counts *sum);
+/** Their last minutes before that report. Since level 5. */
+struct baseline evidence_find_baseline(const struct host *host, const struct host_artifact *row);
+/** The other workers on the host that are unhealthy or have exited within `recent_ms`, unless they are being released. */
+uint64_t evidence_count_neighbours(const struct host *host, const struct host_artifact *row, uint64_t now_ms,
+                                   uint64_t recent_ms);

@@ -37,6 +37,7 @@ static const struct field worker_fields[] = {
     ROW_AS(host_worker, counted.errors, "errors", FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW_AS(host_worker, counted.requests, "requests", FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW(host_worker, exits, FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW(host_worker, recent, FIELD_STRUCT, .schema = &baseline_schema, .omit_empty = true, .level = LEVEL_5),
 };
 static const struct schema worker_schema = SCHEMA("host worker", struct host_worker, worker_fields);
 
@@ -224,6 +225,7 @@ void host_told_limit(struct host_told *told, uint32_t level)
         host_trim_facts(told);
         return;
     }
+    told->worker.recent = (struct baseline){0};
     told->facts = (struct host_facts){0};
     if (level >= LEVEL_4)
         return;

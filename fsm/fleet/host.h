@@ -17,6 +17,7 @@
 #include "base/limits.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_score.h"
+#include "fsm/rollout/health/usage.h"
 #include "fsm/tally.h"
 #include "fsm/view.h"
 
@@ -62,6 +63,7 @@ struct host_worker {
     bool runs, counts;
     uint64_t exits;
     struct monitor_counts counted;
+    struct baseline recent; /* since level 5 */
 };
 
 /** See base/host_facts.h. Read them through host_status(): a record has them only if they add something to the other fields. */
@@ -187,6 +189,7 @@ struct evidence {
     bool has_worker, counts;
     uint64_t exits, exited_ms;
     struct monitor_counts counted;
+    struct baseline recent; /* since level 5 */
     /* Of the workers that judge it: */
     uint64_t healthy_ms;   /* since when all are healthy; 0: they aren't */
     uint64_t unhealthy_ms; /* since when one isn't, and the version is to blame; 0: none */

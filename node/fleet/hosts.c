@@ -341,8 +341,9 @@ static void pass_samples(const struct hosts *self, struct host_report *report, s
             continue;
         (void)monitor_hear(self->monitors, report->host_id, told->name, &reading);
         readings[i] = reading;
-        told->worker =
-            (struct host_worker){true, reading.counts, reading.exits, monitor_reading_counts(&reading)};
+        told->worker = (struct host_worker){
+            true, reading.counts, reading.exits, monitor_reading_counts(&reading),
+            monitor_find_baseline(self->monitors, report->host_id, told->name, &reading)};
     }
     for (size_t i = 0; i < report->artifact_count && self->service->level >= LEVEL_4; i++)
         if (report->artifacts[i].files)

@@ -28,9 +28,17 @@ bool sample_read(const char *host_id, const struct host_told *told, struct arena
 void sample_add_reader(struct monitor_reading *sum, const struct monitor_reading *reader, struct arena *arena)
 {
     struct monitor_counts counted = {sum->errors, sum->requests};
-    monitor_counts_add(&counted, monitor_reading_counts(reader));
+    monitor_counts_add(&counted, (struct monitor_counts){reader->errors, reader->requests});
     sum->errors = counted.errors;
     sum->requests = counted.requests;
+    sum->slow = usage_add(sum->slow, reader->slow);
+    sum->refused = usage_add(sum->refused, reader->refused);
+    sum->timed = usage_add(sum->timed, reader->timed);
+    sum->latency_ms = usage_add(sum->latency_ms, reader->latency_ms);
+    sum->cpu_ms = usage_add(sum->cpu_ms, reader->cpu_ms);
+    /* The youngest reader's time, which stands still while it warms up. */
+    sum->counted_ms =
+        sum->counts && sum->counted_ms < reader->counted_ms ? sum->counted_ms : reader->counted_ms;
     sum->process = arena_printf(arena, "%" PRIx64,
                                 span_hash(span_text(reader->process)) +
                                     (sum->counts ? span_hash(span_text(sum->process)) : 0));

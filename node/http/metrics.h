@@ -65,7 +65,7 @@ struct metrics_http {
 struct metrics {
     struct service_status node;
     struct metrics_http http;
-    struct usage usage;
+    struct process_usage usage;
     struct {
         bool known; /* the state could be read */
         uint64_t of_hosts, of_others;

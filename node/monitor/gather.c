@@ -5,8 +5,11 @@
 
 #include "fsm/rollout/view/view.h"
 
-#define NO_SAMPLE "no_sample"
-#define POLL_MS   45000u /* every agent reports within this time */
+#define NO_SAMPLE     "no_sample"
+#define POLL_MS       45000u  /* every agent reports within this time */
+#define LATELY_MS     10000u  /* the least time by which an old host is judged */
+#define COMMON_MS     600000u /* to which the counts of old hosts are scaled */
+#define WITNESSES_MAX 16u     /* old hosts whose other workers are looked at */
 
 struct walk {
     struct readings *readings;
@@ -16,6 +19,8 @@ struct walk {
     struct arena *arena;
     bool knows_more; /* the cluster's level has all fields of a check */
     struct gathering out;
+    uint64_t old_heard, old_sick;
+    uint64_t witnesses, with_neighbours;
     uint32_t severity[MONITOR_WORST_MAX];
 };
 
@@ -51,6 +56,21 @@ static struct monitor_sample count(const struct kept_reading *kept, struct count
     monitor_base_take(&counted->sent, &kept->reading);
     counted->sent_number = task->next_number;
     return sample;
+}
+
+/* Moves its slow requests to a sum of their own, if the plan judges them apart from errors. */
+static void split_slow(const struct walk *walk, struct monitor_sample *sample, uint64_t *sum)
+{
+    if (!walk->task->has_detail)
+        return;
+    *sum = usage_add(*sum, sample->slow);
+    sample->requests = sample->slow > sample->requests ? sample->slow : sample->requests;
+    sample->slow = 0;
+}
+
+static bool is_speaking(const struct walk *walk, const struct kept_reading *kept)
+{
+    return kept != NULL && walk->now_ms < kept->heard_ms + walk->silence_ms;
 }
 
 static bool miscounts(const struct walk *walk, const char *host)
@@ -107,7 +127,7 @@ static bool add_host(void *context, const char *host)
     struct kept_reading *kept = readings_find(walk->readings, host, task->artifact);
     struct monitor_sample sample = {.probe_reason = NO_SAMPLE};
     char problem[MONITOR_PROBLEM_BYTES];
-    const bool speaks = kept != NULL && walk->now_ms < kept->heard_ms + walk->silence_ms;
+    const bool speaks = is_speaking(walk, kept);
     const bool was_heard = kept != NULL && is_counted(&kept->own, task);
     if (speaks && is_elsewhere(walk, kept))
         return true;
@@ -128,6 +148,7 @@ static bool add_host(void *context, const char *host)
     if (miscounts(walk, host))
         sample = (struct monitor_sample){
             .probe_ok = true, .counts = true, .unmeasured = "label matchers need edged 0.4.0"};
+    split_slow(walk, &sample, &walk->out.sums.slow);
     const uint32_t severity = monitor_check_add(&task->settings, &walk->out.sums, &sample, problem);
     if (severity > 0)
         name_host(walk, host, severity, problem);
@@ -143,6 +164,30 @@ static bool add_heard(void *context, struct kept_reading *kept)
            add_host(context, kept->host);
 }
 
+static bool is_canary(const struct walk *walk, const char *host)
+{
+    return walk->task->canary != NULL && strcmp(walk->task->canary, host) == 0;
+}
+
+static void add_canary(struct walk *walk)
+{
+    const struct monitor_task *task = walk->task;
+    const struct kept_reading *kept = readings_find(walk->readings, task->canary, task->artifact);
+    if (!is_speaking(walk, kept) || !kept->reading.probe_ok || kept->unmeasured[0] != '\0')
+        return;
+    walk->out.sums.canary = (struct canary_check){
+        .host = task->canary,
+        .version = kept->version,
+        .process = span_hash(span_text(kept->process)) % MONITOR_COUNT_MAX + 1,
+        .total = monitor_reading_usage(&kept->reading),
+        .counts = kept->reading.counts,
+        .is_reversible = kept->reading.is_reversible,
+        .counters_id = kept->reading.counters_id,
+        .neighbours = view_monitor_count_neighbours(walk->view, task, task->canary, walk->time_ms),
+        .old_now.ms = COMMON_MS,
+        .old_before.ms = COMMON_MS};
+}
+
 /* --- hosts on the old version --- */
 
 static bool is_old(const struct walk *walk, const struct kept_reading *kept)
@@ -152,17 +197,54 @@ static bool is_old(const struct walk *walk, const struct kept_reading *kept)
     return is_elsewhere(walk, kept) && view_monitor_has_host(walk->view, walk->task->plan_id, kept->host);
 }
 
+/* A host that was sick before the plan doesn't count as sick, so that a fix can reach it. */
+static void add_witness(struct walk *walk, const struct kept_reading *kept)
+{
+    struct canary_check *canary = &walk->out.sums.canary;
+    const struct usage *before = &kept->before, lately = past_sum(&kept->past, LATELY_MS);
+    const bool fails =
+        before->requests >= USAGE_REQUESTS_MIN &&
+        release_is_burst((struct monitor_counts){lately.errors, lately.requests},
+                         release_limit_bps((struct monitor_counts){before->errors, before->requests}));
+    walk->old_heard++;
+    walk->old_sick += kept->was_healthy && (!kept->reading.probe_ok || fails);
+    if (canary->host != NULL && lately.ms > 0 && before->ms > 0) {
+        usage_combine(&canary->old_now, &lately);
+        usage_combine(&canary->old_before, before);
+    }
+    if (canary->neighbours > 0 && walk->witnesses < WITNESSES_MAX) {
+        walk->witnesses++;
+        walk->with_neighbours += view_monitor_count_neighbours(walk->view, walk->task, kept->host,
+                                                               walk->time_ms) >= canary->neighbours;
+    }
+}
+
+static void note_baseline(struct kept_reading *kept)
+{
+    kept->before = past_find_baseline(&kept->past, &kept->reading).usage;
+    const struct usage lately = past_sum(&kept->past, LATELY_MS);
+    const uint64_t limit_bps =
+        release_limit_bps((struct monitor_counts){kept->before.errors, kept->before.requests});
+    kept->was_healthy = kept->reading.probe_ok &&
+                        !release_is_burst((struct monitor_counts){lately.errors, lately.requests}, limit_bps);
+}
+
 static bool add_old(void *context, struct kept_reading *kept)
 {
     struct walk *walk = context;
     const struct monitor_task *task = walk->task;
     if (strcmp(kept->artifact, task->artifact) != 0 || !is_old(walk, kept) || miscounts(walk, kept->host))
         return true;
+    if (strcmp(kept->compared.plan_id, task->plan_id) != 0)
+        note_baseline(kept);
+    if (task->has_detail && is_speaking(walk, kept) && !is_canary(walk, kept->host))
+        add_witness(walk, kept);
     if (!is_counted(&kept->compared, task)) {
         enter(kept, &kept->compared, task);
         monitor_base_take(&kept->compared.base, &kept->reading); /* its process began before the watch */
     }
-    const struct monitor_sample sample = count(kept, &kept->compared, task);
+    struct monitor_sample sample = count(kept, &kept->compared, task);
+    split_slow(walk, &sample, &walk->out.sums.old_slow);
     monitor_check_add_old(&walk->out.sums, &sample);
     walk->out.sums.old_hosts += task->is_guarded;
     return walk->out.sums.old_hosts < MONITOR_GUARDED_HOSTS_MAX;
@@ -185,7 +267,12 @@ struct gathering gather(struct readings *readings, struct view *view, const stru
         readings_each(readings, add_heard, &walk);
     else
         view_monitor_hosts(view, task, add_host, &walk);
+    if (task->canary != NULL)
+        add_canary(&walk);
     if (walk.knows_more && (task->previous_version != NULL || task->is_guarded))
         readings_each(readings, add_old, &walk);
+    walk.out.sums.is_old_sick = 2 * walk.old_sick > walk.old_heard;
+    if (2 * walk.with_neighbours > walk.witnesses)
+        walk.out.sums.canary.neighbours = 0;
     return walk.out;
 }

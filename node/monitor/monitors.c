@@ -12,6 +12,7 @@
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/view/view.h"
 #include "node/client/client.h"
+#include "node/monitor/aftercare.h"
 #include "node/monitor/gather.h"
 #include "node/monitor/prometheus.h"
 #include "node/monitor/watched.h"
@@ -45,6 +46,7 @@ struct monitors {
     bool proposing;
     char plan_id[NAME_BYTES_MAX + 1]; /* the command under way is about */
     uint64_t look_ms;
+    struct aftercare aftercare;
     uint64_t idle_index; /* of the state at the last look, if no plan needed a monitor then; else 0 */
     char after[NAME_BYTES_MAX +
                1]; /* the plan that was looked at last; one that is refused holds up no other */
@@ -134,17 +136,21 @@ static bool check(struct monitors *self, struct view *view, const struct monitor
     if (time_ms < task->next_ms)
         return false;
     const bool asks_prometheus = task->prometheus.errors != NULL;
-    struct gathering found = {0};
+    struct monitor_check counted = {0};
     if (asks_prometheus &&
-        (task->hosts == 0 || !prometheus_gather(self->prometheus, view, task, arena, &found.sums)))
+        (task->hosts == 0 || !prometheus_gather(self->prometheus, view, task, arena, &counted)))
         return false;
-    if (!asks_prometheus)
-        found = gather(self->readings, view, task, clock_now_ms(&self->service->clock),
-                       self->led_ms + SETTLE_MS, time_ms, arena);
+    struct gathering found = gather(self->readings, view, task, clock_now_ms(&self->service->clock),
+                                    self->led_ms + SETTLE_MS, time_ms, arena);
     if (!asks_prometheus && is_too_early(self, task, &found)) { /* looking at all hosts costs something */
         const uint64_t pause_ms = task->settings.fast_interval_ms / 8;
         self->look_ms += pause_ms < WAIT_MS_MAX ? pause_ms : WAIT_MS_MAX;
         return false;
+    }
+    if (asks_prometheus) { /* agents still see health, neighbours and leaks */
+        counted.canary = found.sums.canary;
+        counted.is_old_sick = found.sums.is_old_sick;
+        found.sums = counted;
     }
     const struct monitor_report body = {
         .plan_id = task->plan_id, .watch = task->watch, .number = task->next_number, .sums = found.sums};
@@ -179,6 +185,16 @@ static void look(struct monitors *self, struct view *view, struct arena *arena)
         self->after[0] = '\0';
 }
 
+static void look_after_completed(struct monitors *self, struct view *view, uint64_t now_ms,
+                                 struct arena *arena)
+{
+    struct regression_report body;
+    if (!self->proposing && aftercare_look(&self->aftercare, self->readings, view, now_ms,
+                                           consensus_time_ms(self->service->consensus), arena, &body))
+        propose(self, &(struct monitor_task){.plan_id = body.plan_id},
+                OWN_COMMAND(monitor_regression_command, body), on_checked);
+}
+
 static void lead(struct monitors *self, uint64_t now_ms)
 {
     struct service *service = self->service;
@@ -199,6 +215,7 @@ static void lead(struct monitors *self, uint64_t now_ms)
     look(self, view, &arena);
     if (!from_first && self->after[0] == '\0')
         look(self, view, &arena);
+    look_after_completed(self, view, now_ms, &arena);
     state_view_close(service->state, view);
     arena_done(&arena);
 }
@@ -286,6 +303,14 @@ bool monitor_hear(struct monitors *self, const char *host, const char *artifact,
     const bool beside = !watched_has(self->watched, artifact, reading->version);
     return readings_hear(self->readings, &whole, from_zero, beside,
                          now_ms > reading->age_ms ? now_ms - reading->age_ms : 0);
+}
+
+struct baseline monitor_find_baseline(struct monitors *self, const char *host, const char *artifact,
+                                      const struct monitor_reading *reading)
+{
+    static const struct past none;
+    const struct kept_reading *kept = readings_find(self->readings, host, artifact);
+    return past_find_baseline(kept != NULL ? &kept->past : &none, reading);
 }
 
 static bool find_artifact(struct operation *operation, const char *plan_id, struct arena *arena,

@@ -26,6 +26,9 @@ void monitors_turn(struct monitors *self);
  * @return false: a newer one is there, or there is no room */
 bool monitor_hear(struct monitors *self, const char *host, const char *artifact,
                   const struct monitor_reading *reading);
+/** The last minutes of the worker whose reading was just heard. */
+struct baseline monitor_find_baseline(struct monitors *self, const char *host, const char *artifact,
+                                      const struct monitor_reading *reading);
 /** POST /v1/rollouts/{plan_id}/samples, and the same between nodes: many at once. */
 void monitor_sample_run(struct operation *operation);
 void monitor_readings_run(struct operation *operation);

@@ -67,6 +67,7 @@ static void keep(struct kept_reading *kept, const struct monitor_reading *readin
     kept->reading.unmeasured = copy(kept->unmeasured, reading->unmeasured);
     kept->heard_ms = now_ms;
     kept->news = true;
+    past_add(&kept->past, reading, now_ms);
 }
 
 bool readings_overflow(const struct readings *self, uint64_t now_ms)

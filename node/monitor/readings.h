@@ -5,6 +5,7 @@
 #pragma once
 
 #include "fsm/rollout/health/monitor_reading.h"
+#include "node/monitor/past.h"
 
 #define READINGS_MAX     20000u  /* hosts times artifacts; the next new one is ignored */
 #define READINGS_KEEP_MS 600000u /* one that wasn't heard of for so long goes */
@@ -28,6 +29,9 @@ struct kept_reading {
     bool news;               /* the leader hasn't heard it */
     struct counted own;      /* in the watch of the version that it runs, */
     struct counted compared; /* and in that of a newer one */
+    struct usage before;     /* its baseline when that plan began, */
+    bool was_healthy;        /* and its health */
+    struct past past;
 };
 
 struct readings *readings_open(void);

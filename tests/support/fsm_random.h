@@ -374,6 +374,12 @@ FIXTURE_FN const char *random_monitor(struct fsm_random *r, char *json, size_t b
         snprintf(json, bytes, "{\"plan_id\": \"p%u\", \"reason\": \"r\"}", plan);
         return PICK(a.d[3], "monitor.stop", "monitor.acknowledge", "monitor.acknowledge");
     }
+    if (r->level >= 5 && a.d[2] % 16 == 15) {
+        snprintf(json, bytes,
+                 "{\"plan_id\": \"p%u\", \"failing\": %u, \"hosts\": 3, \"errors\": %u, \"requests\": 100}",
+                 plan, a.d[3] % 3, errors);
+        return "monitor.regression";
+    }
     if (a.d[2] % 8 < 3) {
         r->watched_plan = a.d[1] % 12;
         snprintf(json, bytes,

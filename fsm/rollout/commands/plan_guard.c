@@ -100,6 +100,7 @@ bool plan_guard_make(struct apply *apply, struct reader reader, const struct pla
     gates[1] = (struct plan_gate){.kind = GATE_MANUAL};
     plan->guard.score.ceiling_bps = given.error_rate_bps;
     plan->guard.spec = *spec;
+    plan->guard.score.detail.applies = apply->level >= LEVEL_5;
     plan->guard.score.counts = spec->prometheus.errors != NULL;
     plan->stage_count = GUARD_STAGES;
     plan->stages = arena_new(plan->arena, GUARD_STAGES * sizeof *plan->stages);

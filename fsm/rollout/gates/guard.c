@@ -136,7 +136,9 @@ enum plan_blocker guard_find_blocker(const struct plan *plan)
     static const enum plan_blocker doubts[DOUBT_COUNT] = {[DOUBT_UNMEASURED] = BLOCKER_UNMEASURED,
                                                           [DOUBT_NO_REQUESTS] = BLOCKER_NO_REQUESTS,
                                                           [DOUBT_UNDECIDED] = BLOCKER_UNDECIDED,
-                                                          [DOUBT_NO_BASELINE] = BLOCKER_NO_BASELINE};
+                                                          [DOUBT_NO_BASELINE] = BLOCKER_NO_BASELINE,
+                                                          [DOUBT_SIGN] = BLOCKER_SIGN,
+                                                          [DOUBT_OLD_SICK] = BLOCKER_OLD_SICK};
     if (!plan_is_guarded(plan) || plan->phase != PLAN_ACTIVE || plan_halted(plan) || plan_is_frozen(plan) ||
         plan->guard.harm != NULL)
         return BLOCKER_NONE;
@@ -155,6 +157,17 @@ enum plan_blocker guard_find_blocker(const struct plan *plan)
         has_enough_hosts(plan, &sum, sum.reached))
         return BLOCKER_NONE;
     return guard_count_scope(plan) == 0 ? BLOCKER_EMPTY_SCOPE : BLOCKER_HOSTS_UNAVAILABLE;
+}
+
+bool guard_may_cross_check(const struct plan *plan)
+{
+    return !plan->artifact.no_rollback && plan->one_per == NULL && !plan_is_frozen(plan) &&
+           guard_count_live(plan) > 1;
+}
+
+bool guard_sends_back(const struct plan *plan, const char *host_id)
+{
+    return signs_send_back(&plan->guard.score.detail.signs, host_id) && !plan_phase_terminal(plan->phase);
 }
 
 const char *guard_find_wait(const struct plan *plan)

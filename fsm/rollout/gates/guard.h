@@ -31,6 +31,10 @@ bool guard_stage_is_filled(const struct plan *plan);
 bool guard_stage_is_empty(const struct plan *plan);
 /** Does the open stage need an approval that it doesn't have? An omitted stage keeps its approval. */
 bool guard_lacks_approval(const struct plan *plan);
+/** May its canary be switched twice more (health/signs.h)? */
+bool guard_may_cross_check(const struct plan *plan);
+/** Should this host run the old version now, for a cross-check? */
+bool guard_sends_back(const struct plan *plan, const char *host_id);
 /** Why it waits for a person; NULL: it doesn't, or isn't guarded. */
 const char *guard_find_wait(const struct plan *plan);
 /** When its guard needs a tick; 0: never. */

@@ -45,6 +45,14 @@ static const struct field check_fields[] = {
            .level = LEVEL_4),
     ROW_AS(monitor_check, before.requests, "requests_before", FIELD_U64, .max = MONITOR_COUNT_MAX,
            .level = LEVEL_4),
+    ROW(monitor_check, slow, FIELD_U64, .max = MONITOR_COUNT_MAX, .level = LEVEL_5),
+    ROW(monitor_check, old_slow, FIELD_U64, .max = MONITOR_COUNT_MAX, .level = LEVEL_5),
+    ROW(monitor_check, is_old_sick, FIELD_BOOL, .level = LEVEL_5),
+    ROW_AS(monitor_check, recent.errors, "recent_errors", FIELD_U64, .max = MONITOR_COUNT_MAX,
+           .level = LEVEL_5),
+    ROW_AS(monitor_check, recent.requests, "recent_requests", FIELD_U64, .max = MONITOR_COUNT_MAX,
+           .level = LEVEL_5),
+    ROW(monitor_check, canary, FIELD_STRUCT, .schema = &canary_check_schema, .level = LEVEL_5),
 };
 const struct schema monitor_check_schema = SCHEMA("monitor sums", struct monitor_check, check_fields);
 

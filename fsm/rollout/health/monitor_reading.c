@@ -36,10 +36,20 @@ static const struct field reading_fields[] = {
 const struct schema monitor_reading_schema =
     SCHEMA("monitor reading", struct monitor_reading, reading_fields);
 
+#define FROM_AGENT(member, text)                                                                             \
+    ROW(monitor_reading, member, FIELD_U64, .max = MONITOR_COUNT_MAX, .omit_empty = true, .help = (text))
 static const struct field heard_fields[] = {
     ROW(monitor_reading, artifact, FIELD_NAME, .required = true),
     READING_ROWS,
     COUNTER(age_ms, "since the other node heard it"),
+    FROM_AGENT(counted_ms, "the time that its counters cover"),
+    FROM_AGENT(refused, "requests that were answered with 4xx"),
+    FROM_AGENT(timed, "requests whose duration is known"),
+    FROM_AGENT(latency_ms, "the sum of those durations"),
+    FROM_AGENT(cpu_ms, "of all its processes"),
+    FROM_AGENT(counters_id, "differs if requests are counted in another way"),
+    ROW(monitor_reading, is_reversible, FIELD_BOOL, .omit_empty = true,
+        .help = "it may be switched for a cross-check"),
 };
 const struct schema monitor_heard_schema = SCHEMA("heard reading", struct monitor_reading, heard_fields);
 static const struct field readings_fields[] = {
@@ -52,6 +62,10 @@ const struct schema monitor_readings_schema =
 
 void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
 {
+    if (level >= LEVEL_5)
+        return;
+    self->counted_ms = self->refused = self->timed = self->latency_ms = self->cpu_ms = self->counters_id = 0;
+    self->is_reversible = false;
     if (level >= LEVEL_3)
         return;
     self->version = self->unmeasured = NULL;
@@ -62,6 +76,20 @@ void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
 struct monitor_counts monitor_reading_counts(const struct monitor_reading *self)
 {
     return (struct monitor_counts){self->slow > self->errors ? self->slow : self->errors, self->requests};
+}
+
+struct usage monitor_reading_usage(const struct monitor_reading *self)
+{
+    return (struct usage){.ms = self->counted_ms,
+                          .requests = self->requests,
+                          .errors = self->errors,
+                          .slow = self->slow,
+                          .refused = self->refused,
+                          .timed = self->timed,
+                          .latency_ms = self->latency_ms,
+                          .cpu_ms = self->cpu_ms,
+                          .memory_mb = self->memory_mb,
+                          .files = self->fd_used};
 }
 
 void monitor_base_take(struct monitor_base *self, const struct monitor_reading *reading)

@@ -24,6 +24,10 @@ struct monitor_reading {
     bool counts;              /* it counts requests */
     uint64_t slow;            /* requests that took too long; they may have failed, too */
     const char *unmeasured;   /* why its counters can't be read; NULL: they can, or there are none */
+    /* Since level 5; see struct usage and struct baseline: */
+    uint64_t counted_ms, refused, timed, latency_ms, cpu_ms;
+    uint64_t counters_id;
+    bool is_reversible;
 };
 struct monitor_readings {
     struct monitor_reading *readings;
@@ -37,6 +41,8 @@ void monitor_reading_limit(struct monitor_reading *self, uint32_t level);
 
 /** Its counters, with slow requests as errors. */
 struct monitor_counts monitor_reading_counts(const struct monitor_reading *self);
+
+struct usage monitor_reading_usage(const struct monitor_reading *self);
 
 /** What a reading counts from. */
 struct monitor_base {

@@ -33,6 +33,7 @@
 #include "base/levels.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_score.h"
+#include "fsm/rollout/health/signs.h"
 
 #define MONITOR_WINDOW_MAX 60u
 #define MONITOR_WORST_MAX  5u      /* hosts that a check names */
@@ -110,6 +111,11 @@ struct monitor_check {
     struct monitor_counts old;    /* of hosts on the old version, in the same time */
     uint64_t old_hosts;           /* how many those are; only for a guarded plan */
     struct monitor_counts before; /* of the hosts on the new version, before the plan; only from Prometheus */
+    /* For guarded plans since level 5, whose errors leave slow requests out: */
+    uint64_t slow, old_slow;
+    bool is_old_sick; /* most hosts on the old version have become unhealthy or fail their requests */
+    struct monitor_counts recent; /* the last minutes of `before` */
+    struct canary_check canary;
 };
 
 /** One check as the window keeps it. */

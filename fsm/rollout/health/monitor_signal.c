@@ -2,8 +2,11 @@
 
 #include "base/check.h"
 
-const char *const signal_kind_names[SIGNAL_KINDS_STORED] = {"error_rate_bps", "error_ceiling_bps",
-                                                            "probe_failures"};
+const char *const signal_kind_names[SIGNAL_KINDS_STORED] = {
+    "error_rate_bps",          "error_ceiling_bps",  "probe_failures",
+    "slow_rate_bps",           "error_bursts",       "refused_rate_bps",
+    "good_answers_per_minute", "failing_neighbours", "latency_us",
+    "cpu_per_request_us",      "memory_mb",          "open_files"};
 const char *const signal_verdict_names[SIGNAL_VERDICTS] = {"unknown", "fine", "suspect", "exceeded"};
 const char *const signal_action_names[SIGNAL_ACTIONS] = {"none", "wait", "pause", "rollback"};
 
@@ -30,7 +33,10 @@ enum monitor_decision signals_decide(const struct monitor_signals *self)
     enum signal_action strongest = SIGNAL_NO_ACTION;
     for (size_t i = 0; i < self->count; i++) {
         const struct monitor_signal *signal = &self->all[i];
-        const bool delays = signal->verdict == SIGNAL_SUSPECT && signal->kind != SIGNAL_ERROR_CEILING;
+        const bool is_early =
+            signal->kind >= SIGNAL_BURSTS && signal->kind <= SIGNAL_FILES; /* it holds, but pages no one */
+        const bool delays =
+            signal->verdict == SIGNAL_SUSPECT && signal->kind != SIGNAL_ERROR_CEILING && !is_early;
         const enum signal_action action = signal->verdict == SIGNAL_EXCEEDED ? signal->action
                                           : delays                           ? SIGNAL_WAITS
                                                                              : SIGNAL_NO_ACTION;

@@ -5,12 +5,22 @@
 #include "fsm/rollout/health/release_score.h"
 
 #define SIGNAL_NO_VALUE UINT64_MAX
-#define SIGNALS_MAX     5u
+#define SIGNALS_MAX     12u
 
 enum signal_kind {
     SIGNAL_ERROR_RATE,     /* in basis points */
     SIGNAL_ERROR_CEILING,  /* the same rate, against a guarded plan's fixed limit */
     SIGNAL_PROBE_FAILURES, /* checks in a row */
+    SIGNAL_SLOW_RATE,
+    SIGNAL_BURSTS,
+    /* Of the canary (signs.h): */
+    SIGNAL_REFUSED_RATE,
+    SIGNAL_GOOD_ANSWERS, /* its limit is the lowest value that is allowed */
+    SIGNAL_NEIGHBOURS,
+    SIGNAL_LATENCY,
+    SIGNAL_CPU,
+    SIGNAL_MEMORY,
+    SIGNAL_FILES,
     /* Numbers of hosts. A watch doesn't store them, so they exist only while it takes a check: */
     SIGNAL_CRITICAL_HOSTS,
     SIGNAL_FAILING_HOSTS,

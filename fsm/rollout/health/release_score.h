@@ -1,7 +1,9 @@
 /* Judges the error rate of a guarded release against the old version's. Pure and in integers.
  *
  * The limit is twice the baseline plus one percentage point. Each check adds its errors above that limit to a score, but moves
- * it by at most 2, so that one burst can't roll a release back. The score is carried from stage to stage. */
+ * it by at most 2, so that one burst can't roll a release back. The score is carried from stage to stage.
+ *
+ * Plans that were created at level 5 also have a score for slow requests, count bursts, and wait for sick old hosts and for signs.h. */
 #pragma once
 
 #include "fsm/rollout/health/monitor_rule.h"
@@ -14,8 +16,26 @@ enum release_doubt {
     DOUBT_NO_REQUESTS,
     DOUBT_UNDECIDED,
     DOUBT_NO_BASELINE,
+    DOUBT_SIGN,
+    DOUBT_OLD_SICK,
     DOUBT_COUNT
 };
+
+/** The part of a score that level 5 adds. */
+struct release_detail {
+    bool applies;
+    struct usage recent;          /* the last minutes of the old version on the updated hosts */
+    struct monitor_counts beside; /* hosts on the old version, during the plan */
+    uint64_t slow, slow_points;
+    uint64_t slow_bps, slow_limit_bps; /* at the last check */
+    uint64_t bursts, burst_ms;         /* separate ones, and when the last was seen */
+    bool is_in_burst;
+    bool accepts_old_sick; /* a person has passed a stage despite them */
+    uint64_t old_sick_ms;  /* since when most old hosts are sick; 0: they aren't */
+    uint64_t excused_ms;   /* until when that explains unhealthy workers of the new version */
+    struct signs signs;
+};
+extern const struct schema release_detail_schema;
 
 struct release_score {
     bool counts;                  /* the new version counts requests; else health alone judges it */
@@ -26,12 +46,31 @@ struct release_score {
     uint64_t doubt;               /* enum release_doubt: why a person has to decide */
     uint64_t ceiling_bps;         /* a fixed second limit, which can roll back but never delays; 0: none */
     uint64_t ceiling_points;      /* its own score */
+    struct release_detail detail;
 };
+
+uint64_t release_rate_bps(struct monitor_counts counts);
+/** The limit that follows from a baseline. */
+uint64_t release_limit_bps(struct monitor_counts baseline);
+/** Are there five errors more than the limit allows? A burst also fails a tenth of the requests. */
+bool release_is_excess(struct monitor_counts counts, uint64_t limit_bps);
+bool release_is_burst(struct monitor_counts counts, uint64_t limit_bps);
 
 /** Those of a watch with this period; not resolved. */
 struct monitor_settings release_score_settings(uint64_t prove_seconds);
+/** For signs_take(), which sees each check first. */
+struct signs_setting release_score_setting(const struct release_score *self,
+                                           const struct monitor_watch *watch,
+                                           const struct monitor_check *check, uint64_t now_ms,
+                                           bool may_cross_check);
 /** Like monitor_watch_take(). The watch passes, stops passing, or ends in a rollback. */
 bool release_score_take(struct release_score *self, struct monitor_watch *watch, uint64_t number,
                         uint64_t now_ms, const struct monitor_check *check, struct arena *arena);
 /** What is known of the new version's requests, as a clause. */
 const char *release_score_say(const struct release_score *self, struct arena *arena);
+/** Why the stage is held apart from its errors, as a clause; NULL: it isn't. */
+const char *release_score_say_hold(const struct release_score *self, struct arena *arena);
+/** A stage after the first opens. @param is_forced  a person has passed the last one, and so accepts what it has shown */
+void release_score_next_stage(struct release_score *self, bool is_forced);
+/** The limit on errors once the plan has completed. */
+uint64_t release_score_final_limit_bps(const struct release_score *self);

@@ -42,11 +42,18 @@ bool guard_host_is_available(const struct apply *apply, const struct seats *seat
 }
 
 /* Before a host has a flag change, only the plan knows its readers. */
+static const struct host_artifact *find_judged(const struct seats *seats, const struct plan *plan,
+                                               struct host_artifact *change)
+{
+    *change = (struct host_artifact){
+        .told = {.files = true, .readers = plan->flags.readers, .reader_count = plan->flags.reader_count}};
+    return plan_stages_flags(plan) ? change : seats->row;
+}
+
 static void count_requests(const struct seats *seats, const struct plan *plan, struct monitor_counts *sum)
 {
-    const struct host_artifact change = {
-        .told = {.files = true, .readers = plan->flags.readers, .reader_count = plan->flags.reader_count}};
-    (void)evidence_count_requests(&seats->host, plan_stages_flags(plan) ? &change : seats->row, sum);
+    struct host_artifact change;
+    (void)evidence_count_requests(&seats->host, find_judged(seats, plan, &change), sum);
 }
 
 /* In which search for a canary the host is good enough. */
@@ -77,6 +84,22 @@ static void set_called(struct apply *apply, struct seat *seat, bool called)
     seat->node.answers = seat->changed = true;
 }
 
+/* A cross-check takes the canary to exactly the version that it ran, or nowhere. */
+void guard_check_way_back(struct seats *seats, struct seat *seat)
+{
+    struct signs *signs = &seat->plan->guard.score.detail.signs;
+    const struct host_artifact *row = seats->row;
+    if (!guard_sends_back(seat->plan, seats->host.host_id))
+        return;
+    const struct wanted wanted = wanted_version(seats->plans, seats->count, &seats->is, false);
+    if (row != NULL && version_same(wanted.version, signs->old_version) &&
+        host_end_of(row, &row->told) != HOST_GAVE_UP)
+        return;
+    signs->cross_check = CROSS_ABANDONED;
+    seat->changed = true;
+    seat_look(seats, seat);
+}
+
 void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *seat)
 {
     if (seat->node.state != NODE_OFFERED || seat->node.ran || seats->row == NULL ||
@@ -87,9 +110,38 @@ void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *sea
     seat_look(seats, seat);
 }
 
+/* A withdrawn version is no baseline. */
+static void take_baseline(const struct apply *apply, const struct seats *seats, struct plan *plan)
+{
+    struct release_detail *detail = &plan->guard.score.detail;
+    struct host_artifact change;
+    const struct host_artifact *row = find_judged(seats, plan, &change);
+    if (plan->current == 0)
+        detail->signs = (struct signs){.host = NULL};
+    if (row == NULL ||
+        (detail->applies && seats->is.on != NULL && wanted_adrift(seats->plans, seats->count, &seats->is)))
+        return;
+    count_requests(seats, plan, &plan->guard.score.before);
+    if (!detail->applies)
+        return;
+    const struct baseline baseline = evidence_find_baseline(&seats->host, row);
+    usage_extend(&detail->recent, &baseline.usage);
+    if (plan->current > 0 || baseline.usage.ms == 0 || version_same(plan->artifact.version, HOST_NO_VERSION))
+        return;
+    const bool has_versions = !plan_stages_flags(plan) && seats->is.on != NULL;
+    detail->signs =
+        (struct signs){.host = arena_printf(plan->arena, "%s", seats->host.host_id),
+                       .old_version = has_versions ? arena_printf(plan->arena, "%s", seats->is.on) : NULL,
+                       .new_version = has_versions ? plan->artifact.version : NULL,
+                       .baseline = baseline,
+                       .neighbours = evidence_count_neighbours(&seats->host, row, apply->time_ms,
+                                                               plan->monitor.settings.interval_ms),
+                       .step_ms = apply->time_ms};
+}
+
 static void begin_turn(const struct apply *apply, const struct seats *seats, struct plan *plan)
 {
-    count_requests(seats, plan, &plan->guard.score.before);
+    take_baseline(apply, seats, plan);
     if (plan->current > 0)
         return;
     if (plan_stages_flags(plan))
@@ -146,9 +198,9 @@ bool guard_call_host(struct slots *slots, struct seat *seat)
 
 /* --- harm --- */
 
-static const char *find_failure(const struct apply *apply, const struct seats *seats,
-                                const struct plan_node *node)
+static const char *find_failure(const struct apply *apply, const struct seats *seats, const struct seat *seat)
 {
+    const struct plan_node *node = &seat->node;
     if (node->state == NODE_FAILED && node->failed_ms != 0)
         return text_given(node->detail) ? node->detail : "its agent gave up";
     if (node->exposed && version_same(seats->row->version, seats->is.on) &&
@@ -156,7 +208,8 @@ static const char *find_failure(const struct apply *apply, const struct seats *s
         return text_given(seats->row->told.detail) ? seats->row->told.detail
                                                    : "its agent gave up"; /* and couldn't go back */
     return node->state == NODE_ACTIVATED && node->exposed
-               ? evidence_of_harm(seats->row, apply->time_ms, apply->arena)
+               ? evidence_of_harm(seats->row, apply->time_ms, seat->plan->guard.score.detail.excused_ms,
+                                  apply->arena)
                : NULL;
 }
 
@@ -176,7 +229,7 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct plan *plan = seat->plan;
     struct plan_guard *guard = &plan->guard;
     struct plan_node *node = &seat->node;
-    const char *failure = find_failure(apply, seats, node);
+    const char *failure = find_failure(apply, seats, seat);
     struct monitor_counts counted = {0};
     plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
     guard->has_started |= node->exposed;

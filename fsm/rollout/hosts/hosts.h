@@ -15,6 +15,8 @@ struct slots;
 
 /** Takes the turn from a host that can't begin, so that the hosts of one window don't all switch when it opens. */
 void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *seat);
+/** Ends a cross-check for which the canary can't run its old version. */
+void guard_check_way_back(struct seats *seats, struct seat *seat);
 /** Calls a waiting host if there is room. @return whether it has answered, and gets its offer now */
 bool guard_call_host(struct slots *slots, struct seat *seat);
 /** May a waiting host be called? */

@@ -303,6 +303,13 @@ static bool is_on_record(const struct party *self, const char *version)
     return false;
 }
 
+static bool has_abandoned_cross_check(const struct party *self)
+{
+    const struct seat *seat = seat_of(&self->seats, self->wanted.by);
+    return seat != NULL && is_guarded(seat) && seat->node.stage == 0 &&
+           seat->plan->guard.score.detail.signs.cross_check == CROSS_ABANDONED;
+}
+
 /* The host goes on with what it runs. Nobody is to see it as lacking a version that isn't offered any more, or that it has left
  * and that was taken back since. */
 static void renew_offer(struct party *self)
@@ -311,7 +318,7 @@ static void renew_offer(struct party *self)
     const struct wanted *wanted = &self->wanted;
     const bool is_well = wanted->version != NULL && version_same(row->told.version, wanted->version);
     const struct wanted_plan *plan = decider(self, row->version);
-    if (host_end_of(row, &row->told) == HOST_UNDECIDED ||
+    if (host_end_of(row, &row->told) == HOST_UNDECIDED || (is_well && has_abandoned_cross_check(self)) ||
         (plan != NULL && wanted_taken_back(plan) && (is_well || wanted->version == NULL))) {
         (void)host_offer(self->apply, self->seats.host.host_id, self->artifact,
                          is_well ? wanted->version : NULL, is_well ? wanted->by->plan_id : NULL,
@@ -656,8 +663,10 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
     date_failures(&party);
     stay(&party);
     for (uint32_t i = 0; i < count; i++)
-        if (is_guarded(&party.seats.all[i]))
+        if (is_guarded(&party.seats.all[i])) {
             guard_defer_host(apply, &party.seats, &party.seats.all[i]);
+            guard_check_way_back(&party.seats, &party.seats.all[i]);
+        }
     decide(&party);
     give_turn(&party);
     offer(&party);

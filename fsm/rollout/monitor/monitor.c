@@ -133,6 +133,23 @@ static void answer_check(struct apply *apply, const struct monitor *self, bool t
     value_text(body, "activated_switch", switched);
 }
 
+static void take_signs(struct apply *apply, struct plan *plan, const struct monitor_watch *watch,
+                       const struct monitor_check *sums)
+{
+    struct signs *signs = &plan->guard.score.detail.signs;
+    const bool was_back = guard_sends_back(plan, signs->host);
+    signs_take(
+        signs, &sums->canary,
+        release_score_setting(&plan->guard.score, watch, sums, apply->time_ms, guard_may_cross_check(plan)));
+    if (was_back == guard_sends_back(plan, signs->host))
+        return;
+    plan_record(apply, plan, plan_current_stage_id(plan), EVENT_MONITOR_CROSS_CHECK, "watch",
+                signs_say(signs, apply->arena), "plan_id", plan->plan_id, "host_id", signs->host,
+                "to_version", was_back ? signs->new_version : signs->old_version, NULL);
+    plan->revision++; /* its hosts are compared again */
+    plan_move(apply, plan);
+}
+
 /* A stage's time runs from its latest activation, also if it had passed before that. */
 static bool take_guarded_check(struct apply *apply, struct plan *plan, struct monitor *self,
                                const struct monitor_report *request)
@@ -141,6 +158,8 @@ static bool take_guarded_check(struct apply *apply, struct plan *plan, struct mo
         self->watch.from_ms = apply->time_ms;
     else if (plan->moved_ms > self->watch.from_ms)
         self->watch.from_ms = plan->moved_ms;
+    if (monitor_watch_goes_on(&self->watch) && request->number == self->watch.checks + 1)
+        take_signs(apply, plan, &self->watch, &request->sums);
     if (!release_score_take(&plan->guard.score, &self->watch, request->number, apply->time_ms, &request->sums,
                             apply->arena))
         return false;
@@ -266,7 +285,9 @@ bool monitor_awaits_person(struct reader reader, const struct plan *plan, const 
     if (!monitor_current(reader, plan, self))
         return false;
     if (plan_is_guarded(plan))
-        return (guard_find_blocker(plan) != BLOCKER_NONE || plan->stuck_recorded) && plan->guard.harm == NULL;
+        return (guard_find_blocker(plan) != BLOCKER_NONE || plan->stuck_recorded ||
+                plan->guard.score.detail.old_sick_ms != 0) &&
+               plan->guard.harm == NULL;
     const enum plan_blocker blocker = watch_find_blocker(&self->watch, (struct state_time){now_ms});
     return !self->acknowledged && blocker != BLOCKER_NONE && blocker != BLOCKER_MONITOR_STOPPED;
 }

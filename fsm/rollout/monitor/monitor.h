@@ -38,6 +38,11 @@ struct monitor_report { /* monitor.check */
 struct monitor_request { /* monitor.stop, monitor.acknowledge */
     const char *plan_id, *reason;
 };
+struct regression_report { /* monitor.regression */
+    const char *plan_id;
+    uint64_t failing, hosts;      /* none fails: it has recovered */
+    struct monitor_counts counts; /* of those that fail */
+};
 extern const struct schema monitor_start_schema, monitor_report_schema, monitor_request_schema;
 
 /* --- for code that shows or feeds it --- */

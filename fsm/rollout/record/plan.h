@@ -308,6 +308,13 @@ struct plan_monitor {
     uint64_t until_ms;                /* when its watch ends as planned; 0: none has begun */
 };
 
+/** Errors after a guarded plan has completed, as of when they were found. Since level 5 */
+struct plan_regression {
+    uint64_t failing, hosts; /* 0: there is none */
+    uint64_t error_rate_bps; /* on the failing hosts */
+    uint64_t wall_ms;
+};
+
 struct plan_guard {
     struct plan_guard_spec spec;
     struct release_score score;
@@ -321,6 +328,7 @@ struct plan_guard {
     uint64_t failures;  /* hosts on which it has failed */
     const char *harm;   /* why it is rolled back automatically; NULL: it isn't */
     bool wait_recorded; /* since it last moved, the trail has said that it waits for a person */
+    struct plan_regression regression;
 };
 
 #define PLAN_STAGE_NONE 0xffffu /* where a stage's index is meant: in no stage's target */

@@ -289,6 +289,15 @@ static const struct field plan_monitor_fields[] = {
 static const struct schema plan_monitor_schema =
     SCHEMA("plan monitor", struct plan_monitor, plan_monitor_fields);
 
+static const struct field regression_fields[] = {
+    ROW(plan_regression, failing, FIELD_U64),
+    ROW(plan_regression, hosts, FIELD_U64),
+    ROW(plan_regression, error_rate_bps, FIELD_U64),
+    ROW(plan_regression, wall_ms, FIELD_U64),
+};
+static const struct schema regression_schema =
+    SCHEMA("plan regression", struct plan_regression, regression_fields);
+
 static const struct field guard_fields[] = {
     ROW(plan_guard, spec, FIELD_STRUCT, .schema = &plan_guard_spec_schema),
     ROW_AS(plan_guard, score.counts, "counts", FIELD_BOOL),
@@ -311,6 +320,9 @@ static const struct field guard_fields[] = {
     ROW(plan_guard, has_completed, FIELD_BOOL),
     ROW_AS(plan_guard, score.ceiling_bps, "ceiling_bps", FIELD_U64, .max = MONITOR_BPS),
     ROW_AS(plan_guard, score.ceiling_points, "ceiling_points", FIELD_U64),
+    ROW_AS(plan_guard, score.detail, "detail", FIELD_STRUCT, .schema = &release_detail_schema,
+           .level = LEVEL_5),
+    ROW(plan_guard, regression, FIELD_STRUCT, .schema = &regression_schema, .level = LEVEL_5),
 };
 static const struct schema guard_schema = SCHEMA("guard record", struct plan_guard, guard_fields);
 

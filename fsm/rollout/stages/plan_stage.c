@@ -10,6 +10,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/aftercare_store.h"
 #include "fsm/rollout/storage/storage.h"
 
 /* --- phases and clocks --- */
@@ -68,10 +69,11 @@ static void guard_stage_opened(struct plan *plan)
     struct plan_guard *guard = &plan->guard;
     plan->stages[plan->current].spec.max_parallel = guard_pace(&guard->spec, guard_count_live(plan));
     guard->score.doubt = DOUBT_NONE;
-    if (plan->current == 0 || !plan->stages[plan->current - 1].forced)
+    if (plan->current == 0)
         return;
-    guard->score.points = 0;
-    if (guard->misses >= GUARD_MISSES_MAX)
+    const bool is_forced = plan->stages[plan->current - 1].forced;
+    release_score_next_stage(&guard->score, is_forced);
+    if (is_forced && guard->misses >= GUARD_MISSES_MAX)
         guard->misses = guard->look_ms = 0;
 }
 
@@ -161,6 +163,8 @@ static void leave_stage(struct apply *apply, struct plan *plan)
     }
     plan_enter(apply, plan, PLAN_EVENT_COMPLETE);
     plan->guard.has_completed = plan_is_guarded(plan);
+    if (plan->guard.score.detail.applies && plan->guard.score.counts && !plan_stages_flags(plan))
+        aftercare_file(apply, plan);
     plan_move(apply, plan);
     plan_tell_all_nodes(apply, plan);
     plan_record(apply, plan, NULL, plan_event_info(PLAN_EVENT_COMPLETE)->event_name, "complete", NULL,

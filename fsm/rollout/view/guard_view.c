@@ -36,6 +36,9 @@ static const char *say_wait(struct reader reader, const struct plan *plan, struc
     const enum plan_blocker wait = blockers_find_wait(plan, blockers & ~BLOCKED_BY(BLOCKER_DRAFT));
     if (wait == BLOCKER_HOSTS_DOWN || wait == BLOCKER_PARTNER_DOWN)
         return budget_say_stall(reader, plan, budget_find_stall(plan, now.wall_ms), arena);
+    const char *sign = wait == BLOCKER_SIGN ? signs_say(&plan->guard.score.detail.signs, arena) : NULL;
+    if (sign != NULL)
+        return arena_printf(arena, "%s: %s", blocker_rule(wait)->text, sign);
     return wait == BLOCKER_NONE ? NULL : blocker_rule(wait)->text;
 }
 
@@ -45,6 +48,9 @@ static const char *say_progress(struct reader reader, const struct plan *plan, s
     const uint64_t *state = stage->counts.state;
     if (stage->phase != STAGE_OPEN || guard_stage_is_empty(plan))
         return NULL;
+    const char *hold = release_score_say_hold(&plan->guard.score, arena);
+    if (hold != NULL)
+        return arena_printf(arena, "%s: %s", stage->spec.stage_id, hold);
     const char *canary =
         plan->current == 0 && state[NODE_OFFERED] + state[NODE_ACTIVATED] <= 1 ? plan->guard.canary : NULL;
     const char *retry = canary != NULL

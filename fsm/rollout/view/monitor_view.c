@@ -57,6 +57,8 @@ static void fill_task(struct view *view, struct arena *arena, const struct plan 
     out->plan_began_ms = plan->stages[0].opened_ms;
     out->has_served = plan->guard.score.seen.requests > 0;
     out->has_matchers = plan->guard.spec.has_matchers;
+    out->has_detail = plan->guard.score.detail.applies;
+    out->canary = plan->current == 0 ? plan->guard.score.detail.signs.host : NULL;
     if (out->is_guarded)
         out->stage = plan_exposed(plan) > MONITOR_GUARDED_HOSTS_MAX ? plan->current : PLAN_STAGE_NONE;
     if (monitor_read(view_reader(view), plan->plan_id, arena, &monitor) &&
@@ -209,6 +211,20 @@ bool view_monitor_host_is_switching(struct view *self, const char *host_id, cons
     const bool is_switching = row != NULL && evidence_is_switching(row);
     arena_done(&arena);
     return is_switching;
+}
+
+uint64_t view_monitor_count_neighbours(struct view *self, const struct monitor_task *task,
+                                       const char *host_id, uint64_t time_ms)
+{
+    struct host host;
+    struct arena arena;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read(view_reader(self), host_id, &arena, &host) ? host_artifact(&host, task->artifact) : NULL;
+    const uint64_t count =
+        row != NULL ? evidence_count_neighbours(&host, row, time_ms, task->settings.interval_ms) : 0;
+    arena_done(&arena);
+    return count;
 }
 
 enum error_code view_monitor_artifact(struct view *self, const char *plan_id, struct arena *arena,

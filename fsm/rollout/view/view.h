@@ -18,8 +18,10 @@ struct monitor_task {
     uint64_t hosts; /* that run the version */
     uint64_t watch; /* 0: none runs, and one has to begin */
     uint64_t began_ms;
-    bool is_guarded;   /* then only requests are counted: its plan judges health and silence */
-    bool has_matchers; /* see struct plan_guard_spec */
+    bool is_guarded;    /* then only requests are counted: its plan judges health and silence */
+    bool has_matchers;  /* see struct plan_guard_spec */
+    bool has_detail;    /* see struct release_detail */
+    const char *canary; /* whose signs are watched; NULL: none */
     struct plan_prometheus prometheus;
     uint64_t plan_began_ms; /* by the wall clock */
     bool has_served;        /* a check of this guarded plan has counted a request */
@@ -45,6 +47,9 @@ enum error_code view_monitor_artifact(struct view *self, const char *plan_id, st
                                       struct plan_artifact *out, struct error *error) MUST_USE;
 /** Is the host changing to another version of the artifact, or restarting it by order? */
 bool view_monitor_host_is_switching(struct view *self, const char *host_id, const char *artifact);
+/** See evidence_count_neighbours(). @param time_ms  the state's */
+uint64_t view_monitor_count_neighbours(struct view *self, const struct monitor_task *task,
+                                       const char *host_id, uint64_t time_ms);
 /** Is its agent older than 0.4.0? Those read most label matchers as a count of 0. */
 bool view_monitor_host_lacks_matchers(struct view *self, const char *host_id);
 /** Is the host in the plan's scope? Only for a guarded plan, which has all of those on record. */

@@ -57,6 +57,24 @@ static struct monitor_check make_check(const struct fleet *self, uint64_t ms)
                                   .old_hosts = traffic->hosts - self->reached};
 }
 
+/* Of the signs, made-up traffic can raise only that of good answers. */
+static void play_signs(struct fleet *self, const struct monitor_watch *watch, struct monitor_check *check,
+                       struct canary_check *canary)
+{
+    struct signs *signs = &self->score.detail.signs;
+    const uint64_t ms = watch->settings.interval_ms;
+    const bool is_back = signs_send_back(signs, canary->host);
+    const struct monitor_counts counted = is_back ? count_hosts(self, 0, 1, self->traffic->old_rate, ms)
+                                                  : (struct monitor_counts){check->errors, check->requests};
+    if (is_back)
+        check->errors = check->requests = 0;
+    canary->version = is_back ? signs->old_version : signs->new_version;
+    usage_extend(&canary->total,
+                 &(struct usage){.ms = ms, .requests = counted.requests, .errors = counted.errors});
+    signs_take(signs, canary,
+               release_score_setting(&self->score, watch, check, self->now_ms, self->traffic->hosts > 1));
+}
+
 static enum end play_stage(struct fleet *self, uint64_t quota, uint64_t pace)
 {
     struct monitor_settings settings = release_score_settings(RELEASE_PROVE_SECONDS);
@@ -64,13 +82,30 @@ static enum end play_stage(struct fleet *self, uint64_t quota, uint64_t pace)
     monitor_settings_resolve(&settings);
     monitor_counts_add(&self->score.before,
                        count_hosts(self, self->reached, quota, self->traffic->old_rate, BASELINE_MS));
+    const struct monitor_counts recent =
+        count_hosts(self, self->reached, quota, self->traffic->old_rate, settings.watch_ms);
+    const struct usage usage = {
+        .ms = settings.watch_ms, .requests = recent.requests, .errors = recent.errors};
+    struct release_detail *detail = &self->score.detail;
+    struct canary_check canary = {.host = "canary", .process = 1, .counts = true, .is_reversible = true};
+    usage_extend(&detail->recent, &usage);
+    if (self->reached > 0)
+        release_score_next_stage(&self->score, false);
+    else
+        detail->signs = (struct signs){
+            .host = canary.host,
+            .old_version = "old",
+            .new_version = "new",
+            .baseline = {.usage = usage, .fewest_good = MONITOR_COUNT_MAX, .is_reversible = true}};
     self->now_ms += (quota - self->reached + pace - 1) / pace * SWITCH_MS;
     self->reached = quota;
     monitor_watch_begin(&watch, &settings, self->now_ms, LEVEL_5);
     while (watch.phase == MONITOR_WATCHING && self->score.doubt == DOUBT_NONE) {
         self->now_ms += settings.interval_ms;
         watch.next_ms = self->now_ms;
-        const struct monitor_check check = make_check(self, settings.interval_ms);
+        struct monitor_check check = make_check(self, settings.interval_ms);
+        check.is_old_sick = release_is_burst(check.old, release_limit_bps(self->score.before));
+        play_signs(self, &watch, &check, &canary);
         (void)release_score_take(&self->score, &watch, watch.checks + 1, self->now_ms, &check, &self->arena);
     }
     return watch.phase == MONITOR_ROLLED_BACK ? ROLLED_BACK : watch.phase == MONITOR_PASSED ? PASSED : LEFT;
@@ -82,6 +117,7 @@ struct played release_odds_play(const struct traffic *traffic, uint64_t *seed)
     struct fleet self = {.traffic = traffic, .seed = seed, .hosts_seed = ~*seed, .now_ms = BASELINE_MS};
     const bool is_daily = traffic->is_noisy && traffic->outage_ms == 0;
     enum end end = PASSED;
+    self.score.detail.applies = true;
     self.outage_from_ms = is_daily ? (uint64_t)(draw(seed) * DAY_MS)
                                    : BASELINE_MS + (uint64_t)(draw(seed) * RELEASE_PROVE_SECONDS * 1000);
     self.outage_to_ms = self.outage_from_ms + (is_daily ? DAILY_OUTAGE_MS : traffic->outage_ms);

@@ -1,0 +1,80 @@
+/* Signs of harm on a canary that no error shows, and the cross-check that finds their cause. Pure and in integers. Since level 5.
+ *
+ * The canary is compared with its own baseline in steps. A step is one check, or as many as its traffic needs. Three steps in a row
+ * beyond a limit raise a sign. That alone never rolls back, because every restart looks like harm: caches are cold, and clients have
+ * moved. So the canary runs the old version for four steps, which gives a second baseline, and then the new one for six.
+ *
+ *   NOT_BEGUN -- a sign --> BACK -- four steps --> FORWARD -- the sign returns --> CONFIRMED
+ *                             `-- the old version doesn't come --> ABANDONED
+ *
+ * A sign that can't be cross-checked waits for a person, and so does a leak. */
+#pragma once
+
+#include "fsm/rollout/health/usage.h"
+
+enum sign_kind { SIGN_REFUSALS, SIGN_GOOD_ANSWERS, SIGN_NEIGHBOURS, SIGN_LATENCY, SIGN_CPU, SIGN_KINDS };
+enum leak_kind { LEAK_MEMORY, LEAK_FILES, LEAK_KINDS };
+enum cross_check { CROSS_NOT_BEGUN, CROSS_BACK, CROSS_FORWARD, CROSS_CONFIRMED, CROSS_ABANDONED };
+enum signs_verdict { SIGNS_CLEAR, SIGNS_HOLD, SIGNS_NEED_PERSON, SIGNS_ROLL_BACK };
+
+/** The canary's part of a check. */
+struct canary_check {
+    const char *host, *version; /* NULL: it has no fresh and healthy reading */
+    uint64_t process;           /* differs after each start */
+    struct usage total;         /* since then */
+    bool counts, is_reversible;
+    uint64_t counters_id;
+    uint64_t neighbours; /* other workers that fail there, unless they do on most old hosts too */
+    struct usage old_now, old_before; /* hosts on the old version: lately, and before the plan */
+};
+
+struct sign {
+    bool is_measured, is_raised;
+    bool has_caused_check; /* it was raised when the cross-check began */
+    bool was_unsteady;     /* the old version went beyond the limit, too */
+    uint64_t value, limit; /* at the last step */
+    uint64_t streak;
+    uint64_t first;                /* its value when the cross-check began */
+    uint64_t back_sum, back_steps; /* its values on the old version then */
+};
+
+struct leak {
+    uint64_t mark;    /* from which growth is counted */
+    uint64_t growing; /* steps for which it still counts as growing */
+};
+
+struct signs {
+    const char *host;                      /* NULL: there is no baseline */
+    const char *old_version, *new_version; /* NULL: it is a flag change */
+    struct baseline baseline;
+    uint64_t neighbours; /* that were failing before */
+    uint64_t process;
+    struct usage total;          /* at the last step, */
+    uint64_t step_ms;            /* and when that was */
+    uint64_t cross_check, steps; /* enum cross_check, and the steps since it last changed */
+    uint64_t watched_ms;         /* the time of these steps */
+    bool is_stalled;             /* a step is long overdue */
+    bool has_leaked_long;
+    bool is_over; /* the canary's stage is */
+    struct sign all[SIGN_KINDS];
+    struct leak leaks[LEAK_KINDS];
+};
+extern const struct schema canary_check_schema, signs_schema;
+
+struct signs_setting {
+    uint64_t now_ms, began_ms, period_ms; /* `began_ms` is the watch's */
+    bool may_cross_check;
+    bool is_disturbed; /* errors or an outage would explain any sign */
+};
+
+void signs_take(struct signs *self, const struct canary_check *check, struct signs_setting setting);
+enum signs_verdict signs_judge(const struct signs *self);
+/** Should this host run the old version now? */
+bool signs_send_back(const struct signs *self, const char *host);
+
+struct arena;
+struct monitor_signals;
+/** Adds a signal for each sign that was measured. */
+void signs_add_signals(const struct signs *self, struct monitor_signals *signals);
+/** What holds the stage or rolls it back, as a clause. NULL: nothing worth saying yet */
+const char *signs_say(const struct signs *self, struct arena *arena);

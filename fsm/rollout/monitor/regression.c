@@ -1,0 +1,44 @@
+/* The command monitor.regression: the leader says that a completed release has begun to fail, or has recovered. It moves no host,
+ * because an outage looks the same. */
+#include "fsm/commands.h"
+#include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/aftercare_store.h"
+
+static const struct field report_fields[] = {
+    ROW(regression_report, plan_id, FIELD_NAME, .required = true),
+    ROW(regression_report, failing, FIELD_U64, .max = MONITOR_HOSTS_MAX),
+    ROW(regression_report, hosts, FIELD_U64, .max = MONITOR_HOSTS_MAX),
+    ROW_AS(regression_report, counts.errors, "errors", FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW_AS(regression_report, counts.requests, "requests", FIELD_U64, .max = MONITOR_COUNT_MAX),
+};
+static const struct schema report_schema =
+    SCHEMA("regression report", struct regression_report, report_fields);
+
+static void note_regression(struct apply *apply, const void *data)
+{
+    const struct regression_report *report = data;
+    struct plan plan;
+    if (!plan_load(apply, report->plan_id, &plan))
+        return;
+    struct plan_regression *regression = &plan.guard.regression;
+    const bool is_failing = report->failing > 0 && plan.guard.has_completed;
+    if (is_failing != (regression->failing > 0)) {
+        *regression = is_failing
+                          ? (struct plan_regression){report->failing, report->hosts,
+                                                     release_rate_bps(report->counts), apply_wall_ms(apply)}
+                          : (struct plan_regression){0};
+        aftercare_file_regression(apply, &plan);
+        plan_save(apply, &plan);
+    }
+    value_map(apply_answer(apply), 0);
+}
+
+const struct command_type monitor_regression_command = {
+    .number = 89,
+    .name = "monitor.regression",
+    .level = LEVEL_5,
+    .schema = &report_schema,
+    .handler = note_regression,
+    .permission = PERMISSION_SYSTEM,
+};

@@ -1,0 +1,56 @@
+#include "fsm/rollout/storage/aftercare_store.h"
+
+#define WATCH_MS  86400000u
+#define DROPS_MAX 4u
+#define FAILING   (UINT64_MAX - 1) /* in place of the time at which the watch ends */
+
+static struct store_key aftercare_key(uint64_t until_ms, const char *plan_id)
+{
+    struct store_key key = store_key1('m', span_text("aftercare/"));
+    store_key_append_u64(&key, until_ms);
+    store_key_append(&key, span_text(plan_id));
+    return key;
+}
+
+static bool take_first(void *context, struct span key, struct span value)
+{
+    (void)value;
+    store_key_append(context, key);
+    return false;
+}
+
+void aftercare_file(struct apply *apply, const struct plan *plan)
+{
+    const struct store_key first = aftercare_key(0, ""), limit = aftercare_key(apply->time_ms, ""),
+                           key = aftercare_key(apply->time_ms + WATCH_MS, plan->plan_id);
+    store_put(apply->store, &key, span_of(NULL, 0));
+    for (uint32_t i = 0; i < DROPS_MAX; i++) {
+        struct store_key old = {.length = 0};
+        store_scan_range(apply->store, &first, &limit, false, take_first, &old);
+        if (old.length > 0)
+            store_delete(apply->store, &old);
+    }
+}
+
+void aftercare_file_regression(struct apply *apply, const struct plan *plan)
+{
+    const struct store_key key = aftercare_key(FAILING, plan->plan_id);
+    if (plan->guard.regression.failing > 0)
+        store_put(apply->store, &key, span_of(NULL, 0));
+    else
+        store_delete(apply->store, &key);
+}
+
+const char *aftercare_find_next(struct view *view, uint64_t time_ms, struct store_key *after,
+                                struct arena *arena)
+{
+    const struct store_key limit = aftercare_key(UINT64_MAX, "");
+    struct store_key first = after->length > 0 ? *after : aftercare_key(time_ms, "");
+    store_key_append_u8(&first, 0);
+    after->length = 0;
+    view_scan_range(view, &first, &limit, false, take_first, after);
+    const struct span found = store_key_span(after);
+    return found.bytes > limit.length
+               ? arena_text(arena, (const char *)found.data + limit.length, found.bytes - limit.length)
+               : NULL;
+}

@@ -1,0 +1,79 @@
+"""Harm that no error rate shows during the release, with real agents, workers and clients."""
+import contextlib
+import json
+import sys
+
+from edge import Archive, add_file
+from harness import cli, cli_env, main, wait_for
+from network import free_port
+from agent.test_edge_fleet import fleet
+from rollout.test_monitor_hosts import visitors
+from rollout.test_release import release, run, versions
+
+SHOP = rb'''
+import collections, http.server, os, pathlib, sys
+data, version, codes = pathlib.Path(os.environ["EDGED_DATA"]), os.environ["EDGED_VERSION"], collections.Counter({200: 0})
+with open(data / "starts", "a") as starts:
+    print(version, file=starts)
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        code, body = 200, "".join(f'requests_total{{code="{code}"}} {count}\n' for code, count in codes.items())
+        if self.path == "/":
+            code = 500 if (data / f"fails-{version}").exists() else int(sys.argv[2])
+            codes[code] += 1
+        self.send_response_only(code)
+        self.end_headers()
+        self.wfile.write(body.encode())
+http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
+'''
+
+
+def pack_shop(host, version, status=200):
+    url = "http://127.0.0.1:${PORT}/metrics"
+    worker = {"command": [sys.executable, "shop.py", "${PORT}", str(status)], "probe": {"http": url},
+              "metrics": {"url": url, "requests": "requests_total", "errors": 'requests_total{code=~"5.."}'}}
+    return Archive(host.folder, {"name": "shop", "version": version, "worker": worker}, lambda tar: add_file(tar, "shop.py", SHOP))
+
+
+@contextlib.contextmanager
+def shops():
+    with fleet(2, nodes=1) as (cluster, hosts), contextlib.ExitStack() as stack:
+        for host in hosts:
+            host.stop()
+            host.config.write_text(json.dumps({**json.loads(host.config.read_text()), "values": {"PORT": str(port := free_port())}}))
+            host.start()
+            stack.enter_context(visitors(port))
+        release(cluster, pack_shop(hosts[0], "1"), prove="5s")
+        yield cluster, hosts
+
+
+def test_version_that_refuses_everyone_is_cross_checked_and_rolled_back():
+    with shops() as (cluster, hosts):
+        refusing = pack_shop(hosts[0], "2", 401)
+        signals = json.loads(release(cluster, refusing, "--dry-run", "--output", "json"))["signals"]
+        assert [signal["name"] for signal in signals if signal["needs"]] == ["latency"], signals
+        said = release(cluster, refusing, code=8, prove="15s")
+        assert "answered 0% of its requests with 4xx on 1, 100% on 2, 0% on 1 again, and 100% on 2 again" in said, said
+        assert sorted((host.artifact("shop") / "data/starts").read_text().split() for host in hosts) == [["1"], ["1", "2", "1", "2", "1"]]
+
+
+def test_errors_after_completion_are_named_and_nothing_moves():
+    with shops() as (cluster, hosts):
+        def status():
+            return cli(cli_env(cluster), "status", check=False).stdout
+
+        release(cluster, pack_shop(hosts[0], "2"), "--wait")
+        for host in hosts:
+            (host.artifact("shop") / "data/fails-2").touch()
+        wait_for("the problem", lambda: "shop 2 began to fail" in status(), 180)
+        assert "autonomy rollout undo shop --version 2 --reason" in status() and versions(hosts, "shop") == ["2", "2"], status()
+        cluster.nodes[0].kill()
+        cluster.nodes[0].start()
+        cluster.wait_leader()
+        assert "shop 2 began to fail" in status(), "a leader without readings must not take the release for healthy"
+        run(cluster, "rollout", "undo", "shop", "--version", "2", "--yes", "--wait")
+        assert "began to fail" not in status() and versions(hosts, "shop") == ["1", "1"]
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -1,0 +1,313 @@
+/* Goal: a release stops harm that no error shows, and lets restarts, outages and luck pass.
+ * Method: made-up minutes of one canary go through the rule, in the order in which the state machine calls it. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "fsm/rollout/health/monitor_signal.h"
+
+#define MINUTE(...) ((struct usage){.ms = 60000, .memory_mb = 50, .files = 10, __VA_ARGS__})
+#define USUAL       MINUTE(.requests = 100, .timed = 100, .latency_ms = 2000, .cpu_ms = 400)
+#define SLOWER      MINUTE(.requests = 100, .timed = 100, .latency_ms = 20000)
+#define REFUSING    MINUTE(.requests = 100, .refused = 100)
+#define IDLE        MINUTE(.requests = 0)
+
+struct stage {
+    struct release_score score;
+    struct monitor_watch watch;
+    struct monitor_check check;
+    struct arena arena;
+    uint64_t now_ms;
+    uint32_t switches;
+    bool may_cross_check;
+};
+
+static int set_up(void **state)
+{
+    struct stage *self = *state = calloc(1, sizeof *self);
+    struct monitor_settings settings = release_score_settings(300);
+    struct usage recent = {0};
+    assert_non_null(self);
+    for (int i = 0; i < 5; i++)
+        usage_extend(&recent, &USUAL);
+    const struct signs signs = {.host = "a1",
+                                .old_version = "1",
+                                .new_version = "2",
+                                .baseline = {.usage = recent, .fewest_good = 90, .is_reversible = true}};
+    *self = (struct stage){
+        .score = {.before = {0, 10000}, .detail = {.applies = true, .recent = recent, .signs = signs}},
+        .check = {.hosts = 1, .counting = 1, .canary = {.host = "a1", .counts = true, .is_reversible = true}},
+        .now_ms = 1000000,
+        .may_cross_check = true};
+    arena_init(&self->arena, 1u << 20);
+    monitor_settings_resolve(&settings);
+    monitor_watch_begin(&self->watch, &settings, self->now_ms, LEVEL_5);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    struct stage *self = *state;
+    arena_done(&self->arena);
+    free(self);
+    return 0;
+}
+
+static bool is_open(const struct stage *self)
+{
+    return self->watch.phase == MONITOR_WATCHING && self->score.doubt == DOUBT_NONE;
+}
+
+static bool is_back(const struct stage *self)
+{
+    return signs_send_back(&self->score.detail.signs, "a1");
+}
+
+static void pass_minute(struct stage *self, struct usage usage)
+{
+    struct monitor_check *check = &self->check;
+    const bool was_back = is_back(self);
+    self->now_ms += usage.ms;
+    check->requests = was_back ? 0 : usage.requests;
+    check->errors = usage.errors;
+    check->slow = usage.slow;
+    check->canary.version = was_back ? "1" : "2";
+    check->canary.process = self->switches + 1;
+    usage_extend(&check->canary.total, &usage);
+    signs_take(&self->score.detail.signs, &check->canary,
+               release_score_setting(&self->score, &self->watch, check, self->now_ms, self->may_cross_check));
+    assert_true(release_score_take(&self->score, &self->watch, self->watch.checks + 1, self->now_ms, check,
+                                   &self->arena));
+    self->switches += was_back != is_back(self);
+    assert_true(self->watch.checks < 60);
+}
+
+static void play(struct stage *self, struct usage on_new, struct usage on_old)
+{
+    while (is_open(self))
+        pass_minute(self, is_back(self) ? on_old : on_new);
+}
+
+static void expect_rollback(const struct stage *self, const char *reason)
+{
+    assert_string_equal(self->watch.reason, reason);
+    assert_int_equal(self->watch.phase, MONITOR_ROLLED_BACK);
+}
+
+static void expect_pass(const struct stage *self, uint32_t switches)
+{
+    assert_int_equal(self->watch.phase, MONITOR_PASSED);
+    assert_int_equal(self->switches, switches);
+}
+
+static void expect_person(const struct stage *self, uint32_t switches)
+{
+    assert_int_equal(self->score.doubt, DOUBT_SIGN);
+    assert_int_equal(self->watch.decision, MONITOR_DEGRADE);
+    assert_int_equal(self->switches, switches);
+}
+
+static void plain_release_takes_one_period(void **state)
+{
+    struct stage *self = *state;
+    play(self, USUAL, USUAL);
+    expect_pass(self, 0);
+    assert_int_equal(self->watch.checks, 5);
+}
+
+static void hanging_version_is_confirmed(void **state)
+{
+    play(*state, IDLE, USUAL);
+    expect_rollback(*state,
+                    "a1 gave 100 good answers a minute on 1, 0 on 2, 100 on 1 again, and 0 on 2 again");
+}
+
+static void costly_version_is_confirmed(void **state)
+{
+    play(*state, MINUTE(.requests = 100, .cpu_ms = 1500), USUAL);
+    expect_rollback(
+        *state, "a1 used 4 ms of CPU for a request on 1, 15 ms on 2, 4 ms on 1 again, and 15 ms on 2 again");
+}
+
+static void harm_to_a_neighbour_is_confirmed(void **state)
+{
+    struct stage *self = *state;
+    while (is_open(self)) {
+        self->check.canary.neighbours = !is_back(self);
+        pass_minute(self, USUAL);
+    }
+    expect_rollback(self, "a1 had 0 other workers failing on 1, 1 on 2, 0 on 1 again, and 1 on 2 again");
+}
+
+static void cold_old_version_just_within_the_limit_excuses_the_new_one(void **state)
+{
+    play(*state, MINUTE(.requests = 100, .timed = 100, .latency_ms = 7500),
+         MINUTE(.requests = 100, .timed = 100, .latency_ms = 6500));
+    expect_pass(*state, 2);
+}
+
+static void refusals_that_outlast_the_version_need_a_person(void **state)
+{
+    play(*state, REFUSING, REFUSING);
+    expect_person(*state, 2);
+}
+
+static void scanner_is_no_sign(void **state)
+{
+    play(*state, MINUTE(.requests = 300, .refused = 200), USUAL);
+    expect_pass(*state, 0);
+}
+
+static void limit_moves_with_old_hosts(void **state)
+{
+    struct stage *self = *state;
+    self->check.canary.old_before = USUAL;
+    self->check.canary.old_now = SLOWER;
+    play(self, SLOWER, SLOWER);
+    expect_pass(self, 0);
+}
+
+static void other_counters_are_not_cross_checked(void **state)
+{
+    struct stage *self = *state;
+    self->check.canary.counters_id = 7;
+    play(self, MINUTE(.requests = 30), USUAL);
+    expect_person(self, 0);
+}
+
+static void sign_without_a_cross_check_waits_until_it_has_gone(void **state)
+{
+    struct stage *self = *state;
+    self->may_cross_check = false;
+    play(self, SLOWER, USUAL);
+    for (int i = 0; i < 3; i++) {
+        expect_person(self, 0);
+        pass_minute(self, USUAL);
+    }
+    expect_pass(self, 0);
+}
+
+static void silent_cross_check_is_abandoned(void **state)
+{
+    struct stage *self = *state;
+    while (!is_back(self))
+        pass_minute(self, SLOWER);
+    self->check.canary.host = NULL;
+    play(self, SLOWER, USUAL);
+    expect_person(self, 2);
+}
+
+static void leak_waits_and_a_full_cache_passes(void **state)
+{
+    struct stage *self = *state;
+    struct usage usage = USUAL;
+    while (is_open(self)) {
+        usage.memory_mb += 15;
+        pass_minute(self, usage);
+    }
+    expect_person(self, 0);
+    assert_int_equal(self->watch.checks, 21);
+    for (int i = 0; i < 3; i++)
+        pass_minute(self, usage);
+    expect_pass(self, 0);
+}
+
+static void past_outage_raises_no_limit(void **state)
+{
+    struct stage *self = *state;
+    self->score.before.errors = 2000;
+    play(self, MINUTE(.requests = 100, .errors = 30), USUAL);
+    expect_rollback(self, "it fails 30.0% of its requests, and the old version failed 0.0%");
+}
+
+static void few_lucky_requests_lower_no_limit(void **state)
+{
+    struct stage *self = *state;
+    self->score.before.errors = 800;
+    self->score.detail.recent.requests = 25;
+    play(self, MINUTE(.requests = 100, .errors = 8), USUAL);
+    expect_pass(self, 0);
+}
+
+static void slow_requests_hide_no_errors(void **state)
+{
+    struct stage *self = *state;
+    self->score.before.errors = 500;
+    self->score.detail.recent.slow = 25;
+    play(self, MINUTE(.requests = 100, .errors = 10, .slow = 5), USUAL);
+    expect_rollback(self, "it fails 10.0% of its requests, and the old version failed 0.0%");
+}
+
+static void slow_requests_still_roll_back(void **state)
+{
+    play(*state, MINUTE(.requests = 100, .slow = 50), USUAL);
+    expect_rollback(*state, "50.0% of its requests are too slow, and 0.0% were with the old version");
+}
+
+static void third_burst_rolls_back(void **state)
+{
+    struct stage *self = *state;
+    while (is_open(self))
+        pass_minute(self, MINUTE(.requests = 300, .errors = self->watch.checks % 5 == 1 ? 200 : 0));
+    expect_rollback(self,
+                    "it fails 16.7% of its requests in repeated bursts, and the old version failed 0.0%");
+}
+
+static void one_burst_costs_a_period(void **state)
+{
+    struct stage *self = *state;
+    while (is_open(self))
+        pass_minute(self, MINUTE(.requests = 300, .errors = self->watch.checks == 1 ? 200 : 0));
+    expect_pass(self, 0);
+    assert_int_equal(self->watch.checks, 7);
+}
+
+static void sick_old_hosts_prove_nothing(void **state)
+{
+    struct stage *self = *state;
+    self->check.is_old_sick = true;
+    pass_minute(self, USUAL);
+    assert_int_equal(self->watch.decision, MONITOR_DEGRADE);
+    play(self, USUAL, USUAL);
+    assert_int_equal(self->score.doubt, DOUBT_OLD_SICK);
+    assert_int_equal(self->watch.checks, 16);
+    self->check.is_old_sick = false;
+    pass_minute(self, USUAL);
+    play(self, USUAL, USUAL);
+    expect_pass(self, 0);
+    assert_int_equal(self->watch.checks, 21);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(plain_release_takes_one_period),
+        TEST(hanging_version_is_confirmed),
+        TEST(costly_version_is_confirmed),
+        TEST(harm_to_a_neighbour_is_confirmed),
+        TEST(cold_old_version_just_within_the_limit_excuses_the_new_one),
+        TEST(refusals_that_outlast_the_version_need_a_person),
+        TEST(scanner_is_no_sign),
+        TEST(limit_moves_with_old_hosts),
+        TEST(other_counters_are_not_cross_checked),
+        TEST(sign_without_a_cross_check_waits_until_it_has_gone),
+        TEST(silent_cross_check_is_abandoned),
+        TEST(leak_waits_and_a_full_cache_passes),
+        TEST(past_outage_raises_no_limit),
+        TEST(few_lucky_requests_lower_no_limit),
+        TEST(slow_requests_hide_no_errors),
+        TEST(slow_requests_still_roll_back),
+        TEST(third_burst_rolls_back),
+        TEST(one_burst_costs_a_period),
+        TEST(sick_old_hosts_prove_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

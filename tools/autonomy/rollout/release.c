@@ -267,6 +267,7 @@ static void print_stages(struct cli *cli, const struct release *self, const json
     json_array_foreach(json_object_get(trial, "warnings"), i, item)
         fprintf(cli->out, "warning: %s\n", printable(cli, json_string_value(item)));
     release_print_prometheus(cli, json_object_get(trial, "prometheus"));
+    release_print_signals(cli, json_object_get(trial, "signals"));
     if (cli_on(cli, "dry-run"))
         fputs("A fault that shows on the canary in that time reaches one host.\n", cli->out);
     json_array_foreach(json_object_get(trial, "undetected"), i, item)
@@ -357,6 +358,8 @@ static enum cli_exit create_plan(struct cli *cli, const struct release *self)
         exit = cli_call(cli, "POST", "/v1/prometheus/trial", counters, &found);
     if (!cli_on(cli, "remove"))
         json_object_set_new(trial, "undetected", release_list_undetected(&self->about, found != NULL));
+    if (!cli_on(cli, "remove") && cli_on(cli, "dry-run"))
+        json_object_set_new(trial, "signals", release_list_signals(&self->about, found != NULL));
     json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);

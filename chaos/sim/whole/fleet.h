@@ -58,6 +58,8 @@ struct fleet {
     uint64_t shipped;  /* plans of PROGRAM_WEB, called h1, h2, ... */
     bool starts_empty; /* new hosts run nothing */
     bool resets_switches;
+    bool reports_usage;                 /* workers have a latency, so releases look for signs */
+    uint64_t cold_ms;                   /* for which every worker is slow after its start */
     const struct sim_version *versions; /* by number; NULL: the last digit decides */
     enum sim_outage outage;
     void (*watch_action)(

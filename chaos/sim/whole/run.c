@@ -44,6 +44,7 @@ static const struct scenario {
     {"bad-day", play_bad_day, 0}, /* only by name */
     {"recovery", play_recovery, 0},
     {"tight-spot", play_tight_spot, 0},
+    {"cross-check", play_cross_check, 0},
 };
 #define SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 

@@ -43,4 +43,5 @@ void play_second_failure(void);
 void play_bad_day(void);
 void play_recovery(void);
 void play_tight_spot(void);
+void play_cross_check(void);
 void play_switch_race(void);

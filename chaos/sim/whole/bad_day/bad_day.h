@@ -23,6 +23,8 @@ extern struct bad_day day;
 /** With the flag and the kill switches, and without hosts. */
 void day_form_cluster(uint32_t nodes);
 void day_pass_second(void);
+/** People act while things break; then everything must serve again. */
+void day_play_trouble(void);
 
 /* trouble.c */
 void trouble_begin(void);

@@ -60,6 +60,7 @@ static struct sim_version draw_version(void)
     version.start_ms = world_chance(15) ? world_draw(5000, 40000) : 0;
     version.stop_ms = world_chance(15) ? world_draw(5000, 30000) : 0;
     version.hook_ms = world_draw(10, 5000);
+    version.is_slow = fleet.reports_usage && world_chance(40);
     return version;
 }
 

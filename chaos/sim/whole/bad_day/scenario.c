@@ -56,10 +56,8 @@ static void await_comeback(void)
 }
 
 /* The day is twice as long as the minutes of the run, since trials and outages take minutes. */
-void play_bad_day(void)
+void day_play_trouble(void)
 {
-    open_day(0);
-    recovery_save_disks();
     stop_watch_begin();
     trouble_begin();
     for (const uint64_t end_ms = world.now_ms + 2 * world.options.minutes * MINUTE_MS;
@@ -71,6 +69,13 @@ void play_bad_day(void)
     trouble_end();
     await_comeback();
     stop_watch_end();
+}
+
+void play_bad_day(void)
+{
+    open_day(0);
+    recovery_save_disks();
+    day_play_trouble();
     if (world_chance(25))
         recovery_check(RECOVERY_REVERT);
 }

@@ -145,6 +145,16 @@ struct worker_sample worker_sample(const struct sim_program *self)
     const bool counts = self->keeper.status.worker != 0 && !self->host->gets_no_requests;
     const uint64_t requests = counts ? (world.now_ms - self->keeper.status.began_ms) / REQUEST_MS : 0;
     const bool is_sick = program_version(self, self->keeper.version).flaw == FLAW_ERRORS;
-    return (struct worker_sample){
+    struct worker_sample sample = {
         .counts = true, .counted = {.requests = requests, .errors = is_sick ? requests * 2 / 5 : 0}};
+    if (fleet.reports_usage && !agent_is_older(self->host)) {
+        const struct sim_version version = program_version(self, self->keeper.version);
+        const uint64_t cold = fleet.cold_ms / REQUEST_MS,
+                       slow = version.is_slow || requests < cold ? requests : cold;
+        sample.counted.ms = requests * REQUEST_MS;
+        sample.counted.timed = requests;
+        sample.counted.latency_ms = 20 * (requests + 9 * slow);
+        sample.is_reversible = !version.has_apply;
+    }
+    return sample;
 }

@@ -25,6 +25,7 @@ enum sim_flaw {
 struct sim_version {
     enum sim_flaw flaw;
     bool has_before, has_apply, has_drain, has_hold, lacks_probe, no_rollback;
+    bool is_slow;     /* its requests take ten times as long */
     bool is_outdated; /* it no longer starts, as after a migration */
     bool is_lost;     /* its archive is */
     uint32_t start_ms, stop_ms, hook_ms, start_within_ms;

@@ -64,7 +64,7 @@ struct raw_files {
     const char *bytes, *total_bytes, *bytes_per_s;
 };
 struct raw_prometheus {
-    const char *url, *token_file, *ca_file;
+    const char *url, *token_file, *ca_file, *tenant;
 };
 struct raw_fleet {
     const char *stale_after;
@@ -176,6 +176,7 @@ static const struct setting settings[] = {
     SETTING("prometheus.token_file", KIND_TEXT, prometheus.token_file, prometheus_token_file, 1, 1024, NULL,
             false),
     SETTING("prometheus.ca_file", KIND_TEXT, prometheus.ca_file, prometheus_ca_file, 1, 1024, NULL, false),
+    SETTING("prometheus.tenant", KIND_TEXT, prometheus.tenant, prometheus_tenant, 1, 1024, NULL, false),
     SETTING("files.bytes", KIND_BYTES, files.bytes, files_bytes, 0, 1024 * GIB, "1GiB", false),
     SETTING("files.total_bytes", KIND_BYTES, files.total_bytes, files_total_bytes, 0, 1024 * GIB, "20GiB",
             false),
@@ -245,7 +246,8 @@ static const struct field files_fields[] = {WRITTEN(raw_files, bytes), WRITTEN(r
                                             WRITTEN(raw_files, bytes_per_s)};
 SECTION_SCHEMA(files);
 static const struct field prometheus_fields[] = {
-    WRITTEN(raw_prometheus, url), WRITTEN(raw_prometheus, token_file), WRITTEN(raw_prometheus, ca_file)};
+    WRITTEN(raw_prometheus, url), WRITTEN(raw_prometheus, token_file), WRITTEN(raw_prometheus, ca_file),
+    WRITTEN(raw_prometheus, tenant)};
 SECTION_SCHEMA(prometheus);
 static const struct field fleet_fields[] = {WRITTEN(raw_fleet, stale_after)};
 SECTION_SCHEMA(fleet);

@@ -57,7 +57,7 @@ struct config {
     bool audit_compress;
     uint64_t rollout_stuck_after_ms;
     char *rollout_monitor; /* settings of health monitors, "production error_rate_bps=10%"; NULL: none */
-    char *prometheus_url, *prometheus_token_file, *prometheus_ca_file; /* NULL: none */
+    char *prometheus_url, *prometheus_token_file, *prometheus_ca_file, *prometheus_tenant; /* NULL: none */
     char *ofrep_origins;           /* of web pages that may evaluate flags; NULL: none */
     char *ofrep_url;               /* the base URL that programs have for flags; NULL: wherever they ask */
     uint64_t fleet_stale_after_ms; /* nobody has heard a host for so long */

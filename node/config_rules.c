@@ -182,6 +182,18 @@ static void check_audit(struct source *source, const struct config *config)
                COMPRESSED_SEGMENT_MIB);
 }
 
+/** The tenant becomes the value of an HTTP header. */
+static void check_tenant(struct source *source, const struct config *config)
+{
+    for (const char *at = config->prometheus_tenant; at && *at != '\0'; at++)
+        if (*at <= ' ' || *at > '~') {
+            refuse(
+                source, "prometheus.tenant",
+                "prometheus.tenant: write only the tenant's id, in ASCII and without spaces or line breaks");
+            return;
+        }
+}
+
 void config_complete(struct source *source, struct config *config)
 {
     check_schemes(source, config);
@@ -194,4 +206,5 @@ void config_complete(struct source *source, struct config *config)
     check_own_tls(source, config);
     check_needs(source, config);
     check_audit(source, config);
+    check_tenant(source, config);
 }

@@ -134,7 +134,7 @@ enum error_code series_select(const char *page, const char *name, const struct s
     }
     bytes_done(&scan.value);
     for (size_t i = 0; code == ERROR_OK && count > 0 && i < selector->matcher_count; i++)
-        if (!scan.known[i])
+        if (!scan.known[i] && !matcher_label_is_optional(&selector->matchers[i]))
             code = error_set(error, ERROR_INVALID, "no series of %.64s has the label %s", name,
                              selector->matchers[i].label);
     if (code == ERROR_OK)

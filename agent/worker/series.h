@@ -23,7 +23,8 @@ typedef void series_visit_fn(void *context, const struct series *series);
 /** Visits the series called `name` that satisfy the selector's matchers.
  *
  * @param existing  how many series have that name, whether they match or not
- * @return ERROR_INVALID if one of them is malformed, a matching one holds no count, or none of them has a matcher's label */
+ * @return ERROR_INVALID if one of them is malformed, a matching one holds no count, or none of them has a matcher's label
+ *         that isn't optional */
 enum error_code series_select(const char *page, const char *name, const struct selector *selector,
                               series_visit_fn *visit, void *context, size_t *existing,
                               struct error *error) MUST_USE;

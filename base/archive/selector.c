@@ -153,3 +153,9 @@ struct matcher *selector_find_status(struct selector *self)
                 return matcher;
     return NULL;
 }
+
+/* OpenTelemetry sets error.type only on requests that have failed. */
+bool matcher_label_is_optional(const struct matcher *self)
+{
+    return strcmp(self->label, "error_type") == 0;
+}

@@ -35,5 +35,7 @@ void selector_done(struct selector *self);
 bool matcher_accepts(const struct matcher *self, const char *value);
 /** The matcher that selects the status 5xx, and neither 2xx nor 4xx. NULL: there is none */
 struct matcher *selector_find_status(struct selector *self);
+/** May a healthy service lack the matcher's label in all series? Any other missing label is taken for a misspelling. */
+bool matcher_label_is_optional(const struct matcher *self);
 /** The length of the label name that `text` begins with; 0 if there is none. */
 size_t selector_label_length(const char *text);

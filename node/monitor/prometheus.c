@@ -46,7 +46,7 @@ static enum error_code send_query(const struct prometheus *self, const struct pl
                                   struct error *error)
 {
     const struct config *config = self->service->config;
-    char url[2048];
+    char url[2048], tenant[2048];
     struct bytes body;
     if (self->outside == NULL)
         return error_set(error, ERROR_INVALID, "the leader %s has no prometheus.url in its settings",
@@ -64,6 +64,10 @@ static enum error_code send_query(const struct prometheus *self, const struct pl
     request.answer_bytes_max = ANSWER_BYTES;
     request.ca_file = config->prometheus_ca_file;
     request.token_file = config->prometheus_token_file;
+    if (config->prometheus_tenant != NULL) {
+        (void)text_print(tenant, sizeof tenant, "X-Scope-OrgID: %s", config->prometheus_tenant);
+        request.headers[0] = tenant;
+    }
     const bool is_sent = outside_post(self->outside, &request) != NULL;
     bytes_done(&body);
     return is_sent ? ERROR_OK : error_set(error, ERROR_BUSY, "too many queries are under way");

@@ -27,7 +27,7 @@ static const char *say_increase(const char *series, struct prometheus_times time
                         series, series, PROMETHEUS_FRESH_MS / 1000);
 }
 
-/* No series of errors means no errors only if the metric exists, with each label that the selector asks for. */
+/* No series of errors means no errors only if the metric exists, with each label of the selector that isn't optional. */
 static const char *say_known(const char *errors, struct arena *arena)
 {
     struct selector selector;
@@ -36,8 +36,9 @@ static const char *say_known(const char *errors, struct arena *arena)
         return errors;
     const char *text = arena_printf(arena, "count(%s)", selector.name);
     for (size_t i = 0; i < selector.matcher_count; i++)
-        text = arena_printf(arena, "%s and count(%s{%s!=\"\"})", text, selector.name,
-                            selector.matchers[i].label);
+        if (!matcher_label_is_optional(&selector.matchers[i]))
+            text = arena_printf(arena, "%s and count(%s{%s!=\"\"})", text, selector.name,
+                                selector.matchers[i].label);
     selector_done(&selector);
     return text;
 }

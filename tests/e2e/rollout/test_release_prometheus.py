@@ -1,10 +1,13 @@
 """A real Prometheus, with a password and a private authority, judges releases."""
+import collections
 import contextlib
 import functools
+import http.client
 import http.server
 import json
 import pathlib
 import re
+import ssl
 import subprocess
 import tempfile
 import threading
@@ -83,14 +86,14 @@ def check_trial_against_openapi(node):
 
 
 @contextlib.contextmanager
-def judged_host():
+def judged_host(**more):
     """Yields a cluster, its host, and a function that starts their Prometheus."""
     port = free_port()
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run("openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.pem -subj /CN=test -addext subjectAltName=IP:127.0.0.1",
                        shell=True, cwd=folder, check=True, capture_output=True)
-        settings = f"prometheus: {{url: 'https://autonomy:secret@127.0.0.1:{port}', ca_file: {folder}/ca.pem}}\n"
-        with fleet(1, nodes=1, extra=settings) as (cluster, (host,)):
+        settings = {"url": f"https://autonomy:secret@127.0.0.1:{port}", "ca_file": f"{folder}/ca.pem", **more}
+        with fleet(1, nodes=1, extra=f"prometheus: {json.dumps(settings)}\n") as (cluster, (host,)):
             yield cluster, host, functools.partial(prometheus, pathlib.Path(folder), port, host)
 
 
@@ -176,6 +179,46 @@ def test_two_domains_are_ambiguous_and_two_ports_are_not():
         narrowed = PLAN.replace('job="shop"', 'instance=~"web-0.us.*"')
         assert "it fails 0.0% of its requests" in judge(cluster, host, "good", narrowed)
         expect_unmeasured(cluster, host, "both", PLAN, "web-0 is ambiguous")
+
+
+def test_error_type_may_appear_with_the_first_error():
+    def export():
+        counts[""] += 1000
+        counts['{error_type="500"}'] += 100 * (versions([host]) == ["bad"])
+        return "".join(f"took_seconds_count{labels} {count}\n" for labels, count in counts.items() if count)
+
+    counts = collections.Counter()
+    plan = """guard: {prometheus: {errors: 'took_seconds_count{error_type!=""}', requests: took_seconds_count, host_label: instance}}"""
+    with judged_host() as (cluster, host, start), start(more=export):
+        await_baseline(cluster, host, plan)
+        for right, wrong in ("error_type", "error_typ"), ("error_type", 'jop="shop",error_type'), ("'took", "'tok"):
+            assert "doesn't know the metric" in dry_run(cluster, host, plan.replace(right, wrong)), wrong
+        assert "it fails 0.0% of its requests" in judge(cluster, host, "good", plan)
+        assert "requests failed" in judge(cluster, host, "bad", plan, prove="10s", code=8) and versions([host]) == ["good"]
+
+
+def test_every_query_names_the_tenant():
+    """Prometheus itself has no tenants, so a gateway in front of it notes the header."""
+    class Gateway(Shop):
+        def do_POST(self):
+            tenants.add(self.headers["X-Scope-OrgID"])
+            body = self.rfile.read(int(self.headers["Content-Length"]))
+            trust = ssl.create_default_context(cafile=folder / "ca.pem")
+            with contextlib.suppress(OSError), contextlib.closing(http.client.HTTPSConnection("127.0.0.1", port, context=trust)) as store:
+                store.request("POST", self.path, body, dict(self.headers))
+                answer = store.getresponse()
+                self.send_response(answer.status)
+                self.end_headers()
+                self.wfile.write(answer.read())
+
+    tenants = set()
+    with http.server.HTTPServer(("127.0.0.1", 0), Gateway) as gateway:
+        threading.Thread(target=gateway.serve_forever, daemon=True).start()
+        with judged_host(url=f"http://autonomy:secret@127.0.0.1:{gateway.server_port}", tenant="shop|eu") as (cluster, host, start), start():
+            folder, port, _ = start.args
+            await_baseline(cluster, host)
+            assert "it fails 0.0% of its requests" in judge(cluster, host, "good") and tenants == {"shop|eu"}, tenants
+        gateway.shutdown()
 
 
 def test_token_is_read_from_its_file_for_each_query():

@@ -130,6 +130,8 @@ static void mistakes_are_refused_with_their_line(void **state)
         {HEAD "tls: {dir: keys}\n", "c.yaml:3: tls.dir: \"keys\" must be an absolute path"},
         {HEAD "tls: {authority_key: /k}\n", "c.yaml:3: tls.authority_key: it needs `security: on`"},
         {HEAD "rejoin_when_removed: true\n", "c.yaml:3: rejoin_when_removed: it needs `join`"},
+        {HEAD "prometheus: {tenant: 'X-Scope-OrgID: a'}\n", "c.yaml:3: prometheus.tenant: write only"},
+        {HEAD "prometheus: {tenant: \"a\\nb\"}\n", "c.yaml:3: prometheus.tenant: "},
         {HEAD "remove_dead_after: 2s\n", "c.yaml:3: remove_dead_after: a restart takes longer"},
         {HEAD "audit: {keep: 400}\n",
          "c.yaml:3: audit.keep: this would delete records after 400 seconds; write whole days"},

@@ -139,8 +139,9 @@ static bool check_change(struct request *request, const struct command *command,
         service_view_close(request->service, view);
         if (!is_needed)
             return false;
-    } else if (!safeguards_need_current_state(command, &request->arena)) {
-        return false; /* a node without state still passes a rollback on */
+    } else if (!safeguards_need_current_state(command, &request->arena) &&
+               json_object_get(request->json, "despite_way_back") == NULL) {
+        return false; /* a node without state still passes a rollback on, unless its form depends on the level */
     }
     request->parsed = self;
     if (!is_judged && is_confirmed)

@@ -12,7 +12,7 @@
 #include "node/requests/operation.h"
 
 #define QUERIES_MAX  16u
-#define ANSWER_BYTES (1280u * 1024u) /* some 2,000 hosts */
+#define ANSWER_BYTES (1792u * 1024u) /* some 2,000 hosts */
 #define QUERY_MS     10000u
 #define TRY_MS       3000u /* within the deadline of a request */
 #define NAMED_MAX    10u
@@ -194,6 +194,8 @@ static void add_host(void *context, const struct prometheus_host *found)
     if (!json_is_false(json_object_get(self->measured, host))) /* by another of its ports */
         json_object_set_new(self->measured, host, json_boolean(is_after_switch));
     monitor_counts_add(&self->out->before, found->before);
+    if (self->task->has_detail)
+        monitor_counts_add(&self->out->recent, found->recent);
     if (is_after_switch)
         monitor_counts_add(&self->now, found->now);
 }

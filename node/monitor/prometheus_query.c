@@ -84,6 +84,7 @@ void prometheus_query_write(const struct plan_prometheus *counters, struct prome
     struct arena arena;
     arena_init(&arena, QUERY_ARENA_BYTES);
     const char *past = arena_printf(&arena, "[1h] offset %" PRIu64 "ms", times.plan_age_ms + 1);
+    const char *recent = arena_printf(&arena, "[5m] offset %" PRIu64 "ms", times.plan_age_ms + 1);
     const char *const parts[][2] = {
         {"errors", say_increase(counters->errors, times, &arena)},
         {"requests", say_increase(counters->requests, times, &arena)},
@@ -91,6 +92,8 @@ void prometheus_query_write(const struct plan_prometheus *counters, struct prome
          arena_printf(&arena, "timestamp(%s offset %" PRIu64 "ms)", counters->requests, times.window_ms)},
         {"errors_before", arena_printf(&arena, "increase(%s%s)", counters->errors, past)},
         {"requests_before", arena_printf(&arena, "increase(%s%s)", counters->requests, past)},
+        {"errors_recent", arena_printf(&arena, "increase(%s%s)", counters->errors, recent)},
+        {"requests_recent", arena_printf(&arena, "increase(%s%s)", counters->requests, recent)},
         {"known", say_known(counters->errors, &arena)}};
     write_parts(parts, sizeof parts / sizeof parts[0], counters->host_label, &arena, out);
     if (times.end_ms != 0)
@@ -209,6 +212,7 @@ enum error_code prometheus_query_read(struct span answer, const char *host_label
                            .name = host,
                            .now = find_counts(parts, "errors", "requests", host),
                            .before = find_counts(parts, "errors_before", "requests_before", host),
+                           .recent = find_counts(parts, "errors_recent", "requests_recent", host),
                            .is_fresh = json_object_get(fresh, host) != NULL,
                            .from_ms = find_value(parts, TIME "start", host)});
     }

@@ -19,8 +19,9 @@ struct prometheus_times {
 struct prometheus_host {
     const char *name; /* as its label has it */
     struct monitor_counts now, before;
-    bool is_fresh;    /* else only the baseline has it */
-    uint64_t from_ms; /* the time of the sample that `now` counts from; 0: unknown */
+    struct monitor_counts recent; /* the last five minutes of `before` */
+    bool is_fresh;                /* else only the baseline has it */
+    uint64_t from_ms;             /* the time of the sample that `now` counts from; 0: unknown */
 };
 
 struct prometheus_newest {

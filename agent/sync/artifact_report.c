@@ -57,6 +57,8 @@ static json_t *sample_json(const struct unit_report *report, uint64_t node_level
         put(json, "unmeasured", json_string(sample->unmeasured));
     if (node_level >= LEVEL_5)
         add_usage(json, sample);
+    if (node_level >= LEVEL_5 && report->worker.has_recycled)
+        put(json, "has_recycled", json_true());
     return json;
 }
 

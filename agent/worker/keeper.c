@@ -35,7 +35,8 @@
 
 /* Not fuzzed. Input: a number on its own command line */
 
-#define LOOK_MS       20 /* whether after_stop has ended */
+#define RECYCLE_MS    10000u /* a worker that exits sooner has done no work */
+#define LOOK_MS       20     /* whether after_stop has ended */
 #define VARIABLES_MAX 1024u
 #define KEEPER_MEMORY (64u * ARTIFACT_MEMORY)
 #define CHECK_EXIT    1 /* of a check that didn't pass */
@@ -88,10 +89,10 @@ static void hold_status(struct keeper *self, char text[KEEPER_STATUS_BYTES])
         text, KEEPER_STATUS_BYTES,
         "%s %d %" PRIu32 " %" PRIu64 " %" PRIu64 " %s\n" /* earlier releases read one line */
         "%" PRIu64 " %" PRIu32 " %" PRIu64 "\n"
-        "%" PRIu64 " %d %" PRIu32 " %s\n",
+        "%" PRIu64 " %d %" PRIu32 " %s\n%d\n",
         status->sha256, (int)status->worker, status->exits, status->started_ms, status->third_exit_ms,
         status->last, status->began_ms, status->restarts, status->restarts_since_ms, status->memory_bytes,
-        status->probe.passed, status->probe.failures, status->probe.why);
+        status->probe.passed, status->probe.failures, status->probe.why, status->has_recycled);
     CHECK(length > 0 && (size_t)length < KEEPER_STATUS_BYTES, "a status of %d bytes", length);
     const int word = memfd_create("edged-status", MFD_CLOEXEC);
     if (word >= 0 && write(word, text, KEEPER_STATUS_BYTES) == KEEPER_STATUS_BYTES)
@@ -371,6 +372,7 @@ static void plan_restart(struct keeper *self)
         status->restarts_since_ms = wall_ms;
     }
     status->restarts++;
+    status->has_recycled = false;
 }
 
 static void worker_ended(struct keeper *self, int how)
@@ -389,6 +391,8 @@ static void worker_ended(struct keeper *self, int how)
         if (!group_memory_blame(&self->memory, self->status.last))
             describe_end(how, self->status.last);
         plan_restart(self);
+        self->status.has_recycled = WIFEXITED(how) && WEXITSTATUS(how) == 0 &&
+                                    clock_monotonic_ms() >= self->status.began_ms + RECYCLE_MS;
     }
     write_status(self);
 }

@@ -66,6 +66,7 @@ struct keeper_status {
     uint64_t restarts_since_ms; /* the first of them, since 1970 */
     uint64_t memory_bytes;      /* see group_memory_look(); 0: it isn't counted */
     struct probe_result probe;  /* of those that the keeper runs: keeper_probe.h */
+    bool has_recycled;          /* its last exit had code 0, and came after it had run for a while */
 };
 
 /** `edged keep ...`. @return the exit code; of a check 0: it passed */

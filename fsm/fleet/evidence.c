@@ -10,6 +10,7 @@
 #define EXITS_MAX      3u
 #define OWN_TRIAL_MS   3600000u /* after which a worker that no plan has proven is no longer "being released" */
 #define RECENT_EXIT_MS 120000u /* a worker that has exited since then counts as failing */
+#define RECYCLE_MS     60000u  /* in which a worker must be healthy again after a clean exit */
 
 static const struct field evidence_fields[] = {
     ROW(evidence, has_worker, FIELD_BOOL),
@@ -31,6 +32,8 @@ static const struct field evidence_fields[] = {
     ROW(evidence, ran, FIELD_TEXTS, .count_offset = offsetof(struct evidence, ran_count),
         .max = EVIDENCE_RAN_MAX),
     ROW(evidence, recent, FIELD_STRUCT, .schema = &baseline_schema, .level = LEVEL_5),
+    ROW(evidence, expects_recycling, FIELD_BOOL, .level = LEVEL_5),
+    ROW(evidence, paused_ms, FIELD_U64, .level = LEVEL_5),
 };
 const struct schema evidence_schema = SCHEMA("host evidence", struct evidence, evidence_fields);
 
@@ -116,7 +119,7 @@ static bool remember_version(struct evidence *self, const char *version, struct 
             ran[count++] = self->ran[i];
     self->ran = ran;
     self->ran_count = count;
-    self->healthy_ms = self->unhealthy_ms = 0;
+    self->healthy_ms = self->unhealthy_ms = self->paused_ms = 0;
     return true;
 }
 
@@ -130,14 +133,27 @@ static size_t count_judges(const struct host *host, const struct host_artifact *
     return count;
 }
 
+static bool is_recycling(const struct evidence *self, const struct evidence *worker, uint64_t exits,
+                         uint64_t now_ms)
+{
+    return self->expects_recycling && worker->recent.has_recycled && exits <= 1 &&
+           now_ms < worker->exited_ms + RECYCLE_MS;
+}
+
 /* @param exits  of each row, since the last recorded report */
 static void judge_version(const struct host *host, struct host_artifact *row, const uint64_t *exits,
                           uint64_t now_ms)
 {
     struct evidence *self = &row->evidence;
     bool is_healthy = is_up(row) && host->twin_ms == 0, is_blamed = false;
+    uint64_t kept_ms =
+        self->healthy_ms != 0 ? self->healthy_ms : self->paused_ms; /* through clean exits only */
+    bool has_recycler = false;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *worker = &host->artifacts[i];
+        const bool recycles =
+            is_judged_by(row, worker) && is_recycling(self, &worker->evidence, exits[i], now_ms);
+        has_recycler |= recycles;
         if (!is_judged_by(row, worker) || (is_up(worker) && exits[i] == 0))
             continue;
         const bool is_excused = is_listed(self->excused, self->excused_count, worker->told.name);
@@ -145,14 +161,17 @@ static void judge_version(const struct host *host, struct host_artifact *row, co
             continue;
         self->healthy_ms = 0;
         is_healthy &= is_up(worker);
+        kept_ms = recycles ? kept_ms : 0;
         self->culprit = worker->told.name;
         if (is_excused || !host_text_same(row->on, row->version) || evidence_is_switching(worker) ||
             (worker != row && is_being_released(worker, now_ms)))
             continue;
-        self->crashes += self->crashes < EXITS_MAX ? exits[i] : 0;
+        self->crashes += self->crashes < EXITS_MAX && !recycles ? exits[i] : 0;
         is_blamed |= !is_up(worker);
     }
     self->unhealthy_ms = !is_blamed ? 0 : self->unhealthy_ms != 0 ? self->unhealthy_ms : now_ms;
+    self->healthy_ms = has_recycler ? kept_ms : self->healthy_ms;
+    self->paused_ms = has_recycler && !is_healthy ? kept_ms : 0;
     self->healthy_ms = !is_healthy ? 0 : self->healthy_ms != 0 ? self->healthy_ms : now_ms;
 }
 
@@ -182,6 +201,7 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         struct evidence *self = &host->artifacts[i].evidence;
         const struct evidence before = *self;
         self->healthy_ms = has_restarted ? 0 : self->healthy_ms;
+        self->paused_ms = has_restarted ? 0 : self->paused_ms;
         self->exited_ms = was_rolled_back ? 0 : self->exited_ms;
         judge_version(host, &host->artifacts[i], exits, apply->time_ms);
         if (self->asked != 0 && report->seen >= self->asked) {
@@ -203,10 +223,14 @@ void evidence_begin_trial(struct apply *apply, const struct host *host, struct h
         (void)remember_version(self, row->told.version, apply->arena);
     self->culprit = NULL;
     self->crashes = self->unhealthy_ms = self->excused_count = 0;
-    self->is_proven = false;
+    self->is_proven = self->expects_recycling = false;
     self->excused = arena_new(apply->arena, EVIDENCE_EXCUSED_MAX * sizeof *self->excused);
     for (size_t i = 0; i < host->artifact_count && self->excused_count < EVIDENCE_EXCUSED_MAX; i++) {
         const struct host_artifact *worker = &host->artifacts[i];
+        const bool recycles = worker->evidence.recent.has_recycled && (worker == row || !self->has_worker);
+        self->expects_recycling |= recycles;
+        if (recycles && is_up(worker))
+            continue;
         if (evidence_is_failing(worker, apply->time_ms) && (worker == row || !evidence_is_switching(worker)))
             self->excused[self->excused_count++] = worker->told.name;
     }
@@ -291,7 +315,8 @@ uint64_t evidence_count_neighbours(const struct host *host, const struct host_ar
         const uint64_t exited_ms = other->evidence.exited_ms;
         count += other->evidence.has_worker && !is_judged_by(row, other) && !evidence_is_switching(other) &&
                  !is_being_released(other, now_ms) &&
-                 (!is_up(other) || (exited_ms != 0 && now_ms < exited_ms + recent_ms));
+                 (!is_up(other) ||
+                  (exited_ms != 0 && !other->evidence.recent.has_recycled && now_ms < exited_ms + recent_ms));
     }
     return count;
 }

@@ -202,6 +202,9 @@ struct evidence {
     bool is_proven;           /* the plan of its offer has completed */
     const char **ran;         /* versions that were healthy here, newest first */
     size_t ran_count;
+    /* Since level 5: */
+    bool expects_recycling; /* there were clean exits before the offer, too */
+    uint64_t paused_ms;     /* `healthy_ms` while a worker restarts after one */
 };
 
 /** What a host had of an artifact while it was ahead. */

@@ -6,11 +6,12 @@
 #include "fsm/rollout/storage/aftercare_store.h"
 #include "fsm/rollout/view/view.h"
 
-#define ROUND_MS   5000u
-#define PLANS_MAX  16u                       /* in one look, */
-#define HOSTS_MAX  MONITOR_GUARDED_HOSTS_MAX /* and their hosts */
-#define SILENCE_MS 90000u
-#define CHECKS     3u
+#define ROUND_MS     5000u
+#define PLANS_MAX    16u                       /* in one look, */
+#define HOSTS_MAX    MONITOR_GUARDED_HOSTS_MAX /* and their hosts */
+#define SILENCE_MS   90000u
+#define CHECK_MS_MIN 12000u /* so that a short --prove pages for no blip */
+#define CHECKS       3u
 
 struct survey {
     struct readings *readings;
@@ -25,7 +26,8 @@ static bool add_host(void *context, const char *host)
     struct survey *self = context;
     const struct plan *plan = self->plan;
     const struct kept_reading *kept = readings_find(self->readings, host, plan->artifact.name);
-    const uint64_t ms = CHECKS * plan->monitor.settings.interval_ms;
+    const uint64_t interval_ms = plan->monitor.settings.interval_ms,
+                   ms = CHECKS * (interval_ms > CHECK_MS_MIN ? interval_ms : CHECK_MS_MIN);
     if (kept != NULL && self->now_ms < kept->heard_ms + SILENCE_MS && kept->unmeasured[0] == '\0' &&
         strcmp(kept->version, plan->artifact.version) == 0) {
         const struct usage lately = past_sum(&kept->past, ms);

@@ -54,7 +54,8 @@ struct baseline past_find_baseline(const struct past *self, const struct monitor
 {
     struct baseline found = {.fewest_good = MONITOR_COUNT_MAX,
                              .counters_id = reading->counters_id,
-                             .is_reversible = reading->is_reversible};
+                             .is_reversible = reading->is_reversible,
+                             .has_recycled = reading->has_recycled};
     uint32_t count = self->count;
     while (count > 0 && self->slices[count - 1].usage.requests == 0) /* before its traffic began */
         count--;

@@ -50,6 +50,8 @@ static const struct field heard_fields[] = {
     FROM_AGENT(counters_id, "differs if requests are counted in another way"),
     ROW(monitor_reading, is_reversible, FIELD_BOOL, .omit_empty = true,
         .help = "it may be switched for a cross-check"),
+    ROW(monitor_reading, has_recycled, FIELD_BOOL, .omit_empty = true,
+        .help = "its last exit was a clean one"),
 };
 const struct schema monitor_heard_schema = SCHEMA("heard reading", struct monitor_reading, heard_fields);
 static const struct field readings_fields[] = {
@@ -65,7 +67,7 @@ void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
     if (level >= LEVEL_5)
         return;
     self->counted_ms = self->refused = self->timed = self->latency_ms = self->cpu_ms = self->counters_id = 0;
-    self->is_reversible = false;
+    self->is_reversible = self->has_recycled = false;
     if (level >= LEVEL_3)
         return;
     self->version = self->unmeasured = NULL;

@@ -27,7 +27,7 @@ struct monitor_reading {
     /* Since level 5; see struct usage and struct baseline: */
     uint64_t counted_ms, refused, timed, latency_ms, cpu_ms;
     uint64_t counters_id;
-    bool is_reversible;
+    bool is_reversible, has_recycled;
 };
 struct monitor_readings {
     struct monitor_reading *readings;

@@ -17,6 +17,7 @@ static const struct field baseline_fields[] = {
     ROW(baseline, fewest_good, FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW(baseline, counters_id, FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW(baseline, is_reversible, FIELD_BOOL),
+    ROW(baseline, has_recycled, FIELD_BOOL),
 };
 const struct schema baseline_schema = SCHEMA("worker baseline", struct baseline, baseline_fields);
 

@@ -8,7 +8,7 @@ from harness import cli, cli_env, main, wait_for
 from network import free_port
 from agent.test_edge_fleet import fleet
 from rollout.test_monitor_hosts import visitors
-from rollout.test_release import release, run, versions
+from rollout.test_release import release, run, set_limits, versions
 
 SHOP = rb'''
 import collections, http.server, os, pathlib, sys
@@ -35,14 +35,20 @@ def pack_shop(host, version, status=200):
     return Archive(host.folder, {"name": "shop", "version": version, "worker": worker}, lambda tar: add_file(tar, "shop.py", SHOP))
 
 
+def give_port(host, name):
+    host.stop()
+    settings = json.loads(host.config.read_text())
+    settings.setdefault("values", {})[name] = str(port := free_port())
+    host.config.write_text(json.dumps(settings))
+    host.start()
+    return port
+
+
 @contextlib.contextmanager
 def shops():
     with fleet(2, nodes=1) as (cluster, hosts), contextlib.ExitStack() as stack:
         for host in hosts:
-            host.stop()
-            host.config.write_text(json.dumps({**json.loads(host.config.read_text()), "values": {"PORT": str(port := free_port())}}))
-            host.start()
-            stack.enter_context(visitors(port))
+            stack.enter_context(visitors(give_port(host, "PORT")))
         release(cluster, pack_shop(hosts[0], "1"), prove="5s")
         yield cluster, hosts
 
@@ -73,6 +79,21 @@ def test_errors_after_completion_are_named_and_nothing_moves():
         assert "shop 2 began to fail" in status(), "a leader without readings must not take the release for healthy"
         run(cluster, "rollout", "undo", "shop", "--version", "2", "--yes", "--wait")
         assert "began to fail" not in status() and versions(hosts, "shop") == ["1", "1"]
+
+
+def test_clean_exits_are_excused_only_if_the_old_version_had_them():
+    with fleet(1, nodes=1) as (cluster, (host,)):
+        def pack(name, version, script):
+            return Archive(host.folder, {"name": name, "version": version, "worker": {"command": ["/bin/sh", "-c", script]}})
+
+        set_limits(host, crash_seconds=1)
+        recycles = 'echo >>"$EDGED_DATA/starts"; sleep 11'
+        release(cluster, pack("steady", "1", "sleep 1000"))
+        release(cluster, pack("queue", "1", recycles))
+        wait_for("a restart", lambda: len((host.artifact("queue") / "data/starts").read_text()) > 1)
+        release(cluster, changed := pack("steady", "2", recycles), "--wait", "1s", code=11, prove="40s")
+        release(cluster, pack("queue", "2", recycles), "--wait", prove="40s")
+        assert "exited 3 times" in release(cluster, changed, "--wait", code=8)
 
 
 if __name__ == "__main__":

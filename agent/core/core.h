@@ -88,8 +88,8 @@ enum unit_action_kind {
     ACTION_WRITE_RESTART,
     ACTION_SWEEP, /* removes versions that the journal doesn't name, and downloads */
     ACTION_FETCH, /* verifies, downloads and unpacks `release`, unless it is on disk -> release, failure */
-    ACTION_CHECK, /* its links and its `check`; ERROR_CONFLICT: that didn't pass -> output */
-    ACTION_HOLD,  /* runs `command`; ERROR_BUSY: it says so, and why */
+    ACTION_CHECK, /* its links, its `check`, and a canary's `compare`; ERROR_CONFLICT: `check` didn't pass -> output */
+    ACTION_HOLD, /* runs `command`; ERROR_BUSY: it says so, and why */
     ACTION_HOOK, /* runs `command`, for its version's `hooks_within` if `seconds` is 0; ERROR_CONFLICT: it didn't pass -> output */
     ACTION_LOAD, /* reads the manifest of `release`, and glances at that of `other` -> loaded, other, has_keeper */
     ACTION_CLAIM,     /* the same, and reserves what `release` needs: limits, links, and room for `current` */
@@ -121,7 +121,7 @@ struct unit_action {
 struct version_traits {
     bool is_readable;
     bool has_worker, has_probe, has_hold, has_before, has_apply, has_drain, has_undrain, is_external,
-        no_rollback;
+        has_compare, no_rollback;
     bool is_kept;      /* a keeper looks after its worker now */
     uint64_t start_ms; /* how long that may take to come up */
     uint64_t stop_ms, hooks_ms;

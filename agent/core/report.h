@@ -1,6 +1,7 @@
 /* What the agent says about one artifact, to the control plane and to people on the host. */
 #pragma once
 
+#include "agent/core/answer_diff.h"
 #include "agent/core/hold.h"
 #include "agent/core/wishes.h"
 #include "agent/worker/keeper.h"
@@ -54,6 +55,7 @@ struct unit_report {
     char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
     struct restart_record restart;                        /* the newest that the control plane has ordered */
     struct release kept[JOURNAL_KEPT_MAX];
+    struct answer_diff comparison; /* of `now`, while the host is its canary; the driver fills it */
 };
 
 /** Fills `commanded`, `offered` and `waiting_version` in a copy of the core's report. */

@@ -50,6 +50,7 @@ struct version_traits activate_traits(const struct unit *self, const struct arti
         .has_hold = artifact->hold_count > 0,
         .has_before = artifact->before_count > 0,
         .has_apply = artifact->apply_count > 0,
+        .has_compare = artifact->compare_count > 0,
         .has_drain = artifact->drain_count > 0,
         .has_undrain = artifact->undrain_count > 0,
         .stop_ms = worker->stop_after_ms,

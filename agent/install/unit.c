@@ -111,11 +111,19 @@ static void rest(struct unit *self, struct unit_event *result)
     (void)result;
     drift_look(self);
     give_room(self);
+    compare_after_switch(self);
     const uint64_t pause_ms = self->action.is_idle ? rest_until_due(self) : UNIT_LOOK_MS;
     pthread_mutex_lock(&self->lock);
     if (pause_ms > 0 && !unit_has_work(&self->core, &self->wishes))
         (void)clock_wait(&self->wake, &self->lock, clock_monotonic_ms() + pause_ms);
     pthread_mutex_unlock(&self->lock);
+}
+
+static void check_version(struct unit *self, struct unit_event *result)
+{
+    prepare_check(self, result);
+    if (result->error.code == ERROR_OK)
+        compare_before_switch(self, result);
 }
 
 static action_fn *const actions[UNIT_ACTION_COUNT] = {
@@ -125,7 +133,7 @@ static action_fn *const actions[UNIT_ACTION_COUNT] = {
     [ACTION_WRITE_RESTART] = restart_file_write,
     [ACTION_SWEEP] = prepare_sweep,
     [ACTION_FETCH] = prepare_fetch,
-    [ACTION_CHECK] = prepare_check,
+    [ACTION_CHECK] = check_version,
     [ACTION_HOLD] = activate_ask_hold,
     [ACTION_HOOK] = activate_run_hook,
     [ACTION_LOAD] = activate_read,
@@ -262,6 +270,7 @@ void unit_free(struct unit *self)
         close(self->wake_fd);
     pthread_cond_destroy(&self->wake);
     pthread_mutex_destroy(&self->lock);
+    compare_forget(self);
     arena_done(&self->arena);
     free(self);
 }

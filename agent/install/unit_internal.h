@@ -9,6 +9,14 @@
 
 #define DOWNLOAD ".part" /* how the name of a download ends */
 
+/** What `compare` has printed before a switch. */
+struct compare_baseline {
+    struct release from, to; /* `to` is empty until both runs are over */
+    uint64_t seconds;        /* for each run */
+    struct bytes runs[2];
+    char fault[COMPARISON_DETAIL_BYTES]; /* "": no run has failed */
+};
+
 struct unit {
     struct unit_owner owner;
     pthread_t thread;
@@ -29,6 +37,7 @@ struct unit {
     struct unit_core core; /* the thread's own, from here on */
     struct unit_action action;
     char loaded[SHA256_TEXT_BYTES]; /* the version that `artifact` describes; "": none, and it is empty */
+    struct compare_baseline baseline;
     struct keepers keepers;
     struct arena arena;       /* of `artifact` */
     struct artifact artifact; /* of the version whose worker is looked at */
@@ -77,6 +86,14 @@ struct version_traits activate_traits(const struct unit *self, const struct arti
 struct version_traits activate_read_traits(const struct unit *self, const char *folder);
 /** Makes the links again that a person has removed: `current`, and those of the version in use. */
 void activate_relink(struct unit *self);
+
+/* --- compare.c --- */
+
+/** Fails only with ERROR_CLOSED. */
+action_fn compare_before_switch;
+/** At rest: puts a canary's result into the report, unless it is there. */
+void compare_after_switch(struct unit *self);
+void compare_forget(struct unit *self);
 
 /* --- look.c --- */
 

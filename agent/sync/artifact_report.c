@@ -162,5 +162,10 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         add_readers(artifact, report);
     if (node_level >= LEVEL_5)
         put(artifact, "facts", facts_json(report, flags_are_outdated));
+    const struct answer_diff *diff = &report->comparison;
+    if (node_level >= LEVEL_5 && diff->verdict != COMPARISON_PENDING)
+        put(artifact, "comparison",
+            schema_to_json(&comparison_schema,
+                           &(struct answer_comparison){diff->verdict, diff->detail, diff->text}));
     return artifact;
 }

@@ -17,6 +17,7 @@
 
 #include "agent/worker/after_stop.h"
 #include "agent/worker/group_limits.h"
+#include "agent/worker/keeper_answers.h"
 #include "agent/worker/keeper_log.h"
 #include "agent/worker/keeper_probe.h"
 #include "agent/worker/processes.h"
@@ -53,6 +54,7 @@ struct keeper {
     struct group group;
     struct group_memory memory;
     struct keeper_log log;
+    struct keeper_answers answers;
     struct keeper_probe probe;
     struct after_stop after_stop;
     sigset_t signals;
@@ -267,6 +269,8 @@ _Noreturn static void become_worker(struct keeper *self, pid_t keeper)
     const struct artifact *artifact = &self->artifact;
     (void)group_take(&self->group, 0);
     leave_parent(self, self->output_end, keeper);
+    if (self->answers.ends[1] >= 0 && dup2(self->answers.ends[1], STDOUT_FILENO) < 0)
+        _exit(127);
     if (self->once)
         execute_command(self, artifact->check, artifact->check_count);
     if (self->deaf.code != ERROR_OK) {
@@ -570,12 +574,15 @@ static void run(struct keeper *self)
     while (!self->over) {
         struct pollfd ready[] = {{.fd = self->signal_fd, .events = POLLIN},
                                  {.fd = self->output, .events = POLLIN},
-                                 {.fd = self->probe.fd, .events = POLLIN}};
-        (void)poll(ready, 3, wait_ms(self));
+                                 {.fd = self->probe.fd, .events = POLLIN},
+                                 {.fd = self->answers.ends[0], .events = POLLIN}};
+        (void)poll(ready, 4, wait_ms(self));
         if (ready[1].revents)
             drain_output(self);
         if (ready[2].revents)
             keeper_probe_read(&self->probe);
+        if (ready[3].revents)
+            keeper_answers_read(&self->answers);
         take_signals(self);
         if (self->alone && self->after_stop.owed[0]) {
             run_after_stop(self);
@@ -587,6 +594,11 @@ static void run(struct keeper *self)
     }
     (void)kill_processes(self);
     keeper_probe_done(&self->probe);
+    struct error error = {0};
+    if (keeper_answers_close(&self->answers, self->run, &error) != ERROR_OK) {
+        (void)text_print(self->status.last, sizeof self->status.last, "%s", error.message);
+        self->result = CHECK_EXIT;
+    }
     write_status(self);
     sockets_send(&self->sockets, self->run);
 }
@@ -617,7 +629,7 @@ static bool open_descriptors(struct keeper *self)
         return false;
     self->output = ends[0];
     self->output_end = ends[1];
-    return fcntl(self->output, F_SETFL, O_NONBLOCK) == 0;
+    return fcntl(self->output, F_SETFL, O_NONBLOCK) == 0 && keeper_answers_open(&self->answers, self->kind);
 }
 
 /** All commands that run once take the place of the check. @return false: it is none of them */
@@ -628,6 +640,7 @@ static bool choose_command(struct artifact *artifact, const char *kind)
         size_t count;
     } commands[] = {{"check", artifact->check, artifact->check_count},
                     {"hold", artifact->hold, artifact->hold_count},
+                    {"compare", artifact->compare, artifact->compare_count},
                     {"before", artifact->before, artifact->before_count},
                     {"apply", artifact->apply, artifact->apply_count},
                     {"drain", artifact->drain, artifact->drain_count},

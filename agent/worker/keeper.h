@@ -2,7 +2,7 @@
  *
  * It starts the worker from versions/SHA256, waits for it, starts it again when it ends, and keeps how it ended
  * and what it said. It lives on while the agent is restarted or upgraded. KIND is `worker`, or a command that runs once:
- * check, hold, before, apply, drain or undrain.
+ * check, hold, compare, before, apply, drain or undrain.
  * With `after_stop` it starts no worker: it only runs that command for a keeper that was killed.
  *
  *     agent --start, SIGTERM--> keeper --fork--> worker

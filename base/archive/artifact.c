@@ -132,6 +132,9 @@ static const struct field artifact_fields[] = {
         .help = "program and arguments; takes the host out of service before each planned stop"),
     ROW(artifact, undrain, FIELD_TEXTS, .count_offset = offsetof(struct artifact, undrain_count),
         .max = WORDS_MAX, .help = "program and arguments; puts the host back once the probe has passed"),
+    ROW(artifact, compare, FIELD_TEXTS, .count_offset = offsetof(struct artifact, compare_count),
+        .max = WORDS_MAX,
+        .help = "program and arguments; prints answers that shouldn't change between versions"),
     ROW(artifact, hooks_within, FIELD_TEXT, .max = 16, .help = "how long each hook may take: 10m"),
     ROW(artifact, no_rollback, FIELD_BOOL, .help = "no rollback goes to a version before this one"),
     ROW(artifact, probe, FIELD_STRUCT, .schema = &probe_schema,
@@ -549,6 +552,7 @@ enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct
                  {self->hold, self->hold_count},
                  {self->before, self->before_count},
                  {self->apply, self->apply_count},
+                 {self->compare, self->compare_count},
                  {self->drain, self->drain_count},
                  {self->undrain, self->undrain_count}};
     for (size_t list = 0; list < sizeof lists / sizeof lists[0]; list++)

@@ -104,6 +104,8 @@ struct artifact {
     /* Hooks before a planned stop, and after the next worker's probe has passed. */
     const char **drain, **undrain;
     size_t drain_count, undrain_count;
+    const char **compare; /* prints answers that shouldn't change; see agent/install/compare.c */
+    size_t compare_count;
     const char *hooks_within;
     uint64_t hooks_within_ms; /* for each hook, in whole seconds; 0: limits.check_seconds */
     bool no_rollback;         /* it changes data so that earlier versions can't run any more */

@@ -115,6 +115,7 @@ enum error_code programs_check(const char *folder, const struct artifact *artifa
         {"hold", artifact->hold, artifact->hold_count, NOT_NEEDED},
         {"drain", artifact->drain, artifact->drain_count, NEEDED_TO_RUN},
         {"undrain", artifact->undrain, artifact->undrain_count, NEEDED_TO_RUN},
+        {"compare", artifact->compare, artifact->compare_count, NOT_NEEDED},
         {"worker.after_stop", worker->after_stop, worker->after_stop_count, NOT_NEEDED},
     };
     for (size_t i = 0, seen = 0; i < sizeof commands / sizeof commands[0]; i++) {

@@ -14,6 +14,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/comparison.h"
 #include "base/limits.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_score.h"
@@ -96,6 +97,7 @@ struct host_told {
     size_t reader_count;
     struct host_worker worker; /* set by the node; never in a record */
     struct host_facts facts;   /* since level 5 */
+    struct answer_comparison comparison;
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {

@@ -309,6 +309,8 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         news[i] = take_told(apply, row, told);
         take_waits(row, told);
         has_evidence[i] |= take_facts(apply, row, &before, told);
+        row->told.comparison = told != NULL ? told->comparison : (struct answer_comparison){0};
+        has_evidence[i] |= row->told.comparison.verdict != before.comparison.verdict;
         if (row->told.restarts != 0 && before.restarts == 0)
             note_ending(report, row->told.name, &noted->endings);
         if (row->told.restarts == 0 && before.restarts != 0)

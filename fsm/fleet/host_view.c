@@ -29,6 +29,7 @@
 static bool row_differs(const struct host_artifact *row, const struct host_told *now)
 {
     return !host_told_same(&row->told, now) || !host_facts_same(&row->told.facts, &now->facts) ||
+           row->told.comparison.verdict != now->comparison.verdict ||
            !host_text_same(row->told.waiting_id, now->waiting_id) ||
            !host_text_same(row->told.waits, now->waits) || host_restart_has_ended(row, now);
 }

@@ -1,0 +1,24 @@
+/* The result of an artifact's `compare` command, as a canary reports it and a plan stores it. Since level 5. */
+#pragma once
+
+#include <stdint.h>
+
+#define COMPARISON_DETAIL_BYTES 400u /* both with their NUL */
+#define COMPARISON_DIFF_BYTES   2000u
+
+/** A plan keeps the highest that it has heard, so a repetition can't hide a difference. The values are stored. */
+enum comparison_verdict {
+    COMPARISON_PENDING,
+    COMPARISON_FIRST, /* the host had no version before */
+    COMPARISON_UNMEASURED,
+    COMPARISON_SAME,
+    COMPARISON_DIFFERENT,
+    COMPARISON_VERDICTS
+};
+extern const char *const comparison_verdict_names[COMPARISON_VERDICTS];
+
+struct answer_comparison {
+    uint32_t verdict;
+    const char *detail, *diff;
+};
+extern const struct schema comparison_schema;

@@ -348,6 +348,8 @@ static void say_skip(struct telling *self, const struct plan *before, const stru
     if (before->phase == PLAN_COMPLETED) {
         preview_say(self, "The halt ends: hosts that lack %s are offered it again.", after->artifact.version);
         (void)has_waiting_hosts(self, before);
+    } else if (before->guard.spec.skip_promote) {
+        preview_say(self, "The rehearsal ends, and its canary goes back.");
     } else {
         preview_say(self, "Stage %s is skipped, whatever its gates say.",
                     stage_name(before, before->current));

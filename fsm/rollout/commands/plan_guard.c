@@ -7,6 +7,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/permissions.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/record.h"
@@ -58,6 +59,11 @@ static const char *find_fault(struct reader reader, const struct plan_guard_spec
     others.error_rate_bps = 0;
     if (monitor_settings_have_rule(&others))
         return "its monitor takes only switch and error_rate_bps; the rest follows from prove_seconds";
+    if (spec->skip_promote && plan->artifact.no_rollback)
+        return "--skip-promote has to put the old version back, which this version's no_rollback forbids";
+    if ((spec->skip_promote || spec->has_compare) &&
+        (plan_stages_flags(plan) || strcmp(plan->artifact.version, HOST_NO_VERSION) == 0))
+        return "skip_promote and has_compare are for a new version, not for flags or a removal";
     if (plan->artifact.previous_version != NULL)
         return "leave out previous_version; each host returns to what it ran";
     for (size_t i = 0; i < spec->despite_count; i++)
@@ -139,12 +145,27 @@ static void activate_named_switch(struct apply *apply, const struct plan *plan)
             arena_printf(apply->arena, "plan %s was rolled back: %s", plan->plan_id, plan->guard.harm));
 }
 
+static bool end_rehearsal(struct apply *apply, struct plan *plan)
+{
+    const char *end = rehearsal_find_end(plan);
+    if (end == NULL)
+        return false;
+    const struct plan_recover request = {
+        .plan_id = plan->plan_id,
+        .strategy = RECOVER_ROLLBACK,
+        .reason = arena_printf(plan->arena, "it was a rehearsal (--skip-promote), and %s", end),
+        .pace = REVERT_STAGED};
+    return plan_recover_with(apply, plan, &request, &(struct plan_verdict){0});
+}
+
 void plan_guard_run(struct apply *apply, struct plan *plan)
 {
     struct plan_verdict verdict;
     if (!plan_is_guarded(plan) || plan_phase_terminal(plan->phase))
         return;
     guard_watch_canary(apply, plan);
+    if (end_rehearsal(apply, plan))
+        return;
     record_wait(apply, plan);
     const struct plan_recover request = {.plan_id = plan->plan_id,
                                          .strategy = RECOVER_ROLLBACK,

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -43,6 +44,8 @@ static void compare_same_version(struct history *self, const struct plan *other)
                                             "would keep that file; give the new file a new version",
                                             plan->artifact.version, other->plan_id);
     }
+    if (other->guard.spec.skip_promote)
+        return;
     if (!self->has_version && plan_is_withdrawn(other))
         texts[FINDING_WITHDRAWN] =
             arena_printf(plan->arena, "this version or file was rolled back in plan %s", other->plan_id);
@@ -57,8 +60,18 @@ static void compare_plans(struct history *self, const struct plan *other)
     const struct plan_artifact *ours = &plan->artifact, *theirs = &other->artifact;
     const bool is_same = strcmp(ours->version, theirs->version) == 0 ||
                          (ours->sha256.bytes != 0 && span_equal(ours->sha256, theirs->sha256));
-    self->failures +=
-        self->failures == self->plans++ && other->guard.harm != NULL && other->guard.has_started;
+    /* A rehearsal's rollback would also move the other plan's hosts. As with other bytes, no override helps. */
+    if (is_same &&
+        (other->guard.spec.skip_promote ? !plan_phase_terminal(other->phase)
+                                        : plan->guard.spec.skip_promote && !plan_is_withdrawn(other)))
+        self->found.texts[FINDING_BYTES] =
+            arena_printf(plan->arena, "plan %s %s", other->plan_id,
+                         other->guard.spec.skip_promote
+                             ? "is rehearsing this version; wait for its end"
+                             : "has released this version, so it is too late for --skip-promote");
+    if (!other->guard.spec.skip_promote)
+        self->failures +=
+            self->failures == self->plans++ && other->guard.harm != NULL && other->guard.has_started;
     if (other->phase == PLAN_COMPLETED && self->failures >= FAILURES_MAX)
         self->found.texts[FINDING_FAILURES] =
             "the last three releases were all rolled back automatically; check what builds them";

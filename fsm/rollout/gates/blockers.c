@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/older/old_rules.h"
@@ -24,6 +25,7 @@ static const struct blocker_rule rules[BLOCKER_COUNT] = {
     [BLOCKER_CATCHING_UP]       = {"catching_up",       false,  "the cluster is carrying out its last change"},
     [BLOCKER_NO_HOST]           = {"no_host",           false,  "its stage has no host yet"},
     [BLOCKER_APPROVAL]          = {"approval",          PERSON, "it needs an approval"},
+    [BLOCKER_COMPARE_GATE]      = {"compare_gate",      false,  "the comparison of its answers hasn't passed"},
     [BLOCKER_UNFILLED]          = {"unfilled",          false,  "its stage needs more hosts"},
     [BLOCKER_MONITOR]           = {"monitor",           false,  "its monitor hasn't passed"},
     [BLOCKER_SOAK]              = {"soak",              false,  "its soak time isn't over"},
@@ -31,6 +33,8 @@ static const struct blocker_rule rules[BLOCKER_COUNT] = {
     [BLOCKER_LAST_ANSWERS]      = {"last_answers",      false,  "hosts of its last stage haven't answered"},
     [BLOCKER_FRESH_ANSWERS]     = {"fresh_answers",     false,  "its hosts must report that they are still healthy"},
     [BLOCKER_CANARY_SILENT]     = {"canary_silent",     PERSON, "its canary has gone silent"},
+    [BLOCKER_ANSWERS_DIFFER]    = {"answers_differ",    PERSON, "its answers differ from the old version's"},
+    [BLOCKER_NOT_COMPARED]      = {"not_compared",      PERSON, "its answers couldn't be compared with the old version's"},
     [BLOCKER_UNMEASURED]        = {"unmeasured",        PERSON, "its request counters can't be read"},
     [BLOCKER_NO_REQUESTS]       = {"no_requests",       PERSON, "it gets no requests, although the old version does"},
     [BLOCKER_UNDECIDED]         = {"undecided",         PERSON, "it has too many errors to pass, and too few for a rollback"},
@@ -114,6 +118,8 @@ bool plan_test_blocker(const struct plan *plan, enum plan_blocker blocker, uint6
         return is_untested(plan, stage);
     case BLOCKER_APPROVAL:
         return guard_lacks_approval(plan);
+    case BLOCKER_COMPARE_GATE:
+        return compare_holds_stage(plan);
     case BLOCKER_UNFILLED:
         return plan_is_guarded(plan) && !guard_stage_is_filled(plan);
     case BLOCKER_MONITOR:
@@ -189,6 +195,7 @@ static bool blockers_await_approval(const struct plan *plan, uint64_t blockers)
     /* A guarded stage may still gain hosts while they are compared. */
     const uint64_t earlier = BLOCKED_BY(BLOCKER_UNFILLED) | BLOCKED_BY(BLOCKER_MONITOR) |
                              BLOCKED_BY(BLOCKER_SOAK) | BLOCKED_BY(BLOCKER_HOST_GATE) |
+                             BLOCKED_BY(BLOCKER_COMPARE_GATE) |
                              (plan_is_guarded(plan) ? BLOCKED_BY(BLOCKER_COMPARING) : 0);
     return (blockers & BLOCKED_BY(BLOCKER_APPROVAL)) && !(blockers & earlier);
 }

@@ -19,6 +19,7 @@ enum plan_blocker {
     BLOCKER_CATCHING_UP,
     BLOCKER_NO_HOST,
     BLOCKER_APPROVAL,
+    BLOCKER_COMPARE_GATE,
     BLOCKER_UNFILLED,
     /* So do these, unless it is a guarded stage that adds no host. */
     BLOCKER_MONITOR,
@@ -28,6 +29,8 @@ enum plan_blocker {
     BLOCKER_FRESH_ANSWERS,
     /* These say why one of the above doesn't clear, and never appear alone. */
     BLOCKER_CANARY_SILENT,
+    BLOCKER_ANSWERS_DIFFER,
+    BLOCKER_NOT_COMPARED,
     BLOCKER_UNMEASURED,
     BLOCKER_NO_REQUESTS,
     BLOCKER_UNDECIDED,

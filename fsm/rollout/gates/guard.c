@@ -2,6 +2,7 @@
 
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/blockers.h"
+#include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
@@ -145,6 +146,8 @@ enum plan_blocker guard_find_blocker(const struct plan *plan)
     const struct totals sum = add_stages(plan);
     if (misses_canary(plan))
         return BLOCKER_CANARY_SILENT;
+    if (compare_find_blocker(plan) != BLOCKER_NONE)
+        return compare_find_blocker(plan);
     if (plan->guard.score.doubt != DOUBT_NONE)
         return doubts[plan->guard.score.doubt];
     if (plan->unsettled && !plan->guard.wait_recorded)
@@ -180,7 +183,8 @@ uint64_t guard_due_ms(const struct plan *plan)
 {
     if (!plan_is_guarded(plan) || plan_phase_terminal(plan->phase))
         return 0;
-    if (plan->guard.harm != NULL || (!plan->guard.wait_recorded && guard_find_blocker(plan) != BLOCKER_NONE))
+    if (plan->guard.harm != NULL || rehearsal_find_end(plan) != NULL ||
+        (!plan->guard.wait_recorded && guard_find_blocker(plan) != BLOCKER_NONE))
         return FSM_DEADLINE_SWEEP;
     return plan->guard.look_ms;
 }

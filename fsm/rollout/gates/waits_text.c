@@ -39,6 +39,8 @@ static bool list_open_blockers(const struct plan *plan, uint64_t now_ms, char *o
     }
     if (plan_test_blocker(plan, BLOCKER_MONITOR, now_ms))
         append_text(out, out_bytes, " its health monitor (autonomy monitor describe)");
+    if (plan_test_blocker(plan, BLOCKER_COMPARE_GATE, now_ms))
+        append_text(out, out_bytes, " its `compare` command");
     if (plan_test_blocker(plan, BLOCKER_NO_HOST, now_ms))
         append_text(out, out_bytes,
                     stage->met ? " its hosts to be counted" : " a host: none that is known belongs to it");

@@ -35,6 +35,10 @@ static bool comes_and_goes(const struct apply *apply, const struct host *host)
 bool guard_host_is_available(const struct apply *apply, const struct seats *seats, const struct seat *seat)
 {
     const struct evidence *evidence = evidence_of(seats);
+    const struct plan_guard *guard = &seat->plan->guard;
+    if (guard->spec.skip_promote && guard->canary != NULL &&
+        !version_same(guard->canary, seats->host.host_id))
+        return false; /* a rehearsal doesn't replace a canary that it has lost */
     return seats->host.silent_ms == 0 && seats->host.twin_ms == 0 &&
            (!plan_stages_flags(seat->plan) || plan_flags_admits(seat->plan, &seats->host)) &&
            seat->node.deferred_ms <= apply->time_ms &&
@@ -64,7 +68,8 @@ static uint64_t rank_canary(const struct apply *apply, const struct seats *seats
         wanted_find_barrier(seats->plans, seats->count, seats->is.on, HOST_NO_VERSION) != NULL &&
         wanted_adrift(seats->plans, seats->count, &seats->is))
         return 0; /* it is stranded on a bad version, so a bad fix costs no second host */
-    bool is_calm = !comes_and_goes(apply, &seats->host);
+    bool is_calm =
+        !comes_and_goes(apply, &seats->host) && (!plan->guard.spec.has_compare || seats->is.on != NULL);
     for (size_t i = 0; i < seats->host.artifact_count; i++)
         is_calm &= (!host_name_is_staged(seats->host.artifacts[i].told.name) ||
                     &seats->host.artifacts[i] == seats->row) &&
@@ -106,6 +111,8 @@ void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *sea
         host_waits(seats->row) == NULL)
         return;
     set_called(apply, seat, false);
+    if (seat->plan->guard.spec.skip_promote && !seat->plan->guard.has_started)
+        seat->plan->guard.canary = NULL;
     seat->node.deferred_ms = apply->time_ms + seat->plan->guard.spec.prove_seconds * 1000;
     seat_look(seats, seat);
 }
@@ -233,6 +240,8 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct monitor_counts counted = {0};
     plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
     guard->has_started |= node->exposed;
+    if (node->state == NODE_ACTIVATED)
+        guard_take_comparison(seats, plan);
     if (failure != NULL && apply->level < LEVEL_5) /* later levels decide when they note the failure */
         guard->has_started |= !host_guess_download_failed_at_level_4(failure, plan->artifact.url);
     guard->score.counts |= node->exposed && evidence_count_requests(&seats->host, seats->row, &counted);

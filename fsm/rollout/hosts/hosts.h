@@ -23,6 +23,7 @@ bool guard_call_host(struct slots *slots, struct seat *seat);
 bool guard_host_is_available(const struct apply *apply, const struct seats *seats, const struct seat *seat);
 /** Counts a failure of the version on this host, and decides whether that rolls the plan back. */
 void guard_judge_host(struct apply *apply, const struct seats *seats, struct seat *seat);
+void guard_take_comparison(const struct seats *seats, struct plan *plan);
 /** Keeps asking the canary, and decides whether its silence rolls the plan back. */
 void guard_watch_canary(struct apply *apply, struct plan *plan);
 

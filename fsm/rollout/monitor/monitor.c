@@ -7,6 +7,7 @@
 #include "fsm/commands.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/gates/blockers.h"
+#include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -300,6 +301,13 @@ static void pass_guarded_stage(struct apply *apply, struct plan *plan, const str
         refuse_phase(apply, self, "a release can only be acknowledged while it waits for a person");
         return;
     }
+    if (compare_find_blocker(plan) != BLOCKER_NONE) {
+        apply_record_attempt(apply, NULL, 0);
+        plan_accept_comparison(apply, plan);
+        plan_save(apply, plan);
+        answer_person(apply, self, plan, "the comparison is accepted; the stage's other gates still apply");
+        return;
+    }
     if (guard_lacks_approval(plan)) {
         refuse_phase(apply, self, "this stage needs its approval first: autonomy rollout gate approve");
         return;
@@ -307,7 +315,8 @@ static void pass_guarded_stage(struct apply *apply, struct plan *plan, const str
     apply_record_attempt(apply, NULL, 0);
     plan_skip(apply, plan);
     plan_save(apply, plan);
-    answer_person(apply, self, plan, "the stage is passed");
+    answer_person(apply, self, plan,
+                  plan->guard.spec.skip_promote ? "the rehearsal is over" : "the stage is passed");
 }
 
 static void acknowledge_monitor(struct apply *apply, const void *data)

@@ -26,6 +26,7 @@
 #include <stdint.h>
 
 #include "base/bytes.h"
+#include "base/comparison.h"
 #include "base/levels.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_rule.h"
@@ -177,6 +178,7 @@ struct plan_guard_spec {
     size_t approve_after_count;
     uint64_t early_percent, quarter_percent, max_parallel; /* 0: the default */
     struct plan_prometheus prometheus;
+    bool has_compare, skip_promote; /* see gates/compare_gate.h. Since level 5 */
 };
 
 struct plan_create { /* rollout.create */
@@ -315,6 +317,8 @@ struct plan_regression {
     uint64_t wall_ms;
 };
 
+enum rehearsal_stage { REHEARSAL_OPEN, REHEARSAL_PROVEN, REHEARSAL_SKIPPED }; /* its canary stage */
+
 struct plan_guard {
     struct plan_guard_spec spec;
     struct release_score score;
@@ -329,6 +333,10 @@ struct plan_guard {
     const char *harm;   /* why it is rolled back automatically; NULL: it isn't */
     bool wait_recorded; /* since it last moved, the trail has said that it waits for a person */
     struct plan_regression regression;
+    /* Since level 5: */
+    struct answer_comparison comparison;
+    bool comparison_accepted;
+    uint64_t rehearsal; /* enum rehearsal_stage */
 };
 
 #define PLAN_STAGE_NONE 0xffffu /* where a stage's index is meant: in no stage's target */

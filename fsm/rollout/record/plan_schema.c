@@ -118,6 +118,10 @@ static const struct field guard_spec_fields[] = {
         .help = "hosts that switch at a time; a tenth of the scope by default"),
     ROW(plan_guard_spec, prometheus, FIELD_STRUCT, .schema = &plan_prometheus_schema, .omit_empty = true,
         .help = "judge the error rate by counters in Prometheus"),
+    ROW(plan_guard_spec, has_compare, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "its artifact.yaml has `compare`, so the canary stage waits for the result"),
+    ROW(plan_guard_spec, skip_promote, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "a rehearsal: roll back after the canary, without withdrawing the version"),
 };
 const struct schema plan_guard_spec_schema = SCHEMA("guard", struct plan_guard_spec, guard_spec_fields);
 
@@ -323,6 +327,10 @@ static const struct field guard_fields[] = {
     ROW_AS(plan_guard, score.detail, "detail", FIELD_STRUCT, .schema = &release_detail_schema,
            .level = LEVEL_5),
     ROW(plan_guard, regression, FIELD_STRUCT, .schema = &regression_schema, .level = LEVEL_5),
+    ROW(plan_guard, comparison, FIELD_STRUCT, .schema = &comparison_schema, .omit_empty = true,
+        .level = LEVEL_5),
+    ROW(plan_guard, comparison_accepted, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5),
+    ROW(plan_guard, rehearsal, FIELD_U64, .max = REHEARSAL_SKIPPED, .omit_empty = true, .level = LEVEL_5),
 };
 static const struct schema guard_schema = SCHEMA("guard record", struct plan_guard, guard_fields);
 

@@ -188,6 +188,10 @@ uint32_t plan_advance(struct apply *apply, struct plan *plan)
             ask_hosts_again(apply, plan);
             break;
         }
+        if (plan->guard.spec.skip_promote) { /* plan_guard_run() rolls it back */
+            plan->guard.rehearsal = REHEARSAL_PROVEN;
+            break;
+        }
         promote_stage(apply, plan, false);
         leave_stage(apply, plan);
         promoted++;
@@ -198,6 +202,10 @@ uint32_t plan_advance(struct apply *apply, struct plan *plan)
 
 void plan_skip(struct apply *apply, struct plan *plan)
 {
+    if (plan->guard.spec.skip_promote) {
+        plan->guard.rehearsal = REHEARSAL_SKIPPED;
+        return;
+    }
     if (budget_applies(plan))
         plan->budget.excused_ms = plan_moment(apply);
     plan->halted = false;
@@ -211,6 +219,16 @@ void plan_skip(struct apply *apply, struct plan *plan)
     if (plan->level >= LEVEL_2 && halted && plan->phase == PLAN_ACTIVE)
         plan->leaving = plan->current; /* the stage before it, counted from 1 */
     plan_leaving_run(apply, plan, &budget);
+    plan_advance(apply, plan);
+}
+
+void plan_accept_comparison(struct apply *apply, struct plan *plan)
+{
+    plan->guard.comparison_accepted = true;
+    plan->guard.wait_recorded = false;
+    plan->revision++;
+    if (plan->stuck_recorded) /* otherwise the monitor's period needn't start over */
+        plan_move(apply, plan);
     plan_advance(apply, plan);
 }
 

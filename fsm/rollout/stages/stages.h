@@ -25,6 +25,8 @@ void plan_open_first(struct apply *apply, struct plan *plan);
 uint32_t plan_advance(struct apply *apply, struct plan *plan);
 /** Leaves the current stage behind, whatever its gates say. */
 void plan_skip(struct apply *apply, struct plan *plan);
+/** Unlike a skip, this leaves the canary's other gates in force. */
+void plan_accept_comparison(struct apply *apply, struct plan *plan);
 /** Ends a running plan that a later one has replaced. Its hosts may keep its version. */
 void plan_supersede(struct apply *apply, struct plan *plan, const char *by);
 /** Ends the open stage for good. */

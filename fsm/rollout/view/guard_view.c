@@ -6,6 +6,7 @@
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -26,6 +27,9 @@ static const struct field guard_fields[] = {
     SHAPE_TEXT("harm", .help = "why it was rolled back automatically", OR_NULL),
     SHAPE_YES_NO("has_started", .help = "on some host; false after a failed download"),
     SHAPE_ANY("quotas", .help = "how many hosts each stage adds, if all are available"),
+    SHAPE_STRUCT("comparison", comparison_schema, .help = "of the canary's answers; only with has_compare",
+                 OR_LEFT_OUT),
+    SHAPE_YES_NO("rehearsal_passed", .help = "only with skip_promote", OR_LEFT_OUT),
 };
 const struct schema plan_guard_shape = SHAPE("plan guard", guard_fields);
 
@@ -34,6 +38,8 @@ static const char *say_wait(struct reader reader, const struct plan *plan, struc
 {
     const uint64_t blockers = plan_read_blockers(reader, plan, now, arena);
     const enum plan_blocker wait = blockers_find_wait(plan, blockers & ~BLOCKED_BY(BLOCKER_DRAFT));
+    if (rehearsal_find_end(plan) != NULL)
+        return NULL;
     if (wait == BLOCKER_HOSTS_DOWN || wait == BLOCKER_PARTNER_DOWN)
         return budget_say_stall(reader, plan, budget_find_stall(plan, now.wall_ms), arena);
     const char *sign = wait == BLOCKER_SIGN ? signs_say(&plan->guard.score.detail.signs, arena) : NULL;
@@ -93,7 +99,7 @@ static uint64_t count_after(const struct plan *plan, size_t stage, uint64_t host
 
 static uint64_t count_added(const struct plan *plan, size_t stage, uint64_t hosts)
 {
-    return hosts == 0
+    return hosts == 0 || (plan->guard.spec.skip_promote && stage > 0)
                ? 0
                : count_after(plan, stage, hosts) - (stage == 0 ? 0 : count_after(plan, stage - 1, hosts));
 }
@@ -110,12 +116,18 @@ static json_t *quotas_json(const struct plan *plan)
 json_t *guard_json(struct reader reader, const struct plan *plan, uint64_t now_ms, struct arena *arena)
 {
     const struct plan_guard *guard = &plan->guard;
-    return json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b, s:o}", "prove_seconds",
-                     (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)guard_count_scope(plan),
-                     "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
-                     say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena),
-                     "waits", say_wait(reader, plan, (struct wall_time){now_ms}, arena), "harm", guard->harm,
-                     "has_started", guard->has_started, "quotas", quotas_json(plan));
+    json_t *json =
+        json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b, s:o}", "prove_seconds",
+                  (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)guard_count_scope(plan),
+                  "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
+                  say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena), "waits",
+                  say_wait(reader, plan, (struct wall_time){now_ms}, arena), "harm", guard->harm,
+                  "has_started", guard->has_started, "quotas", quotas_json(plan));
+    if (guard->spec.has_compare)
+        json_object_set_new(json, "comparison", schema_to_json(&comparison_schema, &guard->comparison));
+    if (guard->spec.skip_promote)
+        json_object_set_new(json, "rehearsal_passed", json_boolean(rehearsal_has_passed(plan)));
+    return json;
 }
 
 const char *guard_say_stage(const struct plan *plan, size_t stage, uint64_t hosts, struct arena *arena)
@@ -123,6 +135,10 @@ const char *guard_say_stage(const struct plan *plan, size_t stage, uint64_t host
     char prove[DURATION_TEXT_BYTES];
     const uint64_t more = count_added(plan, stage, hosts);
     const char *approval = stage_gate(&plan->stages[stage], GATE_MANUAL) != NULL ? "; then an approval" : "";
+    if (plan->guard.spec.skip_promote)
+        approval = stage == 0 ? arena_printf(arena, "%s; then it goes back", approval) : "";
+    if (plan->guard.spec.has_compare && stage == 0)
+        approval = arena_printf(arena, " and give the same answers%s", approval);
     duration_format(plan->guard.spec.prove_seconds, prove);
     return more == 0 ? arena_printf(arena, "omitted: it adds no host%s", approval)
                      : arena_printf(arena, "%" PRIu64 " host%s, which must stay healthy for %s%s",

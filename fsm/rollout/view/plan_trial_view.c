@@ -497,6 +497,10 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
     if (text_given(request->one_per) && apply.level < LEVEL_5) /* the leader would refuse the command */
         apply_refuse(&apply, RESULT_LEVEL_NOT_REACHED, "one_per needs level %u, the cluster is at %u",
                      LEVEL_5, apply.level);
+    else if ((request->guard.has_compare || request->guard.skip_promote) && apply.level < LEVEL_5)
+        apply_refuse(&apply, RESULT_LEVEL_NOT_REACHED,
+                     "`compare` and --skip-promote need level %u, the cluster is at %u", LEVEL_5,
+                     apply.level);
     const bool made = !apply_refused(&apply) && plan_make_over(&apply, reader, request, &plan);
     refusal->code = apply.code;
     refusal->body = apply.body;

@@ -1,0 +1,38 @@
+/* Takes the canary's comparison of answers into its plan, where it outlasts the host's report. */
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/wanted/seat.h"
+
+static bool has_earlier_release(const struct seats *seats)
+{
+    for (size_t i = 0; i < seats->count; i++)
+        if (seats->plans[i].may_have && seats->plans[i].phase == PLAN_COMPLETED)
+            return !version_same(seats->plans[i].version, HOST_NO_VERSION);
+    return false;
+}
+
+static const char *copy_text(struct plan *plan, const char *text)
+{
+    return text_given(text) ? arena_printf(plan->arena, "%s", text) : NULL;
+}
+
+void guard_take_comparison(const struct seats *seats, struct plan *plan)
+{
+    struct plan_guard *guard = &plan->guard;
+    if (!guard->spec.has_compare || plan->current > 0 || seats->row == NULL ||
+        !version_same(seats->row->told.version, plan->artifact.version))
+        return;
+    struct answer_comparison told = seats->row->told.comparison;
+    if (guard->canary == NULL)
+        told = (struct answer_comparison){COMPARISON_UNMEASURED,
+                                          "a host ran this version already, so no canary has switched", NULL};
+    else if (!version_same(guard->canary, seats->host.host_id))
+        return;
+    if (told.verdict == COMPARISON_FIRST && has_earlier_release(seats))
+        told = (struct answer_comparison){COMPARISON_UNMEASURED, "the canary didn't have the earlier release",
+                                          NULL};
+    if (told.verdict <= guard->comparison.verdict)
+        return;
+    guard->comparison =
+        (struct answer_comparison){told.verdict, copy_text(plan, told.detail), copy_text(plan, told.diff)};
+    guard->comparison_accepted = guard->wait_recorded = false;
+}

@@ -17,6 +17,7 @@
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/reach.h"
 #include "tools/autonomy/rollout/release.h"
+#include "tools/autonomy/rollout/release_compare.h"
 
 /* Not fuzzed. Input: the output of the command itself */
 
@@ -50,6 +51,7 @@ struct wait {
     bool was_answered; /* by any node, if only with a refusal */
     bool is_left;      /* under way, but there is no point in waiting */
     struct release_log log;
+    json_t *findings;   /* of a release, for its JSON */
     json_t *remedies;   /* of the last answer; NULL: it had none */
     uint32_t old_nodes; /* a bit for each of the client's URLs whose node can't tell */
     char message[2048]; /* what the last answer said */
@@ -219,7 +221,8 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
 
 static enum cli_exit judge_release(struct cli *cli, const json_t *plan)
 {
-    const enum cli_exit exit = find_plan_exit(cli, plan);
+    const enum cli_exit exit =
+        release_show_findings(cli, plan, find_plan_exit(cli, plan), &cli->wait->log, cli->wait->findings);
     if (!cli_on(cli, "wait")) {
         cli->wait->deadline_ms = clock_monotonic_ms() + UNHEARD_MS;
         cli->wait->is_left = json_is_string(json_object_get(json_object_get(plan, "guard"), "waits"));
@@ -477,9 +480,11 @@ enum cli_exit wait_for_release(struct cli *cli, const char *plan_id)
     json_t *outcome = NULL;
     cli->wait = arena_new(&cli->arena, sizeof *cli->wait);
     wait_add(cli, WAIT_RELEASE, plan_id);
+    cli->wait->findings = json_object();
     const enum cli_exit exit =
         await_goals(cli, cli_on(cli, "wait") ? cli_duration_ms(cli, "wait") : UNHEARD_MS, &outcome);
     json_object_set_new(outcome, "plan_id", json_string(plan_id));
+    json_object_update_new(outcome, cli->wait->findings);
     if (cli->json && outcome != NULL)
         json_print(cli, outcome);
     json_decref(outcome);

@@ -11,6 +11,7 @@
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/release.h"
+#include "tools/autonomy/rollout/release_compare.h"
 
 #define PROGRESS_ROWS_MAX 20u /* each costs a request */
 
@@ -116,6 +117,7 @@ void plan_print_status(struct cli *cli, const json_t *plan)
     screen_print(cli->out, release_draw_stages(cli, plan));
     for (size_t i = 0; i < json_array_size(stages); i++)
         print_gates(cli, plan, json_array_get(stages, i));
+    release_print_comparison(cli, plan);
     for (size_t i = 0; i < json_array_size(failures); i++) {
         fputc('\n', cli->out);
         voice_verdict(cli, MARK_HARM,

@@ -18,6 +18,7 @@
 #include "tools/autonomy/rollout/plan_file.h"
 #include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/release.h"
+#include "tools/autonomy/rollout/release_compare.h"
 #include "tools/autonomy/rollout/upload.h"
 
 #define ATTEMPTS_MAX 1000u /* plans of one version */
@@ -152,7 +153,8 @@ static bool is_to_be_repeated(struct cli *cli, const json_t *plan)
     const char *outcome = member_text(cli, plan, "outcome");
     if (*outcome == '\0' || strcmp(outcome, "completed") == 0)
         return false;
-    return cli_typed(cli, "despite") || (cli_on(cli, "remove") && strcmp(outcome, "superseded") == 0) ||
+    return cli_typed(cli, "despite") || release_is_rehearsal(plan) ||
+           (cli_on(cli, "remove") && strcmp(outcome, "superseded") == 0) ||
            (strcmp(outcome, "rolled_back") == 0 &&
             json_is_false(json_object_get(json_object_get(plan, "guard"), "has_started")));
 }
@@ -170,7 +172,7 @@ static enum cli_exit find_plan(struct cli *cli, struct release *self)
             self->plan_id = self->existing != NULL ? self->plan_id : plan_id;
             return exit;
         }
-        if (is_same_release(self, plan)) {
+        if (is_same_release(self, plan) && release_is_rehearsal(plan) == cli_on(cli, "skip-promote")) {
             self->plan_id = plan_id;
             json_decref(self->existing);
             self->existing = is_to_be_repeated(cli, plan) ? NULL : json_incref(plan);
@@ -254,7 +256,8 @@ static void print_stages(struct cli *cli, const struct release *self, const json
     const json_t *stages = json_object_get(trial, "stages");
     fprintf(cli->out, "%s %s %s, as plan %s:\n", self->about.name,
             cli_on(cli, "remove") ? "is removed from"
-                                  : arena_printf(&cli->arena, "%s goes to", self->about.version),
+                                  : arena_printf(&cli->arena, "%s goes to%s", self->about.version,
+                                                 cli_on(cli, "skip-promote") ? " one canary among" : ""),
             self->scope == NULL ? "all hosts that aren't pinned"
                                 : plan_target_text(cli, json_object_get(json_array_get(stages, 0), "target")),
             self->plan_id);
@@ -342,6 +345,7 @@ static json_t *build_plan(struct cli *cli, const struct release *self)
                            json_pack("{s:o, s:b, s:b}", "despite", split_overrides(cli, &(bool){false}),
                                      "scope_assumed", !cli_typed(cli, "labels") && !cli_on(cli, "all-hosts"),
                                      "has_matchers", has_matchers(&self->about.worker.metrics)));
+    release_ask_comparison(cli, &self->about, guard);
     return plan;
 }
 
@@ -450,6 +454,9 @@ static const struct flag with_release[] = {
     {.name = "remove",
      .type = FLAG_SWITCH,
      .help = "uninstall the artifact that is named in place of FILE, stage by stage; its data stays"},
+    {.name = "skip-promote",
+     .type = FLAG_SWITCH,
+     .help = "rehearse: stop after the canary, show its signals and answers, and put the old version back"},
     {.name = "start-at",
      .type = FLAG_TIME,
      .side = TIME_AHEAD,

@@ -7,6 +7,7 @@
 #include "base/limits.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/rollout/release.h"
+#include "tools/autonomy/rollout/release_compare.h"
 
 #define LINE_MIN_MS 1000u
 #define LINE_MAX_MS 300000u
@@ -126,6 +127,11 @@ static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit ex
         return arena_printf(&cli->arena, "was superseded by %s.",
                             json_object_get(plan, "superseded_by") ? member_text(cli, plan, "superseded_by")
                                                                    : "a later release");
+    if (exit == CLI_DONE && release_is_rehearsal(plan))
+        return arena_printf(&cli->arena,
+                            "has passed its rehearsal, and no host runs it now; %s. To release it, repeat "
+                            "this without --skip-promote.",
+                            member_text(cli, guard, "requests"));
     if (exit == CLI_DONE)
         return arena_printf(&cli->arena, "%s on %s of %s hosts; %s.%s", say_done(cli, plan),
                             member_text(cli, guard, "running"), member_text(cli, guard, "hosts"),
@@ -164,6 +170,11 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
         member_is(cli, plan, "condition", "monitor_stopped"))
         return arena_printf(&cli->arena, "%s %s. %s", subject, member_text(cli, plan, "text"),
                             member_text(cli, plan, "detail"));
+    if (release_awaits_acceptance(cli, plan))
+        return arena_printf(&cli->arena,
+                            "%s waits: %s. Take it back with `autonomy %s --reason REASON`, or accept that "
+                            "with `autonomy rollout monitor acknowledge %s --reason REASON`.",
+                            subject, waits, release_say_undo(cli, plan), member_text(cli, plan, "plan_id"));
     const bool names_hosts = strcmp(member_text(cli, plan, "condition"), "stuck") != 0;
     return arena_printf(&cli->arena,
                         "%s waits: %s (%s). %s Take it back with `autonomy %s --reason "

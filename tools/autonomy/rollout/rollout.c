@@ -11,6 +11,7 @@
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/plan_voice.h"
+#include "tools/autonomy/rollout/release_compare.h"
 
 static const struct command rollout_plan_describe_row;
 
@@ -259,6 +260,7 @@ static void print_plan(struct cli *cli, const json_t *plan)
     if (json_is_object(json_object_get(plan, "monitor")))
         label_print(cli, "", 16, "Monitor", monitor_text(cli, json_object_get(plan, "monitor")));
     print_stages(cli, plan);
+    release_print_comparison(cli, plan);
     if (json_is_object(wave)) {
         fputs("\nRevert:\n", cli->out);
         labels_print(cli, wave, "  ", 14, revert, sizeof revert / sizeof revert[0]);

@@ -93,9 +93,10 @@ def test_four_percent_of_errors_are_rolled_back():
 
 def test_odds_meet_the_targets():
     def odds(hosts, requests, errors, old, *words):
+        watches = "40000" if hosts == 1 and requests == 5 else "4000"  # its 0.05 % is too near the target for fewer
         back, passed, waits = json.loads(cli({}, "monitor", "simulate", "--preset", "release", "--hosts", str(hosts),
                                              "--requests", str(requests),
-                                             "--errors", errors, "--old-errors", old, "--watches", "4000", "--output", "json", *words).stdout)
+                                             "--errors", errors, "--old-errors", old, "--watches", watches, "--output", "json", *words).stdout)
         return back, passed, waits
     for case in (1, 5), (3, 5), (20, 5), (20, 10000):
         for usual in "0.3%", "8%":

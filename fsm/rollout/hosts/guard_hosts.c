@@ -14,8 +14,9 @@
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/wanted/seat.h"
 
-#define CALL_MS      15000u /* for an answer to a call */
-#define LOOK_MS      10000u /* between two looks at the canary */
+#define CALL_MS      15000u  /* for an answer to a call */
+#define LOOK_MS      10000u  /* between two looks at the canary */
+#define JUST_BACK_MS 120000u /* in which a restarted worker makes a poor baseline */
 #define DAY_MS       86400000u
 #define DETAIL_BYTES 512u /* of a host's own words, in the reason for a rollback */
 
@@ -96,12 +97,15 @@ void guard_check_way_back(struct seats *seats, struct seat *seat)
     const struct host_artifact *row = seats->row;
     if (!guard_sends_back(seat->plan, seats->host.host_id))
         return;
+    seat->changed = true;
     const struct wanted wanted = wanted_version(seats->plans, seats->count, &seats->is, false);
     if (row != NULL && version_same(wanted.version, signs->old_version) &&
-        host_end_of(row, &row->told) != HOST_GAVE_UP)
+        host_end_of(row, &row->told) != HOST_GAVE_UP) {
+        seat->node.version = seats->is.on;
+        seat->node.detail = "it runs the old version for a cross-check";
         return;
+    }
     signs->cross_check = CROSS_ABANDONED;
-    seat->changed = true;
     seat_look(seats, seat);
 }
 
@@ -117,7 +121,44 @@ void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *sea
     seat_look(seats, seat);
 }
 
-/* A withdrawn version is no baseline. */
+/* The score of an earlier plan that got no further than this canary, if the host still runs that version, or has only just left it. */
+static const struct release_score *find_earlier_trial(const struct seats *seats, const struct plan *plan)
+{
+    for (size_t i = 0; i < seats->count && seats->row != NULL; i++) {
+        const struct plan *other = seats->all[i].plan;
+        const struct signs *signs = &other->guard.score.detail.signs;
+        if (other == plan || other->current > 0 || !version_same(signs->host, seats->host.host_id))
+            continue;
+        const uint64_t known_ms = seats->row->evidence.recent.usage.ms;
+        const bool is_just_back = version_same(seats->is.on, signs->old_version) &&
+                                  known_ms < signs->baseline.usage.ms &&
+                                  seats->row->offered_ms + JUST_BACK_MS > plan->stages[0].opened_ms;
+        const struct wanted_plan *decider = wanted_decider(seats->plans, seats->count, seats->is.on);
+        if (is_just_back || decider == &seats->plans[i])
+            return &other->guard.score;
+    }
+    return NULL;
+}
+
+static void inherit_baseline(const struct apply *apply, const struct release_score *earlier,
+                             struct plan *plan)
+{
+    const struct signs *signs = &earlier->detail.signs;
+    struct release_score *score = &plan->guard.score;
+    monitor_counts_add(&score->before, earlier->before);
+    usage_extend(&score->detail.recent, &signs->baseline.usage);
+    if (plan->current == 0 && signs->old_version != NULL &&
+        !version_same(plan->artifact.version, HOST_NO_VERSION))
+        score->detail.signs =
+            (struct signs){.host = arena_printf(plan->arena, "%s", signs->host),
+                           .old_version = arena_printf(plan->arena, "%s", signs->old_version),
+                           .new_version = plan->artifact.version,
+                           .baseline = signs->baseline,
+                           .neighbours = signs->neighbours,
+                           .step_ms = apply->time_ms};
+}
+
+/* Neither a withdrawn version nor one that has yet to pass its canary is a baseline. */
 static void take_baseline(const struct apply *apply, const struct seats *seats, struct plan *plan)
 {
     struct release_detail *detail = &plan->guard.score.detail;
@@ -125,7 +166,10 @@ static void take_baseline(const struct apply *apply, const struct seats *seats, 
     const struct host_artifact *row = find_judged(seats, plan, &change);
     if (plan->current == 0)
         detail->signs = (struct signs){.host = NULL};
-    if (row == NULL ||
+    const struct release_score *earlier = detail->applies ? find_earlier_trial(seats, plan) : NULL;
+    if (earlier != NULL)
+        inherit_baseline(apply, earlier, plan);
+    if (earlier != NULL || row == NULL ||
         (detail->applies && seats->is.on != NULL && wanted_adrift(seats->plans, seats->count, &seats->is)))
         return;
     count_requests(seats, plan, &plan->guard.score.before);

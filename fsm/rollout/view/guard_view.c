@@ -81,7 +81,8 @@ static const char *say_requests(struct reader reader, const struct plan *plan, s
         return arena_printf(arena,
                             "%s; no program asked an agent for it, so the new value may not have been used",
                             release_score_say(&plan->guard.score, arena));
-    return plan->phase == PLAN_ACTIVE && monitor_read(reader, plan->plan_id, arena, &monitor) &&
+    return plan->phase == PLAN_ACTIVE && release_score_say_hold(&plan->guard.score, arena) == NULL &&
+                   monitor_read(reader, plan->plan_id, arena, &monitor) &&
                    (monitor.watch.unmeasured ||
                     (monitor.watch.phase == MONITOR_WATCHING && monitor.watch.checks > 0))
                ? monitor.watch.reason

@@ -6,7 +6,15 @@
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
 
-enum plot { SLOW_VERSION, COLD_CACHES, DEAD_OLD_VERSION, NO_ROLLBACK, APPLY_HOOK, CALM_PLOTS };
+enum plot {
+    SLOW_VERSION,
+    COLD_CACHES,
+    DEAD_OLD_VERSION,
+    NO_ROLLBACK,
+    APPLY_HOOK,
+    SLOW_SUCCESSOR,
+    CALM_PLOTS
+};
 
 static void pass_with_one_canary(uint32_t seconds)
 {
@@ -30,6 +38,17 @@ static void expect_wait(bool may_have_restarted)
                 "release", "%s was stopped", host->name);
     }
     (void)world_do("POST", "/v1/monitors/h2/acknowledge", "{'reason': 'r'}");
+}
+
+/* The next release has the same fault, and comes at any moment of the first one's trial or rollback. */
+static void release_slow_successor(void)
+{
+    world_run(world_draw(0, world_chance(50) ? 5 : 70) * SECOND_MS);
+    people_release((struct sim_version){.is_slow = true}, true);
+    for (uint32_t seconds = 0; seconds < 180; seconds++) {
+        day_pass_second();
+        REQUIRE(fleet_count_running("1.3") <= 1, "release", "a slow version has passed against another");
+    }
 }
 
 static void end_calmly(enum plot plot)
@@ -65,6 +84,10 @@ void play_cross_check(void)
                                         .has_apply = plot == APPLY_HOOK},
                    true);
     AWAIT(fleet_count_running("1.2") == 1, MINUTE_MS, "release", "no canary gets the version");
+    if (plot == SLOW_SUCCESSOR) {
+        release_slow_successor();
+        return;
+    }
     if (is_calm) {
         end_calmly(plot);
         return;

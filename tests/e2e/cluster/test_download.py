@@ -266,7 +266,9 @@ def test_bad_files_are_refused_and_missing_archives_are_named() -> None:
         assert has(node, "later")
         assert "lacks 1 archive that" in cli(env, "backup", "download", str(file)).stderr
         stored(node, archive).write_bytes(b"rot")
-        assert "lacks the archive of rules 1" in cli(env, "backup", "download", str(file), "--archives").stderr
+        file.unlink()
+        lacking = cli(env, "backup", "download", str(file), "--archives", check=False)
+        assert lacking.returncode == 9 and "lacks the archive of rules 1" in lacking.stderr, lacking
         node.stop()
         shutil.rmtree(node.data)
         assert "lacks 1" in offline("restore", file, "--config", node.config, "--confirm").stdout

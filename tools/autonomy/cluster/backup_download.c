@@ -226,7 +226,7 @@ static void warn_of_lacks(const struct download *self)
               cli->err);
 }
 
-static void print_result(const struct download *self)
+static enum cli_exit print_result(const struct download *self)
 {
     struct cli *cli = self->cli;
     const size_t count = json_array_size(json_object_get(self->backup, "archives"));
@@ -239,6 +239,13 @@ static void print_result(const struct download *self)
                 printable(cli, member_text(cli, self->backup, "backup_id")), self->path,
                 size_format(size_of(self), size), count, count == 1 ? "" : "s");
     warn_of_lacks(self);
+    if (!cli_on(cli, "archives") || json_array_size(json_object_get(self->backup, "lacking_archives")) == 0)
+        return CLI_DONE;
+    fprintf(cli->err,
+            "Keep %s: its state is whole. Bring each archive back with `autonomy artifact upload FILE`, and "
+            "download again.\n",
+            self->path);
+    return CLI_HOSTS_FAILED;
 }
 
 static enum cli_exit explain_failure(struct download *self, bool is_interrupted)
@@ -287,9 +294,7 @@ static enum cli_exit run_backup_download(struct cli *cli)
     const bool is_interrupted = interrupt_release();
     end_download(&self);
     progress_say(&cli->progress, "%s", "");
-    const enum cli_exit exit = is_saved ? CLI_DONE : explain_failure(&self, is_interrupted);
-    if (is_saved)
-        print_result(&self);
+    const enum cli_exit exit = is_saved ? print_result(&self) : explain_failure(&self, is_interrupted);
     cluster_answer_done(&self.answer);
     json_decref(self.backup);
     return exit;
@@ -318,7 +323,8 @@ const struct command backup_download_row = {
     .detail =
         "It takes the role admin or backup, and is recorded. An existing FILE is replaced only by a whole, "
         "verified one. The authority's key is never in the file. --timeout limits the wait for the node to "
-        "make the backup, not the transfer. To restore it: autonomyd backup restore FILE.",
+        "make the backup, not the transfer. To restore it: autonomyd backup restore FILE. "
+        "With --archives, exit code 9 means that FILE is saved, but lacks an archive.",
     .example = "autonomy backup download autonomy.tar --archives",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it writes the whole state to a file of this machine"},
 };

@@ -6,6 +6,8 @@
 
 struct store *fsm_store(struct fsm *self);
 struct moments *fsm_moments(struct fsm *self);
+/** After a read that the answer can do without. The store still knows of its damage. */
+void view_clear_error(struct view *self);
 
 /* How fsm_apply() keeps the contents that contents_want() has asked for. */
 struct contents;

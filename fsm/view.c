@@ -83,6 +83,11 @@ void view_fail(struct view *self, enum error_code code, const char *format, ...)
     va_end(arguments);
 }
 
+void view_clear_error(struct view *self)
+{
+    self->error = (struct error){0};
+}
+
 json_t *view_shown(struct view *self, json_t *json, const char *what, const char *name)
 {
     if (json == NULL)

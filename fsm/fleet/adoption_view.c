@@ -9,6 +9,7 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/trail/audit.h"
+#include "fsm/trail/audit_attempt.h"
 
 #define ARENA_BYTES        (16u * 1024u * 1024u)
 #define COMPARED_HOSTS_MAX 1000u /* each costs a look at all plans of its artifacts */
@@ -61,26 +62,32 @@ uint32_t adoption_find_differences(struct reader reader, const struct host *host
 
 /* --- kill switches --- */
 
+struct activation_search {
+    uint64_t after_ms;
+    bool is_found;
+};
+
+/* A filter by time would bisect the trail, so that damage in an old record could hide a new one. */
 static bool find_activation(void *context, const struct audit_record *record)
 {
-    bool *is_found = context;
-    *is_found = strcmp(record->event_name, EVENT_KILLSWITCH_ACTIVATED) == 0 ||
-                strcmp(record->event_name, EVENT_KILLSWITCH_LOCAL) == 0;
-    return !*is_found;
+    struct activation_search *search = context;
+    if (record->timestamp <= search->after_ms)
+        return false;
+    search->is_found = strcmp(record->event_name, EVENT_KILLSWITCH_ACTIVATED) == 0 ||
+                       strcmp(record->event_name, EVENT_KILLSWITCH_LOCAL) == 0;
+    return !search->is_found;
 }
 
 /* Only the trail knows that the operator has activated a switch that was active already. */
 bool adoption_finds_activation(struct view *view, const char *name, uint64_t wall_ms, struct arena *arena)
 {
-    struct error ignored = {0}; /* the view keeps it */
     struct kill_switch found;
     if (wall_ms == UINT64_MAX || !kill_switch_read(view_reader(view), name, arena, &found))
         return false;
-    bool is_found = found.activated_ms > wall_ms;
-    if (!is_found)
-        (void)!view_audit(view, &(struct audit_filter){.resource = name, .start_ms = wall_ms + 1}, false, 0,
-                          find_activation, &is_found, &ignored);
-    return is_found;
+    struct activation_search search = {.after_ms = wall_ms, .is_found = found.activated_ms > wall_ms};
+    if (!search.is_found)
+        (void)view_try_audit(view, &(struct audit_filter){.resource = name}, 0, find_activation, &search);
+    return search.is_found;
 }
 
 /* --- the preview --- */

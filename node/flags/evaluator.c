@@ -13,6 +13,7 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/trail/audit.h"
+#include "fsm/trail/audit_attempt.h"
 #include "fsm/view.h"
 #include "node/flags/active_switches.h"
 #include "node/flags/flag_text.h"
@@ -204,8 +205,10 @@ static enum error_code read_stamp(struct view *view, uint8_t out[DIGEST_BYTES], 
     const struct audit_filter flags = {.category = "flags"};
     struct audit_anchor anchor;
     (void)view_audit_anchor(view, &anchor);
-    memcpy(out, anchor.hash, DIGEST_BYTES); /* stands for those that were pruned */
-    return view_audit(view, &flags, false, 0, take_stamp, out, error);
+    memcpy(out, anchor.hash, DIGEST_BYTES);                /* stands for those that were pruned */
+    if (!view_try_audit(view, &flags, 0, take_stamp, out)) /* the trail's end changes at least as often */
+        memcpy(out, reader_meta(view_reader(view))->audit_hash, DIGEST_BYTES);
+    return view_result(view, error);
 }
 
 /* A node that missed a reset sends killed flags that hosts ignore. A local activation of that switch kills the same flags, so

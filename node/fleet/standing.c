@@ -9,6 +9,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/trail/audit.h"
+#include "fsm/trail/audit_attempt.h"
 
 /* Fuzzed by: route */
 
@@ -87,16 +88,15 @@ static bool precedes_its_leader(struct view *view, uint64_t index, const struct 
     return search.acquired_ms > store_wall_ms(reader_meta(view_reader(view)), mark->time_ms);
 }
 
-/* @param index  that the host has seen; it decides if the mark's record was pruned */
+/* @param index  that the host has seen; it decides if the mark's record was pruned, or is damaged */
 static enum place place_mark(struct view *view, const struct mark *mark, uint64_t index)
 {
     const struct store_meta *meta = reader_meta(view_reader(view));
     struct mark own = {.audit_seq = meta->audit_seq, .hash = get_u64(meta->audit_hash)};
-    struct error ignored = {0};
     if (mark->audit_seq > own.audit_seq)
         return PLACE_LATER;
     if (mark->audit_seq < own.audit_seq)
-        (void)!view_audit(view, NULL, true, mark->audit_seq, take_hash, &own, &ignored);
+        (void)view_try_audit(view, NULL, mark->audit_seq, take_hash, &own);
     const bool is_forked =
         own.audit_seq == mark->audit_seq ? own.hash != mark->hash : precedes_its_leader(view, index, mark);
     return is_forked ? PLACE_FORKED : PLACE_PAST;

@@ -32,6 +32,7 @@ static void host_that_is_ahead_has_a_row_until_the_plans_agree(void **state)
               "\"followed\": \"lost-2\", \"artifacts\": [{\"name\": \"web\", \"version\": \"3\"}]");
     assert_non_null(strstr(row_says(self, "hosts/ahead"),
                            "harm: 1 of 1 host has seen changes that the cluster has lost: h0"));
+    assert_string_equal(plan_at(self, "nodes.0.state"), "superseded");
     host_says(self, "h0", "\"artifacts\": [{\"name\": \"web\", \"version\": \"3\"}]");
     assert_row("hosts/ahead", "no row");
     assert_non_null(strstr(row_says(self, "hosts/adopted"), "h0 has web 3, and the plans have 2."));

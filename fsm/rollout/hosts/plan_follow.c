@@ -532,6 +532,12 @@ static enum node_state find_state_after_leaving(const struct party *self, struct
     return NODE_REVERT_FAILED;
 }
 
+static bool has_left_in_lost_history(const struct party *self, const struct seat *seat)
+{
+    return seat->node.state == NODE_ACTIVATED && plan_of(self, seat)->is_suspended &&
+           !version_same(self->seats.is.on, seat->plan->artifact.version);
+}
+
 static void seat_idle(struct party *self, struct seat *seat)
 {
     const struct wanted *wanted = &self->wanted;
@@ -571,7 +577,7 @@ static void seat_idle(struct party *self, struct seat *seat)
                                 seats_offered(&self->seats, wanted);
         seat_move(self, seat, seat_is_late(seat) ? NODE_FAILED : stays_away ? NODE_SUPERSEDED : NODE_OFFERED);
     } else if (node->state == NODE_PENDING || node->state == NODE_OFFERED || seat_is_late(seat) ||
-               goes_past(wanted, plan)) {
+               goes_past(wanted, plan) || has_left_in_lost_history(self, seat)) {
         seat_move(self, seat, NODE_SUPERSEDED);
     }
 }

@@ -179,6 +179,17 @@ enum error_code adoption_prepare_restore(struct fsm *fsm, struct error *error)
 
 /* --- reports --- */
 
+static struct store_key kept_key(void)
+{
+    return store_key1('m', span_text("kept"));
+}
+
+bool adoption_has_kept_versions(struct reader reader)
+{
+    const struct store_key key = kept_key();
+    return reader_has(reader, &key);
+}
+
 static bool are_pairs_same(const struct field_pair *a, size_t a_count, const struct field_pair *b,
                            size_t b_count)
 {
@@ -266,6 +277,8 @@ bool adoption_take_report(struct apply *apply, struct host *host, const struct h
     if (host->followed == NULL)
         return is_new;
     if (host->ahead_ms == 0) {
+        const struct store_key key = kept_key();
+        store_put(apply->store, &key, span_text(""));
         const uint64_t now_ms = host_moment(apply);
         host->ahead_ms = report->ahead_ms != 0 && report->ahead_ms < now_ms ? report->ahead_ms : now_ms;
     }

@@ -47,6 +47,8 @@ enum error_code adoption_prepare_restore(struct fsm *fsm, struct error *error) M
 /** Takes `followed` and what goes with it into the record, whose rows have the report already.
  * @return whether plans must look at the host again */
 bool adoption_take_report(struct apply *apply, struct host *host, const struct host_report *report);
+/** Has any record ever noted what a host keeps? If not, there is no need to search them. */
+bool adoption_has_kept_versions(struct reader reader);
 /** Does the host name no version? Then it may be on its way to a lost one, or down on it, whatever the record says. */
 bool host_row_is_unplaced(const struct host_artifact *row);
 /** Does the host still have the version with which it was ahead? */
@@ -74,3 +76,6 @@ bool adoption_finds_activation(struct view *view, const char *name, uint64_t wal
 /** The answer of GET /v1/fleet/adoption. */
 enum error_code view_adoption(struct view *view, struct json_t **out, struct error *error) MUST_USE;
 extern const struct schema adoption_shape;
+/** The answer of GET /v1/fleet/recovery, which reads no host. */
+enum error_code view_recovery(struct view *view, struct json_t **out, struct error *error) MUST_USE;
+extern const struct schema fleet_recovery_shape;

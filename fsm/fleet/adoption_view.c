@@ -340,3 +340,20 @@ static const struct field adoption_fields[] = {
     SHAPE_LIST("kept", kept_shape, .help = "versions that hosts have kept since a recovery, adopted or not"),
 };
 const struct schema adoption_shape = SHAPE("adoption", adoption_fields);
+
+/* --- without a search --- */
+
+enum error_code view_recovery(struct view *view, json_t **out, struct error *error)
+{
+    const struct reader reader = view_reader(view);
+    return view_answer(view,
+                       json_pack("{s:b, s:b}", "awaits_adoption", (int)adoption_is_due(reader),
+                                 "may_keep_versions", (int)adoption_has_kept_versions(reader)),
+                       out, error);
+}
+
+static const struct field recovery_fields[] = {
+    SHAPE_YES_NO("awaits_adoption", .help = "the cluster was restored, and reaches none of its hosts yet"),
+    SHAPE_YES_NO("may_keep_versions", .help = "false: `kept` of GET /v1/fleet/adoption is empty"),
+};
+const struct schema fleet_recovery_shape = SHAPE("fleet recovery", recovery_fields);

@@ -174,6 +174,7 @@ NAMED_ROUTES = {
     "hosts-4-ahead": ("POST /v1/hosts/e1/sync", OPERATOR, '{"flags":"1","seen":{"cluster_id":"c0ffee","index":9,"history":"2.a.1"},'
                       '"memory":{"compared":"2","flags":{"cart":"true"},"switches":{"stop":"cart"},"returns":[{"name":"web","versions":["1"]}]}}'),
     "hosts-4-adoption": ("GET /v1/fleet/adoption", "", ""),
+    "hosts-4-recovery": ("GET /v1/fleet/recovery", "", ""),
     "hosts-4-adopt": ("POST /v1/fleet/adopt", OPERATOR, '{"cluster_id":"0123456789abcdef0123456789abcdef","reason":"r"}'),
     "scrub-report": ("POST /v1/internal/scrub", OPERATOR, '{"node_id":"0123456789abcdef","order":"hold","stage":"waiting","round":7,"index":9}'),
     "hosts-5-heard": ("POST /v1/internal/heard", OPERATOR, '{"node_id":"0001","hosts":["e1","e2"]}'),

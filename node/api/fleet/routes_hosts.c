@@ -190,6 +190,13 @@ static enum error_code preview_adoption(struct request *request, struct view *vi
     return view_adoption(view, out, error);
 }
 
+static enum error_code get_recovery(struct request *request, struct view *view, json_t **out,
+                                    struct error *error)
+{
+    (void)request;
+    return view_recovery(view, out, error);
+}
+
 static enum error_code prepare_adoption(struct request *request, struct error *error)
 {
     const char *id = json_string_value(json_object_get(request->json, "cluster_id"));
@@ -257,6 +264,9 @@ const struct route hosts_routes[] = {
      .id = "preview_adoption",
      .about = "After a recovery: the hosts that are ahead of the cluster, and how they differ from it.",
      ANSWERS(&adoption_shape)},
+    READ("/v1/fleet/recovery", get_recovery, NULL, .id = "get_fleet_recovery",
+         .about = "Whether a recovery may still affect the hosts. Its cost doesn't grow with the fleet.",
+         ANSWERS(&fleet_recovery_shape)),
     CHANGE("POST", "/v1/fleet/adopt", &fleet_adopt_command, .id = "adopt_fleet",
            .query = "despite_differences", .prepare = prepare_adoption,
            .about = "After a recovery: adopts the hosts that followed another cluster, or a lost history.",

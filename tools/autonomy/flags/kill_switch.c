@@ -128,16 +128,15 @@ static const struct command kill_switch_list_row = {
     .mcp = {.kind = MCP_READS},
 };
 
+#define WARNING_MS 1000u /* the switch is on by then, but a script may have another one to activate */
+
 /* A restored cluster has another id, and hosts take nothing from it until they are adopted. */
 static void warn_of_foreign_hosts(struct cli *cli)
 {
     struct cluster_answer answer;
-    cluster_client_send(cli->client, "GET", "/v1/fleet/adoption", NULL, &answer);
-    const json_t *histories = json_object_get(answer.json, "histories");
-    bool is_unheard = false;
-    for (size_t i = 0; i < json_array_size(histories); i++)
-        is_unheard |= member_is(cli, json_array_get(histories, i), "is_refused", "true");
-    if (is_unheard)
+    cluster_client_send_to(cli->client, cli->client->answered_url, "GET",
+                           "/v1/fleet/recovery?consistency=stale", NULL, WARNING_MS, &answer);
+    if (json_is_true(json_object_get(answer.json, "awaits_adoption")))
         fputs("warning: hosts from before the restore won't get this switch until you run `autonomy fleet "
               "adopt`\n",
               cli->err);

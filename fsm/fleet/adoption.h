@@ -73,8 +73,9 @@ uint32_t adoption_find_differences(struct reader reader, const struct host *host
                                    void *context);
 /** Has anybody activated the kill switch after that time, even if it was active already? UINT64_MAX stands for an unknown time. */
 bool adoption_finds_activation(struct view *view, const char *name, uint64_t wall_ms, struct arena *arena);
-/** The answer of GET /v1/fleet/adoption. */
-enum error_code view_adoption(struct view *view, struct json_t **out, struct error *error) MUST_USE;
+/** The answer of GET /v1/fleet/adoption. @param artifact  the only one in `kept`; NULL: all */
+enum error_code view_adoption(struct view *view, const char *artifact, struct json_t **out,
+                              struct error *error) MUST_USE;
 extern const struct schema adoption_shape;
 /** The answer of GET /v1/fleet/recovery, which reads no host. */
 enum error_code view_recovery(struct view *view, struct json_t **out, struct error *error) MUST_USE;

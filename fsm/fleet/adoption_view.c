@@ -98,6 +98,8 @@ struct preview {
     json_t *histories, *history, *kept;
     const struct host *host;
     uint64_t hosts, compared, kept_compared;
+    const char *artifact; /* the only one in `kept`; NULL: all */
+    bool is_kept_cut;
 };
 
 static void add_one(json_t *object, const char *name)
@@ -147,15 +149,18 @@ static void count_host(const struct preview *self, const char *list_name, json_t
 static void add_kept(struct preview *self, const struct host_artifact *row)
 {
     struct version_difference difference;
-    const bool differs = self->kept_compared++ < COMPARED_HOSTS_MAX &&
+    if (self->artifact != NULL && strcmp(row->told.name, self->artifact) != 0)
+        return;
+    const bool is_compared = self->kept_compared++ < COMPARED_HOSTS_MAX;
+    const bool differs = is_compared &&
                          plan_find_difference(view_reader(self->view), self->host->host_id, row->told.name,
                                               &self->arena, &difference) &&
                          !difference.is_ordered;
-    (void)count_in_list(self, self->kept,
-                        json_pack("{s:s, s:s, s:s?, s:s?}", "artifact", row->told.name, "has",
-                                  row->adopted.version, "sha256",
-                                  text_given(row->adopted.sha256) ? row->adopted.sha256 : NULL, "plan_id",
-                                  differs ? difference.plan_id : NULL));
+    self->is_kept_cut |= !count_in_list(
+        self, self->kept,
+        json_pack("{s:s, s:s, s:s?, s:s?, s:b}", "artifact", row->told.name, "has", row->adopted.version,
+                  "sha256", text_given(row->adopted.sha256) ? row->adopted.sha256 : NULL, "plan_id",
+                  differs ? difference.plan_id : NULL, "is_compared", (int)is_compared));
 }
 
 static void add_version(void *context, const struct version_difference *difference)
@@ -262,11 +267,12 @@ static bool visit_host(void *context, struct span key, struct span value)
     return true;
 }
 
-enum error_code view_adoption(struct view *view, json_t **out, struct error *error)
+enum error_code view_adoption(struct view *view, const char *artifact, json_t **out, struct error *error)
 {
     const struct reader reader = view_reader(view);
     const struct store_key all = host_key("");
-    struct preview self = {.view = view, .histories = json_array(), .kept = json_array()};
+    struct preview self = {
+        .view = view, .histories = json_array(), .kept = json_array(), .artifact = artifact};
     struct restored restored;
     arena_init(&self.arena, ARENA_BYTES);
     view_scan(view, &all, false, visit_host, &self);
@@ -275,9 +281,10 @@ enum error_code view_adoption(struct view *view, json_t **out, struct error *err
         (void)find_history(&self, restored.from_cluster);
     arena_done(&self.arena);
     return view_answer(view,
-                       json_pack("{s:I, s:i, s:I, s:o, s:o}", "index", (json_int_t)view_index(view), "level",
-                                 (int)reader_meta(reader)->level, "hosts", (json_int_t)self.hosts,
-                                 "histories", self.histories, "kept", self.kept),
+                       json_pack("{s:I, s:i, s:I, s:o, s:o, s:b}", "index", (json_int_t)view_index(view),
+                                 "level", (int)reader_meta(reader)->level, "hosts", (json_int_t)self.hosts,
+                                 "histories", self.histories, "kept", self.kept, "is_kept_cut",
+                                 (int)self.is_kept_cut),
                        out, error);
 }
 
@@ -329,6 +336,7 @@ static const struct field kept_fields[] = {
     SHAPE_TEXT("has", .help = "the hosts' version, or `none`"),
     SHAPE_TEXT("sha256", .help = "of its archive; older agents don't tell", OR_NULL),
     SHAPE_TEXT("plan_id", .help = "that wants another version, and doesn't move them", OR_NULL),
+    SHAPE_YES_NO("is_compared", .help = "false: `plan_id` is unknown, since only 1,000 hosts are compared"),
     WHICH_HOSTS,
 };
 static const struct schema kept_shape = SHAPE("adoption kept version", kept_fields);
@@ -338,6 +346,7 @@ static const struct field adoption_fields[] = {
     SHAPE_COUNT("hosts", .help = "on record, ahead or not"),
     SHAPE_LIST("histories", history_shape),
     SHAPE_LIST("kept", kept_shape, .help = "versions that hosts have kept since a recovery, adopted or not"),
+    SHAPE_YES_NO("is_kept_cut", .help = "`kept` is full, and lacks some hosts"),
 };
 const struct schema adoption_shape = SHAPE("adoption", adoption_fields);
 

@@ -166,6 +166,11 @@ static const struct argument arguments[] = {
      .help = "part of the sentence or the actor, in any case. A page searches 20,000 records, so it may be "
              "empty and have a next one"},
     {.name = "artifact", .type = ARGUMENT_TEXT, .max = NAME_BYTES_MAX},
+    {.name = "artifact",
+     .path = "/v1/fleet/adoption",
+     .type = ARGUMENT_TEXT,
+     .max = NAME_BYTES_MAX,
+     .help = "`kept` has only this artifact"},
     {.name = "version",
      .path = "/v1/fleet",
      .type = ARGUMENT_TEXT,

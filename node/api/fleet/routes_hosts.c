@@ -186,8 +186,7 @@ static enum error_code host_get(struct request *request, struct view *view, json
 static enum error_code preview_adoption(struct request *request, struct view *view, json_t **out,
                                         struct error *error)
 {
-    (void)request;
-    return view_adoption(view, out, error);
+    return view_adoption(view, request_query(request, "artifact"), out, error);
 }
 
 static enum error_code get_recovery(struct request *request, struct view *view, json_t **out,
@@ -261,6 +260,7 @@ const struct route hosts_routes[] = {
      .path = "/v1/fleet/adoption",
      .kind = ROUTE_SCAN,
      .view = preview_adoption,
+     .query = "artifact",
      .id = "preview_adoption",
      .about = "After a recovery: the hosts that are ahead of the cluster, and how they differ from it.",
      ANSWERS(&adoption_shape)},

@@ -129,7 +129,7 @@ def balancer(cluster: Cluster, meddle: list[Meddler]) -> Iterator[dict[str, str]
                     self.end_headers()
                     self.wfile.write(answer.body)
 
-        do_GET = do_POST = do_DELETE = pass_on
+        do_GET = do_POST = do_PUT = do_DELETE = pass_on
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()

@@ -7,10 +7,12 @@ import re
 import shlex
 import shutil
 import subprocess
+import types
 
 from edge import Archive, Host, steady, text_of
 from harness import BIN, ROOT, cli, cli_env, main, make_records, wait_for
 from agent.test_edge_fleet import enrol, fleet
+from cluster.test_download import balancer
 from rollout.test_release import release, run, versions
 
 PAGE = (ROOT / "docs/runbooks/adopt-hosts.md").read_text()
@@ -235,6 +237,31 @@ def test_no_command_claims_to_have_moved_hosts_from_a_lost_version():
         assert versions(hosts, "shop") == ["3"]
         run(cluster, "release", str(planned.path), "--despite", "adopted", "--prove", "1s")
         assert versions(hosts, "shop") == ["2"] and "hosts/adopted" not in conditions(cluster)
+
+
+def test_release_takes_no_unknown_for_none_and_searches_only_after_a_recovery():
+    answers, asked = {}, []
+
+    def meddle(path, answer):
+        asked.append(path.partition("?")[0])
+        if asked[-1] not in answers:
+            return answer
+        status, body = answers[asked[-1]]
+        return types.SimpleNamespace(status=status, body=json.dumps(body).encode())
+
+    with fleet(1, nodes=1) as (cluster, _), balancer(cluster, [meddle]) as env:
+        words = "release", str(pack(cluster, "shop", "1").path), "--prove", "1s", "--reason", "test"
+        cli(env, *words, timeout_s=180)
+        answers["/v1/fleet/recovery"] = 200, {"may_keep_versions": True}
+        run(cluster, "kill-switch", "define", "STOP", "--all")
+        cli(env, "kill-switch", "activate", "STOP", "--reason", "test")
+        assert "/v1/fleet/adoption" not in asked
+        uncompared = {"artifact": "shop", "has": "2", "hosts": 1, "is_compared": False}
+        for answer in (500, {"code": "internal", "detail": "damaged"}), (200, {"is_kept_cut": True}), (200, {"kept": [uncompared]}):
+            answers["/v1/fleet/adoption"] = answer
+            done = cli(env, *words, check=False)
+            assert done.returncode != 0 and "--despite adopted" in done.stderr, done
+            assert "as plan shop-1-2" in cli(env, *words, "--despite", "adopted", "--dry-run").stdout
 
 
 def test_an_old_decision_doesnt_cover_a_second_recovery():

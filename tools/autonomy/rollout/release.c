@@ -199,12 +199,19 @@ static json_t *split_overrides(struct cli *cli, bool *is_found)
     return names;
 }
 
-static enum cli_exit check_kept_version(struct cli *cli, struct release *self, const json_t *kept)
+static void choose_new_plan(struct release *self)
+{
+    json_decref(self->existing);
+    self->existing = NULL;
+    self->plan_id = self->next_plan_id;
+}
+
+static enum cli_exit check_kept_version(struct cli *cli, struct release *self, const json_t *kept,
+                                        bool is_overridden)
 {
     const char *sha256 = member_text(cli, kept, "sha256");
-    bool is_overridden = false;
-    if (member_is(cli, kept, "has", member_text(cli, self->artifact, "version")) && *sha256 &&
-        !member_is(cli, self->artifact, "sha256", sha256))
+    const bool has_version = member_is(cli, kept, "has", member_text(cli, self->artifact, "version"));
+    if (has_version && *sha256 && !member_is(cli, self->artifact, "sha256", sha256))
         return cli_fail(
             cli, CLI_FAILED, "%s",
             printable(
@@ -213,36 +220,53 @@ static enum cli_exit check_kept_version(struct cli *cli, struct release *self, c
                            "since the recovery, {artifact} {has} is on {hosts#host} with another digest, and "
                            "they would keep that file; give the new file a new version",
                            kept)));
-    if (!member_is(cli, self->existing, "outcome", "completed") ||
-        !member_is(cli, kept, "plan_id", self->plan_id))
+    const bool may_stay = json_is_true(json_object_get(kept, "is_compared"))
+                              ? member_is(cli, kept, "plan_id", self->plan_id)
+                              : !has_version;
+    if (!member_is(cli, self->existing, "outcome", "completed") || !may_stay)
         return CLI_DONE;
-    json_decref(split_overrides(cli, &is_overridden));
     if (!is_overridden)
-        return cli_fail(
-            cli, CLI_FAILED, "%s",
-            printable(
-                cli,
-                voice_fill(
-                    cli,
-                    "plan {plan_id} has this file already, but since the recovery {artifact} is {has} on "
-                    "{hosts#host}. To move them, even across a lost no_rollback, add --despite " ADOPTED,
-                    kept)));
-    json_decref(self->existing);
-    self->existing = NULL;
-    self->plan_id = self->next_plan_id;
+        return cli_fail(cli, CLI_FAILED,
+                        "plan %s has this file already, but since the recovery %s. To move them, even across "
+                        "a lost no_rollback, add --despite " ADOPTED,
+                        self->plan_id,
+                        printable(cli, voice_fill(cli, "{artifact} is {has} on {hosts#host}", kept)));
+    choose_new_plan(self);
     return CLI_DONE;
 }
 
-/* The plans don't know these hosts' files. An older node, or a token that may not read hosts, stops no release. */
+/* An older node lacks both routes, and keeps no versions. @return why the answer may lack hosts; NULL: it has all */
+static const char *read_kept_versions(struct cli *cli, const char *artifact, struct cluster_answer *answer)
+{
+    cluster_client_send(cli->client, "GET", "/v1/fleet/recovery", NULL, answer);
+    if (json_is_true(json_object_get(answer->json, "may_keep_versions"))) {
+        cluster_answer_done(answer);
+        cluster_client_send(cli->client, "GET", cli_query(cli, "/v1/fleet/adoption", "artifact", artifact),
+                            NULL, answer);
+    }
+    if (answer->exit != CLI_DONE && answer->status != 404)
+        return printable(cli, answer->message);
+    return json_is_true(json_object_get(answer->json, "is_kept_cut")) ? "there are too many" : NULL;
+}
+
+/* The plans don't know these hosts' files. */
 static enum cli_exit check_kept_versions(struct cli *cli, struct release *self)
 {
     struct cluster_answer answer;
     enum cli_exit exit = CLI_DONE;
-    cluster_client_send(cli->client, "GET", "/v1/fleet/adoption", NULL, &answer);
+    bool is_overridden = false;
+    json_decref(split_overrides(cli, &is_overridden));
+    const char *why_unknown = read_kept_versions(cli, member_text(cli, self->artifact, "name"), &answer);
+    if (why_unknown != NULL && !is_overridden)
+        exit = cli_fail(cli, answer.exit != CLI_DONE ? answer.exit : CLI_FAILED,
+                        "can't check for versions that hosts have kept since a recovery: %s. Try again, or "
+                        "add --despite " ADOPTED,
+                        why_unknown);
+    else if (why_unknown != NULL && member_is(cli, self->existing, "outcome", "completed"))
+        choose_new_plan(self);
     const json_t *rows = json_object_get(answer.json, "kept");
     for (size_t i = 0; exit == CLI_DONE && i < json_array_size(rows); i++)
-        if (member_is(cli, json_array_get(rows, i), "artifact", member_text(cli, self->artifact, "name")))
-            exit = check_kept_version(cli, self, json_array_get(rows, i));
+        exit = check_kept_version(cli, self, json_array_get(rows, i), is_overridden);
     cluster_answer_done(&answer);
     return exit;
 }

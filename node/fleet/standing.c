@@ -112,6 +112,28 @@ static enum place place_host(struct view *view, const struct consensus_status *n
     return seen->generation > node->generation || seen->index > view_index(view) ? PLACE_LATER : PLACE_PAST;
 }
 
+/* The id is INDEX.TIME, from host_offer(). @return 0: it has another form, or this node may have yet to apply its entry */
+static uint64_t read_offer_ms(struct view *view, const char *offer_id)
+{
+    char *end;
+    const uint64_t index = strtoull(offer_id != NULL ? offer_id : "", &end, 10);
+    return *end == '.' && index <= view_index(view) ? strtoull(end + 1, NULL, 10) : 0;
+}
+
+/* Within one history, no host has a later offer than its record. Once the record has heard of that offer, `followed` decides. */
+static bool has_lost_offer(struct view *view, const struct host *recorded, const struct host_report *report)
+{
+    for (size_t i = 0; i < report->artifact_count; i++) {
+        const struct host_told *told = &report->artifacts[i];
+        const struct host_artifact *row = host_artifact(recorded, told->name);
+        const uint64_t newest_ms = row != NULL ? read_offer_ms(view, row->offer_id) : 0;
+        if (newest_ms != 0 && read_offer_ms(view, told->offer_id) > newest_ms &&
+            (row->told.offer_id == NULL || strcmp(told->offer_id, row->told.offer_id) != 0))
+            return true;
+    }
+    return false;
+}
+
 /* --- where a host stands --- */
 
 /* What this state has done after the host's mark can't be part of what the host has seen. */
@@ -160,15 +182,16 @@ static void name_other_cluster(struct view *view, const char *cluster_id, struct
     out->since_ms = store_wall_ms(reader_meta(reader), out->ahead_ms);
 }
 
-struct standing standing_find(struct view *view, const struct consensus_status *node, const char *host_id,
-                              const struct host_seen *seen, bool is_confirmed)
+struct standing standing_find(struct view *view, const struct consensus_status *node,
+                              const struct host_report *report, const struct host_seen *seen,
+                              bool is_confirmed)
 {
     struct standing found = {0};
     if (!text_given(seen->cluster_id) || !text_given(node->cluster_id))
         return found;
     const struct mark mark = read_mark(seen->history);
     const bool is_ours = strcmp(seen->cluster_id, node->cluster_id) == 0;
-    const enum place place = is_ours ? place_host(view, node, seen, &mark) : PLACE_FORKED;
+    enum place place = is_ours ? place_host(view, node, seen, &mark) : PLACE_FORKED;
     if (place == PLACE_PAST && mark.time_ms != 0) {
         found.is_newer =
             !is_confirmed && seen->generation == node->generation && seen->index > view_index(view);
@@ -177,7 +200,9 @@ struct standing standing_find(struct view *view, const struct consensus_status *
     struct host recorded = {0};
     struct arena arena;
     arena_init(&arena, ARENA_BYTES);
-    (void)host_read(view_reader(view), host_id, &arena, &recorded);
+    (void)host_read(view_reader(view), report->host_id, &arena, &recorded);
+    if (place == PLACE_PAST && has_lost_offer(view, &recorded, report))
+        place = PLACE_FORKED;
     /* Once the log has caught up, only the record knows that an agent without a mark was ahead. */
     if (!is_ours)
         name_other_cluster(view, seen->cluster_id, &arena, &found);

@@ -1,7 +1,7 @@
 /* Whether a host belongs to this cluster's history, or is ahead of it (fsm/fleet/adoption.h).
  *
  * Indexes and terms repeat after a recovery, but the hash of an audit record doesn't. So each answer names the newest record
- * as `history`, and the agent returns that. Agents before 0.5.0 return only an index and a generation.
+ * as `history`, and the agent returns that. Agents before 0.5.0 return only an index, a generation and their offers' ids.
  *
  * Threads: HTTP's. */
 #pragma once
@@ -31,8 +31,9 @@ struct standing {
     uint64_t since_ms; /* by the wall clock: it takes kill switches and rollbacks that were ordered later */
 };
 /** @param is_confirmed  the leader has confirmed this view since the host asked */
-struct standing standing_find(struct view *view, const struct consensus_status *node, const char *host_id,
-                              const struct host_seen *seen, bool is_confirmed);
+struct standing standing_find(struct view *view, const struct consensus_status *node,
+                              const struct host_report *report, const struct host_seen *seen,
+                              bool is_confirmed);
 
 /** May a host that is ahead follow this cluster now?
  * @param is_recorded  its record has that report, which includes `memory`

@@ -239,7 +239,8 @@ static enum host_sync_step look_for_stops(struct host_stops *self, struct view *
 {
     struct service_status node;
     service_status(self->desk.service, &node);
-    const struct standing standing = standing_find(view, &node.consensus, self->host_id, &self->seen, false);
+    const struct standing standing = standing_find(
+        view, &node.consensus, &(struct host_report){.host_id = self->host_id}, &self->seen, false);
     if (node.copy || standing.is_refused) {
         (void)error_set(&out->error, ERROR_UNAVAILABLE, "%s",
                         node.copy ? SERVICE_COPY : "the host follows another cluster");

@@ -374,7 +374,7 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
                                   struct error *error)
 {
     self->standing =
-        standing_find(view, &self->node->consensus, self->report.host_id, &self->seen, self->is_current);
+        standing_find(view, &self->node->consensus, &self->report, &self->seen, self->is_current);
     if (self->is_freed)
         self->standing = (struct standing){0};
     self->obstacle = NULL;

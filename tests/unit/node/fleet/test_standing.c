@@ -36,7 +36,8 @@ static void damaged_record_fails_no_answer(void **state)
         struct flag_text *killed = NULL;
         struct error error = {0};
         view = view_open(self->fsm);
-        assert_string_equal(standing_find(view, &node, "h0", &seen, true).lost, "");
+        assert_string_equal(
+            standing_find(view, &node, &(struct host_report){.host_id = "h0"}, &seen, true).lost, "");
         assert_int_equal(evaluator_killed_since(evaluator, view, seen_ms, &killed, &error), ERROR_OK);
         assert_int_equal(adoption_finds_activation(view, "s", seen_ms, &self->arena), is_repeated);
         assert_int_equal(view_result(view, &error), ERROR_OK);
@@ -47,10 +48,45 @@ static void damaged_record_fails_no_answer(void **state)
     evaluator_free(evaluator);
 }
 
+static bool is_ahead_with(struct fixture *self, const char *offer_id)
+{
+    struct host_told told = {.name = "web", .offer_id = offer_id};
+    const struct host_report said = {.host_id = "h0", .artifacts = &told, .artifact_count = 1};
+    struct view *view = view_open(self->fsm);
+    const struct standing found =
+        standing_find(view, &node, &said, &(struct host_seen){.cluster_id = "c", .index = 1}, true);
+    view_close(view);
+    return found.lost[0] != '\0';
+}
+
+static void lost_offer_shows_that_an_older_agent_is_ahead(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet = {.fixture = self};
+    fixture_found(self, LEVEL_4);
+    fleet_add(&fleet, "h0", "1");
+    fleet_settle(&fleet);
+    publish(self, "p", "2", "1", "[{\"stage_id\": \"all\"}]");
+    fleet_settle(&fleet);
+    struct view *view = view_open(self->fsm);
+    const char *newest = host_read_artifact(view_reader(view), "h0", "web", &self->arena)->offer_id;
+    view_close(view);
+    assert_false(is_ahead_with(self, newest));
+    assert_false(is_ahead_with(self, "2.1000"));
+    assert_false(is_ahead_with(self, "retry.9000000000000"));
+    assert_false(is_ahead_with(self, "999.9000000000000")); /* this node may be behind */
+    assert_true(is_ahead_with(self, "2.9000000000000"));
+    (void)run(self, "host.report",
+              "{\"hosts\": [{\"host_id\": \"h0\", \"artifacts\": [{\"name\": \"web\", \"offer_id\": "
+              "\"2.9000000000000\"}]}]}");
+    assert_false(is_ahead_with(self, "2.9000000000000")); /* as after its adoption */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(damaged_record_fails_no_answer, fixture_set_up, fixture_tear_down),
+        plan_test(lost_offer_shows_that_an_older_agent_is_ahead),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

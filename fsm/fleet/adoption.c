@@ -7,6 +7,7 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fsm_internal.h"
+#include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/storage/storage.h"
 
 /* Not fuzzed. Input: a number that the state machine has written itself */
@@ -263,6 +264,28 @@ static void learn_version(struct host_artifact *row)
         row->adopted.version = row->told.version;
 }
 
+/* The lost history may have rolled that plan back. It would go to other hosts, which saw nothing of that and so aren't held. */
+static void pause_plan_left(struct apply *apply, const struct host *host, const struct host_artifact *row)
+{
+    if (row->version == NULL || row->offered_ms > host->ahead_ms ||
+        host_text_same(row->version, row->adopted.version))
+        return;
+    struct apply_part part;
+    struct plan plan;
+    struct plan_verdict verdict;
+    apply_part_begin(apply, &part);
+    if (plan_read(apply_reader(apply), row->plan_id, apply->arena, &plan) && plan.phase == PLAN_ACTIVE &&
+        plan.retried_ms <= host->ahead_ms)
+        (void)plan_pause(
+            apply, &plan,
+            arena_printf(
+                apply->arena,
+                "it may have been rolled back before the recovery: %s had its turn, and doesn't have it",
+                host->host_id),
+            &verdict);
+    apply_part_end(apply, &part);
+}
+
 bool adoption_take_report(struct apply *apply, struct host *host, const struct host_report *report)
 {
     const bool is_new = !host_text_same(host->followed, report->followed);
@@ -285,7 +308,10 @@ bool adoption_take_report(struct apply *apply, struct host *host, const struct h
     if (host->shown_index == 0 && host->memory.is_complete)
         host->shown_index = apply->index;
     plan_reach_find(apply_reader(apply), host, add_planned_row, &(struct row_adder){host, apply->arena});
-    for (size_t i = 0; i < host->artifact_count; i++)
+    for (size_t i = 0; i < host->artifact_count; i++) {
         keep_row(&host->artifacts[i], &host->memory, host->ahead_ms);
+        if (is_new)
+            pause_plan_left(apply, host, &host->artifacts[i]);
+    }
     return true;
 }

@@ -290,6 +290,30 @@ def test_an_old_decision_doesnt_cover_a_second_recovery():
         assert steady(lambda: flags(host) == {"cart": False}, 3)
 
 
+def test_a_staged_flag_whose_undo_was_lost_reaches_no_other_host():
+    with fleet(2, nodes=1) as (cluster, hosts):
+        def phases():
+            return [plan["phase"] for plan in cluster.wait_leader().ask("GET", "/v1/rollouts").json()["items"]]
+
+        def limits():
+            return sorted(flags(host).get("limit") for host in hosts)
+
+        run(cluster, "flags", "define", "limit", "--type", "integer", "--default", "1", "--safe", "0")
+        release(cluster, pack(cluster, "shop", "1"))
+        run(cluster, "flags", "release", "limit=7", "--prove", "10m", "--wait=1s", code=11)
+        wait_for("the canary", lambda: limits() == [1, 7])
+        copy_disks(cluster, cluster.nodes)
+        run(cluster, "flags", "undo", "limit")
+        wait_for("the undo", lambda: limits() == [1, 1])
+        revert_disks(cluster, cluster.nodes)
+        cluster.nodes[0].start()
+        wait_for("the pause", lambda: "paused" in phases())
+        assert steady(lambda: limits() == [1, 1], 3)
+        run(cluster, "flags", "undo", "limit")
+        wait_followed(cluster)
+        assert limits() == [1, 1]
+
+
 def test_pruning_the_trail_frees_no_host():
     with fleet(2, nodes=1) as (cluster, (sleeper, ahead)):
         run(cluster, "flags", "define", "limit", "--type", "integer", "--default", "1", "--safe", "0")

@@ -65,9 +65,22 @@ static bool gives_same(const json_t *own, const json_t *theirs)
            is_same(json_object_get(own, "state"), json_object_get(theirs, "state"));
 }
 
-static void add_flag(struct comparison *self, const char *key, const json_t *own)
+static bool is_disabled(const json_t *flag)
 {
-    char *value = has_rules(own) ? NULL : json_dumps(find_value(own), JSON_COMPACT | JSON_ENCODE_ANY);
+    const char *state = json_string_value(json_object_get(flag, "state"));
+    return state != NULL && strcmp(state, "DISABLED") == 0;
+}
+
+/* A value is shown only if setting it would remove the difference. */
+static void add_flag(struct comparison *self, const char *key, const json_t *own, const json_t *theirs)
+{
+    if (is_disabled(own)) {
+        add_entry(self, self->flags, key, "disabled");
+        return;
+    }
+    char *value = has_rules(own) || is_disabled(theirs)
+                      ? NULL
+                      : json_dumps(find_value(own), JSON_COMPACT | JSON_ENCODE_ANY);
     const bool is_shown = value != NULL && strlen(value) <= VALUE_BYTES_MAX;
     add_entry(self, self->flags, key, own == NULL ? "absent" : is_shown ? value : "other");
     free(value);
@@ -85,7 +98,7 @@ static void compare_flag(struct comparison *self, const json_t *own_file, const 
         add_killed(self, self->lacks, their_switch, key);
     else if (!host_flag_is_held(own) &&
              !gives_same(find_definition(own_file, key), find_definition(cluster, key)))
-        add_flag(self, key, find_definition(own_file, key));
+        add_flag(self, key, find_definition(own_file, key), find_definition(cluster, key));
 }
 
 void flags_compare(const json_t *own, const json_t *cluster, json_t *memory)

@@ -313,7 +313,7 @@ static const struct field switch_fields[] = {
 static const struct schema switch_shape = SHAPE("adoption switch", switch_fields);
 static const struct field flag_fields[] = {
     SHAPE_TEXT("key"),
-    SHAPE_TEXT("on_hosts", .help = "its value as JSON; else `absent`, or `other` for rules and long values"),
+    SHAPE_TEXT("on_hosts", .help = "its value as JSON; else `absent`, `disabled`, or `other`, as for rules"),
     WHICH_HOSTS,
 };
 static const struct schema flag_shape = SHAPE("adoption flag", flag_fields);

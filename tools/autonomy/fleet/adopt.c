@@ -133,7 +133,11 @@ static void print_flag(const struct printer *self, const json_t *row)
     }
     json_t *value = json_loads(member_text(cli, row, "on_hosts"), JSON_DECODE_ANY, NULL);
     if (value == NULL) {
-        say_difference(self, "Flag {key} has other rules, or a long value, on {hosts#host}", row);
+        say_difference(self,
+                       member_is(cli, row, "on_hosts", "disabled")
+                           ? "Flag {key} is disabled on {hosts#host}, and defined differently in the cluster"
+                           : "Flag {key} has other rules, another state or a long value on {hosts#host}",
+                       row);
         say(self, "    The file flags.json in the agent's folder has its definition.", row);
         return;
     }

@@ -581,7 +581,7 @@ static enum error_code scrubbing_open(struct node *self, struct error *error)
     PART(detector, detector, self->detector = detector_open(service, self->join))                            \
     PART(scrub, scrub, (void)!scrubbing_open(self, error))                                                   \
     PART(transfer, service.transfer, (void)!fetching_open(self, error))                                      \
-    PART(backup_jobs, backups, (void)!backup_jobs_open(service, &self->backups, error))                      \
+    PART(backup_jobs, backups, (void)!backup_jobs_open(service, self->files, &self->backups, error))         \
     PART(client, service.client, service->client = client_open(&self->loop, identity_tls(self->identity)))
 
 #define PART_FUNCTIONS(name, member, opening)                                                                \

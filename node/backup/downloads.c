@@ -18,6 +18,7 @@
 #include "node/backup/files.h"
 #include "node/backup/tar.h"
 #include "node/client/client.h"
+#include "node/files/files.h"
 #include "node/requests/operation.h"
 #include "node/requests/outbox.h"
 #include "node/state/manifest.h"
@@ -55,6 +56,7 @@ struct download {
 
 struct downloads {
     struct service *service;
+    struct files *files;
     struct worker *worker, *reader;
     const _Atomic bool *stop;
     struct outbox *outbox;
@@ -177,6 +179,10 @@ static enum error_code list_archives(const struct download *download, json_t *mo
         const bool is_packed =
             download->with_archives && backup_tar_measure_archive(sources_of(download).data_dir, row);
         json_array_append(json_object_get(more, is_packed ? "archives" : "lacking_archives"), row);
+        struct file_id id;
+        if (download->with_archives && !is_packed &&
+            file_id_make(get_text(row, "artifact"), get_text(row, "sha256"), &id))
+            files_doubt(download->owner->files, &id);
     }
     json_decref(needed);
     return code;
@@ -500,10 +506,12 @@ void downloads_run(struct downloads *self, struct operation *operation)
 
 /* --- life --- */
 
-struct downloads *downloads_open(struct service *service, struct worker *worker, const _Atomic bool *stop)
+struct downloads *downloads_open(struct service *service, struct files *files, struct worker *worker,
+                                 const _Atomic bool *stop)
 {
     struct downloads *self = memory_zero(1, sizeof *self);
     self->service = service;
+    self->files = files;
     self->worker = worker;
     self->stop = stop;
     self->outbox = outbox_open(service);

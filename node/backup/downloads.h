@@ -15,12 +15,14 @@
 #include <stdbool.h>
 
 struct downloads;
+struct files;
 struct operation;
 struct service;
 struct worker;
 
 /** @param worker, stop  of the room of backups */
-struct downloads *downloads_open(struct service *service, struct worker *worker, const _Atomic bool *stop);
+struct downloads *downloads_open(struct service *service, struct files *files, struct worker *worker,
+                                 const _Atomic bool *stop);
 /** The body's `verb` is "begin" {reason?, archives?}, "get" or "end" {download_id}, or "read" {download_id, offset}. A read
  * answers {chunk}, a string of raw bytes. */
 void downloads_run(struct downloads *self, struct operation *operation);

@@ -755,7 +755,8 @@ uint64_t backup_jobs_newest_ms(const struct backup_jobs *self)
     return self ? self->newest_ms : 0;
 }
 
-enum error_code backup_jobs_open(struct service *service, struct backup_jobs **out, struct error *error)
+enum error_code backup_jobs_open(struct service *service, struct files *files, struct backup_jobs **out,
+                                 struct error *error)
 {
     struct backup_jobs *self = memory_zero(1, sizeof *self);
     const struct config *config = service->config;
@@ -769,7 +770,7 @@ enum error_code backup_jobs_open(struct service *service, struct backup_jobs **o
         return error->code;
     }
     self->outbox = outbox_open(service);
-    self->downloads = downloads_open(service, self->worker, &self->stop);
+    self->downloads = downloads_open(service, files, self->worker, &self->stop);
     *out = self;
     return ERROR_OK;
 }

@@ -15,9 +15,10 @@
 
 struct operation;
 struct backup_jobs;
+struct files;
 struct service;
 
-enum error_code backup_jobs_open(struct service *service, struct backup_jobs **out,
+enum error_code backup_jobs_open(struct service *service, struct files *files, struct backup_jobs **out,
                                  struct error *error) MUST_USE;
 /** Compares the folder with what is on record once more, and tells the cluster of its restore. */
 void backup_jobs_look_again(struct backup_jobs *self);

@@ -269,6 +269,7 @@ def test_bad_files_are_refused_and_missing_archives_are_named() -> None:
         file.unlink()
         lacking = cli(env, "backup", "download", str(file), "--archives", check=False)
         assert lacking.returncode == 9 and "lacks the archive of rules 1" in lacking.stderr, lacking
+        assert (node.data / f"files/{archive.sha256}!rules").exists()  # set aside, to be fetched again
         node.stop()
         shutil.rmtree(node.data)
         assert "lacks 1" in offline("restore", file, "--config", node.config, "--confirm").stdout

@@ -242,8 +242,8 @@ static enum cli_exit print_result(const struct download *self)
     if (!cli_on(cli, "archives") || json_array_size(json_object_get(self->backup, "lacking_archives")) == 0)
         return CLI_DONE;
     fprintf(cli->err,
-            "Keep %s: its state is whole. Bring each archive back with `autonomy artifact upload FILE`, and "
-            "download again.\n",
+            "Keep %s: its state is whole. Download again in a few minutes, since the node replaces damaged "
+            "archives from other nodes. If none has a copy: autonomy artifact upload FILE\n",
             self->path);
     return CLI_HOSTS_FAILED;
 }

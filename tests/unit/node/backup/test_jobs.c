@@ -36,7 +36,7 @@ static int set_up(void **state)
     struct state_hold *hold = state_hold(service->state);
     assert_int_equal(fsm_apply(state_held(hold), &first, 1, &result, &error), ERROR_OK);
     state_release(service->state, hold);
-    assert_int_equal(backup_jobs_open(service, &jobs, &error), ERROR_OK);
+    assert_int_equal(backup_jobs_open(service, NULL, &jobs, &error), ERROR_OK);
     return 0;
 }
 

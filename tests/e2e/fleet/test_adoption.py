@@ -234,6 +234,7 @@ def test_no_command_claims_to_have_moved_hosts_from_a_lost_version():
         assert "kept shop 3" in refused(cluster, "rollout", "undo", "shop", "--yes")
         assert "another digest" in refused(cluster, "release", pack(cluster, "shop", "3", works=False).path)
         assert "--despite adopted" in refused(cluster, "release", planned.path)
+        assert "this version is older" in refused(cluster, "release", pack(cluster, "shop", "2.5").path)
         assert versions(hosts, "shop") == ["3"]
         run(cluster, "release", str(planned.path), "--despite", "adopted", "--prove", "1s")
         assert versions(hosts, "shop") == ["2"] and "hosts/adopted" not in conditions(cluster)

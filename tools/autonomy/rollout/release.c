@@ -6,6 +6,7 @@
 
 #include "base/document/document.h"
 #include "base/limits.h"
+#include "base/semver.h"
 #include "tools/autonomy/attention/wait.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
@@ -220,10 +221,18 @@ static enum cli_exit check_kept_version(struct cli *cli, struct release *self, c
                            "since the recovery, {artifact} {has} is on {hosts#host} with another digest, and "
                            "they would keep that file; give the new file a new version",
                            kept)));
+    const bool is_older =
+        semver_meets(member_text(cli, kept, "has"),
+                     arena_printf(&cli->arena, ">%s", member_text(cli, self->artifact, "version")));
+    if (is_older && self->existing == NULL && !is_overridden)
+        return cli_fail(cli, CLI_FAILED,
+                        "since the recovery %s, and this version is older. To move them back, even across a "
+                        "lost no_rollback, add --despite " ADOPTED,
+                        printable(cli, voice_fill(cli, "{artifact} is {has} on {hosts#host}", kept)));
     const bool may_stay = json_is_true(json_object_get(kept, "is_compared"))
                               ? member_is(cli, kept, "plan_id", self->plan_id)
                               : !has_version;
-    if (!member_is(cli, self->existing, "outcome", "completed") || !may_stay)
+    if (!member_is(cli, self->existing, "outcome", "completed") || !(may_stay || is_older))
         return CLI_DONE;
     if (!is_overridden)
         return cli_fail(cli, CLI_FAILED,

@@ -240,6 +240,11 @@ static void survey_ahead(struct fleet_survey *self, const struct host *host)
 static const char *say_adopted(const struct host *host, const struct version_difference *difference,
                                struct arena *arena)
 {
+    if (host_name_is_staged(difference->artifact))
+        return arena_printf(arena,
+                            "%s lacks the staged change of %s. To end it, run autonomy flags undo KEY. To "
+                            "continue it, run autonomy rollout retry %s.",
+                            host->host_id, difference->planned, difference->plan_id);
     const char *way =
         difference->may_return     ? arena_printf(arena, "run autonomy rollout retry %s", difference->plan_id)
         : difference->is_withdrawn ? arena_printf(arena, "run autonomy rollout undo %s", difference->artifact)

@@ -292,7 +292,7 @@ enum error_code view_adoption(struct view *view, const char *artifact, json_t **
 
 static const struct field version_fields[] = {
     SHAPE_TEXT("artifact"),
-    SHAPE_TEXT("has", .help = "the hosts' version, or `none`"),
+    SHAPE_TEXT("has", .help = "the hosts' version, or `no version`"),
     SHAPE_TEXT("planned", .help = "the version that this cluster's plans want"),
     SHAPE_TEXT("plan_id", .help = "empty if the artifact has no plan at all"),
     SHAPE_YES_NO("may_return",
@@ -333,7 +333,7 @@ static const struct field history_fields[] = {
 static const struct schema history_shape = SHAPE("adoption history", history_fields);
 static const struct field kept_fields[] = {
     SHAPE_TEXT("artifact"),
-    SHAPE_TEXT("has", .help = "the hosts' version, or `none`"),
+    SHAPE_TEXT("has", .help = "the hosts' version, or `no version`"),
     SHAPE_TEXT("sha256", .help = "of its archive; older agents don't tell", OR_NULL),
     SHAPE_TEXT("plan_id", .help = "that wants another version, and doesn't move them", OR_NULL),
     SHAPE_YES_NO("is_compared", .help = "false: `plan_id` is unknown, since only 1,000 hosts are compared"),

@@ -310,6 +310,8 @@ def test_a_staged_flag_whose_undo_was_lost_reaches_no_other_host():
         cluster.nodes[0].start()
         wait_for("the pause", lambda: "paused" in phases())
         assert steady(lambda: limits() == [1, 1], 3)
+        preview = as_printed(cluster, PREVIEW)
+        assert "autonomy flags undo KEY" in preview and "archive" not in preview, preview
         run(cluster, "flags", "undo", "limit")
         wait_followed(cluster)
         assert limits() == [1, 1]

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/levels.h"
+#include "base/limits.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/voice.h"
@@ -59,15 +60,30 @@ static void say_command(const struct printer *self, const char *purpose, const c
     fprintf(self->out, "    %s:\n      autonomy %s\n", purpose, printable(self->cli, command));
 }
 
+static void print_staged(const struct printer *self, const json_t *row)
+{
+    say_difference(
+        self, "The staged change of {planned} is under way in the cluster, but not on {hosts#host}", row);
+    say_command(self, "If it was undone before the recovery", "flags undo KEY" WHY);
+    say_command(
+        self, "To continue it, after adoption",
+        arena_printf(&self->cli->arena, "rollout retry %s --reason REASON", quote(self, row, "plan_id")));
+}
+
 static void print_version(const struct printer *self, const json_t *row, bool is_kept)
 {
     struct arena *arena = &self->cli->arena;
+    if (strncmp(member_text(self->cli, row, "artifact"), STAGED_NAME, strlen(STAGED_NAME)) == 0 &&
+        !has(row, "is_ordered")) {
+        print_staged(self, row);
+        return;
+    }
     say_difference(self, "{artifact} is {has} on {hosts#host}, and {planned} in the plans", row);
     if (has(row, "is_ordered")) {
         say(self, "    Plan {plan_id} has ordered that since the recovery, so adopted hosts move.", row);
         return;
     }
-    if (!member_is(self->cli, row, "has", "none") && !has(row, "has_plan"))
+    if (!member_is(self->cli, row, "has", HOST_NO_VERSION) && !has(row, "has_plan"))
         say_command(
             self, "The cluster has lost its plan and its archive. To bring both back, after adoption",
             arena_printf(arena, "release %s" WHY,

@@ -8,7 +8,8 @@
 #include "node/state/state.h"
 
 #define EVERY_MS 5000u
-#define APPLY_US 50000u /* what took less than this to apply is applied again as fast as a file is made */
+#define QUIET_MS 300000u /* less work waits so long at most, since a state may have to do without its log */
+#define APPLY_US 50000u  /* what took less than this to apply is applied again as fast as a file is made */
 
 struct flush {
     struct worker_job job; /* the first member */
@@ -17,6 +18,7 @@ struct flush {
     struct clock clock;
     bool busy;
     uint64_t ended_ms;
+    uint64_t due_ms;   /* for what was applied since; 0: nothing was */
     uint64_t apply_us; /* what had been spent on applying when the last flush began */
 };
 
@@ -50,10 +52,16 @@ void flush_turn(struct flush *self)
 {
     /* Time and not entries: one tick may do the work of a thousand. */
     const uint64_t apply_us = state_apply_times(self->state)->sum;
-    if (self->busy || clock_now_ms(&self->clock) < self->ended_ms + EVERY_MS ||
-        apply_us < self->apply_us + APPLY_US)
+    const uint64_t now_ms = clock_now_ms(&self->clock);
+    if (apply_us == self->apply_us)
+        return;
+    if (self->due_ms == 0)
+        self->due_ms = now_ms + QUIET_MS;
+    if (self->busy || now_ms < self->ended_ms + EVERY_MS ||
+        (apply_us < self->apply_us + APPLY_US && now_ms < self->due_ms))
         return;
     self->busy = true;
+    self->due_ms = 0;
     self->apply_us = apply_us;
     self->job = (struct worker_job){.work = flush_work, .done = flush_done};
     worker_submit(self->worker, &self->job);

@@ -15,6 +15,6 @@ struct worker;
 
 /** @param worker  must be drained before flush_close() */
 struct flush *flush_open(struct state *state, struct worker *worker, struct clock clock);
-/** Flushes when enough has been applied since the last time; call it every now and then. */
+/** Flushes when enough has been applied since the last time, or a little has waited long; call it every now and then. */
 void flush_turn(struct flush *self);
 void flush_close(struct flush *self);

@@ -264,24 +264,28 @@ static void learn_version(struct host_artifact *row)
         row->adopted.version = row->told.version;
 }
 
-/* The lost history may have rolled that plan back. It would go to other hosts, which saw nothing of that and so aren't held. */
+/* The lost history may have stopped that plan. A release would go to other hosts, which saw nothing of that and so aren't held.
+ * A staged flag would pass its stages without the held hosts, and then be stored for all. */
 static void pause_plan_left(struct apply *apply, const struct host *host, const struct host_artifact *row)
 {
-    if (row->version == NULL || row->offered_ms > host->ahead_ms ||
-        host_text_same(row->version, row->adopted.version))
-        return;
+    const struct reader reader = apply_reader(apply);
+    const bool had_turn = row->version != NULL && row->offered_ms <= host->ahead_ms;
     struct apply_part part;
     struct plan plan;
     struct plan_verdict verdict;
     apply_part_begin(apply, &part);
-    if (plan_read(apply_reader(apply), row->plan_id, apply->arena, &plan) && plan.phase == PLAN_ACTIVE &&
-        plan.retried_ms <= host->ahead_ms)
+    const char *plan_id = had_turn ? row->plan_id
+                          : host_name_is_staged(row->told.name)
+                              ? plan_newest(reader, row->told.name, apply->arena)
+                              : NULL;
+    if (plan_id != NULL && plan_read(reader, plan_id, apply->arena, &plan) && plan.phase == PLAN_ACTIVE &&
+        plan.stages[0].opened_ms <= host->ahead_ms && plan.retried_ms <= host->ahead_ms &&
+        !host_text_same(plan.artifact.version, row->adopted.version))
         (void)plan_pause(
             apply, &plan,
-            arena_printf(
-                apply->arena,
-                "it may have been rolled back before the recovery: %s had its turn, and doesn't have it",
-                host->host_id),
+            arena_printf(apply->arena,
+                         "it may have been stopped before the recovery: %s is ahead, and doesn't have it",
+                         host->host_id),
             &verdict);
     apply_part_end(apply, &part);
 }

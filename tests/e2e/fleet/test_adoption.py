@@ -291,30 +291,54 @@ def test_an_old_decision_doesnt_cover_a_second_recovery():
         assert steady(lambda: flags(host) == {"cart": False}, 3)
 
 
+def phases(cluster):
+    return [plan["phase"] for plan in cluster.wait_leader().ask("GET", "/v1/rollouts").json()["items"]]
+
+
+def limits(hosts):
+    return sorted(flags(host).get("limit", 0) for host in hosts)
+
+
+def stage_flag(cluster, hosts):
+    run(cluster, "flags", "define", "limit", "--type", "integer", "--default", "1", "--safe", "0")
+    release(cluster, pack(cluster, "shop", "1"))
+    run(cluster, "flags", "release", "limit=7", "--prove", "10m", "--wait=1s", code=11)
+    wait_for("the canary", lambda: limits(hosts) == [1, 7])
+
+
 def test_a_staged_flag_whose_undo_was_lost_reaches_no_other_host():
     with fleet(2, nodes=1) as (cluster, hosts):
-        def phases():
-            return [plan["phase"] for plan in cluster.wait_leader().ask("GET", "/v1/rollouts").json()["items"]]
-
-        def limits():
-            return sorted(flags(host).get("limit") for host in hosts)
-
-        run(cluster, "flags", "define", "limit", "--type", "integer", "--default", "1", "--safe", "0")
-        release(cluster, pack(cluster, "shop", "1"))
-        run(cluster, "flags", "release", "limit=7", "--prove", "10m", "--wait=1s", code=11)
-        wait_for("the canary", lambda: limits() == [1, 7])
+        stage_flag(cluster, hosts)
         copy_disks(cluster, cluster.nodes)
         run(cluster, "flags", "undo", "limit")
-        wait_for("the undo", lambda: limits() == [1, 1])
+        wait_for("the undo", lambda: limits(hosts) == [1, 1])
         revert_disks(cluster, cluster.nodes)
         cluster.nodes[0].start()
-        wait_for("the pause", lambda: "paused" in phases())
-        assert steady(lambda: limits() == [1, 1], 3)
+        wait_for("the pause", lambda: "paused" in phases(cluster))
+        assert steady(lambda: limits(hosts) == [1, 1], 3)
         preview = as_printed(cluster, PREVIEW)
         assert "autonomy flags undo KEY" in preview and "archive" not in preview, preview
         run(cluster, "flags", "undo", "limit")
         wait_followed(cluster)
-        assert limits() == [1, 1]
+        assert limits(hosts) == [1, 1]
+
+
+def test_adoption_completes_no_staged_flag():
+    with fleet(2, nodes=1) as (cluster, hosts):
+        (node,) = cluster.nodes
+        stage_flag(cluster, hosts)
+        run(cluster, "backup", "download", cluster.folder / "backup.tar")
+        node.kill()
+        shutil.rmtree(node.data)
+        offline(node, "backup", "restore", cluster.folder / "backup.tar", "--confirm")
+        node.start()
+        wait_differences(cluster, 2)
+        (retry,) = re.findall(r"^ +(autonomy rollout retry .*)$", as_printed(cluster, PREVIEW), re.M)
+        as_printed(cluster, ADOPT)
+        wait_followed(cluster)
+        assert "paused" in phases(cluster) and limits(hosts) == [1, 7]
+        as_printed(cluster, retry)
+        assert "active" in phases(cluster)
 
 
 def test_pruning_the_trail_frees_no_host():

@@ -139,6 +139,7 @@ bool plan_find_difference(struct reader reader, const char *host_id, const char 
     if (read_seats(reader, host_id, artifact, &own, &seats)) {
         const struct wanted planned = seats_find_planned(&seats, &own);
         const char *has = seats.is.on != NULL ? seats.is.on : HOST_NO_VERSION;
+        const struct wanted_plan *its_plan = wanted_decider(seats.plans, seats.count, has);
         differs = planned.version != NULL && !version_same(planned.version, has);
         if (differs)
             *out = (struct version_difference){
@@ -148,8 +149,9 @@ bool plan_find_difference(struct reader reader, const char *host_id, const char 
                 .plan_id = arena_printf(arena, "%s", planned.by->plan_id),
                 .may_return = planned.why == WANTED_OFFERED &&
                               wanted_may_return(seats.plans, seats.count, &seats.is, planned.version),
-                .has_plan = wanted_decider(seats.plans, seats.count, has) != NULL,
-                .is_withdrawn = planned.why == WANTED_TAKEN_BACK,
+                .has_plan = its_plan != NULL,
+                .is_withdrawn =
+                    planned.why == WANTED_TAKEN_BACK || (its_plan != NULL && wanted_taken_back(its_plan)),
                 .is_ordered = is_ordered(&seats, &planned)};
     }
     arena_done(&own);

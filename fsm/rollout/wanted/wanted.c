@@ -351,11 +351,14 @@ bool wanted_may_return(const struct wanted_plan *plans, size_t plan_count, const
            version_same(host->adopted.version, HOST_NO_VERSION);
 }
 
-/* A suspended plan may roll itself back only because its hosts have moved on. */
+/* A suspended plan may roll itself back only because its hosts have moved on. A new plan of the host's own version has changed
+ * nothing there, so only a person takes that version back. */
 static bool is_recalled(const struct wanted_host *host, const struct wanted_plan *plan)
 {
     return plan != NULL && wanted_taken_back(plan) && plan->repeated_ms > host->adopted.since_ms &&
-           !(plan->is_suspended && plan->is_automatic);
+           !(plan->is_automatic &&
+             (plan->is_suspended || (plan->ordered_ms > host->adopted.since_ms &&
+                                     version_same(plan->version, host->adopted.version))));
 }
 
 void wanted_suspend_plans(struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host)

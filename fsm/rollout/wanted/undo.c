@@ -6,6 +6,7 @@
 #include "fsm/rollout/wanted/undo.h"
 
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -78,11 +79,13 @@ void undo_read_plans(struct undo *self)
     for (uint32_t i = 0; i < self->count; i++) {
         const struct plan *plan = &self->plans[i];
         const bool ended = plan_is_withdrawn(plan);
+        const bool is_canary_away =
+            plan_exposed(plan) == 0 && guard_sends_back(plan, plan->guard.canary); /* it will return */
         self->all[i] = (struct undo_plan){
             .plan = plan,
             .version = plan->artifact.version,
             .ended = ended,
-            .hosts = ended ? plan_sum(plan, NODE_REVERT_FAILED) : plan_exposed(plan),
+            .hosts = ended ? plan_sum(plan, NODE_REVERT_FAILED) : plan_exposed(plan) + is_canary_away,
             .offered = ended ? 0 : plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_FAILED),
         };
     }

@@ -51,12 +51,21 @@ static void release_slow_successor(void)
     }
 }
 
+static void expect_return(void)
+{
+    AWAIT(fleet_count_running("1.2") == 0, MINUTE_MS, "release", "the canary doesn't go back");
+    world_run(5 * SECOND_MS);
+    const json_t *undo = world_insist((struct question){.path = "/v1/artifacts/web/undo"}).json;
+    REQUIRE(*member_text(undo, "refused") != '\0' || strcmp(member_text(undo, "version"), "1.2") == 0,
+            "release", "during the cross-check, a bare undo would withdraw the good version");
+}
+
 static void end_calmly(enum plot plot)
 {
     if (plot == SLOW_VERSION)
         pass_with_one_canary(120);
     else if (plot == COLD_CACHES)
-        AWAIT(fleet_count_running("1.2") == 0, MINUTE_MS, "release", "the canary doesn't go back");
+        expect_return();
     else
         expect_wait(plot == DEAD_OLD_VERSION);
     for (uint32_t seconds = 0; seconds < 180; seconds++)

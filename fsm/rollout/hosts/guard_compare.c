@@ -10,6 +10,19 @@ static bool has_earlier_release(const struct seats *seats)
     return false;
 }
 
+/* Was the host's previous version withdrawn, or still at its canary with answers that nothing vouches for? */
+static bool comes_from_doubted_version(const struct seats *seats)
+{
+    const struct wanted_plan *before =
+        seats->is.ran_count > 1 ? wanted_decider(seats->plans, seats->count, seats->is.ran[1]) : NULL;
+    if (before == NULL)
+        return false;
+    const struct plan *plan = seat_of(seats, before)->plan;
+    return wanted_taken_back(before) ||
+           (before->is_on_trial && plan->current == 0 && !plan->guard.comparison_accepted &&
+            plan->guard.comparison.verdict != COMPARISON_SAME);
+}
+
 static const char *copy_text(struct plan *plan, const char *text)
 {
     return text_given(text) ? arena_printf(plan->arena, "%s", text) : NULL;
@@ -30,6 +43,10 @@ void guard_take_comparison(const struct seats *seats, struct plan *plan)
     if (told.verdict == COMPARISON_FIRST && has_earlier_release(seats))
         told = (struct answer_comparison){COMPARISON_UNMEASURED, "the canary didn't have the earlier release",
                                           NULL};
+    if (told.verdict == COMPARISON_SAME && comes_from_doubted_version(seats))
+        told = (struct answer_comparison){
+            COMPARISON_UNMEASURED,
+            "they equal those of the version before, which hasn't been accepted either", NULL};
     if (told.verdict <= guard->comparison.verdict)
         return;
     guard->comparison =

@@ -67,6 +67,13 @@ def test_prices_of_zero_wait_for_a_person():
         assert running(hosts) == ["2", "2"] and count_runs(hosts, "1") == [0, 0] and count_runs(hosts, "2") == [0, 3]
 
 
+def test_same_wrong_answers_again_are_no_match():
+    with fleet(1, nodes=1) as (cluster, hosts):
+        release(cluster, pack(hosts, "1", ASK, worker=WORKER))
+        release(cluster, pack(hosts, "2", ASK, FREE, worker=WORKER), code=11)
+        assert "hasn't been accepted either" in release(cluster, pack(hosts, "3", ASK, FREE, worker=WORKER), code=11)
+
+
 def test_failed_comparison_never_passes():
     with fleet(1, nodes=1) as (cluster, hosts):
         release(cluster, pack(hosts, "1"))

@@ -18,6 +18,7 @@
 #define SUSPECT_PERIODS  6u /* and for a suspect score to become clear */
 #define EXCESS           ERRORS(5)
 #define BURST_BPS        1000u
+#define HOPELESS_BPS     5000u /* no baseline excuses more */
 #define BURSTS_HARMFUL   3u
 #define OLD_SICK_PERIODS 3u /* after which a person decides */
 
@@ -112,8 +113,7 @@ uint64_t release_score_final_limit_bps(const struct release_score *self)
 {
     if (self->before.requests + self->seen.requests < REQUESTS_MIN)
         return NO_BASELINE_BPS;
-    return smaller(find_limit_bps(self, self->detail.recent.errors, self->seen),
-                   (MONITOR_BPS + release_rate_bps(self->seen)) / 2);
+    return smaller(find_limit_bps(self, self->detail.recent.errors, self->seen), HOPELESS_BPS);
 }
 
 /* --- one check --- */
@@ -225,6 +225,14 @@ static enum release_doubt find_doubt(const struct release_score *self, bool is_u
     if (is_unmeasured)
         return DOUBT_UNMEASURED;
     return self->seen.requests == 0 && self->expected >= REQUESTS_MIN ? DOUBT_NO_REQUESTS : DOUBT_NONE;
+}
+
+/* A fix that fails as much as the broken version is no worse, but mustn't count as a success. */
+static bool is_hopeless(const struct release_score *self, const struct monitor_watch *watch)
+{
+    return self->detail.applies && self->seen.requests >= REQUESTS_MIN &&
+           release_rate_bps(self->seen) > HOPELESS_BPS &&
+           (!watch->rated || watch->error_rate_bps > HOPELESS_BPS);
 }
 
 /* --- in words --- */
@@ -414,6 +422,8 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
     const bool is_harmful = watch->decision == MONITOR_ROLLBACK;
     const bool is_over = now_ms >= end_ms && signs_judge(&self->detail.signs) == SIGNS_CLEAR;
     self->doubt = is_harmful ? DOUBT_NONE : find_doubt(self, is_unmeasured, is_over, now_ms);
+    if (self->doubt == DOUBT_NONE && is_over && !is_harmful && is_hopeless(self, watch))
+        self->doubt = DOUBT_UNDECIDED;
     watch->unmeasured = self->doubt == DOUBT_UNMEASURED;
     watch->phase = is_harmful                             ? MONITOR_ROLLED_BACK
                    : is_over && self->doubt == DOUBT_NONE ? MONITOR_PASSED

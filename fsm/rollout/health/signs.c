@@ -147,9 +147,15 @@ static void step_sign(struct signs *self, enum sign_kind kind, const struct cana
         sign->value = value;
         sign->limit = limit;
     }
-    if (is_bad)
+    /* A lull in the traffic neither clears a sign, nor ends its cross-check well. */
+    const bool is_open = !is_measured && sign->has_caused_check && self->cross_check == CROSS_FORWARD &&
+                         is_beyond(kind, sign->value, sign->limit) && rules[kind].may_last;
+    const bool is_good =
+        is_measured && (kind != SIGN_GOOD_ANSWERS || usage_count_good(step) >= USAGE_REQUESTS_MIN / 2);
+    sign->was_unsteady |= is_open;
+    if (is_bad || is_open)
         sign->streak += sign->streak < STREAK;
-    else /* a raised sign needs as many steps to clear */
+    else if (!sign->is_raised || is_good) /* a raised sign needs as many steps to clear */
         sign->streak = sign->is_raised && sign->streak > 0 ? sign->streak - 1 : 0;
     sign->is_raised = sign->streak >= (sign->is_raised ? 1 : STREAK);
 }

@@ -193,6 +193,18 @@ static void sign_without_a_cross_check_waits_until_it_has_gone(void **state)
     expect_pass(self, 0);
 }
 
+static void lull_clears_no_sign(void **state)
+{
+    struct stage *self = *state;
+    while (!is_back(self))
+        pass_minute(self, REFUSING);
+    self->check.canary.old_before = USUAL;
+    self->check.canary.old_now = IDLE;
+    for (int i = 0; i < 20; i++)
+        pass_minute(self, IDLE);
+    expect_person(self, 2);
+}
+
 static void silent_cross_check_is_abandoned(void **state)
 {
     struct stage *self = *state;
@@ -224,6 +236,15 @@ static void past_outage_raises_no_limit(void **state)
     self->score.before.errors = 2000;
     play(self, MINUTE(.requests = 100, .errors = 30), USUAL);
     expect_rollback(self, "it fails 30.0% of its requests, and the old version failed 0.0%");
+}
+
+static void fix_that_fails_too_is_no_success(void **state)
+{
+    struct stage *self = *state;
+    self->check.old = (struct monitor_counts){100, 100};
+    play(self, MINUTE(.requests = 100, .errors = 100), USUAL);
+    assert_int_equal(self->score.doubt, DOUBT_UNDECIDED);
+    assert_int_equal(release_score_final_limit_bps(&self->score), 5000);
 }
 
 static void few_lucky_requests_lower_no_limit(void **state)
@@ -299,9 +320,11 @@ int main(void)
         TEST(limit_moves_with_old_hosts),
         TEST(other_counters_are_not_cross_checked),
         TEST(sign_without_a_cross_check_waits_until_it_has_gone),
+        TEST(lull_clears_no_sign),
         TEST(silent_cross_check_is_abandoned),
         TEST(leak_waits_and_a_full_cache_passes),
         TEST(past_outage_raises_no_limit),
+        TEST(fix_that_fails_too_is_no_success),
         TEST(few_lucky_requests_lower_no_limit),
         TEST(slow_requests_hide_no_errors),
         TEST(slow_requests_still_roll_back),

@@ -9,6 +9,7 @@ HEAD = f"""from __future__ import annotations
 import json, os, random, socket, sys, threading, time
 MIB = {MIB}
 """
+COMPARE = ["sh", "-c", "for id in 1 2 3; do curl -fsS --retry 3 http://127.0.0.1:${SHOP}/item?id=$id || exit; echo; done"]
 
 
 def write_program(case: type[Case]) -> str:

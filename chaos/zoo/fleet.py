@@ -9,7 +9,7 @@ import time
 from collections.abc import AsyncIterator, Coroutine
 from typing import Any
 
-from artifact import describe_worker, write_program
+from artifact import COMPARE, describe_worker, write_program
 from host import Host
 from processes import SetupError, run
 from shop import Case, Json
@@ -111,6 +111,8 @@ class Fleet:
             manifest["worker"] = describe_worker(role, self.period)
             if version == 2:
                 self.case.describe(manifest["worker"], self.period)
+            if version == 2 and self.options.compare:
+                manifest["compare"] = COMPARE
             (folder / "shop.py").write_text(write_program(type(self.case) if role == "shop" else Case))
         (folder / "config.json").write_text(json.dumps({"version": version}))
         (folder / "artifact.yaml").write_text(json.dumps(manifest))

@@ -24,6 +24,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--limit", type=float, default=12)
     parser.add_argument("--deadline", type=float)
     parser.add_argument("--port", type=int, default=os.environ.get("PORT", "21000"))
+    parser.add_argument("--compare", action="store_true")
     parser.add_argument("--more", type=pathlib.Path, action="append", default=[])
     parser.add_argument("--record", type=pathlib.Path)
     parser.add_argument("--bin", type=pathlib.Path)

@@ -37,6 +37,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "answers {rate} of its requests with errors", RUNS " {why}"},
     [RELEASE_UNHEALTHY]     = {"unhealthy", RANK_HARM, UNDO,
         "has bad health checks", RUNS " {why}"},
+    [RELEASE_SUSPECT]       = {"suspect", RANK_HARM, UNDO,
+        "is held, because it may be doing harm", RUNS " {why}"},
     [RELEASE_ESCALATED]     = {"escalated", RANK_HARM, UNDO,
         "was paused by its monitor, and still runs on {hosts}", "{why}"},
     [RELEASE_WATCH_ENDED]   = {"watch_ended", RANK_HARM, UNDO,

@@ -85,7 +85,7 @@ static enum condition judge_bad_watch(struct view *view, const struct plan *plan
     if (watch->phase == MONITOR_EXPIRED_DEGRADED)
         return RELEASE_WATCH_ENDED;
     if (plan->guard.score.doubt == DOUBT_SIGN || plan->guard.score.detail.old_sick_ms != 0)
-        return RELEASE_UNHEALTHY;
+        return RELEASE_SUSPECT;
     return watch->rated && (watch->error_rate_bps > settings->degraded_bps ||
                             watch->error_rate_bps > settings->error_rate_bps)
                ? RELEASE_ERRORS
@@ -131,8 +131,9 @@ bool monitor_find_harm(struct view *view, const struct plan *plan, struct attent
     out->condition = is_bad ? judge_bad_watch(view, plan, &monitor) : RELEASE_WAS_BAD;
     out->since_ms = spell.reason == NULL ? 0 : spell.edge_ms;
     out->rate = words_percent(watch->error_rate_bps, arena);
-    out->why = out->condition == RELEASE_ERRORS
-                   ? say_error_limit(view_reader(view), plan, &monitor, arena)
+    out->why = out->condition == RELEASE_ERRORS ? say_error_limit(view_reader(view), plan, &monitor, arena)
+               : out->condition == RELEASE_SUSPECT
+                   ? words_line(arena_printf(arena, "The reason: %s", watch->reason), arena)
                    : words_sentence(is_bad ? watch->reason : spell.reason, arena);
     return true;
 }

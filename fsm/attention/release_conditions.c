@@ -218,13 +218,6 @@ static void find_in_open_stage(struct release *self)
     }
 }
 
-static void find_live(struct release *self)
-{
-    if (!monitor_find_harm(self->view, self->plan, self->time, self->arena, &self->found) &&
-        !find_failing(self) && !find_stopped(self) && !find_not_started(self))
-        find_in_open_stage(self);
-}
-
 /* Without its labels, `undo` would reach other environments. Words that a shell could misread are avoided. */
 static const char *say_undo(const struct plan *plan, struct arena *arena)
 {
@@ -241,6 +234,28 @@ static const char *say_undo(const struct plan *plan, struct arena *arena)
                     : arena_printf(arena, "recover %s --strategy rollback --pace staged", plan->plan_id);
 }
 
+static void offer_undo(struct release *self)
+{
+    const struct plan *plan = self->plan;
+    struct finding *found = &self->found;
+    if (!release_has_no_way_back(view_reader(self->view), plan, self->arena))
+        found->remedies[found->remedy_count++] = arena_printf(
+            self->arena, "take it back: autonomy rollout %s --reason REASON", say_undo(plan, self->arena));
+}
+
+static void find_live(struct release *self)
+{
+    if (!monitor_find_harm(self->view, self->plan, self->time, self->arena, &self->found) &&
+        !find_failing(self) && !find_stopped(self) && !find_not_started(self))
+        find_in_open_stage(self);
+    if (self->found.condition != RELEASE_SUSPECT)
+        return;
+    offer_undo(self);
+    self->found.remedies[self->found.remedy_count++] = arena_printf(
+        self->arena, "pass the stage anyway: autonomy rollout monitor acknowledge %s --reason REASON",
+        self->plan->plan_id);
+}
+
 static bool find_regression(struct release *self)
 {
     const struct plan *plan = self->plan;
@@ -253,9 +268,7 @@ static bool find_regression(struct release *self)
     found->total = regression->hosts;
     found->rate = words_percent(regression->error_rate_bps, self->arena);
     found->since_ms = regression->wall_ms;
-    if (!release_has_no_way_back(view_reader(self->view), plan, self->arena))
-        found->remedies[found->remedy_count++] = arena_printf(
-            self->arena, "take it back: autonomy rollout %s --reason REASON", say_undo(plan, self->arena));
+    offer_undo(self);
     return true;
 }
 

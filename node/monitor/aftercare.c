@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/aftercare_store.h"
 #include "fsm/rollout/view/view.h"
 
@@ -51,6 +52,15 @@ static bool is_regressed(const struct survey *self)
            100 * self->failing >= (100 - GUARD_PROVEN_PERCENT) * self->hosts;
 }
 
+/* That release may be the cause, and reports failing old hosts itself. */
+static bool has_successor_under_way(struct view *view, const struct plan *plan, struct arena *arena)
+{
+    const char *plan_id = plan_newest(view_reader(view), plan->artifact.name, arena);
+    struct plan newest;
+    return plan_id != NULL && plan_read_alone(view_reader(view), plan_id, arena, &newest) &&
+           newest.phase == PLAN_ACTIVE && newest.guard.score.detail.applies && plan_covers(&newest, plan);
+}
+
 bool aftercare_look(struct aftercare *self, struct readings *readings, struct view *view, uint64_t now_ms,
                     uint64_t time_ms, struct arena *arena, struct regression_report *out)
 {
@@ -71,7 +81,8 @@ bool aftercare_look(struct aftercare *self, struct readings *readings, struct vi
                                add_host, &survey);
         hosts += survey.hosts;
         const bool regressed = is_regressed(&survey);
-        if (regressed == (plan.guard.regression.failing > 0))
+        if (regressed == (plan.guard.regression.failing > 0) ||
+            (regressed && has_successor_under_way(view, &plan, arena)))
             continue;
         *out = (struct regression_report){.plan_id = plan_id,
                                           .failing = regressed ? survey.failing : 0,

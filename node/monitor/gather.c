@@ -207,7 +207,8 @@ static void add_witness(struct walk *walk, const struct kept_reading *kept)
         release_is_burst((struct monitor_counts){lately.errors, lately.requests},
                          release_limit_bps((struct monitor_counts){before->errors, before->requests}));
     walk->old_heard++;
-    walk->old_sick += kept->was_healthy && (!kept->reading.probe_ok || fails);
+    walk->old_sick +=
+        kept->was_healthy && ((!kept->reading.probe_ok && !kept->reading.has_recycled) || fails);
     if (canary->host != NULL && lately.ms > 0 && before->ms > 0) {
         usage_combine(&canary->old_now, &lately);
         usage_combine(&canary->old_before, before);
@@ -219,8 +220,14 @@ static void add_witness(struct walk *walk, const struct kept_reading *kept)
     }
 }
 
-static void note_baseline(struct kept_reading *kept)
+/* A new leader may know the host only since it fell sick. */
+static void note_baseline(struct kept_reading *kept, const struct monitor_task *task)
 {
+    if (task->is_old_sick) {
+        kept->before = (struct usage){.requests = task->baseline.requests, .errors = task->baseline.errors};
+        kept->was_healthy = true;
+        return;
+    }
     kept->before = past_find_baseline(&kept->past, &kept->reading).usage;
     const struct usage lately = past_sum(&kept->past, LATELY_MS);
     const uint64_t limit_bps =
@@ -236,7 +243,7 @@ static bool add_old(void *context, struct kept_reading *kept)
     if (strcmp(kept->artifact, task->artifact) != 0 || !is_old(walk, kept) || miscounts(walk, kept->host))
         return true;
     if (strcmp(kept->compared.plan_id, task->plan_id) != 0)
-        note_baseline(kept);
+        note_baseline(kept, task);
     if (task->has_detail && is_speaking(walk, kept) && !is_canary(walk, kept->host))
         add_witness(walk, kept);
     if (!is_counted(&kept->compared, task)) {
@@ -271,7 +278,8 @@ struct gathering gather(struct readings *readings, struct view *view, const stru
         add_canary(&walk);
     if (walk.knows_more && (task->previous_version != NULL || task->is_guarded))
         readings_each(readings, add_old, &walk);
-    walk.out.sums.is_old_sick = 2 * walk.old_sick > walk.old_heard;
+    const bool is_unknown = now_ms < settled_ms + 2 * (uint64_t)POLL_MS; /* a rate takes two reports */
+    walk.out.sums.is_old_sick = 2 * walk.old_sick > walk.old_heard || (task->is_old_sick && is_unknown);
     if (2 * walk.with_neighbours > walk.witnesses)
         walk.out.sums.canary.neighbours = 0;
     return walk.out;

@@ -58,6 +58,9 @@ static void fill_task(struct view *view, struct arena *arena, const struct plan 
     out->has_served = plan->guard.score.seen.requests > 0;
     out->has_matchers = plan->guard.spec.has_matchers;
     out->has_detail = plan->guard.score.detail.applies;
+    out->is_old_sick = plan->guard.score.detail.old_sick_ms != 0;
+    out->baseline = (struct monitor_counts){plan->guard.score.detail.recent.errors,
+                                            plan->guard.score.detail.recent.requests};
     out->canary = plan->current == 0 ? plan->guard.score.detail.signs.host : NULL;
     if (out->is_guarded)
         out->stage = plan_exposed(plan) > MONITOR_GUARDED_HOSTS_MAX ? plan->current : PLAN_STAGE_NONE;

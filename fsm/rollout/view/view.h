@@ -18,10 +18,12 @@ struct monitor_task {
     uint64_t hosts; /* that run the version */
     uint64_t watch; /* 0: none runs, and one has to begin */
     uint64_t began_ms;
-    bool is_guarded;    /* then only requests are counted: its plan judges health and silence */
-    bool has_matchers;  /* see struct plan_guard_spec */
-    bool has_detail;    /* see struct release_detail */
-    const char *canary; /* whose signs are watched; NULL: none */
+    bool is_guarded;                /* then only requests are counted: its plan judges health and silence */
+    bool has_matchers;              /* see struct plan_guard_spec */
+    bool has_detail;                /* see struct release_detail */
+    const char *canary;             /* whose signs are watched; NULL: none */
+    bool is_old_sick;               /* at the last check */
+    struct monitor_counts baseline; /* of the updated hosts */
     struct plan_prometheus prometheus;
     uint64_t plan_began_ms; /* by the wall clock */
     bool has_served;        /* a check of this guarded plan has counted a request */

@@ -9,6 +9,7 @@ from network import free_port
 from agent.test_edge_fleet import fleet
 from rollout.test_monitor_hosts import visitors
 from rollout.test_release import release, run, set_limits, versions
+from rollout.test_release_guards import write_plan
 
 SHOP = rb'''
 import collections, http.server, os, pathlib, sys
@@ -81,12 +82,33 @@ def test_errors_after_completion_are_named_and_nothing_moves():
         assert "began to fail" not in status() and versions(hosts, "shop") == ["1", "1"]
 
 
+def test_failing_old_hosts_hold_the_stage_through_a_restart_of_the_node():
+    with shops() as (cluster, hosts):
+        def monitor():
+            return cluster.wait_leader().ask("GET", "/v1/monitors/shop-2").json()
+
+        plan = write_plan(cluster, "guard: {approve_after: [canary]}")
+        release(cluster, pack_shop(hosts[0], "2"), *plan, code=11, prove="5s")
+        for host in hosts:
+            (host.artifact("shop") / "data/fails-1").touch()
+        wait_for("the hold", lambda: "old version have begun to fail" in monitor()["reason"], 180)
+        run(cluster, "rollout", "gate", "approve", "shop-2", "canary")
+        cluster.nodes[0].kill()
+        cluster.nodes[0].start()
+        checks = monitor()["checks"]
+        wait_for("two more periods", lambda: monitor()["checks"] > checks + 10 or versions(hosts, "shop") == ["2", "2"])
+        status = cli(cli_env(cluster), "status", check=False).stdout
+        assert sorted(versions(hosts, "shop")) == ["1", "2"] and "undo shop --version 2" in status and "--version 1" not in status, status
+        run(cluster, "monitor", "acknowledge", "shop-2")
+        wait_for("the fix on both hosts", lambda: versions(hosts, "shop") == ["2", "2"])
+
+
 def test_clean_exits_are_excused_only_if_the_old_version_had_them():
     with fleet(1, nodes=1) as (cluster, (host,)):
         def pack(name, version, script):
             return Archive(host.folder, {"name": name, "version": version, "worker": {"command": ["/bin/sh", "-c", script]}})
 
-        set_limits(host, crash_seconds=1)
+        set_limits(host, crash_seconds=10)  # as the manual requires for such short runs
         recycles = 'echo >>"$EDGED_DATA/starts"; sleep 11'
         release(cluster, pack("steady", "1", "sleep 1000"))
         release(cluster, pack("queue", "1", recycles))

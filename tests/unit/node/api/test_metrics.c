@@ -255,7 +255,7 @@ static void usage_of_a_thread_grows_while_it_works(void **state)
 static void usage_is_of_this_process_and_its_folder(void **state)
 {
     struct http_fixture *self = *state;
-    struct usage before, after;
+    struct process_usage before, after;
     char path[256];
     usage_read(NULL, &before);
     assert_true(before.resident_bytes > 0 && before.descriptors > 0 && before.descriptors_max > 0);

@@ -98,6 +98,9 @@ static void forget_predecessor(struct seat *seat, uint64_t machine_ms)
 static bool keeps_failed_first_version(const struct seats *self, const struct wanted_plan *plan)
 {
     const struct wanted_host *is = &self->is;
+    if (is->adopted.version != NULL &&
+        plan->ordered_ms <= is->adopted.since_ms) /* the lost history may have uninstalled it */
+        return false;
     return plan->uninstalls && wanted_taken_back(plan) && version_same(is->on, "unknown") &&
            self->row->evidence.has_worker && version_same(self->row->plan_id, plan->plan_id) &&
            (is->ran_count == 0 || (is->ran_count == 1 && version_same(is->ran[0], plan->version)));

@@ -522,6 +522,7 @@ def write_all(build, corpus):
     for name, content in BACKUP_FILES.items():
         write(corpus / "backup", name, content)
     write(corpus / "command", "backup.downloaded", bytes([104]) + b'{"backup_id":"b1","node":"n1","checksum":"aa","reason":"r"}')
+    write(corpus / "command", "monitor.regression", bytes([89]) + b'{"plan_id":"p1","failing":2,"hosts":3,"errors":5,"requests":9}')
     for name, content in JWT_INPUTS.items():
         write(corpus / "jwt", name, content)
     write(corpus / "command", "issuer.report", ISSUER_REPORT)

@@ -1,6 +1,7 @@
 /* Goal: each condition holds when it should and reads as it should, the same in the list, on a plan's page and in an alert.
  * Method: commands bring a state about; the last test fails if a row of the table was never seen, or isn't in the manual. */
 #include "support/attention_fixture.h"
+#include "support/judging_cases.h"
 #include "support/node_cases.h"
 #include "support/recovery_cases.h"
 #include "support/stall_cases.h"
@@ -740,6 +741,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         attention_test(release_goes_its_way),
+        cmocka_unit_test_setup_teardown(suspect_release_and_regression_name_their_undo, set_up_budget,
+                                        fixture_tear_down),
         attention_test(version_that_does_not_start_waits_until_someone_decides),
         attention_test(host_that_left_the_version_by_hand_lacks_it),
         attention_test(rollback_is_a_problem_until_the_last_host_is_back),

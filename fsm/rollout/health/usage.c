@@ -64,7 +64,7 @@ void usage_combine(struct usage *self, const struct usage *other)
 struct usage usage_since(const struct usage *now, const struct usage *before)
 {
     struct usage difference = *now;
-#define SUBTRACT(member) difference.member = now->member > before->member ? now->member - before->member : 0
+#define SUBTRACT(member) (difference.member = now->member > before->member ? now->member - before->member : 0)
     SUBTRACT(ms), EACH_COUNT(SUBTRACT);
     return difference;
 }

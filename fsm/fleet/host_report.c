@@ -103,6 +103,13 @@ static bool take_facts(const struct apply *apply, struct host_artifact *row, con
     return true;
 }
 
+static bool take_comparison(struct host_artifact *row, const struct host_told *before,
+                            const struct host_told *told)
+{
+    row->told.comparison = told != NULL ? told->comparison : (struct answer_comparison){0};
+    return row->told.comparison.verdict != before->comparison.verdict;
+}
+
 /* Those that it had before, and behind them what is new. */
 static void add_rows(struct apply *apply, struct host *host, const struct host_report *report)
 {
@@ -309,8 +316,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         news[i] = take_told(apply, row, told);
         take_waits(row, told);
         has_evidence[i] |= take_facts(apply, row, &before, told);
-        row->told.comparison = told != NULL ? told->comparison : (struct answer_comparison){0};
-        has_evidence[i] |= row->told.comparison.verdict != before.comparison.verdict;
+        has_evidence[i] |= take_comparison(row, &before, told);
         if (row->told.restarts != 0 && before.restarts == 0)
             note_ending(report, row->told.name, &noted->endings);
         if (row->told.restarts == 0 && before.restarts != 0)

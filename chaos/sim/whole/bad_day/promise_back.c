@@ -30,6 +30,7 @@ static struct journey *journey_of(const struct sim_program *program)
 
 struct standing {
     bool is_completed, is_withdrawn, is_immediate, is_frozen, is_open, is_paused;
+    bool was_given_up; /* its rollback, after hosts had got their offers */
 };
 
 static struct standing read_standing(uint32_t number)
@@ -39,13 +40,14 @@ static struct standing read_standing(uint32_t number)
     struct plan plan;
     arena_init(&arena, FLEET_ARENA);
     if (fleet_plan(reference_view(), number, &arena, &plan)) {
-        standing = (struct standing){.is_completed = plan.phase == PLAN_COMPLETED,
-                                     .is_withdrawn =
-                                         plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
-                                     .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
-                                     .is_open = !plan_phase_terminal(plan.phase),
-                                     .is_paused = plan.phase == PLAN_PAUSED || plan_is_frozen(&plan),
-                                     .is_frozen = plan_is_frozen(&plan)};
+        standing = (struct standing){
+            .is_completed = plan.phase == PLAN_COMPLETED,
+            .is_withdrawn = plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
+            .was_given_up = plan.revert.state == REVERT_KEPT && plan.budget.slots[SLOT_RECALLED] > 0,
+            .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
+            .is_open = !plan_phase_terminal(plan.phase),
+            .is_paused = plan.phase == PLAN_PAUSED || plan_is_frozen(&plan),
+            .is_frozen = plan_is_frozen(&plan)};
         completed |= (uint64_t)(standing.is_completed || plan.guard.has_completed) << number;
     }
     arena_done(&arena);
@@ -88,7 +90,8 @@ static void check_switch(const struct sim_program *program)
             "%s has served a good version, and is told to uninstall", name);
     if (is_ordered && journey->is_rollback && to < journey->to &&
         (from == journey->from || from == journey->to))
-        PROMISE(read_standing(journey->to).is_withdrawn || read_standing(journey->to).is_paused,
+        PROMISE(read_standing(journey->to).is_withdrawn || read_standing(journey->to).is_paused ||
+                    read_standing(journey->to).was_given_up,
                 "destination/cascade", "%s was to go back from 1.%u to 1.%u, and is sent on to 1.%u", name,
                 journey->from, journey->to, to);
     *journey = (struct journey){.from = from,

@@ -56,7 +56,7 @@ static void expect_return(void)
     AWAIT(fleet_count_running("1.2") == 0, MINUTE_MS, "release", "the canary doesn't go back");
     world_run(5 * SECOND_MS);
     const json_t *undo = world_insist((struct question){.path = "/v1/artifacts/web/undo"}).json;
-    REQUIRE(*member_text(undo, "refused") != '\0' || strcmp(member_text(undo, "version"), "1.2") == 0,
+    REQUIRE(*member_text(undo, "question") != '\0' || strcmp(member_text(undo, "version"), "1.2") == 0,
             "release", "during the cross-check, a bare undo would withdraw the good version");
 }
 

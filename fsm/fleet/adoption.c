@@ -256,9 +256,24 @@ static void keep_row(struct host_artifact *row, const struct host_memory *memory
         }
 }
 
+/* The kept version was still on trial, and its agent has given it up since. It mustn't stay the way back. */
+static bool has_left_kept_version(const struct host_artifact *row)
+{
+    if (!row->told.failed || row->version != NULL || host_text_same(row->told.version, row->adopted.version))
+        return false;
+    for (size_t i = 0; i < row->adopted.return_count; i++)
+        if (host_text_same(row->adopted.returns_to[i], row->told.version))
+            return true;
+    return false;
+}
+
 /* An older agent names its version only once that is healthy. */
 static void learn_version(struct host_artifact *row)
 {
+    if (has_left_kept_version(row)) {
+        row->adopted.version = row->told.version;
+        row->adopted.sha256 = NULL;
+    }
     if (host_text_same(row->adopted.version, HOST_UNKNOWN_VERSION) && text_given(row->told.version) &&
         !host_text_same(row->told.version, row->version))
         row->adopted.version = row->told.version;

@@ -56,6 +56,7 @@ def list_simulator_jobs(seed: int) -> dict[str, Job]:
                 "sim/whole_bad_days": "sim-whole --scenario bad-day --seeds 1..400 --minutes 2 --each",
                 "sim/whole_recoveries": "sim-whole --scenario recovery --seeds 1..150 --each",
                 "sim/whole_lost_uninstall": "sim-whole --scenario recovery --seeds 17986850930057..17986850930057 --each",
+                "sim/whole_kept_version_fails": "sim-whole --scenario recovery --seeds 17986854161917..17986854161917 --each",
                 "sim/whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20 --each",
                 "sim/whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1 --each",
                 "sim/whole_fresh_seeds": f"sim-whole --seeds {first}..{first + 49} --minutes 3 --each"}

@@ -11,6 +11,7 @@
 
 struct moments {
     struct kv *kv;
+    uint64_t store_number;
     pthread_mutex_t lock;  /* also while the next one is made: else an older one might follow it */
     struct moment *newest; /* held; NULL: none yet */
     uint64_t writes;       /* that had ended before it was made */
@@ -25,7 +26,9 @@ struct moments {
 
 struct moments *moments_new(struct kv *kv)
 {
+    static _Atomic uint64_t opened;
     struct moments *self = memory_zero(1, sizeof *self);
+    self->store_number = ++opened;
     self->kv = kv;
     self->rows = kv_recent_new();
     CHECK(pthread_mutex_init(&self->lock, NULL) == 0, "a mutex needs only memory");
@@ -58,6 +61,7 @@ static struct moment *moment_new(struct moments *all)
     struct moment *moment = memory_zero(1, sizeof *moment);
     moment->all = all;
     moment->kv = kv;
+    moment->store_number = all->store_number;
     moment->snapshot = kv_snapshot_take(kv);
     atomic_init(&moment->holds, 1);
     moment->error.code = store_meta_read(kv, moment->snapshot, &moment->meta, &moment->error);

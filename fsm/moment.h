@@ -10,6 +10,7 @@ struct moments;
 struct moment {
     struct moments *all;
     struct kv *kv;
+    uint64_t store_number;
     struct kv_snapshot *snapshot;
     struct store_meta meta;
     struct error error; /* of reading that */
@@ -27,3 +28,8 @@ struct moment *moment_hold(struct moments *self);
 enum error_code moment_get(struct moment *moment, struct span key, struct bytes *value,
                            struct error *error) MUST_USE;
 void moment_drop(struct moment *moment);
+
+struct view;
+/** Differs for each store that this process has opened. A cache needs it beside the index, because a repair brings other contents
+ * at the same index. */
+uint64_t view_store_number(const struct view *self);

@@ -50,6 +50,11 @@ uint64_t view_index(const struct view *self)
     return self->meta.index;
 }
 
+uint64_t view_store_number(const struct view *self)
+{
+    return self->moment->store_number;
+}
+
 uint64_t view_wall_ms(const struct view *self)
 {
     return store_wall_ms(&self->meta, self->meta.time_ms);

@@ -12,6 +12,7 @@
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/adoption.h"
+#include "fsm/moment.h"
 #include "fsm/trail/audit.h"
 #include "fsm/trail/audit_attempt.h"
 #include "fsm/view.h"
@@ -27,8 +28,8 @@
 
 struct evaluator {
     pthread_mutex_t lock;
-    struct flag_snapshot *set; /* NULL: nobody has asked yet */
-    uint64_t index;            /* of the view that it was last compared with */
+    struct flag_snapshot *set;    /* NULL: nobody has asked yet */
+    uint64_t index, store_number; /* of the view that it was last compared with */
     uint8_t stamp[DIGEST_BYTES];
     struct local_switches *local;
     uint64_t local_version;
@@ -231,13 +232,14 @@ static enum error_code bring_up_to_date(struct evaluator *self, struct view *vie
 {
     uint8_t stamp[DIGEST_BYTES];
     const uint64_t local_version = local_switches_version(self->local);
-    const bool same_local = self->local_version == local_version;
-    if (self->set != NULL && self->index == view_index(view) && same_local)
+    const bool same_sources =
+        self->local_version == local_version && self->store_number == view_store_number(view);
+    if (self->set != NULL && self->index == view_index(view) && same_sources)
         return ERROR_OK;
     enum error_code code = read_stamp(view, stamp, error);
     if (code != ERROR_OK)
         return code;
-    if (self->set == NULL || !same_local || memcmp(stamp, self->stamp, sizeof stamp) != 0) {
+    if (self->set == NULL || !same_sources || memcmp(stamp, self->stamp, sizeof stamp) != 0) {
         struct flag_snapshot *fresh = gather(view, self->set, self->local, 0);
         code = view_result(view, error);
         if (code != ERROR_OK) {
@@ -253,6 +255,7 @@ static enum error_code bring_up_to_date(struct evaluator *self, struct view *vie
             flag_text_killed(fresh, local_switches_test(self->local), hash_acts(self->local, view));
         memcpy(self->stamp, stamp, sizeof stamp);
         self->local_version = local_version;
+        self->store_number = view_store_number(view);
     }
     self->index = view_index(view);
     return ERROR_OK;

@@ -142,6 +142,7 @@ def test_difference_without_a_majority_pages_and_changes_nothing():
         assert folders == [state_folder(node) for node in cluster.nodes]
         said = cli(env, "status", check=False).stdout
         assert "no majority agrees" in said and not re.search("No (known )?problems", said), said
+        wait_for("n3 to have the wrong value in its cache", lambda: evaluate(third) is True)
 
         # As docs/runbooks/damage.md says:
         if cluster.wait_leader() is not first:

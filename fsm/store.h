@@ -49,7 +49,8 @@
  *   'k' name                             kill switch
  *   'K' name                             - (active kill switches)
  *   'm' "down/", "list/", "busy/", "group/"  the budget's indexes: rollout/storage/slot_store.h
- *   'm' "aftercare/" time(8) plan_id     - (completed releases that are still watched)
+ *   'm' "aftercare/" time(8) plan_id     - (ended releases that are still watched)
+ *   'm' "latest-change/" artifact        the plan that last completed a change of it, or of a flag that it reads
  *   'm' "freezes"                        struct freezes
  *   'm' "staged"                         struct staging; with "/" and a plan_id, its struct staged_flags
  *   'm' "undo/" key                      struct flag_undo

@@ -49,6 +49,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "fails on {of}", "{why}"},
     [RELEASE_REGRESSED]     = {"release_regressed", RANK_HARM, UNDO,
         "began to fail {rate} of its requests on {of} after its release", "An outage would look the same, so nothing is rolled back automatically."},
+    [RELEASE_OUTLASTED]     = {"errors_outlast_rollback", RANK_HARM, false,
+        "was rolled back, but {rate} of requests still fail on {of}", "So the cause is uncertain. Look for an outage, or for damage that it left behind."},
     [RELEASE_WAS_BAD]       = {"was_unhealthy", RANK_HARM, UNDO,
         "had bad health checks less than a minute ago", RUNS " {why}"},
     [RELEASE_STALLED]       = {"rollback_stalled", RANK_HARM, false,

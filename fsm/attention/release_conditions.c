@@ -9,7 +9,7 @@
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/aftercare_store.h"
 #include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
@@ -238,7 +238,10 @@ static void offer_undo(struct release *self)
 {
     const struct plan *plan = self->plan;
     struct finding *found = &self->found;
-    if (!release_has_no_way_back(view_reader(self->view), plan, self->arena))
+    if (plan_stages_flags(plan))
+        found->remedies[found->remedy_count++] = arena_printf(
+            self->arena, "take it back: autonomy flags undo %s --reason REASON", plan->flags.keys[0]);
+    else if (!release_has_no_way_back(view_reader(self->view), plan, self->arena))
         found->remedies[found->remedy_count++] = arena_printf(
             self->arena, "take it back: autonomy rollout %s --reason REASON", say_undo(plan, self->arena));
 }
@@ -261,14 +264,16 @@ static bool find_regression(struct release *self)
     const struct plan *plan = self->plan;
     const struct plan_regression *regression = &plan->guard.regression;
     struct finding *found = &self->found;
-    if (regression->failing == 0 || plan_exposed(plan) == 0)
+    if (regression->failing == 0 ||
+        (plan->guard.has_completed && !plan_stages_flags(plan) && plan_exposed(plan) == 0))
         return false;
-    found->condition = RELEASE_REGRESSED;
+    found->condition = plan->guard.has_completed ? RELEASE_REGRESSED : RELEASE_OUTLASTED;
     found->count = regression->failing;
     found->total = regression->hosts;
     found->rate = words_percent(regression->error_rate_bps, self->arena);
     found->since_ms = regression->wall_ms;
-    offer_undo(self);
+    if (plan->guard.has_completed)
+        offer_undo(self);
     return true;
 }
 
@@ -344,6 +349,11 @@ static void find_at_rest(struct release *self)
         found->condition = RELEASE_CANCELLED;
         return;
     }
+    if (plan->guard.is_cause_uncertain && find_regression(self))
+        return;
+    if (plan->guard.is_cause_uncertain)
+        found->why = arena_printf(
+            self->arena, "%s The errors outlasted the rollback, so their cause is uncertain.", found->why);
     const bool is_kept = plan->revert.state == REVERT_KEPT;
     found->by = say_by_whom(self);
     found->version = say_destination(self);
@@ -606,6 +616,21 @@ static void walk_ended(struct plan_walk *walk, const char *artifact)
     arena_done(&names);
 }
 
+/* A flag change leaves the index of started plans soon after its end. */
+static void walk_failing_flags(struct plan_walk *walk)
+{
+    const struct reader reader = view_reader(walk->view);
+    struct store_key after = {.length = 0};
+    const char *plan_id;
+    struct plan plan;
+    while ((plan_id = aftercare_find_next(walk->view, AFTERCARE_FAILING, &after, &walk->arena)) != NULL) {
+        if (plan_read_alone(reader, plan_id, &walk->arena, &plan) && plan_stages_flags(&plan) &&
+            plan_newest(reader, plan.artifact.name, &walk->arena) == NULL)
+            report_plan(walk, &plan);
+        arena_clear(&walk->arena);
+    }
+}
+
 uint64_t releases_find(struct view *view, struct attention_time *time, finding_fn *found, void *context)
 {
     struct plan_walk walk = {.view = view, .time = time, .found = found, .context = context};
@@ -618,6 +643,7 @@ uint64_t releases_find(struct view *view, struct attention_time *time, finding_f
     else
         while (plan_artifact_after(view_reader(view), artifact, artifact))
             walk_ended(&walk, artifact);
+    walk_failing_flags(&walk);
     arena_done(&walk.arena);
     return walk.under_way;
 }

@@ -104,18 +104,23 @@ uint64_t staging_digest(const struct staged_flags *flags)
     return all;
 }
 
+bool staging_has_withdrawn(struct reader reader, const char *key, uint64_t digest)
+{
+    const struct store_key stored = make_key("withdrawn/", key);
+    struct bytes value;
+    bytes_init(&value, 0);
+    const bool has =
+        reader_get(reader, &stored, &value) && value.length == sizeof digest && get_u64(value.data) == digest;
+    bytes_done(&value);
+    return has;
+}
+
 bool staging_is_withdrawn(struct reader reader, const struct staged_flags *flags)
 {
     const uint64_t digest = staging_digest(flags);
     bool is_withdrawn = false;
-    for (size_t i = 0; i < flags->count; i++) {
-        const struct store_key key = make_key("withdrawn/", flags->flags[i].key);
-        struct bytes value;
-        bytes_init(&value, 0);
-        is_withdrawn |= reader_get(reader, &key, &value) && value.length == sizeof digest &&
-                        get_u64(value.data) == digest;
-        bytes_done(&value);
-    }
+    for (size_t i = 0; i < flags->count; i++)
+        is_withdrawn |= staging_has_withdrawn(reader, flags->flags[i].key, digest);
     return is_withdrawn;
 }
 

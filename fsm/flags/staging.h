@@ -41,6 +41,7 @@ uint64_t staging_digest(const struct staged_flags *flags);
 bool staging_is_withdrawn(struct reader reader, const struct staged_flags *flags);
 /** @param digest  0: none was */
 void staging_withdraw(struct apply *apply, const char *key, uint64_t digest);
+bool staging_has_withdrawn(struct reader reader, const char *key, uint64_t digest);
 
 void staging_begin(struct apply *apply, const struct staged_change *change, const struct staged_flags *flags);
 /** Writes its flags, unless it is marked. @param actor  who has released it */

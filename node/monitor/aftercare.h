@@ -1,19 +1,24 @@
-/* Watches the errors of releases for a day after they have completed. It only reports, and adds nothing to the log while all is well.
+/* Watches the errors of releases for a day after they have completed, and looks whether errors outlast a rollback. It only reports,
+ * and adds nothing to the log while all is well.
  *
  * Threads: the leader's loop thread. */
 #pragma once
 
 #include "fsm/rollout/monitor/monitor.h"
+#include "node/monitor/prometheus.h"
 #include "node/monitor/readings.h"
 
-/** Zeros before its first use. */
 struct aftercare {
+    struct readings *readings;
+    struct prometheus *prometheus;
+    /* Zeros at first: */
     struct store_key after; /* the release that was looked at last; empty: a round begins */
-    uint64_t next_ms;
+    uint64_t next_ms, rounds;
+    bool skips_prometheus; /* in this round */
 };
 
 /** Looks at the next few releases, if that is due.
  * @param time_ms  the state's
- * @return whether one has begun to fail, or has recovered; `out` then has the command, with its texts in the arena */
-bool aftercare_look(struct aftercare *self, struct readings *readings, struct view *view, uint64_t now_ms,
-                    uint64_t time_ms, struct arena *arena, struct regression_report *out);
+ * @return whether there is news of one; `out` then has the command, with its texts in the arena */
+bool aftercare_look(struct aftercare *self, struct view *view, uint64_t now_ms, uint64_t time_ms,
+                    struct arena *arena, struct regression_report *out);

@@ -189,7 +189,7 @@ static void look_after_completed(struct monitors *self, struct view *view, uint6
                                  struct arena *arena)
 {
     struct regression_report body;
-    if (!self->proposing && aftercare_look(&self->aftercare, self->readings, view, now_ms,
+    if (!self->proposing && aftercare_look(&self->aftercare, view, now_ms,
                                            consensus_time_ms(self->service->consensus), arena, &body))
         propose(self, &(struct monitor_task){.plan_id = body.plan_id},
                 OWN_COMMAND(monitor_regression_command, body), on_checked);
@@ -401,6 +401,7 @@ enum error_code monitors_open(struct service *service, struct monitors **out, st
     self->readings = readings_open();
     self->watched = watched_open();
     self->prometheus = prometheus_open(service);
+    self->aftercare = (struct aftercare){.readings = self->readings, .prometheus = self->prometheus};
     if (read_configured(self, service->config->rollout_monitor, error) != ERROR_OK) {
         monitors_close(self);
         return error->code;

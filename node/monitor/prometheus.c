@@ -7,12 +7,11 @@
 #include "base/check.h"
 #include "fsm/fleet/host.h"
 #include "node/client/outside.h"
-#include "node/monitor/prometheus_query.h"
 #include "node/requests/internal.h"
 #include "node/requests/operation.h"
 
 #define QUERIES_MAX  16u
-#define ANSWER_BYTES (1792u * 1024u) /* some 2,000 hosts */
+#define ANSWER_BYTES (2816u * 1024u) /* some 2,000 hosts */
 #define QUERY_MS     10000u
 #define TRY_MS       3000u /* within the deadline of a request */
 #define NAMED_MAX    10u
@@ -37,6 +36,7 @@ struct prometheus {
     struct service *service;
     struct outside *outside; /* NULL: none is configured */
     struct query queries[QUERIES_MAX];
+    struct query survey;
     json_t *counted; /* {plan id: the end of its last window} */
 };
 
@@ -174,6 +174,43 @@ static json_t *find_late(const struct query *query, struct view *view)
     return late;
 }
 
+/* It is followed through a cross-check, when it doesn't run the new version. */
+static bool is_canary(const struct monitor_task *task, const char *host)
+{
+    return task->canary != NULL && strcmp(host, task->canary) == 0;
+}
+
+/* Each series is scaled to one time, since its scrapes don't fall on the window's edges. */
+static void add_usage(const struct summing *self, const struct prometheus_host *found, struct usage *now,
+                      struct usage *before)
+{
+    if (found->from_ms == 0 || found->to_ms <= found->from_ms)
+        return;
+    now->ms = self->query->times.window_ms;
+    usage_combine(now, &(struct usage){.ms = found->to_ms - found->from_ms,
+                                       .requests = found->now.requests,
+                                       .errors = found->now.errors,
+                                       .refused = found->refused});
+    usage_combine(before, &(struct usage){.ms = PROMETHEUS_RECENT_MS,
+                                          .requests = found->recent.requests,
+                                          .errors = found->recent.errors,
+                                          .refused = found->refused_recent});
+}
+
+static void add_canary(const struct summing *self, const struct prometheus_host *found)
+{
+    struct canary_window *window = &self->out->window;
+    const uint64_t now_ms = to_sample_time(self->query, self->query->began_ms);
+    add_usage(self, found, &window->now, &window->before);
+    window->fewest_good =
+        usage_add(window->fewest_good, found->fewest == 0
+                                           ? MONITOR_COUNT_MAX
+                                           : usage_scale(found->fewest - 1, usage_count_good(&window->before),
+                                                         window->before.requests));
+    if (now_ms > found->from_ms + window->age_ms)
+        window->age_ms = now_ms - found->from_ms;
+}
+
 static void add_host(void *context, const struct prometheus_host *found)
 {
     struct summing *self = context;
@@ -185,12 +222,19 @@ static void add_host(void *context, const struct prometheus_host *found)
         return;
     const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(self->view)),
                                             view_monitor_host_since(self->view, self->task->plan_id, host));
+    const bool is_after_switch = found->from_ms >= to_sample_time(self->query, since_ms);
+    if (is_after_switch && is_canary(self->task, host))
+        add_canary(self, found);
+    if (since_ms == 0 && is_canary(self->task, host)) {
+        json_object_set_new(self->measured, host, json_true());
+        return;
+    }
     if (since_ms == 0) {
         monitor_counts_add(&self->out->old, found->now);
         self->out->old_hosts++;
+        add_usage(self, found, &self->out->window.old_now, &self->out->window.old_before);
         return;
     }
-    const bool is_after_switch = found->from_ms >= to_sample_time(self->query, since_ms);
     if (!json_is_false(json_object_get(self->measured, host))) /* by another of its ports */
         json_object_set_new(self->measured, host, json_boolean(is_after_switch));
     monitor_counts_add(&self->out->before, found->before);
@@ -218,7 +262,7 @@ static bool count_expected(void *context, const char *host)
 static bool has_fallen_silent(const struct summing *self)
 {
     const uint64_t before = self->out->before.requests;
-    return self->now.requests == 0 && before >= BUSY_HOUR &&
+    return self->now.requests + self->out->window.now.requests == 0 && before >= BUSY_HOUR &&
            (!self->task->has_served ||
             self->query->times.window_ms >= (uint64_t)BUSY_WINDOW * HOUR_MS / before);
 }
@@ -257,7 +301,7 @@ static void sum_answer(struct query *query, struct summing *summing, struct aren
 /* --- the window of a check --- */
 
 /* The time up to which every fresh host on the new version has samples; 0: there is no such host. */
-static uint64_t find_end_ms(const struct query *query, struct view *view)
+static uint64_t find_end_ms(const struct query *query, struct view *view, const struct monitor_task *task)
 {
     char host[NAME_BYTES_MAX + 1];
     const char *label;
@@ -267,7 +311,8 @@ static uint64_t find_end_ms(const struct query *query, struct view *view)
     {
         const uint64_t newest_ms = (uint64_t)json_integer_value(newest);
         if (newest_ms != PROMETHEUS_ERRORS_LATE && (end_ms == 0 || newest_ms < end_ms) &&
-            find_host(view, label, host) && view_monitor_host_since(view, query->plan_id, host) != 0)
+            find_host(view, label, host) &&
+            (is_canary(task, host) || view_monitor_host_since(view, query->plan_id, host) != 0))
             end_ms = newest_ms;
     }
     return end_ms;
@@ -280,7 +325,7 @@ static enum error_code choose_window(const struct prometheus *self, struct query
     if (prometheus_newest_read(bytes_span(&query->answer), task->prometheus.host_label, &query->newest,
                                &query->error) != ERROR_OK)
         return query->error.code;
-    const uint64_t end_ms = find_end_ms(query, view), interval_ms = task->settings.interval_ms;
+    const uint64_t end_ms = find_end_ms(query, view, task), interval_ms = task->settings.interval_ms;
     const uint64_t counted_ms = (uint64_t)json_integer_value(json_object_get(self->counted, task->plan_id));
     const uint64_t plan_ms = to_sample_time(query, task->plan_began_ms);
     if (end_ms <= counted_ms)
@@ -288,6 +333,7 @@ static enum error_code choose_window(const struct prometheus *self, struct query
                          end_ms == 0 ? "fresh series" : "new sample");
     const bool continues = end_ms - counted_ms <= 2 * (interval_ms + PROMETHEUS_FRESH_MS);
     query->times = (struct prometheus_times){.end_ms = end_ms,
+                                             .has_signs = task->canary != NULL,
                                              .window_ms = continues ? end_ms - counted_ms : interval_ms,
                                              .plan_age_ms = end_ms > plan_ms ? end_ms - plan_ms : 0};
     return ERROR_OK;
@@ -317,13 +363,13 @@ static void on_answer(void *context, const struct outside_answer *answer)
         bytes_append(&query->answer, answer->body.data, answer->body.bytes);
 }
 
-static void ask(const struct prometheus *self, struct query *query, const struct monitor_task *task,
+static void ask(const struct prometheus *self, struct query *query, const struct plan_prometheus *counters,
                 const struct prometheus_times *times)
 {
     bytes_clear(&query->answer);
     query->until_ms = service_now_ms(self->service) + 2 * (uint64_t)QUERY_MS;
     query->is_under_way =
-        send_query(self, &task->prometheus, times,
+        send_query(self, counters, times,
                    (struct outside_request){.timeout_ms = QUERY_MS, .done = on_answer, .context = query},
                    &query->error) == ERROR_OK;
 }
@@ -334,13 +380,14 @@ static void query_done(struct query *query)
     json_decref(query->newest.by_label);
 }
 
-static void begin_query(const struct prometheus *self, struct query *query, const struct monitor_task *task)
+static void begin_query(const struct prometheus *self, struct query *query, const char *plan_id,
+                        const struct plan_prometheus *counters, const struct prometheus_times *times)
 {
     query_done(query);
     *query = (struct query){.began_ms = service_wall_ms(self->service)};
     bytes_init(&query->answer, 0);
-    (void)text_print(query->plan_id, sizeof query->plan_id, "%s", task->plan_id);
-    ask(self, query, task, NULL);
+    (void)text_print(query->plan_id, sizeof query->plan_id, "%s", plan_id);
+    ask(self, query, counters, times);
 }
 
 bool prometheus_gather(struct prometheus *self, struct view *view, const struct monitor_task *task,
@@ -354,12 +401,12 @@ bool prometheus_gather(struct prometheus *self, struct view *view, const struct 
         else if (strcmp(query->plan_id, task->plan_id) == 0)
             own = query;
     if (own == NULL && unused != NULL)
-        begin_query(self, unused, task);
+        begin_query(self, unused, task->plan_id, &task->prometheus, NULL);
     if (own == NULL || own->is_under_way)
         return false;
     if (own->error.code == ERROR_OK && own->times.end_ms == 0 &&
         choose_window(self, own, view, task) == ERROR_OK) {
-        ask(self, own, task, &own->times);
+        ask(self, own, &task->prometheus, &own->times);
         return false;
     }
     sum_answer(own, &(struct summing){.view = view, .task = task, .query = own, .out = out}, arena);
@@ -367,6 +414,50 @@ bool prometheus_gather(struct prometheus *self, struct view *view, const struct 
         remember_window(self, own);
     own->until_ms = 0;
     return out->hosts > 0;
+}
+
+/* --- after a plan's end --- */
+
+struct renaming {
+    struct view *view;
+    json_t *ambiguous;
+    prometheus_host_fn *visit;
+    void *context;
+};
+
+static void visit_as_host(void *context, const struct prometheus_host *found)
+{
+    const struct renaming *self = context;
+    char host[NAME_BYTES_MAX + 1];
+    struct prometheus_host renamed = *found;
+    renamed.name = host;
+    if (found->is_fresh && find_host(self->view, found->name, host) &&
+        json_object_get(self->ambiguous, host) == NULL)
+        self->visit(self->context, &renamed);
+}
+
+enum prometheus_progress prometheus_survey(struct prometheus *self, struct view *view,
+                                           const struct plan *plan, uint64_t window_ms,
+                                           prometheus_host_fn *visit, void *context)
+{
+    const struct plan_prometheus *counters = &plan->guard.spec.prometheus;
+    struct query *query = &self->survey;
+    if (!query->is_under_way &&
+        (query->until_ms <= service_now_ms(self->service) || strcmp(query->plan_id, plan->plan_id) != 0))
+        begin_query(self, query, plan->plan_id, counters,
+                    &(struct prometheus_times){.window_ms = window_ms, .is_survey = true});
+    if (query->is_under_way)
+        return PROMETHEUS_ASKED;
+    query->until_ms = 0;
+    if (query->error.code == ERROR_UNAVAILABLE)
+        return PROMETHEUS_UNREACHABLE;
+    const struct span answer = bytes_span(&query->answer);
+    struct renaming renaming = {view, find_ambiguous(view, answer, counters->host_label, &query->error),
+                                visit, context};
+    if (query->error.code == ERROR_OK)
+        (void)!prometheus_query_read(answer, counters->host_label, visit_as_host, &renaming, &query->error);
+    json_decref(renaming.ambiguous);
+    return PROMETHEUS_ANSWERED;
 }
 
 /* --- a dry run --- */
@@ -460,6 +551,7 @@ void prometheus_close(struct prometheus *self)
         outside_close(self->outside);
     for (uint32_t i = 0; i < QUERIES_MAX; i++)
         query_done(&self->queries[i]);
+    query_done(&self->survey);
     json_decref(self->counted);
     free(self);
 }

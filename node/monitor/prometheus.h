@@ -7,6 +7,7 @@
 #pragma once
 
 #include "fsm/rollout/view/view.h"
+#include "node/monitor/prometheus_query.h"
 
 struct operation;
 struct prometheus;
@@ -17,5 +18,11 @@ void prometheus_close(struct prometheus *self);
 /** Sends the queries for the task's next check, or takes their answers. @return false: call again later */
 bool prometheus_gather(struct prometheus *self, struct view *view, const struct monitor_task *task,
                        struct arena *arena, struct monitor_check *out);
+
+enum prometheus_progress { PROMETHEUS_ASKED, PROMETHEUS_ANSWERED, PROMETHEUS_UNREACHABLE };
+/** For a plan that has ended: asks for the latest window, or visits the answer's fresh series under their hosts' names. */
+enum prometheus_progress prometheus_survey(struct prometheus *self, struct view *view,
+                                           const struct plan *plan, uint64_t window_ms,
+                                           prometheus_host_fn *visit, void *context);
 /** SERVICE_PROMETHEUS: runs the query for a dry run, and says which hosts it has found. */
 void prometheus_try_run(struct operation *operation);

@@ -13,6 +13,7 @@
 #define PART              "autonomy_part" /* the label that tells the parts of the query apart */
 #define TIME              "time_of_"      /* begins the name of a part whose values are milliseconds */
 #define TIME_MS_MAX       1e15
+#define BEFORE_MS         3600000u
 #define HINT              "PromQL info" /* some versions list hints about a metric's name among the warnings */
 #define QUERY_ARENA_BYTES (1024u * 1024u)
 
@@ -48,12 +49,14 @@ static bool is_time(const char *part)
     return strncmp(part, TIME, strlen(TIME)) == 0;
 }
 
-/* @param parts  each a name and an expression */
+/* @param parts  each a name and an expression, or NULL to leave it out */
 static void write_parts(const char *const parts[][2], size_t count, const char *host_label,
                         struct arena *arena, struct bytes *out)
 {
     bytes_append_text(out, "query=");
     for (size_t i = 0; i < count; i++) {
+        if (parts[i][1] == NULL)
+            continue;
         const char *text = arena_printf(
             arena, "%slabel_replace(%s by (%s) (%s), \"" PART "\", \"%s\", \"\", \"\")", i > 0 ? " or " : "",
             is_time(parts[i][0]) ? "1000 * max" : "sum", host_label, parts[i][1], parts[i][0]);
@@ -78,22 +81,75 @@ void prometheus_newest_write(const struct plan_prometheus *counters, struct byte
     arena_done(&arena);
 }
 
+/* The selector of errors, with 4xx in place of its status. NULL: it has none */
+static const char *say_refusals(const char *errors, struct arena *arena)
+{
+    struct selector selector;
+    struct error error = {0};
+    if (selector_init(&selector, errors, &error) != ERROR_OK)
+        return NULL;
+    const struct matcher *status = selector_find_status(&selector);
+    const char *text =
+        status != NULL ? arena_printf(arena, "%s{%s=~\"4..\"", selector.name, status->label) : NULL;
+    for (const struct matcher *other = selector.matchers;
+         text != NULL && other < selector.matchers + selector.matcher_count; other++) {
+        static const char *const operators[2][2] = {{"=", "!="}, {"=~", "!~"}};
+        if (other == status)
+            continue;
+        json_t *value = json_string(other->value);
+        char *quoted = json_dumps(value, JSON_ENCODE_ANY); /* PromQL reads these escapes too */
+        text = quoted == NULL ? NULL
+                              : arena_printf(arena, "%s,%s%s%s", text, other->label,
+                                             operators[other->regexp != NULL][other->negated], quoted);
+        free(quoted);
+        json_decref(value);
+    }
+    selector_done(&selector);
+    return text != NULL ? arena_printf(arena, "%s}", text) : NULL;
+}
+
+static const char *say_before(const char *series, uint64_t ms, struct prometheus_times times,
+                              struct arena *arena)
+{
+    return times.is_survey ? NULL
+                           : arena_printf(arena, "increase(%s[%" PRIu64 "ms] offset %" PRIu64 "ms)", series,
+                                          ms, times.plan_age_ms + 1);
+}
+
+static const char *say_recent(const char *series, struct prometheus_times times, struct arena *arena)
+{
+    return times.is_survey
+               ? say_increase(series, (struct prometheus_times){.window_ms = times.window_ms / 2}, arena)
+               : say_before(series, PROMETHEUS_RECENT_MS, times, arena);
+}
+
+static const char *say_fewest(const struct plan_prometheus *counters, struct prometheus_times times,
+                              struct arena *arena)
+{
+    return arena_printf(
+        arena, "1 + 60 * min_over_time(sum by (%s) (irate(%s[5m]))[%ums:15s] offset %" PRIu64 "ms)",
+        counters->host_label, counters->requests, PROMETHEUS_RECENT_MS, times.plan_age_ms + 1);
+}
+
 void prometheus_query_write(const struct plan_prometheus *counters, struct prometheus_times times,
                             struct bytes *out)
 {
     struct arena arena;
     arena_init(&arena, QUERY_ARENA_BYTES);
-    const char *past = arena_printf(&arena, "[1h] offset %" PRIu64 "ms", times.plan_age_ms + 1);
-    const char *recent = arena_printf(&arena, "[5m] offset %" PRIu64 "ms", times.plan_age_ms + 1);
+    const char *refusals = times.has_signs ? say_refusals(counters->errors, &arena) : NULL;
     const char *const parts[][2] = {
         {"errors", say_increase(counters->errors, times, &arena)},
         {"requests", say_increase(counters->requests, times, &arena)},
         {TIME "start",
          arena_printf(&arena, "timestamp(%s offset %" PRIu64 "ms)", counters->requests, times.window_ms)},
-        {"errors_before", arena_printf(&arena, "increase(%s%s)", counters->errors, past)},
-        {"requests_before", arena_printf(&arena, "increase(%s%s)", counters->requests, past)},
-        {"errors_recent", arena_printf(&arena, "increase(%s%s)", counters->errors, recent)},
-        {"requests_recent", arena_printf(&arena, "increase(%s%s)", counters->requests, recent)},
+        {"errors_before", say_before(counters->errors, BEFORE_MS, times, &arena)},
+        {"requests_before", say_before(counters->requests, BEFORE_MS, times, &arena)},
+        {"errors_recent", say_recent(counters->errors, times, &arena)},
+        {"requests_recent", say_recent(counters->requests, times, &arena)},
+        {"refused", refusals != NULL ? say_increase(refusals, times, &arena) : NULL},
+        {"refused_recent", refusals != NULL ? say_recent(refusals, times, &arena) : NULL},
+        {"fewest", times.has_signs ? say_fewest(counters, times, &arena) : NULL},
+        {TIME "end", times.has_signs ? say_newest(counters->requests, &arena) : NULL},
         {"known", say_known(counters->errors, &arena)}};
     write_parts(parts, sizeof parts / sizeof parts[0], counters->host_label, &arena, out);
     if (times.end_ms != 0)
@@ -213,6 +269,10 @@ enum error_code prometheus_query_read(struct span answer, const char *host_label
                            .now = find_counts(parts, "errors", "requests", host),
                            .before = find_counts(parts, "errors_before", "requests_before", host),
                            .recent = find_counts(parts, "errors_recent", "requests_recent", host),
+                           .refused = find_value(parts, "refused", host),
+                           .refused_recent = find_value(parts, "refused_recent", host),
+                           .fewest = find_value(parts, "fewest", host),
+                           .to_ms = find_value(parts, TIME "end", host),
                            .is_fresh = json_object_get(fresh, host) != NULL,
                            .from_ms = find_value(parts, TIME "start", host)});
     }

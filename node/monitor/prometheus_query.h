@@ -6,7 +6,8 @@
 #include "fsm/rollout/record/plan.h"
 
 #define PROMETHEUS_FRESH_MS    120000u /* a series without a sample in this time is stale */
-#define PROMETHEUS_ERRORS_LATE 0       /* in `by_label`: the requests are fresh, but the errors are stale */
+#define PROMETHEUS_RECENT_MS   300000u
+#define PROMETHEUS_ERRORS_LATE 0 /* in `by_label`: the requests are fresh, but the errors are stale */
 
 struct json_t;
 
@@ -14,14 +15,19 @@ struct prometheus_times {
     uint64_t end_ms; /* of the window, by Prometheus' clock; 0: now */
     uint64_t window_ms;
     uint64_t plan_age_ms; /* at that end; the baseline is the hour before the plan */
+    bool has_signs;       /* also asks for 4xx answers, and for the quietest time */
+    bool is_survey;       /* asks for no baseline, and `recent` is the later half of the window */
 };
 
 struct prometheus_host {
     const char *name; /* as its label has it */
     struct monitor_counts now, before;
-    struct monitor_counts recent; /* the last five minutes of `before` */
-    bool is_fresh;                /* else only the baseline has it */
-    uint64_t from_ms;             /* the time of the sample that `now` counts from; 0: unknown */
+    struct monitor_counts recent;     /* the last five minutes of `before` */
+    uint64_t refused, refused_recent; /* with 4xx */
+    uint64_t fewest;                  /* requests a minute in those five, plus 1; 0: unknown */
+    bool is_fresh;                    /* else only the baseline has it */
+    uint64_t from_ms;                 /* the time of the sample that `now` counts from; 0: unknown */
+    uint64_t to_ms;                   /* and of the one that it counts to */
 };
 
 struct prometheus_newest {

@@ -44,3 +44,37 @@ static void suspect_release_and_regression_name_their_undo(void **state)
     assert_done(run(self, "monitor.regression", "{\"plan_id\": \"p\", \"hosts\": 1}"));
     assert_row("rollout/p", "no row");
 }
+
+static void errors_that_outlast_a_rollback_lift_its_finding(void **state)
+{
+    static const char plan[] = "{\"plan_id\": \"%s\", \"artifact\": {\"name\": \"web\", \"version\": \"2\"}, "
+                               "\"publish\": true, \"stages\": %s, \"guard\": {\"prove_seconds\": 300}}";
+    struct fixture *self = *state;
+    report_version(self, "1");
+    publish(self, "base", "1", NULL, OPEN);
+    report_version(self, "1");
+    pass_time(self, 1000);
+    assert_done(run(self, "rollout.create", arena_printf(&self->arena, plan, "p", OPEN)));
+    report_version(self, "1");
+    report_version(self, "2");
+    assert_done(run(self, "monitor.start", "{\"plan_id\": \"p\", \"stage_id\": \"canary\"}"));
+    for (int number = 1; number <= 3; number++)
+        assert_done(
+            run(self, "monitor.check",
+                arena_printf(&self->arena,
+                             "{\"plan_id\": \"p\", \"watch\": 1, \"number\": %d, \"sums\": {\"hosts\": 1, "
+                             "\"counting\": 1, \"errors\": 90, \"requests\": 100, \"old_requests\": 100}}",
+                             number)));
+    report_version(self, "2");
+    report_version(self, "1");
+    assert_false(
+        result_succeeded(run(self, "rollout.create", arena_printf(&self->arena, plan, "q", OPEN)).code));
+    assert_done(run(self, "monitor.regression",
+                    "{\"plan_id\": \"p\", \"failing\": 1, \"hosts\": 1, \"errors\": 90, \"requests\": 100}"));
+    assert_non_null(strstr(plan_says(self, "p"),
+                           "harm: web 2 was rolled back, but 90 % of requests still fail on 1 of 1 host"));
+    assert_done(run(self, "monitor.regression", "{\"plan_id\": \"p\", \"hosts\": 1}"));
+    assert_row("rollout/p", "no row");
+    assert_non_null(strstr(plan_says(self, "p"), "their cause is uncertain"));
+    assert_done(run(self, "rollout.create", arena_printf(&self->arena, plan, "q", OPEN)));
+}

@@ -46,7 +46,7 @@ static void compare_same_version(struct history *self, const struct plan *other)
     }
     if (other->guard.spec.skip_promote)
         return;
-    if (!self->has_version && plan_is_withdrawn(other))
+    if (!self->has_version && plan_is_withdrawn(other) && !other->guard.is_cause_uncertain)
         texts[FINDING_WITHDRAWN] =
             arena_printf(plan->arena, "this version or file was rolled back in plan %s", other->plan_id);
     else if (!self->has_version && self->completed != NULL)

@@ -53,6 +53,7 @@ static const struct field check_fields[] = {
     ROW_AS(monitor_check, recent.requests, "recent_requests", FIELD_U64, .max = MONITOR_COUNT_MAX,
            .level = LEVEL_5),
     ROW(monitor_check, canary, FIELD_STRUCT, .schema = &canary_check_schema, .level = LEVEL_5),
+    ROW(monitor_check, window, FIELD_STRUCT, .schema = &canary_window_schema, .level = LEVEL_5),
 };
 const struct schema monitor_check_schema = SCHEMA("monitor sums", struct monitor_check, check_fields);
 

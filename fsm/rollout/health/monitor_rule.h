@@ -116,6 +116,7 @@ struct monitor_check {
     bool is_old_sick; /* most hosts on the old version have become unhealthy or fail their requests */
     struct monitor_counts recent; /* the last minutes of `before` */
     struct canary_check canary;
+    struct canary_window window;
 };
 
 /** One check as the window keeps it. */

@@ -74,6 +74,8 @@ static uint64_t measure(enum sign_kind kind, const struct usage *usage, uint64_t
 static uint64_t find_baseline(const struct signs *self, enum sign_kind kind)
 {
     const struct usage *usage = &self->baseline.usage;
+    if (kind == SIGN_CPU && self->baseline.is_from_prometheus)
+        return NO_VALUE;
     const bool has_served = usage_count_good(usage) >= larger(USAGE_REQUESTS_MIN, usage->requests / 4);
     return has_served || kind == SIGN_NEIGHBOURS ? measure(kind, usage, self->neighbours) : NO_VALUE;
 }

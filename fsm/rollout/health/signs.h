@@ -28,6 +28,14 @@ struct canary_check {
     struct usage old_now, old_before; /* hosts on the old version: lately, and before the plan */
 };
 
+/** What Prometheus has counted on the canary, and on the old hosts. */
+struct canary_window {
+    struct usage now, old_now;       /* in this check */
+    uint64_t age_ms;                 /* of the sample that `now` counts from */
+    struct usage before, old_before; /* in the last minutes before the plan */
+    uint64_t fewest_good;
+};
+
 struct sign {
     bool is_measured, is_raised;
     bool has_caused_check; /* it was raised when the cross-check began */
@@ -55,11 +63,12 @@ struct signs {
     uint64_t watched_ms;         /* the time of these steps */
     bool is_stalled;             /* a step is long overdue */
     bool has_leaked_long;
-    bool is_over; /* the canary's stage is */
+    bool is_over;         /* the canary's stage is */
+    struct usage windows; /* the sum of those from Prometheus */
     struct sign all[SIGN_KINDS];
     struct leak leaks[LEAK_KINDS];
 };
-extern const struct schema canary_check_schema, signs_schema;
+extern const struct schema canary_check_schema, canary_window_schema, signs_schema;
 
 struct signs_setting {
     uint64_t now_ms, began_ms, period_ms; /* `began_ms` is the watch's */
@@ -67,6 +76,9 @@ struct signs_setting {
     bool is_disturbed; /* errors or an outage would explain any sign */
 };
 
+/** For a plan that asks Prometheus. @param heard  from the agent  @return the check for signs_take() */
+struct canary_check signs_add_window(struct signs *self, const struct canary_check *heard,
+                                     const struct canary_window *window);
 void signs_take(struct signs *self, const struct canary_check *check, struct signs_setting setting);
 enum signs_verdict signs_judge(const struct signs *self);
 /** Should this host run the old version now? */

@@ -1,4 +1,5 @@
 /* The field tables of signs (signs.h): what a check brings, and what a plan stores. */
+#include "fsm/rollout/health/monitor_rule.h"
 #include "fsm/rollout/health/signs.h"
 
 #define USAGE(record, member)   ROW(record, member, FIELD_STRUCT, .schema = &usage_schema)
@@ -17,6 +18,16 @@ static const struct field check_fields[] = {
     USAGE(canary_check, old_before),
 };
 const struct schema canary_check_schema = SCHEMA("canary check", struct canary_check, check_fields);
+
+static const struct field window_fields[] = {
+    USAGE(canary_window, now),
+    USAGE(canary_window, old_now),
+    ROW(canary_window, age_ms, FIELD_U64),
+    USAGE(canary_window, before),
+    USAGE(canary_window, old_before),
+    ROW(canary_window, fewest_good, FIELD_U64, .max = MONITOR_COUNT_MAX),
+};
+const struct schema canary_window_schema = SCHEMA("canary window", struct canary_window, window_fields);
 
 static const struct field sign_fields[] = {
     ROW(sign, is_measured, FIELD_BOOL),
@@ -59,5 +70,6 @@ static const struct field signs_fields[] = {
     SIGN(SIGN_CPU, "cpu"),
     LEAK(LEAK_MEMORY, "memory"),
     LEAK(LEAK_FILES, "files"),
+    USAGE(signs, windows),
 };
 const struct schema signs_schema = SCHEMA("canary signs", struct signs, signs_fields);

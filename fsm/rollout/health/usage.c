@@ -18,6 +18,7 @@ static const struct field baseline_fields[] = {
     ROW(baseline, counters_id, FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW(baseline, is_reversible, FIELD_BOOL),
     ROW(baseline, has_recycled, FIELD_BOOL),
+    ROW(baseline, is_from_prometheus, FIELD_BOOL),
 };
 const struct schema baseline_schema = SCHEMA("worker baseline", struct baseline, baseline_fields);
 

@@ -23,7 +23,8 @@ struct baseline {
     uint64_t fewest_good; /* good answers a minute, at its quietest */
     uint64_t counters_id; /* differs if requests are counted in another way */
     bool is_reversible;   /* no hook or window speaks against switching back and forth */
-    bool has_recycled;    /* its last exit was a clean one, to be restarted */
+    bool is_from_prometheus;
+    bool has_recycled; /* its last exit was a clean one, to be restarted */
 };
 extern const struct schema usage_schema, baseline_schema;
 

@@ -177,7 +177,8 @@ static void take_baseline(const struct apply *apply, const struct seats *seats, 
         return;
     const struct baseline baseline = evidence_find_baseline(&seats->host, row);
     usage_extend(&detail->recent, &baseline.usage);
-    if (plan->current > 0 || baseline.usage.ms == 0 || version_same(plan->artifact.version, HOST_NO_VERSION))
+    if (plan->current > 0 || (baseline.usage.ms == 0 && plan->guard.spec.prometheus.errors == NULL) ||
+        version_same(plan->artifact.version, HOST_NO_VERSION))
         return;
     const bool has_versions = !plan_stages_flags(plan) && seats->is.on != NULL;
     detail->signs =

@@ -139,8 +139,11 @@ static void take_signs(struct apply *apply, struct plan *plan, const struct moni
 {
     struct signs *signs = &plan->guard.score.detail.signs;
     const bool was_back = guard_sends_back(plan, signs->host);
+    const struct canary_check check = plan->guard.spec.prometheus.errors != NULL
+                                          ? signs_add_window(signs, &sums->canary, &sums->window)
+                                          : sums->canary;
     signs_take(
-        signs, &sums->canary,
+        signs, &check,
         release_score_setting(&plan->guard.score, watch, sums, apply->time_ms, guard_may_cross_check(plan)));
     if (was_back == guard_sends_back(plan, signs->host))
         return;

@@ -7,7 +7,7 @@
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/aftercare_store.h"
 #include "fsm/rollout/wanted/destinations.h"
 
 /* Not fuzzed. Input: a time that it has written itself, after a look at its length */
@@ -80,7 +80,17 @@ static bool switch_on(struct apply *apply, const char *name, const char *reason,
     return true;
 }
 
-static bool roll_back(struct apply *apply, struct plan *plan, const char *reason)
+/* Errors with no old host left to compare with. */
+static bool may_be_outage(const struct plan *plan, const struct monitor_check *sums)
+{
+    const struct release_score *score = &plan->guard.score;
+    return score->detail.applies &&
+           monitor_above(sums->errors, sums->requests, release_limit_bps(score->before)) &&
+           (sums->old_hosts == 0 || plan->current + 1 == plan->stage_count);
+}
+
+static bool roll_back(struct apply *apply, struct plan *plan, const struct monitor_check *sums,
+                      const char *reason)
 {
     struct plan_verdict verdict;
     const struct plan_recover request = {
@@ -89,7 +99,11 @@ static bool roll_back(struct apply *apply, struct plan *plan, const char *reason
         .reason = reason,
         .pace = plan_is_guarded(plan) || plan->one_per != NULL ? REVERT_STAGED : REVERT_IMMEDIATE};
     plan->guard.harm = plan_is_guarded(plan) ? reason : NULL;
-    return plan_recover_with(apply, plan, &request, &verdict);
+    if (!plan_recover_with(apply, plan, &request, &verdict))
+        return false;
+    if (may_be_outage(plan, sums))
+        aftercare_file(apply, plan);
+    return true;
 }
 
 static bool hosts_can_go_back(struct apply *apply, const struct plan *plan)
@@ -122,8 +136,8 @@ static bool act_on_decision(struct apply *apply, struct plan *plan, const struct
                     : hosts_can_go_back(apply, plan) ? "executed"
                                                      : "failed",
                     name);
-    return switch_on(apply, name, why, switched) &&
-           (back ? roll_back(apply, plan, watch->reason) : plan_pause(apply, plan, watch->reason, &verdict));
+    return switch_on(apply, name, why, switched) && (back ? roll_back(apply, plan, sums, watch->reason)
+                                                          : plan_pause(apply, plan, watch->reason, &verdict));
 }
 
 static struct store_key unhealthy_key(const char *kill_switch)

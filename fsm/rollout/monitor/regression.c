@@ -1,6 +1,7 @@
-/* The command monitor.regression: the leader says that a completed release has begun to fail, or has recovered. It moves no host,
- * because an outage looks the same. */
+/* The command monitor.regression: the leader says that a completed release has begun to fail, that errors have outlasted a
+ * rollback, or that they have ended. It moves no host, because an outage looks the same. */
 #include "fsm/commands.h"
+#include "fsm/flags/staging.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/aftercare_store.h"
@@ -15,6 +16,15 @@ static const struct field report_fields[] = {
 static const struct schema report_schema =
     SCHEMA("regression report", struct regression_report, report_fields);
 
+static void excuse_version(struct apply *apply, struct plan *plan)
+{
+    plan->guard.is_cause_uncertain = true;
+    for (size_t i = 0; i < plan->flags.key_count; i++)
+        if (staging_has_withdrawn(apply_reader(apply), plan->flags.keys[i], plan->flags.digest))
+            staging_withdraw(apply, plan->flags.keys[i], 0);
+    plan_record(apply, plan, NULL, EVENT_MONITOR_UNCERTAIN, "watch", NULL, "plan_id", plan->plan_id, NULL);
+}
+
 static void note_regression(struct apply *apply, const void *data)
 {
     const struct regression_report *report = data;
@@ -22,12 +32,16 @@ static void note_regression(struct apply *apply, const void *data)
     if (!plan_load(apply, report->plan_id, &plan))
         return;
     struct plan_regression *regression = &plan.guard.regression;
-    const bool is_failing = report->failing > 0 && plan.guard.has_completed;
-    if (is_failing != (regression->failing > 0)) {
-        *regression = is_failing
+    const bool was_rolled_back =
+        !plan.guard.has_completed && plan.phase == PLAN_ROLLED_BACK && plan.guard.harm != NULL;
+    if (plan.guard.has_completed || was_rolled_back) {
+        const uint64_t since_ms = regression->failing > 0 ? regression->wall_ms : apply_wall_ms(apply);
+        *regression = report->failing > 0
                           ? (struct plan_regression){report->failing, report->hosts,
-                                                     release_rate_bps(report->counts), apply_wall_ms(apply)}
+                                                     release_rate_bps(report->counts), since_ms}
                           : (struct plan_regression){0};
+        if (was_rolled_back && report->failing > 0 && !plan.guard.is_cause_uncertain)
+            excuse_version(apply, &plan);
         aftercare_file_regression(apply, &plan);
         plan_save(apply, &plan);
     }

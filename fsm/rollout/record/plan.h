@@ -333,6 +333,7 @@ struct plan_guard {
     const char *harm;   /* why it is rolled back automatically; NULL: it isn't */
     bool wait_recorded; /* since it last moved, the trail has said that it waits for a person */
     struct plan_regression regression;
+    bool is_cause_uncertain; /* the errors have outlasted its automatic rollback */
     /* Since level 5: */
     struct answer_comparison comparison;
     bool comparison_accepted;

@@ -327,6 +327,7 @@ static const struct field guard_fields[] = {
     ROW_AS(plan_guard, score.detail, "detail", FIELD_STRUCT, .schema = &release_detail_schema,
            .level = LEVEL_5),
     ROW(plan_guard, regression, FIELD_STRUCT, .schema = &regression_schema, .level = LEVEL_5),
+    ROW(plan_guard, is_cause_uncertain, FIELD_BOOL, .level = LEVEL_5),
     ROW(plan_guard, comparison, FIELD_STRUCT, .schema = &comparison_schema, .omit_empty = true,
         .level = LEVEL_5),
     ROW(plan_guard, comparison_accepted, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5),

@@ -163,7 +163,7 @@ static void leave_stage(struct apply *apply, struct plan *plan)
     }
     plan_enter(apply, plan, PLAN_EVENT_COMPLETE);
     plan->guard.has_completed = plan_is_guarded(plan);
-    if (plan->guard.score.detail.applies && plan->guard.score.counts && !plan_stages_flags(plan))
+    if (plan->guard.score.detail.applies)
         aftercare_file(apply, plan);
     plan_move(apply, plan);
     plan_tell_all_nodes(apply, plan);

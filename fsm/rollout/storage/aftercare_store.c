@@ -1,8 +1,8 @@
 #include "fsm/rollout/storage/aftercare_store.h"
 
-#define WATCH_MS  86400000u
-#define DROPS_MAX 4u
-#define FAILING   (UINT64_MAX - 1) /* in place of the time at which the watch ends */
+#define WATCH_MS    86400000u
+#define ROLLBACK_MS 900000u
+#define DROPS_MAX   4u
 
 static struct store_key aftercare_key(uint64_t until_ms, const char *plan_id)
 {
@@ -10,6 +10,40 @@ static struct store_key aftercare_key(uint64_t until_ms, const char *plan_id)
     store_key_append_u64(&key, until_ms);
     store_key_append(&key, span_text(plan_id));
     return key;
+}
+
+static struct store_key watch_key(const struct plan *plan)
+{
+    return aftercare_key(plan->ended_ms + (plan->guard.has_completed ? WATCH_MS : ROLLBACK_MS),
+                         plan->plan_id);
+}
+
+static struct store_key latest_key(const char *artifact)
+{
+    struct store_key key = store_key1('m', span_text("latest-change/"));
+    store_key_append(&key, span_text(artifact));
+    return key;
+}
+
+static void note_latest(struct apply *apply, const struct plan *plan)
+{
+    const bool has_readers = plan_stages_flags(plan);
+    for (size_t i = 0; i < (has_readers ? plan->flags.canary_count : 1); i++) {
+        const struct store_key key =
+            latest_key(has_readers ? plan->flags.canaries[i].reader : plan->artifact.name);
+        store_put(apply->store, &key, span_text(plan->plan_id));
+    }
+}
+
+bool aftercare_is_latest(struct reader reader, const struct plan *plan, const char *artifact)
+{
+    const struct store_key key = latest_key(artifact);
+    struct bytes value;
+    bytes_init(&value, 0);
+    const bool is_latest =
+        reader_get(reader, &key, &value) && span_equal(bytes_span(&value), span_text(plan->plan_id));
+    bytes_done(&value);
+    return is_latest;
 }
 
 static bool take_first(void *context, struct span key, struct span value)
@@ -22,8 +56,11 @@ static bool take_first(void *context, struct span key, struct span value)
 void aftercare_file(struct apply *apply, const struct plan *plan)
 {
     const struct store_key first = aftercare_key(0, ""), limit = aftercare_key(apply->time_ms, ""),
-                           key = aftercare_key(apply->time_ms + WATCH_MS, plan->plan_id);
-    store_put(apply->store, &key, span_of(NULL, 0));
+                           key = watch_key(plan);
+    if (plan->guard.has_completed)
+        note_latest(apply, plan);
+    if (plan->guard.score.counts)
+        store_put(apply->store, &key, span_of(NULL, 0));
     for (uint32_t i = 0; i < DROPS_MAX; i++) {
         struct store_key old = {.length = 0};
         store_scan_range(apply->store, &first, &limit, false, take_first, &old);
@@ -34,7 +71,9 @@ void aftercare_file(struct apply *apply, const struct plan *plan)
 
 void aftercare_file_regression(struct apply *apply, const struct plan *plan)
 {
-    const struct store_key key = aftercare_key(FAILING, plan->plan_id);
+    const struct store_key key = aftercare_key(AFTERCARE_FAILING, plan->plan_id), watch = watch_key(plan);
+    if (!plan->guard.has_completed)
+        store_delete(apply->store, &watch);
     if (plan->guard.regression.failing > 0)
         store_put(apply->store, &key, span_of(NULL, 0));
     else

@@ -1,12 +1,18 @@
-/* The index of completed releases that are still watched: for a day, and for as long as they fail. Since level 5. */
+/* The index of ended releases that are still watched: for a day, or a few minutes after a rollback, and for as long as they fail.
+ * Since level 5. */
 #pragma once
 
 #include "fsm/rollout/storage/storage.h"
 
-/** The plan has just completed. This also drops a few whose day is over. */
+#define AFTERCARE_FAILING (UINT64_MAX - 1) /* in place of the time at which the watch ends */
+
+/** The plan has just completed, or was rolled back for its errors. This also drops a few whose time is over. */
 void aftercare_file(struct apply *apply, const struct plan *plan);
-/** Its regression has begun or ended. */
+/** Has no change of this artifact, or of its flags, completed after the plan? */
+bool aftercare_is_latest(struct reader reader, const struct plan *plan, const char *artifact);
+/** The leader has reported on its errors. */
 void aftercare_file_regression(struct apply *apply, const struct plan *plan);
-/** @param after  the key of the last one, or empty; it is moved on  @return a plan's id; NULL: there are no more */
+/** @param time_ms  the state's; AFTERCARE_FAILING: only those that fail
+ * @param after  the key of the last one, or empty; it is moved on  @return a plan's id; NULL: there are no more */
 const char *aftercare_find_next(struct view *view, uint64_t time_ms, struct store_key *after,
                                 struct arena *arena);

@@ -25,6 +25,7 @@ static const struct field guard_fields[] = {
     SHAPE_TEXT("requests", .help = "what is known of its error rate, in words"),
     SHAPE_TEXT("waits", .help = "why it doesn't continue by itself now; null: it does", OR_NULL),
     SHAPE_TEXT("harm", .help = "why it was rolled back automatically", OR_NULL),
+    SHAPE_YES_NO("is_cause_uncertain", .help = "the errors have outlasted that rollback", OR_LEFT_OUT),
     SHAPE_YES_NO("has_started", .help = "on some host; false after a failed download"),
     SHAPE_ANY("quotas", .help = "how many hosts each stage adds, if all are available"),
     SHAPE_STRUCT("comparison", comparison_schema, .help = "of the canary's answers; only with has_compare",
@@ -124,6 +125,8 @@ json_t *guard_json(struct reader reader, const struct plan *plan, uint64_t now_m
                   say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena), "waits",
                   say_wait(reader, plan, (struct wall_time){now_ms}, arena), "harm", guard->harm,
                   "has_started", guard->has_started, "quotas", quotas_json(plan));
+    if (guard->is_cause_uncertain)
+        json_object_set_new(json, "is_cause_uncertain", json_true());
     if (guard->spec.has_compare)
         json_object_set_new(json, "comparison", schema_to_json(&comparison_schema, &guard->comparison));
     if (guard->spec.skip_promote)

@@ -164,8 +164,9 @@ void view_monitor_hosts(struct view *self, const struct monitor_task *task, moni
                         void *context)
 {
     const bool whole = task->stage == PLAN_STAGE_NONE;
-    const struct store_key prefix = whole ? plan_state_prefix(task->plan_id, NODE_ACTIVATED)
-                                          : plan_state_key(task->plan_id, NODE_ACTIVATED, task->stage, "");
+    const enum node_state state = task->is_rolled_back ? NODE_REVERTED : NODE_ACTIVATED;
+    const struct store_key prefix = whole ? plan_state_prefix(task->plan_id, state)
+                                          : plan_state_key(task->plan_id, state, task->stage, "");
     /* with the whole plan's hosts the stage stands in front of each name */
     struct hosts hosts = {.visit = visit, .context = context, .head = prefix.length + (whole ? 2 : 0)};
     view_scan(self, &prefix, false, visit_host, &hosts);

@@ -19,6 +19,7 @@ struct monitor_task {
     uint64_t watch; /* 0: none runs, and one has to begin */
     uint64_t began_ms;
     bool is_guarded;                /* then only requests are counted: its plan judges health and silence */
+    bool is_rolled_back;            /* its hosts are those that went back */
     bool has_matchers;              /* see struct plan_guard_spec */
     bool has_detail;                /* see struct release_detail */
     const char *canary;             /* whose signs are watched; NULL: none */

@@ -2,11 +2,13 @@
 import contextlib
 import json
 import sys
+import time
 
 from edge import Archive, add_file
 from harness import cli, cli_env, main, wait_for
 from network import free_port
 from agent.test_edge_fleet import fleet
+from flags.test_staged_flags import define, values
 from rollout.test_monitor_hosts import visitors
 from rollout.test_release import release, run, set_limits, versions
 from rollout.test_release_guards import write_plan
@@ -20,7 +22,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         code, body = 200, "".join(f'requests_total{{code="{code}"}} {count}\n' for code, count in codes.items())
         if self.path == "/":
-            code = 500 if (data / f"fails-{version}").exists() else int(sys.argv[2])
+            code = 500 if (data / f"fails-{version}").exists() or (data / "fails").exists() else int(sys.argv[2])
             codes[code] += 1
         self.send_response_only(code)
         self.end_headers()
@@ -29,10 +31,12 @@ http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
 '''
 
 
-def pack_shop(host, version, status=200):
+def pack_shop(host, version, status=200, counts=True):
     url = "http://127.0.0.1:${PORT}/metrics"
     worker = {"command": [sys.executable, "shop.py", "${PORT}", str(status)], "probe": {"http": url},
               "metrics": {"url": url, "requests": "requests_total", "errors": 'requests_total{code=~"5.."}'}}
+    if not counts:
+        del worker["metrics"]
     return Archive(host.folder, {"name": "shop", "version": version, "worker": worker}, lambda tar: add_file(tar, "shop.py", SHOP))
 
 
@@ -67,7 +71,7 @@ def test_version_that_refuses_everyone_is_cross_checked_and_rolled_back():
 def test_errors_after_completion_are_named_and_nothing_moves():
     with shops() as (cluster, hosts):
         def status():
-            return cli(cli_env(cluster), "status", check=False).stdout
+            return read_status(cluster)
 
         release(cluster, pack_shop(hosts[0], "2"), "--wait")
         for host in hosts:
@@ -80,6 +84,58 @@ def test_errors_after_completion_are_named_and_nothing_moves():
         assert "shop 2 began to fail" in status(), "a leader without readings must not take the release for healthy"
         run(cluster, "rollout", "undo", "shop", "--version", "2", "--yes", "--wait")
         assert "began to fail" not in status() and versions(hosts, "shop") == ["1", "1"]
+
+
+def read_status(cluster):
+    return cli(cli_env(cluster), "status", check=False).stdout
+
+
+@contextlib.contextmanager
+def outage(hosts):
+    for host in hosts:
+        (host.artifact("shop") / "data/fails").touch()
+    yield
+    for host in hosts:
+        (host.artifact("shop") / "data/fails").unlink()
+
+
+def test_errors_after_a_flag_change_name_only_the_latest_one():
+    with shops() as (cluster, hosts):
+        define(cluster)
+        for change in "other=new", "mode=new":
+            run(cluster, "flags", "release", change, "--prove", "2s")
+        with outage(hosts):
+            wait_for("the problem", lambda: "autonomy flags undo mode" in read_status(cluster), 180)
+            assert "undo other" not in read_status(cluster) and values(hosts) == ["new", "new"]
+            run(cluster, "flags", "undo", "mode")
+            assert "undo mode" not in read_status(cluster)
+
+
+def test_errors_that_outlast_a_rollback_leave_the_version_releasable():
+    with shops() as (cluster, hosts):
+        archive = pack_shop(hosts[0], "2")
+        release(cluster, archive, "--wait", "1s", code=11, prove="20s")
+        wait_for("the last stage", lambda: versions(hosts, "shop") == ["2", "2"], 180)
+        with outage(hosts):
+            wait_for("the doubt", lambda: "the cause is uncertain" in read_status(cluster), 240)
+            assert versions(hosts, "shop") == ["1", "1"]
+        wait_for("its end", lambda: "No known problems" in read_status(cluster), 240)
+        release(cluster, archive, "--wait")
+        assert versions(hosts, "shop") == ["2", "2"]
+
+
+def test_errors_that_end_with_a_rollback_keep_the_version_withdrawn():
+    with shops() as (cluster, hosts):
+        archive = pack_shop(hosts[0], "2")
+        release(cluster, archive, "--wait", "1s", code=11, prove="20s")
+        wait_for("the last stage", lambda: versions(hosts, "shop") == ["2", "2"], 180)
+        for host in hosts:
+            (host.artifact("shop") / "data/fails-2").touch()
+        release(cluster, archive, "--wait", code=8)
+        time.sleep(100)  # three reports of idle agents
+        with outage(hosts):
+            wait_for("the later outage", lambda: "shop 1 began to fail" in read_status(cluster), 240)
+            assert "uncertain" not in read_status(cluster) and "--despite withdrawn" in release(cluster, archive, code=8)
 
 
 def test_failing_old_hosts_hold_the_stage_through_a_restart_of_the_node():
@@ -97,7 +153,7 @@ def test_failing_old_hosts_hold_the_stage_through_a_restart_of_the_node():
         cluster.nodes[0].start()
         checks = monitor()["checks"]
         wait_for("two more periods", lambda: monitor()["checks"] > checks + 10 or versions(hosts, "shop") == ["2", "2"])
-        status = cli(cli_env(cluster), "status", check=False).stdout
+        status = read_status(cluster)
         assert sorted(versions(hosts, "shop")) == ["1", "2"] and "undo shop --version 2" in status and "--version 1" not in status, status
         run(cluster, "monitor", "acknowledge", "shop-2")
         wait_for("the fix on both hosts", lambda: versions(hosts, "shop") == ["2", "2"])

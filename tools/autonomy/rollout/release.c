@@ -148,7 +148,7 @@ static bool is_same_release(const struct release *self, const json_t *plan)
                         json_object_get(json_object_get(plan, "artifact"), "sha256"));
 }
 
-/* A plan that has ended without success is tried again with --despite, or if it started on no host. */
+/* A plan that has ended without success is tried again with --despite, or if it started on no host, or may be blameless. */
 static bool is_to_be_repeated(struct cli *cli, const json_t *plan)
 {
     const char *outcome = member_text(cli, plan, "outcome");
@@ -156,6 +156,7 @@ static bool is_to_be_repeated(struct cli *cli, const json_t *plan)
         return false;
     return cli_typed(cli, "despite") || release_is_rehearsal(plan) ||
            (cli_on(cli, "remove") && strcmp(outcome, "superseded") == 0) ||
+           json_is_true(json_object_get(json_object_get(plan, "guard"), "is_cause_uncertain")) ||
            (strcmp(outcome, "rolled_back") == 0 &&
             json_is_false(json_object_get(json_object_get(plan, "guard"), "has_started")));
 }
@@ -396,7 +397,7 @@ static enum cli_exit create_plan(struct cli *cli, const struct release *self)
     if (!cli_on(cli, "remove"))
         json_object_set_new(trial, "undetected", release_list_undetected(&self->about, found != NULL));
     if (!cli_on(cli, "remove") && cli_on(cli, "dry-run"))
-        json_object_set_new(trial, "signals", release_list_signals(&self->about, found != NULL));
+        json_object_set_new(trial, "signals", release_list_signals(&self->about, counters));
     json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);

@@ -24,7 +24,7 @@ struct release_log {
 /** What a release of this artifact can't notice: a new array of sentences. */
 struct json_t *release_list_undetected(const struct artifact *about, bool has_prometheus);
 /** [{name, needs}]; empty for files, whose readers decide. */
-struct json_t *release_list_signals(const struct artifact *about, bool has_prometheus);
+struct json_t *release_list_signals(const struct artifact *about, const struct json_t *prometheus);
 void release_print_signals(struct cli *cli, const struct json_t *signals);
 /** What the query of a dry run has found; NULL prints nothing. */
 void release_print_prometheus(struct cli *cli, const struct json_t *found);

@@ -6,29 +6,31 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/rollout/release.h"
 
-static bool selects_status(const struct artifact_metrics *metrics)
+static bool selects_status(const char *errors)
 {
     struct selector selector;
     struct error error = {0};
-    if (metrics->errors == NULL ||
-        artifact_selector_init(metrics, COUNTER_ERRORS, &selector, &error) != ERROR_OK)
+    if (errors == NULL || selector_init(&selector, errors, &error) != ERROR_OK)
         return false;
     const bool selects = selector_find_status(&selector) != NULL;
     selector_done(&selector);
     return selects;
 }
 
-json_t *release_list_signals(const struct artifact *about, bool has_prometheus)
+json_t *release_list_signals(const struct artifact *about, const json_t *prometheus)
 {
+    const bool has_prometheus = json_is_object(prometheus);
     const struct artifact_metrics *metrics = &about->worker.metrics;
+    const char *errors = metrics->requests != NULL ? metrics->errors
+                                                   : json_string_value(json_object_get(prometheus, "errors"));
     const struct {
         const char *name;
         bool is_there;
         const char *needs;
     } signals[] = {
         {"errors", metrics->errors != NULL || has_prometheus, "set metrics.errors and metrics.requests"},
-        {"good answers", metrics->requests != NULL, "set metrics.requests"},
-        {"4xx answers", selects_status(metrics), "let metrics.errors select a status, as in {code=~\"5..\"}"},
+        {"good answers", metrics->requests != NULL || has_prometheus, "set metrics.requests"},
+        {"4xx answers", selects_status(errors), "let metrics.errors select a status, as in {code=~\"5..\"}"},
         {"latency", metrics->duration != NULL, "set metrics.duration and metrics.slow_after"},
         {"CPU", metrics->requests != NULL && !about->is_external, "run it as a worker with metrics.requests"},
         {"leaks", !about->is_external, "run it as a worker"},

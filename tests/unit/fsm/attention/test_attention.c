@@ -743,6 +743,8 @@ int main(void)
         attention_test(release_goes_its_way),
         cmocka_unit_test_setup_teardown(suspect_release_and_regression_name_their_undo, set_up_budget,
                                         fixture_tear_down),
+        cmocka_unit_test_setup_teardown(errors_that_outlast_a_rollback_lift_its_finding, set_up_budget,
+                                        fixture_tear_down),
         attention_test(version_that_does_not_start_waits_until_someone_decides),
         attention_test(host_that_left_the_version_by_hand_lacks_it),
         attention_test(rollback_is_a_problem_until_the_last_host_is_back),

@@ -22,6 +22,7 @@
 #include "agent/worker/keeper_probe.h"
 #include "agent/worker/processes.h"
 #include "agent/worker/sockets.h"
+#include "agent/worker/temporary.h"
 #include "base/archive/artifact.h"
 #include "base/arena.h"
 #include "base/backoff.h"
@@ -46,7 +47,7 @@ struct keeper {
     struct arena arena;
     struct artifact artifact;
     struct keeper_status status, told; /* how it is, and what others were last given to read */
-    char folder[PATH_TEXT_BYTES], run[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
+    char folder[PATH_TEXT_BYTES], run[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES], temporary[PATH_TEXT_BYTES];
     const char *variables[VARIABLES_MAX + 1]; /* as exec takes them; made for each start, after the fork */
     size_t variable_count;
     struct sockets sockets; /* of the worker */
@@ -212,6 +213,9 @@ static enum error_code make_environment(struct keeper *self, struct error *error
     set_variable(self, "EDGED_ARTIFACT", self->artifact.name);
     set_variable(self, "EDGED_VERSION", self->artifact.version);
     set_variable(self, "EDGED_DATA", arena_printf(&self->arena, "%s/data", self->folder));
+    set_variable(self, "EDGED_TMP", self->temporary);
+    if (!temporary_is_shared())
+        set_variable(self, "TMPDIR", self->temporary);
     if (self->about) {
         set_variable(self, "EDGED_FROM", self->about[0]);
         set_variable(self, "EDGED_TO", self->about[1]);
@@ -329,6 +333,8 @@ static void start_worker(struct keeper *self)
 {
     const bool alone = kill_processes(self); /* one of them may have had an address that it listens on */
     keeper_log_end_line(&self->log);
+    if (alone)
+        temporary_reset(self->temporary);
     group_make(&self->group);
     if (!self->once)
         equip_worker(self);
@@ -592,7 +598,8 @@ static void run(struct keeper *self)
             take_time(self);
         tell_changes(self);
     }
-    (void)kill_processes(self);
+    if (kill_processes(self))
+        temporary_reset(self->temporary);
     keeper_probe_done(&self->probe);
     struct error error = {0};
     if (keeper_answers_close(&self->answers, self->run, &error) != ERROR_OK) {
@@ -707,6 +714,7 @@ int keeper_main(int argc, char **argv)
     arena_init(&self.arena, KEEPER_MEMORY);
     snprintf(self.folder, sizeof self.folder, "%s", argv[1]);
     path_join(self.run, self.folder, self.once ? "check" : "worker");
+    path_join(self.temporary, self.run, TEMPORARY_FOLDER);
     memcpy(self.status.sha256, argv[3], SHA256_TEXT_BYTES);
 
     const int result = keep(&self, argc > 4 ? argv[4] : NULL, &error);

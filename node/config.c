@@ -482,7 +482,7 @@ static void fill_value(struct source *source, const char *setting, const char **
     /* A file or folder may really be called so. If a variable took its place, a node would leave its data behind. */
     if (!*text || !strstr(*text, "${") || ((*text)[0] == '/' && access(*text, F_OK) == 0))
         return;
-    const bool filled = variables_fill(text, "", arena, name);
+    const bool filled = variables_fill(text, "", NULL, arena, name);
     if (filled && utf8_valid(*text, strlen(*text)))
         return;
     if (filled)

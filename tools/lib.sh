@@ -49,7 +49,7 @@ packages() {
         printf '%s\n' strace git openssl sqlite3 clang-format systemd debootstrap mmdebstrap iproute2 \
             python3-jsonschema python3-yaml libjson-validator-perl openapi-specification nodejs \
             man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle puma ruby-sd-notify tzdata sudo \
-            rsync openssh-client openssh-sftp-server python3-pyftpdlib \
+            rsync openssh-client openssh-sftp-server python3-pyftpdlib python3-venv \
             chromium chromium-driver python3-selenium fonts-dejavu-core \
             clang-tidy cppcheck shellcheck flake8 mypy
         command -v npm >/dev/null || printf 'npm\n' # some packages of nodejs bring it along

@@ -165,6 +165,17 @@ enum unit_state after_reading_link(struct unit_core *self, const struct unit_eve
     return STATE_RECORDING;
 }
 
+/** A lone member of a quorum runs, but never passes its probe. */
+static const char *suggest_quorum(const struct unit_core *self, const struct unit_event *event)
+{
+    const bool is_first = self->journal.next_offer[0] && !self->journal.now.version[0];
+    const bool has_timed_out = self->state == STATE_STARTING && self->interrupts == 0 &&
+                               event->look.worker.worker > 0 && event->look.worker.exits == 0;
+    return is_first && has_timed_out
+               ? "; if it needs a quorum, install it on all members at once, as recipes.md does for etcd"
+               : "";
+}
+
 /** An agent that stops leaves the switch to the next one. */
 static enum unit_state fail_switch(struct unit_core *self, const struct unit_event *event, const char *why)
 {
@@ -180,7 +191,8 @@ static enum unit_state fail_switch(struct unit_core *self, const struct unit_eve
     if (self->state == STATE_DRAINING)
         SET_TEXT(reason, "version %.100s wasn't stopped: %s", journal->now.version, why);
     else if (journal->next.version[0])
-        SET_TEXT(reason, "version %.100s failed to start: %s", journal->next.version, why);
+        SET_TEXT(reason, "version %.100s failed to start: %s%s", journal->next.version, why,
+                 suggest_quorum(self, event));
     else
         SET_TEXT(reason, "it can't be removed: %s", why);
     report_describe(journal->detail, reason, event->output);

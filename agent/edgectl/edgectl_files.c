@@ -123,6 +123,7 @@ static void become(const json_t *artifact, char **program)
     program[0] = (char *)path.data;
     if (setenv("EDGED_ARTIFACT", edgectl_text(artifact, "name"), 1) == 0 &&
         setenv("EDGED_VERSION", edgectl_text(artifact, "version"), 1) == 0 &&
+        setenv("PYTHONDONTWRITEBYTECODE", "1", 0) == 0 &&
         setenv("EDGED_DATA", edgectl_text(artifact, "data"), 1) == 0)
         (void)execv(program[0], program);
     fprintf(stderr, "edgectl: %s can't be started: %s%s\n", program[0], strerror(errno),

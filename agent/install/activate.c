@@ -20,14 +20,17 @@ enum error_code activate_load(struct unit *self, const struct release *release, 
     struct arena arena;
     path_join(version, self->versions, release->sha256);
     arena_init(&arena, ARTIFACT_MEMORY);
-    if (release->sha256[0] && (artifact_read(version, &arena, &artifact, error) != ERROR_OK ||
-                               artifact_fill(&artifact, &arena, error) != ERROR_OK)) {
+    if (release->sha256[0] &&
+        (artifact_read(version, &arena, &artifact, error) != ERROR_OK ||
+         keeper_fill_manifest(self->folder, self->keepers.worker, &artifact, &arena, error) != ERROR_OK)) {
         arena_done(&arena);
         return error->code;
     }
     arena_done(&self->arena);
     self->arena = arena;
     self->artifact = artifact;
+    if (strcmp(self->loaded, release->sha256) != 0)
+        self->hang = (struct hang){0};
     memcpy(self->loaded, release->sha256, sizeof self->loaded);
     self->probe = (struct probe_result){0};
     self->probe_at_ms = 0;

@@ -12,14 +12,6 @@
 
 #define APART_MS 1000u /* between the first two runs, so that a time in seconds shows as noise */
 
-static bool is_canary(struct unit *self)
-{
-    pthread_mutex_lock(&self->lock);
-    const bool found = self->wishes.is_canary;
-    pthread_mutex_unlock(&self->lock);
-    return found;
-}
-
 void compare_forget(struct unit *self)
 {
     bytes_done(&self->baseline.runs[0]);
@@ -61,8 +53,8 @@ void compare_before_switch(struct unit *self, struct unit_event *result)
     const struct release *release = self->action.release, *now = &core->journal.now;
     struct compare_baseline *baseline = &self->baseline;
     char folder[PATH_TEXT_BYTES];
-    if (!is_canary(self) || !core->offer.offer_id[0] || offer_goes_back(&core->offer) || !now->version[0] ||
-        strcmp(release->sha256, now->sha256) == 0)
+    if (!unit_is_canary(self) || !core->offer.offer_id[0] || offer_goes_back(&core->offer) ||
+        !now->version[0] || strcmp(release->sha256, now->sha256) == 0)
         return;
     path_join(folder, self->versions, release->sha256);
     const struct version_traits traits = activate_read_traits(self, folder);
@@ -131,7 +123,7 @@ void compare_after_switch(struct unit *self)
 {
     struct answer_diff *result = &self->core.report.comparison;
     const enum comparison_verdict before = result->verdict;
-    if (!is_canary(self)) {
+    if (!unit_is_canary(self)) {
         compare_forget(self);
         result->verdict = COMPARISON_PENDING;
     } else if (before == COMPARISON_PENDING && activate_knows(self) && self->artifact.compare_count > 0 &&

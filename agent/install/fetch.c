@@ -217,16 +217,16 @@ enum error_code fetch_file(const struct fetch *fetch, char sha256[SHA256_TEXT_BY
     }
 }
 
-bool fetch_probe(const char *url, char why[KEEPER_REASON_BYTES])
+static bool ask_worker(const char *url, const char *host, struct bytes *out, char why[KEEPER_REASON_BYTES],
+                       bool *is_unanswered)
 {
-    return fetch_text(url, NULL, why);
-}
-
-bool fetch_text(const char *url, struct bytes *out, char why[KEEPER_REASON_BYTES])
-{
+    char header[sizeof "Host: " + ARTIFACT_HOST_BYTES_MAX];
+    struct curl_slist headers = {.data = header};
+    snprintf(header, sizeof header, "Host: %s", host ? host : "");
     CURL *curl = http_call_prepare(NULL, &(struct http_call){.url = url,
                                                              .protocols = "http",
                                                              .agent = "edged/" AUTONOMY_VERSION,
+                                                             .headers = host ? &headers : NULL,
                                                              .timeout_ms = PROBE_MS,
                                                              .answer = out});
     const CURLcode result = curl_easy_perform(curl);
@@ -237,5 +237,17 @@ bool fetch_text(const char *url, struct bytes *out, char why[KEEPER_REASON_BYTES
         snprintf(why, KEEPER_REASON_BYTES, "%s", curl_easy_strerror(result));
     else
         snprintf(why, KEEPER_REASON_BYTES, "answered %ld", status);
+    *is_unanswered = status == 0 && (result == CURLE_OPERATION_TIMEDOUT || result == CURLE_COULDNT_CONNECT);
     return result == CURLE_OK && status >= 200 && status < 300;
+}
+
+bool fetch_probe(const struct artifact_probe *probe, struct probe_result *result)
+{
+    return ask_worker(probe->http, probe->host, NULL, result->why, &result->is_unanswered);
+}
+
+bool fetch_metrics(const struct artifact_metrics *metrics, struct bytes *out, char why[KEEPER_REASON_BYTES])
+{
+    bool is_unanswered;
+    return ask_worker(metrics->url, metrics->host, out, why, &is_unanswered);
 }

@@ -32,7 +32,7 @@ enum error_code fetch_file(const struct fetch *fetch, char sha256[SHA256_TEXT_BY
 /** A URL for messages: without user, password and query. */
 void fetch_show(const char *url, char out[FETCH_SHOWN_BYTES]);
 
-/** Whether the URL answers 2xx within two seconds. @param why  gets the reason if not */
-bool fetch_probe(const char *url, char why[KEEPER_REASON_BYTES]);
+/** Whether the URL answers 2xx within two seconds. @param result  gets `why` and `is_unanswered` */
+bool fetch_probe(const struct artifact_probe *probe, struct probe_result *result);
 /** The same, with what it answers. */
-bool fetch_text(const char *url, struct bytes *out, char why[KEEPER_REASON_BYTES]);
+bool fetch_metrics(const struct artifact_metrics *metrics, struct bytes *out, char why[KEEPER_REASON_BYTES]);

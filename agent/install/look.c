@@ -1,4 +1,5 @@
 /* Keeps a keeper on the worker, and finds out how that does. */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -6,6 +7,7 @@
 #include "agent/install/unit_internal.h"
 #include "agent/worker/group_limits.h"
 #include "base/clock.h"
+#include "base/hash.h"
 #include "base/logger.h"
 
 #define PROBE_START_MS 250u /* between two questions while a worker comes up */
@@ -48,10 +50,11 @@ static bool is_within_limits(const struct unit *self, const struct keeper_status
     return group_has(&group, status->worker);
 }
 
-static bool probe_address(const char *address, char why[KEEPER_REASON_BYTES])
+static bool probe_address(const char *address, struct probe_result *result)
 {
     const int reason = sockets_probe(address);
-    (void)text_print(why, KEEPER_REASON_BYTES, "%.64s: %s", address, strerror(reason));
+    result->is_unanswered = reason == ETIMEDOUT || reason == ECONNREFUSED;
+    (void)text_print(result->why, sizeof result->why, "%.64s: %s", address, strerror(reason));
     return reason == 0;
 }
 
@@ -66,7 +69,7 @@ static void ask_probe(struct unit *self, const struct keeper_status *status, uin
     }
     if (clock_monotonic_ms() < self->probe_at_ms)
         return;
-    if (wanted->http ? fetch_probe(wanted->http, result->why) : probe_address(wanted->tcp, result->why))
+    if (wanted->http ? fetch_probe(wanted, result) : probe_address(wanted->tcp, result))
         *result = (struct probe_result){.passed = true};
     else
         result->failures++;
@@ -111,6 +114,23 @@ static bool waits_for_others(const struct unit *self, char why[KEEPER_REASON_BYT
     return false;
 }
 
+/** A canary is left hanging, so that its release judges what the version really does. */
+static void restart_if_hung(struct unit *self, const struct keeper_status *status)
+{
+    struct hang_look look = {.probe = &self->probe,
+                             .now_ms = clock_monotonic_ms(),
+                             .began_ms = status->began_ms,
+                             .restart_after_ms = self->artifact.worker.restart_after_ms,
+                             .start_within_ms = activate_traits(self, &self->artifact).start_ms};
+    if (look.restart_after_ms == 0)
+        return;
+    random_bytes(&look.random, sizeof look.random);
+    if (self->core.journal.is_canary || unit_is_canary(self))
+        self->hang = (struct hang){0};
+    else if (hang_is_due(&self->hang, &look))
+        keepers_restart_hung(&self->keepers, status->worker);
+}
+
 /** @return how the worker of `now` does; `why` says what isn't well, as far as that is known */
 static bool ask_worker(struct unit *self, struct keeper_status *status, char why[KEEPER_REASON_BYTES])
 {
@@ -128,6 +148,7 @@ static bool ask_worker(struct unit *self, struct keeper_status *status, char why
     }
     if (probe->kind != PROBE_NONE) {
         ask_probe(self, status, probe->every_ms);
+        restart_if_hung(self, status);
         memcpy(why, self->probe.why, KEEPER_REASON_BYTES);
         if (!self->probe.passed || self->probe.failures >= PROBE_FAILURES_UNWELL)
             return false;

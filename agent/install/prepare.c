@@ -55,7 +55,7 @@ static enum error_code check_manifest(struct unit *self, const char *folder, con
                                   : "the archive holds %s %.100s, but %s %.100s was offered",
                          artifact.name, artifact.version, self->name, release->version);
     if (code == ERROR_OK)
-        code = artifact_fill(&artifact, &arena, error);
+        code = keeper_fill_manifest(self->folder, self->keepers.worker, &artifact, &arena, error);
     arena_done(&arena);
     return code;
 }
@@ -329,6 +329,8 @@ static enum error_code check(struct unit *self, const struct release *release, s
     enum error_code code = tarball_manifest(version, &arena, &artifact, error);
     if (code == ERROR_OK)
         code = links_check(self->owner.settings, self->folder, version, &artifact, error);
+    if (code == ERROR_OK)
+        code = syntax_upgrade(self, release, error);
     arena_done(&arena);
     if (code != ERROR_OK || artifact.check_count == 0 || self->action.skips_command)
         return code;

@@ -75,6 +75,14 @@ bool unit_may_continue(void *context)
     return continues;
 }
 
+bool unit_is_canary(struct unit *self)
+{
+    pthread_mutex_lock(&self->lock);
+    const bool found = self->wishes.is_canary;
+    pthread_mutex_unlock(&self->lock);
+    return found;
+}
+
 /* --- the thread --- */
 
 static void write_journal(struct unit *self, struct unit_event *result)

@@ -5,6 +5,7 @@
 
 #include "agent/core/core.h"
 #include "agent/install/unit.h"
+#include "agent/worker/hang.h"
 #include "base/archive/artifact.h"
 
 #define DOWNLOAD ".part" /* how the name of a download ends */
@@ -44,6 +45,7 @@ struct unit {
     uint64_t opened_ms, probe_at_ms, look_at_ms, drift_at_ms;
     uint64_t changed_last_ms; /* when files were last found changed, since 1970; 0: not since the start */
     struct probe_result probe;
+    struct hang hang;
     uint64_t sample_at_ms;
     struct worker_sample sample;
     struct warm_up warm_up;
@@ -56,6 +58,8 @@ typedef void action_fn(struct unit *self, struct unit_event *result);
 
 /** Whether the action continues. Long ones ask this often, so it also looks after the worker. */
 bool unit_may_continue(void *self);
+/** Whether a release is trying a version on this host, by the node's last answer. */
+bool unit_is_canary(struct unit *self);
 /** Lets other threads see the core's report. */
 void unit_publish(struct unit *self);
 /** Writes the journal. @return false: the disk doesn't take it */
@@ -106,6 +110,9 @@ void restart_file_read(struct unit *self);
 /** Rebuilds the journal from what is there: what runs, or else what `current` leads to, and all versions on disk. What
  * was being done is lost; the control plane offers again what it wants. @param fault  why it can't be read */
 void rebuild_journal(struct unit *self, const struct error *fault);
+/** Before the first command of a coming version: chooses how its `environment_file` is read. */
+enum error_code syntax_upgrade(const struct unit *self, const struct release *coming,
+                               struct error *error) MUST_USE;
 /** Puts back what a person has changed in the version in use, when it is time to look. */
 void drift_look(struct unit *self);
 /** After a turn in which nothing was wanted: sleeps while there is nothing to see.

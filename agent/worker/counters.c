@@ -260,7 +260,7 @@ enum error_code counters_read(const struct artifact_metrics *metrics, struct wor
     struct bytes page;
     char why[KEEPER_REASON_BYTES];
     bytes_init(&page, METRICS_BYTES_MAX);
-    const enum error_code code = fetch_text(metrics->url, &page, why) || page.overflow
+    const enum error_code code = fetch_metrics(metrics, &page, why) || page.overflow
                                      ? counters_parse(metrics, &page, out, matched, error)
                                      : error_set(error, ERROR_UNAVAILABLE, "%.60s: %s", metrics->url, why);
     bytes_done(&page);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "agent/worker/after_stop.h"
+#include "agent/worker/environment_file.h"
 #include "agent/worker/group_limits.h"
 #include "agent/worker/keeper_answers.h"
 #include "agent/worker/keeper_log.h"
@@ -29,7 +30,6 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/disk/file.h"
 #include "base/hash.h"
 #include "base/logger.h"
 #include "base/process/exit_code.h"
@@ -64,6 +64,8 @@ struct keeper {
     uint64_t start_at_ms, kill_at_ms;        /* monotonic; 0: not planned */
     uint64_t limit_seconds;                  /* of a command that runs once */
     bool once, stopping, over;
+    bool is_worker;        /* this is the child that becomes the worker */
+    bool has_hung;         /* the worker is being stopped for `restart_after` */
     bool rest_unsignalled; /* only the main process has been asked to exit */
     const char *kind;      /* as on its command line */
     char *const *about;    /* of a hook: from, to and direction; else NULL */
@@ -92,10 +94,11 @@ static void hold_status(struct keeper *self, char text[KEEPER_STATUS_BYTES])
         text, KEEPER_STATUS_BYTES,
         "%s %d %" PRIu32 " %" PRIu64 " %" PRIu64 " %s\n" /* earlier releases read one line */
         "%" PRIu64 " %" PRIu32 " %" PRIu64 "\n"
-        "%" PRIu64 " %d %" PRIu32 " %s\n%d\n",
+        "%" PRIu64 " %d %" PRIu32 " %s\n%d %d\n",
         status->sha256, (int)status->worker, status->exits, status->started_ms, status->third_exit_ms,
         status->last, status->began_ms, status->restarts, status->restarts_since_ms, status->memory_bytes,
-        status->probe.passed, status->probe.failures, status->probe.why, status->has_recycled);
+        status->probe.passed, status->probe.failures, status->probe.why, status->has_recycled,
+        status->probe.is_unanswered);
     CHECK(length > 0 && (size_t)length < KEEPER_STATUS_BYTES, "a status of %d bytes", length);
     const int word = memfd_create("edged-status", MFD_CLOEXEC);
     if (word >= 0 && write(word, text, KEEPER_STATUS_BYTES) == KEEPER_STATUS_BYTES)
@@ -142,7 +145,7 @@ static enum error_code load_version(struct keeper *self, const char *sha256, str
     path_join(self->version, versions, sha256);
     if (artifact_read(self->version, &self->arena, &self->artifact, error) != ERROR_OK)
         return error->code;
-    return artifact_fill(&self->artifact, &self->arena, error);
+    return keeper_fill_manifest(self->folder, self->run, &self->artifact, &self->arena, error);
 }
 
 /* --- the worker --- */
@@ -162,44 +165,29 @@ static void set_variable(struct keeper *self, const char *name, const char *valu
         self->variable_count++;
 }
 
-/** NAME=VALUE, as systemd reads it: one pair of quotes around the value goes. @return false: it isn't that */
-static bool take_line(struct keeper *self, char *line)
+static void warn_of_syntax(struct keeper *self, const struct environment_file *file,
+                           enum environment_syntax syntax)
 {
-    line += strspn(line, " \t");
-    char *value = strchr(line, '=');
-    if (line[0] == '#' || line[0] == '\0')
-        return true;
-    if (!value)
-        return false;
-    *value++ = '\0';
-    const size_t length = strlen(value);
-    if (length > 1 && (value[0] == '"' || value[0] == '\'') && value[length - 1] == value[0]) {
-        value[length - 1] = '\0';
-        value++;
-    }
-    if (!artifact_variable_valid(line))
-        return false;
-    set_variable(self, line, value);
-    return true;
+    const char *difference = environment_file_difference(file, &self->arena);
+    if (difference && file->faults[SYNTAX_LITERAL].code == ERROR_OK)
+        dprintf(STDERR_FILENO,
+                "edged: warning: systemd and edged 0.4.0 read %s differently (%s), and this host follows %s; "
+                "write NAME='VALUE' with Unix line endings\n",
+                self->artifact.worker.environment_file, difference,
+                syntax == SYNTAX_SYSTEMD ? "systemd" : "0.4.0");
 }
 
 static enum error_code read_variables(struct keeper *self, const char *path, struct error *error)
 {
-    struct bytes text;
-    char *rest;
-    bytes_init(&text, 0);
-    enum error_code code = file_read(path, &text, error);
-    bytes_append(&text, "", 1);
-    uint32_t number = 1;
-    for (char *line = (char *)text.data; code == ERROR_OK && line; line = rest, number++) {
-        rest = strchr(line, '\n');
-        if (rest)
-            *rest++ = '\0';
-        if (!take_line(self, line)) /* it may be a password: only its number is told */
-            code = error_set(error, ERROR_INVALID, "%s: line %" PRIu32 " isn't NAME=VALUE", path, number);
-    }
-    bytes_done(&text);
-    return code;
+    const enum environment_syntax syntax = environment_syntax_of(self->folder);
+    struct environment_file file;
+    environment_file_read(path, &self->arena, &file);
+    *error = file.faults[syntax];
+    if (error->code == ERROR_OK && self->is_worker) /* the output of a probe or a hook is its answer */
+        warn_of_syntax(self, &file, syntax);
+    for (const struct variable *one = file.variables[syntax]; one; one = one->next)
+        set_variable(self, one->name, one->value);
+    return error->code;
 }
 
 static enum error_code make_environment(struct keeper *self, struct error *error)
@@ -210,10 +198,12 @@ static enum error_code make_environment(struct keeper *self, struct error *error
         if (getenv(passed[i]))
             set_variable(self, passed[i], getenv(passed[i]));
     set_variable(self, PROCESSES_MARK, self->run);
-    set_variable(self, "EDGED_ARTIFACT", self->artifact.name);
-    set_variable(self, "EDGED_VERSION", self->artifact.version);
-    set_variable(self, "EDGED_DATA", arena_printf(&self->arena, "%s/data", self->folder));
-    set_variable(self, "EDGED_TMP", self->temporary);
+    for (const struct field_pair *own =
+             keeper_variables(self->folder, self->run, &self->artifact, &self->arena);
+         own->key; own++)
+        set_variable(self, own->key, own->value);
+    /* Unpacking drops timestamps, so Python would rewrite the version's .pyc files. */
+    set_variable(self, "PYTHONDONTWRITEBYTECODE", "1");
     if (!temporary_is_shared())
         set_variable(self, "TMPDIR", self->temporary);
     if (self->about) {
@@ -285,6 +275,7 @@ _Noreturn static void become_worker(struct keeper *self, pid_t keeper)
         0) /* nohup, or a shell's `&`, may have made the agent ignore it */
         (void)signal(artifact->worker.stop_signal_number, SIG_DFL);
     sockets_place(&self->sockets);
+    self->is_worker = true;
     execute_command(self, artifact->worker.command, artifact->worker.command_count);
 }
 
@@ -348,7 +339,7 @@ static void start_worker(struct keeper *self)
         self->start_at_ms = clock_monotonic_ms() + KEEPER_PAUSE_MAX_MS;
         return;
     }
-    self->alone = false;
+    self->alone = self->has_hung = false;
     self->status.worker = worker;
     self->status.started_ms = clock_utc_ms();
     self->status.began_ms = clock_monotonic_ms();
@@ -397,6 +388,9 @@ static void worker_ended(struct keeper *self, int how)
         self->result = WIFEXITED(how) && WEXITSTATUS(how) == 0 && in_time ? EXIT_CLEAN : CHECK_EXIT;
         if (in_time)
             describe_end(how, self->status.last);
+    } else if (!self->stopping && self->has_hung) {
+        snprintf(self->status.last, sizeof self->status.last, "a hang (restart_after)");
+        plan_restart(self);
     } else if (!self->stopping) {
         if (!group_memory_blame(&self->memory, self->status.last))
             describe_end(how, self->status.last);
@@ -486,8 +480,23 @@ static void stop(struct keeper *self)
     self->result = self->once ? CHECK_EXIT : EXIT_CLEAN;
     self->start_at_ms = 0;
     keeper_probe_end(&self->probe);
-    if (self->status.worker > 0)
+    if (self->status.worker > 0 && !self->has_hung)
         ask_to_end(self);
+}
+
+/** Its exit then counts as a crash, so gates and monitors see it. */
+static void stop_hung_worker(struct keeper *self)
+{
+    static const char line[] =
+        "edged: restarting the worker, because its probe gets no answer (restart_after)\n";
+    if (self->once || self->stopping || self->has_hung || self->status.worker == 0)
+        return;
+    self->has_hung = true;
+    log_warn("keeper", "restarting a worker that hangs", "artifact=%s", self->artifact.name);
+    keeper_log_end_line(&self->log);
+    keeper_log_write(&self->log, line, sizeof line - 1);
+    keeper_probe_end(&self->probe);
+    ask_to_end(self);
 }
 
 /** What the worker had forked may take its time, too. */
@@ -512,7 +521,9 @@ static void take_signals(struct keeper *self)
     pid_t ended;
     int how;
     while (read(self->signal_fd, &info, sizeof info) == (ssize_t)sizeof info)
-        if (info.ssi_signo != SIGCHLD)
+        if (info.ssi_signo == KEEPER_HANG_SIGNAL)
+            stop_hung_worker(self);
+        else if (info.ssi_signo != SIGCHLD)
             stop(self);
     while ((ended = waitpid(-1, &how, WNOHANG)) > 0)
         if (ended == self->status.worker)
@@ -628,6 +639,7 @@ static bool open_descriptors(struct keeper *self)
     (void)sigemptyset(&self->signals);
     (void)sigaddset(&self->signals, SIGTERM);
     (void)sigaddset(&self->signals, SIGINT);
+    (void)sigaddset(&self->signals, KEEPER_HANG_SIGNAL);
     (void)sigaddset(&self->signals, SIGCHLD);
     (void)sigprocmask(SIG_BLOCK, &self->signals, NULL);
     (void)signal(SIGPIPE, SIG_IGN);

@@ -21,6 +21,7 @@
  *   status      how the worker does, replaced whole; status.new keeps the room for the next word, on a full disk, too
  *   after_stop  whether that command has yet to run
  *   notify      the worker's NOTIFY_SOCKET, unless that is in /run (notify_socket.h)
+ *   tmp         the temporary folder (temporary.h)
  *   sockets     where the agent awaits those of a keeper that ends
  *   log, log.1  what it said (keeper_log.h); log.before is the run before
  *
@@ -44,6 +45,8 @@
 #define KEEPER_PAUSE_MAX_MS 30000u
 #define KEEPER_CALM_MS      60000u /* a worker that ran so long begins at the shortest pause again */
 
+#define KEEPER_HANG_SIGNAL SIGUSR1 /* from the agent: restart the worker (hang.h) */
+
 #define KEEPER_STATUS_BYTES 511u /* agents of earlier releases read no more */
 
 /** What a probe has found of the worker that runs. */
@@ -51,6 +54,7 @@ struct probe_result {
     bool passed;                   /* at least once */
     uint32_t failures;             /* in a row */
     char why[KEEPER_REASON_BYTES]; /* of the last one */
+    bool is_unanswered;            /* the last one got no answer, rather than a bad one */
 };
 #define PROBE_FAILURES_UNWELL 3u /* a probe may fail twice in a row */
 
@@ -71,6 +75,13 @@ struct keeper_status {
 
 /** `edged keep ...`. @return the exit code; of a check 0: it passed */
 int keeper_main(int argc, char **argv);
+
+/** The variables that are also available as ${NAME}, up to a NULL key. @param folder  of the artifact */
+const struct field_pair *keeper_variables(const char *folder, const char *run,
+                                          const struct artifact *artifact, struct arena *arena);
+/** artifact_fill() with those variables. */
+enum error_code keeper_fill_manifest(const char *folder, const char *run, struct artifact *artifact,
+                                     struct arena *arena, struct error *error) MUST_USE;
 
 /** Whoever looks after this run folder now; 0: nobody; KEEPER_UNKNOWN: nobody can tell just now. */
 #define KEEPER_UNKNOWN (-1)

@@ -97,6 +97,7 @@ bool keeper_status_read(const char *run, struct keeper_status *out)
     out->probe.failures = (uint32_t)next_number(&at);
     next_text(&at, out->probe.why);
     out->has_recycled = next_number(&at) != 0;
+    out->probe.is_unanswered = next_number(&at) != 0;
     if (out->restarts < KEEPER_RESTARTS_MIN ||
         (out->worker > 0 && clock_monotonic_ms() > out->began_ms + KEEPER_QUIET_MS))
         out->restarts = 0;

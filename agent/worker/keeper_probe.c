@@ -20,6 +20,10 @@
 #define READS_MAX     64     /* at once, so that the keeper gets to its other work */
 #define MESSAGE_BYTES 4096u  /* as much as systemd takes */
 
+static const char not_ready[] = "it hasn't said READY=1", stopping[] = "it has said STOPPING=1",
+                  silent[] = "it hasn't said WATCHDOG=1 in time",
+                  late[] = "its probe took longer than probe.timeout";
+
 static void close_fd(struct keeper_probe *self)
 {
     if (self->fd >= 0)
@@ -34,6 +38,7 @@ static void note_result(struct keeper_probe *self, const char *fault, uint32_t f
     const int length = (int)strcspn(self->said, "\n");
     result->passed = result->passed || !fault;
     result->failures = !fault ? 0 : failures < PROBE_FAILURES_UNWELL ? failures : PROBE_FAILURES_UNWELL;
+    result->is_unanswered = fault == late || fault == silent || fault == not_ready;
     result->why[0] = '\0';
     if (fault)
         (void)text_print(result->why, sizeof result->why, "%s%s%.*s", fault, length > 0 ? ": " : "", length,
@@ -42,9 +47,6 @@ static void note_result(struct keeper_probe *self, const char *fault, uint32_t f
 }
 
 /* --- notify --- */
-
-static const char not_ready[] = "it hasn't said READY=1", stopping[] = "it has said STOPPING=1",
-                  silent[] = "it hasn't said WATCHDOG=1 in time";
 
 static void open_socket(struct keeper_probe *self)
 {
@@ -189,11 +191,10 @@ void keeper_probe_reap(struct keeper_probe *self, int how)
     char fault[64];
     const int code = WIFEXITED(how) ? WEXITSTATUS(how) : 128 + WTERMSIG(how);
     keeper_probe_read(self);
-    if (code == LATE_EXIT && clock_monotonic_ms() >= self->asked_ms + self->wanted->timeout_ms)
-        snprintf(fault, sizeof fault, "its probe took longer than probe.timeout");
-    else
-        snprintf(fault, sizeof fault, "its probe ended with exit code %d", code);
-    end_try(self, code == 0 ? NULL : fault);
+    const bool is_late =
+        code == LATE_EXIT && clock_monotonic_ms() >= self->asked_ms + self->wanted->timeout_ms;
+    snprintf(fault, sizeof fault, "its probe ended with exit code %d", code);
+    end_try(self, code == 0 ? NULL : is_late ? late : fault);
 }
 
 /* --- both --- */

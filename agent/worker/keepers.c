@@ -114,6 +114,14 @@ static int is_keeper(const void *run, pid_t pid)
     return keeper_pid(run) == pid;
 }
 
+void keepers_restart_hung(const struct keepers *self, pid_t worker)
+{
+    struct keeper_status status;
+    const pid_t keeper = keeper_pid(self->worker);
+    if (keeper > 0 && keeper_status_read(self->worker, &status) && status.worker == worker)
+        process_signal(keeper, KEEPER_HANG_SIGNAL, is_keeper, self->worker);
+}
+
 /** Signals a keeper until it is gone. @param child  on its way, maybe @return false: it stays */
 static bool end_keeper(const char *run, pid_t *child, int signal, uint64_t patience_ms)
 {

@@ -31,9 +31,12 @@
 #define PERIOD_MS_MAX       3600000u
 #define MEMORY_BYTES_MIN    (1024u * 1024u) /* less is a number whose unit was forgotten */
 #define CPU_PERCENT_MAX     102400u
+#define DATA_FOLDER         "${EDGED_DATA}/"
 
 static const struct field probe_fields[] = {
     ROW(artifact_probe, http, FIELD_TEXT, .max = 1024, .help = "URL that answers 2xx while it is well"),
+    ROW(artifact_probe, host, FIELD_TEXT, .max = ARTIFACT_HOST_BYTES_MAX,
+        .help = "the Host header for `http`"),
     ROW(artifact_probe, tcp, FIELD_TEXT, .max = 256,
         .help = "address that takes connections while it is well"),
     ROW(artifact_probe, command, FIELD_TEXTS, .count_offset = offsetof(struct artifact_probe, command_count),
@@ -55,6 +58,8 @@ static const struct schema limits_schema = SCHEMA("worker limits", struct artifa
 static const struct field metrics_fields[] = {
     ROW(artifact_metrics, url, FIELD_TEXT, .required = true, .max = 1024,
         .help = "where the worker shows its counters"),
+    ROW(artifact_metrics, host, FIELD_TEXT, .max = ARTIFACT_HOST_BYTES_MAX,
+        .help = "the Host header for `url`"),
     ROW(artifact_metrics, errors, FIELD_TEXT, .required = true, .max = SELECTOR_BYTES_MAX,
         .help = "the one that counts failed requests"),
     ROW(artifact_metrics, requests, FIELD_TEXT, .required = true, .max = SELECTOR_BYTES_MAX,
@@ -77,6 +82,8 @@ static const struct field worker_fields[] = {
         .help = "what its processes may use together"),
     ROW(artifact_worker, start_within, FIELD_TEXT, .max = 16,
         .help = "how long it may take until its probe passes: 10m"),
+    ROW(artifact_worker, restart_after, FIELD_TEXT, .max = 16,
+        .help = "restarts the worker when its probe has had no answer for this long: 2m"),
     ROW(artifact_worker, stop_after, FIELD_TEXT, .max = 16, .help = "from SIGTERM to SIGKILL: 15s"),
     ROW(artifact_worker, stop_signal, FIELD_TEXT, .max = 16,
         .help = "stops the worker, and goes to its main process only: TERM"),
@@ -271,9 +278,26 @@ static enum error_code check_limits(struct artifact_limits *limits, struct error
     return ERROR_OK;
 }
 
+static enum error_code check_host(const char *field, const char *host, struct error *error)
+{
+    if (!is_known(host))
+        return ERROR_OK;
+    size_t length = 0;
+    while (host[length] && (isalnum((unsigned char)host[length]) || strchr("-_.:[]", host[length])))
+        length++;
+    if (length > 0 && length <= ARTIFACT_HOST_BYTES_MAX && host[length] == '\0')
+        return ERROR_OK;
+    return error_set(error, ERROR_INVALID,
+                     ARTIFACT_FILE
+                     ": worker.%s.host must be a name such as shop.example.com, with an optional port",
+                     field);
+}
+
 static enum error_code check_values(struct artifact_worker *worker, struct error *error)
 {
-    if (check_listen(worker, error) != ERROR_OK || check_tcp(worker, error) != ERROR_OK)
+    if (check_listen(worker, error) != ERROR_OK || check_tcp(worker, error) != ERROR_OK ||
+        check_host("probe", worker->probe.host, error) != ERROR_OK ||
+        check_host("metrics", worker->metrics.host, error) != ERROR_OK)
         return error->code;
     return check_limits(&worker->limits, error);
 }
@@ -321,7 +345,8 @@ static enum error_code check_environment(const char *path, const struct artifact
                 "%s: worker.environment: \"%.80s\" isn't a variable's name, or one of the agent's own", path,
                 name);
     }
-    if (worker->environment_file && worker->environment_file[0] != '/')
+    if (worker->environment_file && worker->environment_file[0] != '/' &&
+        strncmp(worker->environment_file, DATA_FOLDER, strlen(DATA_FOLDER)) != 0)
         return error_set(error, ERROR_INVALID, "%s: worker.environment_file: \"%.80s\" must be a whole path",
                          path, worker->environment_file);
     return ERROR_OK;
@@ -354,6 +379,8 @@ static enum error_code check_probe(const char *path, struct artifact_probe *prob
     if (probe->http && strncmp(probe->http, "http://", 7) != 0)
         return error_set(error, ERROR_INVALID, "%s: worker.probe.http: \"%.80s\" must begin with http://",
                          path, probe->http);
+    if (probe->host && probe->kind != PROBE_HTTP)
+        return error_set(error, ERROR_INVALID, "%s: worker.probe: `host` needs `http`", path);
     if (probe->timeout && probe->kind != PROBE_COMMAND)
         return error_set(error, ERROR_INVALID, "%s: worker.probe: `timeout` needs `command`", path);
     if (probe->watchdog && probe->kind != PROBE_NOTIFY)
@@ -371,7 +398,7 @@ static enum error_code add_stand_in(const char *path, struct arena *arena, struc
     static const char *const words[] = {"sleep", "2147483647"};
     const struct artifact_probe *probe = &out->probe;
     out->is_external = probe->http || probe->tcp || probe->command_count > 0 || probe->notify ||
-                       probe->every || probe->timeout || probe->watchdog || out->metrics.url;
+                       probe->host || probe->every || probe->timeout || probe->watchdog || out->metrics.url;
     if (!out->is_external)
         return ERROR_OK;
     if (out->worker.command_count > 0)
@@ -439,8 +466,16 @@ static enum error_code check_all(const char *path, struct arena *arena, struct a
     if (worker->start_within && worker->probe.kind == PROBE_NONE)
         return error_set(error, ERROR_INVALID,
                          "%s: worker.start_within needs a probe, which tells when it has started", path);
-    if (period(path, "worker.start_within", worker->start_within, 0, &worker->start_within_ms, error) !=
-        ERROR_OK)
+    if (worker->restart_after &&
+        (worker->probe.kind == PROBE_NONE || (worker->probe.notify && !worker->probe.watchdog)))
+        return error_set(error, ERROR_INVALID,
+                         "%s: worker.restart_after needs a probe that notices a hang: http, tcp, command, or "
+                         "notify with watchdog",
+                         path);
+    if (period(path, "worker.restart_after", worker->restart_after, 0, &worker->restart_after_ms, error) !=
+            ERROR_OK ||
+        period(path, "worker.start_within", worker->start_within, 0, &worker->start_within_ms, error) !=
+            ERROR_OK)
         return error->code;
     return period(path, "worker.stop_after", worker->stop_after, STOP_MS_STANDARD, &worker->stop_after_ms,
                   error);
@@ -520,27 +555,30 @@ enum error_code artifact_check_counters(const struct artifact *self, struct erro
 
 /* --- a host's own values --- */
 
-static enum error_code fill_text(const char **text, struct arena *arena, struct error *error)
+static enum error_code fill_text(const char **text, const struct field_pair *others, struct arena *arena,
+                                 struct error *error)
 {
     char name[NAME_BYTES_MAX + 1] = "NAME";
-    if (variables_fill(text, ARTIFACT_VALUE, arena, name) && (*text == NULL || !strstr(*text, "${")))
+    if (variables_fill(text, ARTIFACT_VALUE, others, arena, name) && (*text == NULL || !strstr(*text, "${")))
         return ERROR_OK;
     return error_set(error, ERROR_INVALID,
                      "%s: \"%.80s\" needs a value that this host hasn't: write `values: {%.60s: "
-                     "...}` into edged.yaml",
+                     "...}` into edged.yaml, or leave out the braces if a shell should expand it",
                      ARTIFACT_FILE, *text, name);
 }
 
-enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct error *error)
+enum error_code artifact_fill(struct artifact *self, const struct field_pair *others, struct arena *arena,
+                              struct error *error)
 {
     struct artifact_worker *worker = &self->worker;
-    const char **const texts[] = {&worker->probe.http,    &worker->probe.tcp,  &worker->metrics.url,
-                                  &worker->limits.memory, &worker->limits.cpu, &worker->environment_file};
+    const char **const texts[] = {&worker->probe.http,    &worker->probe.tcp,   &worker->metrics.url,
+                                  &worker->limits.memory, &worker->limits.cpu,  &worker->environment_file,
+                                  &worker->probe.host,    &worker->metrics.host};
     enum error_code code = ERROR_OK;
     for (size_t i = 0; code == ERROR_OK && i < sizeof texts / sizeof texts[0]; i++)
-        code = fill_text(texts[i], arena, error);
+        code = fill_text(texts[i], others, arena, error);
     for (size_t i = 0; code == ERROR_OK && i < worker->environment_count; i++)
-        code = fill_text(&worker->environment[i].value, arena, error);
+        code = fill_text(&worker->environment[i].value, others, arena, error);
     const struct {
         const char **words;
         size_t count;
@@ -557,6 +595,6 @@ enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct
                  {self->undrain, self->undrain_count}};
     for (size_t list = 0; list < sizeof lists / sizeof lists[0]; list++)
         for (size_t i = 0; code == ERROR_OK && i < lists[list].count; i++)
-            code = fill_text(&lists[list].words[i], arena, error);
+            code = fill_text(&lists[list].words[i], others, arena, error);
     return code == ERROR_OK ? check_values(worker, error) : code;
 }

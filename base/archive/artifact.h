@@ -20,6 +20,7 @@
 #define ARTIFACT_FILE_BYTES_MAX    (64u * 1024u)
 #define ARTIFACT_VERSION_BYTES_MAX 128u
 #define ARTIFACT_MEMORY            (1024u * 1024u) /* what an arena for it must have room for */
+#define ARTIFACT_HOST_BYTES_MAX    260u            /* a DNS name and a port */
 #define ARTIFACT_LISTEN_MAX        16u
 
 struct field_pair;
@@ -27,8 +28,9 @@ struct selector;
 
 enum probe_kind { PROBE_NONE, PROBE_HTTP, PROBE_TCP, PROBE_COMMAND, PROBE_NOTIFY };
 
-/** How to tell that the worker is well: by one of the first four; without any it is well while it runs. */
+/** How to tell that the worker is well: by http, tcp, command or notify; without any it is well while it runs. */
 struct artifact_probe {
+    const char *host;     /* the Host header for `http`; NULL: as in the URL */
     const char *http;     /* a URL that answers 2xx */
     const char *tcp;      /* an address that takes a connection; see artifact_probe_address() */
     const char **command; /* ends with 0 */
@@ -53,7 +55,8 @@ extern const char *const artifact_counter_names[COUNTERS]; /* their fields in `m
 
 /** Counters that the worker shows in Prometheus' text format. Each is a selector, and its series are added up. */
 struct artifact_metrics {
-    const char *url; /* NULL: it shows none */
+    const char *url;  /* NULL: it shows none */
+    const char *host; /* the Host header; NULL: as in the URL */
     const char *errors, *requests;
     const char *duration;   /* a histogram of how long requests take, in seconds; NULL: none */
     const char *slow_after; /* a request that takes longer counts as failed */
@@ -69,7 +72,8 @@ struct artifact_worker {
     struct artifact_limits limits;
     const char **after_stop; /* runs once the worker has ended, whatever ended it */
     size_t after_stop_count;
-    const char *start_within, *stop_after, *stop_signal;
+    const char *start_within, *stop_after, *stop_signal, *restart_after;
+    uint64_t restart_after_ms;      /* without an answer to its probe; 0: never */
     int stop_signal_number;         /* for the main process only; 0: all processes get SIGTERM */
     uint64_t start_within_ms;       /* until its probe passes; 0: as the host's settings say */
     uint64_t stop_after_ms;         /* from the first signal to SIGKILL; after_stop has as long */
@@ -131,9 +135,12 @@ enum error_code artifact_selector_init(const struct artifact_metrics *metrics, e
 /** Refuses selectors that can't be parsed. Only for packing: earlier releases packed any text, and those artifacts must still run. */
 enum error_code artifact_check_counters(const struct artifact *self, struct error *error) MUST_USE;
 /** Puts a host's own values in the place of ${NAME} in commands and URLs, so that one archive fits hosts that differ.
- * They stand in the environment as ARTIFACT_VALUE "NAME". @return ERROR_INVALID: the host has none of that name */
+ * They stand in the environment as ARTIFACT_VALUE "NAME".
+ * @param others  the agent's values, up to a NULL key; the host's take precedence
+ * @return ERROR_INVALID: the host has none of that name */
 #define ARTIFACT_VALUE "EDGED_VALUE_"
-enum error_code artifact_fill(struct artifact *self, struct arena *arena, struct error *error) MUST_USE;
+enum error_code artifact_fill(struct artifact *self, const struct field_pair *others, struct arena *arena,
+                              struct error *error) MUST_USE;
 /** Where a worker listens: "8080" (at all addresses of the host), "127.0.0.1:8080", "[::1]:8080".
  * @return how many bytes of `out` count; 0: it isn't that */
 socklen_t artifact_address(const char *text, struct sockaddr_storage *out);

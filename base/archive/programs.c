@@ -12,7 +12,16 @@
 #define LINKS_MAX  40u  /* that Linux follows in one path */
 #define HEAD_BYTES 256u /* of a script that Linux reads */
 
-enum fault { FAULT_NONE, FAULT_MISSING, FAULT_FOLDER, FAULT_MODE, FAULT_CRLF, FAULT_CRLF_OPTION, FAULT_BOM };
+enum fault {
+    FAULT_NONE,
+    FAULT_MISSING,
+    FAULT_FOLDER,
+    FAULT_MODE,
+    FAULT_CRLF,
+    FAULT_CRLF_OPTION,
+    FAULT_BOM,
+    FAULT_VENV
+};
 
 #define CRLF_TEXT "has Windows line endings (CRLF); convert it with dos2unix"
 static const char *const fault_texts[] = {
@@ -22,6 +31,8 @@ static const char *const fault_texts[] = {
     [FAULT_CRLF] = CRLF_TEXT,
     [FAULT_CRLF_OPTION] = CRLF_TEXT,
     [FAULT_BOM] = "has a byte order mark, so its #! line is ignored; save it as UTF-8 without one",
+    [FAULT_VENV] =
+        "names the path where its venv was built, which hosts may lack; run the venv's bin/python with -m",
 };
 
 /* Relative links stay within the folder (tarball_rules.h). */
@@ -64,6 +75,18 @@ static enum fault find_script_fault(const char *head)
     return *end == '\r' || (is_env && end[strspn(end, " \t")] != '-') ? FAULT_CRLF : FAULT_CRLF_OPTION;
 }
 
+/* pip writes the interpreter's absolute path into each script that it installs. */
+static bool is_venv_script(const char *path, const char *head)
+{
+    char settings[PATH_TEXT_BYTES], interpreter[HEAD_BYTES];
+    if (strncmp(head, "#!/", 3) != 0)
+        return false;
+    (void)text_print(interpreter, sizeof interpreter, "%.*s", (int)strcspn(head + 2, " \n"), head + 2);
+    (void)text_print(settings, sizeof settings, "%.*s/../pyvenv.cfg", (int)(strrchr(path, '/') - path), path);
+    return strstr(interpreter, "/bin/python") && !tarball_link_to_python(interpreter) &&
+           access(settings, F_OK) == 0;
+}
+
 static enum fault find_fault(const char *folder, const char *program)
 {
     char name[TARBALL_PATH_BYTES], path[PATH_TEXT_BYTES], head[HEAD_BYTES + 1] = "";
@@ -82,7 +105,7 @@ static enum fault find_fault(const char *folder, const char *program)
         (void)!file_read_at(file, head, HEAD_BYTES, 0);
         close(file);
     }
-    const enum fault fault = find_script_fault(head);
+    const enum fault fault = is_venv_script(path, head) ? FAULT_VENV : find_script_fault(head);
     return fault != FAULT_CRLF && (status.st_mode & 0111) == 0 ? FAULT_MODE : fault;
 }
 
@@ -91,7 +114,7 @@ enum need { NEEDED_TO_SWITCH, NEEDED_TO_RUN, NOT_NEEDED };
 /* An earlier program may create a file. A repair lasts only for the switch, because the agent then puts changed files back. */
 static bool is_fatal(enum fault fault, enum need need, bool runs_first)
 {
-    if (need == NOT_NEEDED || fault == FAULT_CRLF_OPTION || fault == FAULT_BOM)
+    if (need == NOT_NEEDED || fault == FAULT_CRLF_OPTION || fault == FAULT_BOM || fault == FAULT_VENV)
         return false;
     return runs_first || (need == NEEDED_TO_RUN && fault != FAULT_MISSING);
 }

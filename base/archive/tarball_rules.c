@@ -100,3 +100,15 @@ bool tarball_link_to_host(const char *target, const char *const *folders, size_t
     }
     return false;
 }
+
+bool tarball_link_to_python(const char *target)
+{
+    static const char *const programs[] = {"/bin/python", "/usr/bin/python", "/usr/local/bin/python"};
+    for (size_t i = 0; i < sizeof programs / sizeof programs[0]; i++) {
+        const size_t length = strlen(programs[i]);
+        if (strncmp(target, programs[i], length) == 0)
+            return target[length + strspn(target + length, "0123456789.")] == '\0' &&
+                   strlen(target) < NAME_BYTES;
+    }
+    return false;
+}

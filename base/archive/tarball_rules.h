@@ -2,7 +2,7 @@
  *
  * Invariants of what passes:
  *   (1) A path is relative, without "." and "..", without control characters, at most TARBALL_DEPTH_MAX names deep.
- *   (2) A link leads to a place within the folder, but for what tarball_link_to_host() allows. Its ".." stand at its beginning only, where they climb real
+ *   (2) A link leads to a place within the folder, but for what tarball_link_to_host() and _python() allow. Its ".." stand at its beginning only, where they climb real
  *       folders; so links that go through other links stay within, too.
  *
  * Threads: any. */
@@ -25,3 +25,5 @@ enum error_code tarball_path(const char *written, char out[TARBALL_PATH_BYTES], 
 enum error_code tarball_link(const char *path, const char *target, struct error *error) MUST_USE;
 /** Whether a link leads to one of these folders or below, by an absolute path without "..": there is what the host has. */
 bool tarball_link_to_host(const char *target, const char *const *folders, size_t folder_count);
+/** Whether a link leads to the system's Python, as in a venv. Every host allows that. */
+bool tarball_link_to_python(const char *target);

@@ -173,7 +173,7 @@ static enum error_code make_entry(struct unpacking *self, struct archive_entry *
         if (!target)
             return tarball_reader_fault(&self->reader, error);
         if (!tarball_link_to_host(target, bounds->links_to, bounds->links_to_count) &&
-            tarball_link(path, target, error) != ERROR_OK)
+            !tarball_link_to_python(target) && tarball_link(path, target, error) != ERROR_OK)
             return error->code;
         return symlinkat(target, folder, name) == 0 ? ERROR_OK : failed(path, error);
     default:

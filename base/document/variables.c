@@ -5,17 +5,21 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/schema/schema.h"
 
-static const char *find_value(const char *prefix, const char *name)
+static const char *find_value(const char *prefix, const struct field_pair *others, const char *name)
 {
     char variable[2 * NAME_BYTES_MAX];
     snprintf(variable, sizeof variable, "%s%s", prefix, name);
     const char *value = getenv(variable);
+    for (; value == NULL && others != NULL && others->key != NULL; others++)
+        if (strcmp(others->key, name) == 0)
+            value = others->value;
     return value != NULL && strstr(value, "${") == NULL ? value : NULL;
 }
 
-bool variables_fill(const char **text, const char *prefix, struct arena *arena,
-                    char missing[NAME_BYTES_MAX + 1])
+bool variables_fill(const char **text, const char *prefix, const struct field_pair *others,
+                    struct arena *arena, char missing[NAME_BYTES_MAX + 1])
 {
     struct bytes filled;
     const char *rest = *text, *begin, *end;
@@ -24,7 +28,7 @@ bool variables_fill(const char **text, const char *prefix, struct arena *arena,
     while (whole && rest != NULL && (begin = strstr(rest, "${")) != NULL &&
            (end = strchr(begin, '}')) != NULL) {
         snprintf(missing, NAME_BYTES_MAX + 1, "%.*s", (int)(end - begin - 2), begin + 2);
-        const char *value = find_value(prefix, missing);
+        const char *value = find_value(prefix, others, missing);
         bytes_printf(&filled, "%.*s%s", (int)(begin - rest), rest, value != NULL ? value : "");
         whole = value != NULL && arena_has_room(arena, filled.length);
         rest = end + 1;

@@ -51,7 +51,7 @@ class Recipe(contextlib.ExitStack):
         text = re.sub(r"\b\d{4}\b", lambda found: str(self.ports.get(int(found[0]), found[0])), text.replace("10.0.0.", "127.0.0."))
         text = re.sub(r"(--prove |--healthy-for |healthy=)\d+m", r"\g<1>1s", text)
         self.blocks = re.findall(r"`(\S+)`:\n```\w+\n(.*?)```", text, re.S)
-        self.commands = re.findall(r"^autonomy .*", text, re.M)
+        self.commands = re.findall(r"^autonomy .*", text.replace("\\\n", ""), re.M)
         self.hosts, self.version = [], ""
 
     def __enter__(self):
@@ -109,7 +109,8 @@ class Recipe(contextlib.ExitStack):
     def begin(self, verb):
         """Starts the page's command, for the version that was built last."""
         line, = (line for line in self.commands if line.startswith(f"autonomy {verb} "))
-        return self.spawn(shlex.split(re.sub(r"-v\d+\.tar", f"-{self.version}.tar", line)), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        line = re.sub(r"-v\d+\.tar", f"-{self.version}.tar", line)
+        return self.spawn(["sh", "-c", f"exec {line}"], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, env={**self.env, **cli_env(self.cluster, AUTONOMY_TIMEOUT="30s")})
 
     @staticmethod

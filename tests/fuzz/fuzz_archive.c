@@ -23,7 +23,9 @@ static int check_entry(const char *path, const struct stat *status, int kind, st
     (void)kind, (void)place;
     if (S_ISLNK(status->st_mode)) {
         CHECK(readlink(path, target, sizeof target - 1) > 0, "%s", path);
-        CHECK(tarball_link(path + strlen(folder) + 1, target, &error) == ERROR_OK, "%s", error.message);
+        CHECK(tarball_link_to_python(target) ||
+                  tarball_link(path + strlen(folder) + 1, target, &error) == ERROR_OK,
+              "%s", error.message);
         return 0;
     }
     CHECK(S_ISDIR(status->st_mode) || S_ISREG(status->st_mode), "%s is no file", path);

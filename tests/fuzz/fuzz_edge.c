@@ -9,6 +9,7 @@
 #include "agent/settings.h"
 #include "agent/sync/second_state.h"
 #include "agent/worker/counters.h"
+#include "agent/worker/environment_file.h"
 #include "base/archive/artifact.h"
 #include "base/archive/tarball_rules.h"
 #include "fuzz/fuzz.h"
@@ -40,6 +41,20 @@ static void check_manifest(struct span text, struct arena *arena)
         fuzz_reached("schema worker limits");
     if (artifact.worker.metrics.url)
         fuzz_reached("schema metrics");
+}
+
+static void check_environment(struct span text, struct arena *arena)
+{
+    struct environment_file file;
+    environment_file_parse("app.env", text, arena, &file);
+    if (environment_file_difference(&file, arena))
+        return;
+    for (const struct variable *old = file.variables[SYNTAX_LITERAL]; old; old = old->next) {
+        const struct variable *same = file.variables[SYNTAX_SYSTEMD];
+        while (same && strcmp(same->name, old->name) != 0)
+            same = same->next;
+        CHECK(same && strcmp(same->value, old->value) == 0, "%s would change unnoticed", old->name);
+    }
 }
 
 static void check_settings(struct span text, struct arena *arena)
@@ -246,6 +261,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
     switch (data[0]) {
     case 'm':
         check_manifest(rest, &arena);
+        break;
+    case 'e':
+        check_environment(rest, &arena);
         break;
     case 'c':
         check_settings(rest, &arena);

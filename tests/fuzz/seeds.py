@@ -398,6 +398,7 @@ TEXTS["edge"] = {
                 'check: [bin/x]\nlinks: [{from: ./a//b, to: /c/d}]\n', "manifest-files": "mname: app\nversion: 1\n", "manifest-odd": "mname: app\nversion: 1\nworker: {}\n",
     "settings-relay": "cname: h\nrelay: {priority: [a], peers: [{name: hub, url: 'https://h:1/', streams: [a]}], accept: {listen: 'h:1', hosts: "
                       "{w: 'sha256:" + "ab" * 32 + "'}}, workers: 2}\n",
+    "environment": "e# c\nA='b c'\nB=\"d\"\nA=e\n", "environment-escapes": 'eA="b\\"" c\\ \r\nB=d\\\nC=e',
     "manifest-limits": 'mname: app\nversion: 1\nworker: {command: [x], probe: {tcp: 80}, listen: ["81"], start_within: 5m, limits: {memory: 1GiB, cpu: 50%}}\n',
     "settings-hours": "cname: h\nwindow: [{from: '2:00', to: '04:00'}]\nrelay: {bandwidth: [{from: '22:00', to: '06:00', rate: 1.5MB/s}], "
                       "store_bytes: 2GiB, peers: [{name: s, type: http, url: 'https://h/?a', s3_region: r, password_file: /p}]}\n",

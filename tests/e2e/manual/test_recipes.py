@@ -103,11 +103,17 @@ class Store(Recipe):
         super().__init__("Three etcd members", 2379, 2380)
         self.written = 0
 
-    def install(self):
+    def install(self, tries_canary=False):
         self.unpack("etcd", "etcd-server")
         self.start_hosts()
         self.build("v1")
+        if tries_canary:
+            said = self.run("release", code=8)
+            print(said)
+            assert "if it needs a quorum, install it on all members at once" in " ".join(said.split()), said
+        self.run("artifact upload")
         self.run("rollout plan create")
+        assert "file://" not in self.ask("rollout", "plan", "list", "--output", "json"), "real hosts don't share the operator's files"
         self.enter_context(repeating(self.check_quorum, self.write_key))
 
     @contextlib.contextmanager
@@ -150,7 +156,7 @@ class Store(Recipe):
 
 def test_etcd_keeps_its_quorum():
     with Store() as store:
-        store.install()
+        store.install(tries_canary=True)
         store.release_undo_restart()
         store.check_keys()
 

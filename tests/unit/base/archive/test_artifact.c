@@ -140,7 +140,7 @@ static enum error_code parse_worker(const char *settings, struct arena *arena, s
     char text[512];
     snprintf(text, sizeof text, "name: app\nversion: \"1\"\nworker: {command: [x], %s}\n", settings);
     const enum error_code code = artifact_parse(span_text(text), arena, out, error);
-    return code == ERROR_OK ? artifact_fill(out, arena, error) : code;
+    return code == ERROR_OK ? artifact_fill(out, NULL, arena, error) : code;
 }
 
 static void probes_and_limits_that_make_no_sense_are_refused(void **state)
@@ -158,6 +158,13 @@ static void probes_and_limits_that_make_no_sense_are_refused(void **state)
         {"probe: {command: [x], watchdog: 1s}", "`watchdog` needs"},
         {"probe: {notify: true}, start_within: 2h", "worker.start_within: \"2h\""},
         {"start_within: 10m", "needs a probe"},
+        {"restart_after: 1m", "needs a probe"},
+        {"restart_after: 1m, probe: {notify: true}", "notify with watchdog"},
+        {"restart_after: 0s, probe: {tcp: 80}", "worker.restart_after: \"0s\""},
+        {"probe: {tcp: 80, host: shop}", "`host` needs `http`"},
+        {"probe: {http: \"http://h/\", host: \"shop:${EIGHTY}\"}", NULL},
+        {"probe: {http: \"http://h/\", host: \"http://shop\"}", "worker.probe.host must be"},
+        {"probe: {http: \"http://h/\", host: \"${EIGHTY}\\r\\n\"}", "worker.probe.host must be"},
         {"limits: {memory: 512}", "worker.limits.memory: \"512\""},
         {"limits: {memory: \"${EIGHTY}\"}", "worker.limits.memory: \"80\""},
         {"limits: {cpu: 50}", "worker.limits.cpu: \"50\""},
@@ -274,6 +281,9 @@ static void links_to_the_host_lead_to_named_folders(void **state)
         assert_int_equal(tarball_link_to_host(rows[i].target, folders, 2), rows[i].allowed);
         assert_false(tarball_link_to_host(rows[i].target, NULL, 0));
     }
+    assert_true(tarball_link_to_python("/usr/local/bin/python3.12"));
+    assert_false(tarball_link_to_python("/usr/bin/python3/../../../etc"));
+    assert_false(tarball_link_to_python("/home/me/bin/python3"));
     assert_true(tarball_link_to_host("/etc/x", (const char *const[]){"/"}, 1));
 }
 

@@ -609,8 +609,7 @@ static void run(struct keeper *self)
             take_time(self);
         tell_changes(self);
     }
-    if (kill_processes(self))
-        temporary_reset(self->temporary);
+    const bool alone = kill_processes(self);
     keeper_probe_done(&self->probe);
     struct error error = {0};
     if (keeper_answers_close(&self->answers, self->run, &error) != ERROR_OK) {
@@ -619,6 +618,8 @@ static void run(struct keeper *self)
     }
     write_status(self);
     sockets_send(&self->sockets, self->run);
+    if (alone) /* last, because the agent kills a keeper that takes too long */
+        temporary_reset(self->temporary);
 }
 
 /* --- the beginning --- */

@@ -59,7 +59,8 @@ def test_file_is_read_as_systemd_reads_it():
 
 def test_faults_are_named_without_the_content():
     with Host([]) as host:
-        for text, why in ((b"A='1\n2'\r\nB=\"hunter2\n", "line 3 has a quote that isn't closed"), (b"export A=hunter2", "line 1 isn't NAME=VALUE"),
+        for text, why in ((b"A='1\n2'\r\nB=\"hunter2\n", "line 3 has a quote that isn't closed"),
+                          (b"export A=hunter2", "line 1 isn't NAME=VALUE"),
                           ("A=hunter2".encode("utf-16"), "save it as UTF-8")):
             (host.folder / "env").write_bytes(text)
             said = activate(host, "1", code=1)

@@ -3,7 +3,7 @@ import os
 import signal
 
 from edge import Archive, Host, add_file, edgectl, has_ended, steady, text_of
-from harness import main, wait_for
+from harness import cli, cli_env, main, wait_for
 from network import free_port
 from agent.test_edge_fleet import fleet
 from rollout.test_release import release
@@ -64,8 +64,8 @@ def test_only_silence_restarts_a_worker_and_it_serves_after_the_outage():
 def test_frozen_worker_is_killed_also_by_the_next_agent():
     script = "systemd-notify --ready; while sleep 0.2; do systemd-notify WATCHDOG=1; done"
     with Host([], limits={"start_seconds": 5}) as host:
-        edgectl(host, "activate", str(pack(host, "jobs", command=["sh", "-c", script], probe={"notify": True, "watchdog": "2s"}, restart_after="1s",
-                                           after_stop=["touch", "${EDGED_DATA}/cleaned"]).path))
+        edgectl(host, "activate", str(pack(host, "jobs", command=["sh", "-c", script], probe={"notify": True, "watchdog": "2s"},
+                                           restart_after="1s", after_stop=["touch", "${EDGED_DATA}/cleaned"]).path))
         pid = host.wait_well("jobs")["worker"]["pid"]
         host.kill()
         os.kill(pid, signal.SIGSTOP)
@@ -77,7 +77,11 @@ def test_frozen_worker_is_killed_also_by_the_next_agent():
 def test_hanging_canary_is_rolled_back_and_not_restarted():
     with fleet(1, nodes=1) as (cluster, (host,)):
         release(cluster, pack(host, "web"))
-        release(cluster, pack(host, "web", "hangs", restart_after="1ms", start_within="10m"), code=8, prove="40s")
+        hanging = pack(host, "web", "hangs", restart_after="1ms", start_within="10m")
+        done = cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "release", str(hanging.path), "--prove", "40s", "--reason", "test",
+                   check=False, timeout_s=400)
+        print(done.stderr)
+        assert done.returncode == 8, done
         assert starts(host, "web") == ["1", "hangs", "1"] and "a worker that hangs" not in host.log(), starts(host, "web")
 
 

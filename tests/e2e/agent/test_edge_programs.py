@@ -10,7 +10,7 @@ from network import free_port
 from unpacked import unpacked
 from agent.test_edge_fleet import fleet
 
-APP = """import pip._vendor.packaging.version, sys
+APP = """import pip, sys
 def app(_, start):
     start("200 OK", [])
     return [sys.prefix.encode()]
@@ -18,7 +18,8 @@ def app(_, start):
 JAVA = """public class Shop { public static void main(String[] words) throws Exception {
     System.out.println(java.io.File.createTempFile("upload", null)); } }"""
 NGINX = """daemon off; master_process off; pid FOLDER/nginx.pid; events {}
-http { access_log off; client_body_temp_path FOLDER; proxy_temp_path FOLDER; fastcgi_temp_path FOLDER; uwsgi_temp_path FOLDER; scgi_temp_path FOLDER;
+http { access_log off; client_body_temp_path FOLDER; proxy_temp_path FOLDER; fastcgi_temp_path FOLDER;
+  uwsgi_temp_path FOLDER; scgi_temp_path FOLDER;
   server { listen 127.0.0.1:PORT default_server; return 400; }
   server { listen 127.0.0.1:PORT; server_name shop.test; return 200 "errors 0\nrequests 7\n"; } }"""
 
@@ -47,6 +48,8 @@ def test_venv_needs_no_setting_and_only_real_changes_raise_the_alarm():
     with fleet(1, nodes=1) as (cluster, (host,)):
         source, archive, port = host.folder / "source", host.folder / "web.tar.gz", free_port()
         subprocess.run(["/usr/bin/python3", "-m", "venv", "--system-site-packages", source / "venv"], check=True)
+        for unused in list(source.glob("venv/lib/*/site-packages/pip/_[iv]*")):  # a thousand files that would only cost time
+            shutil.rmtree(unused)
         (source / "app.py").write_text(APP)
         assert "where its venv was built" in build("venv/bin/pip")
         assert "venv" not in build("venv/bin/python", "-m", "gunicorn", "--bind", f"127.0.0.1:{port}", "app:app")

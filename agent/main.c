@@ -9,6 +9,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agent/confine/confine.h"
+#include "agent/confine/gaps.h"
+#include "agent/confine/secrets.h"
 #include "agent/control/control.h"
 #include "agent/control/metrics.h"
 #include "agent/flags/flags_http.h"
@@ -176,6 +179,7 @@ static int run(const struct edge_settings *settings, struct error *error)
     struct serve *metrics = NULL, *flags = NULL;
     export_values(settings); /* before there are other threads */
     keeper_log_export(settings->limits.log_bytes, settings->journal);
+    confine_export(settings);
     (void)group_leave_home(0); /* before there are keepers, or a reaper: no process may stay there */
     reaper_start();
     log_queue_start();
@@ -199,6 +203,7 @@ static int run(const struct edge_settings *settings, struct error *error)
         if (settings->journal && !disk_exists(KEEPER_JOURNAL))
             log_warn("agent", "there is no journal; workers' output goes only to worker/log", "socket=%s",
                      KEEPER_JOURNAL);
+        gaps_log(running);
         sync_run(running);
         path_join(pid, settings->run_dir, "pid");
         (void)unlink(pid);
@@ -225,6 +230,8 @@ int main(int argc, char **argv)
     logger_open();
     if (argc > 1 && strcmp(argv[1], "keep") == 0)
         return keeper_main(argc - 1, argv + 1);
+    if (argc == 3 && strcmp(argv[1], "hide-token") == 0)
+        return secrets_hide_token(argv[2]);
     if (argc == 2 && strcmp(argv[1], "release") == 0) { /* the service does it for an agent that was killed */
         group_limits_release();
         return EXIT_CLEAN;

@@ -86,6 +86,9 @@ static const struct field fields[] = {
         .help = "folders to which links within artifacts may lead"),
     ROW(edge_settings, trusted_keys, FIELD_TEXTS, COUNT_OF(trusted_key_count), .max = EDGE_KEYS_MAX,
         .help = "who signs artifacts; with one, nothing unsigned runs"),
+    ROW(edge_settings, confine, FIELD_BOOL, .help = "workers, hooks and probes don't get the agent's access"),
+    ROW(edge_settings, writable, FIELD_TEXTS, COUNT_OF(writable_count), .max = 64,
+        .help = "folders that all confined workers may change"),
     ROW(edge_settings, window, FIELD_LIST, COUNT_OF(window_count), .max = 24, .schema = &hours_schema,
         .help = "hours of the day in which updates may begin"),
     ROW(edge_settings, limits, FIELD_STRUCT, .schema = &limits_schema, .help = "bounds"),
@@ -156,6 +159,9 @@ static enum error_code complete(struct arena *arena, struct edge_settings *out, 
             return error->code;
     for (size_t i = 0; i < out->links_to_count; i++)
         if (check_path("links_to", out->links_to[i], error) != ERROR_OK)
+            return error->code;
+    for (size_t i = 0; i < out->writable_count; i++)
+        if (check_path("writable", out->writable[i], error) != ERROR_OK)
             return error->code;
     for (size_t i = 0; i < out->trusted_key_count; i++)
         if (!signature_key_valid(out->trusted_keys[i]))

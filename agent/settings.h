@@ -64,6 +64,9 @@ struct edge_settings {
     size_t links_to_count;
     const char **trusted_keys;
     size_t trusted_key_count;
+    bool confine;          /* see agent/confine/confine.h */
+    const char **writable; /* what confined workers may change besides their own folders */
+    size_t writable_count;
     struct hours *window; /* in which updates may begin; none: always */
     size_t window_count;
     struct edge_limits limits;

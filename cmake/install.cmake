@@ -39,6 +39,6 @@ install(FILES tools/lib.sh DESTINATION ${data}/autonomy/tools)
 set(edge COMPONENT edge)
 install(TARGETS edged RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR} ${edge})
 install(TARGETS edgectl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} ${edge})
-install(FILES docs/edge.md docs/artifacts.md docs/workers.md docs/updates.md docs/relay.md docs/relay-peers.md
+install(FILES docs/edge.md docs/artifacts.md docs/workers.md docs/confinement.md docs/updates.md docs/relay.md docs/relay-peers.md
   DESTINATION ${data}/doc/autonomy-edge ${edge})
 install(DIRECTORY docs/examples/containers/worker DESTINATION ${data}/doc/autonomy-edge/examples/containers ${edge} ${example_script})

@@ -7,6 +7,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/confine/shared.h"
+#include "agent/control/control_guard.h"
 #include "agent/control/control_relay.h"
 #include "agent/control/control_text.h"
 #include "agent/flags/flags_http.h"
@@ -25,7 +27,7 @@ struct control {
     struct agent *agent;
     struct control_relay relay;
     struct serve *server;
-    char path[PATH_TEXT_BYTES], old_path[PATH_TEXT_BYTES];
+    char path[PATH_TEXT_BYTES], old_path[PATH_TEXT_BYTES], real_path[PATH_TEXT_BYTES];
     char incoming[PATH_TEXT_BYTES]; /* for archives on their way */
 };
 
@@ -34,9 +36,21 @@ static struct agent *agent_of(const struct serve_request *request)
     return ((struct control *)request->context)->agent;
 }
 
+/** These members can quote what another artifact has printed. */
+static void hide_output(json_t *artifacts)
+{
+    static const char *const members[] = {"why", "waits", "detail", "answer"};
+    for (size_t i = 0; i < json_array_size(artifacts); i++)
+        for (size_t j = 0; j < sizeof members / sizeof members[0]; j++)
+            (void)json_string_set(json_object_get(json_array_get(artifacts, i), members[j]),
+                                  "hidden from workers");
+}
+
 static enum error_code get_status(struct serve_request *request)
 {
     request->json = control_status(agent_of(request));
+    if (control_is_from_worker(request))
+        hide_output(json_object_get(request->json, "artifacts"));
     return ERROR_OK;
 }
 
@@ -313,6 +327,7 @@ enum error_code control_open(struct agent *agent, const struct control_relay *re
                    {flags_routes, agent_flags(agent)},
                    relay->relay ? (struct serve_table){control_relay_routes, relay->relay}
                                 : (struct serve_table){control_no_relay_routes, &self->relay}},
+        .admit = control_admit,
         .connections_max = CONTROL_CONNECTIONS_MAX,
         .silence_s = 60,
         .body_bytes_max = 65536,
@@ -328,6 +343,7 @@ enum error_code control_open(struct agent *agent, const struct control_relay *re
         free(self);
         return error->code;
     }
+    shared_adopt(agent_settings(agent)->run_dir, CONTROL_SOCKET, self->real_path);
     (void)unlink(self->old_path);
     (void)!symlink(CONTROL_SOCKET, self->old_path);
     *out = self;
@@ -339,6 +355,7 @@ void control_close(struct control *self)
     if (!self)
         return;
     serve_close(self->server);
+    (void)unlink(self->real_path);
     (void)unlink(self->old_path);
     free(self);
 }

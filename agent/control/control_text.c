@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/confine/gaps.h"
 #include "agent/control/control.h"
 #include "agent/flags/flags.h"
 #include "agent/install/links.h"
@@ -153,6 +154,7 @@ json_t *control_status(struct agent *agent)
                   "pending", settings->url_count > 0 && (!contact.answered || contact.note[0])));
     put(json_object_get(json, "control_plane"), "second_url", text_or_null(contact.second_url));
     put(json, "renewal_failure", renewal_json(agent));
+    put(json, "confinement_gaps", gaps_list(agent));
     put(json, "artifacts", list.artifacts);
     put(json, "flags", edge_flags_status(agent_flags(agent)));
     return json;
@@ -469,6 +471,23 @@ static void check_relay(struct doctor *self, const struct control_relay *relay)
     }
 }
 
+static void check_confinement(struct doctor *self, struct agent *agent)
+{
+    json_t *gaps = gaps_list(agent);
+    if (json_is_array(gaps) && json_array_size(gaps) == 0)
+        check(self, "confinement", true, "", "workers, hooks and probes are confined");
+    for (size_t i = 0; i < json_array_size(gaps); i++) {
+        const json_t *gap = json_array_get(gaps, i);
+        const char *detail = json_string_value(json_object_get(gap, "detail"));
+        const char *fix = json_string_value(json_object_get(gap, "mend"));
+        if (json_is_true(json_object_get(gap, "severe")))
+            check(self, "confinement", false, fix, "%s", detail);
+        else
+            check(self, "confinement", true, "", "warning: %s; %s", detail, fix);
+    }
+    json_decref(gaps);
+}
+
 static void tell_exposed(void *context, const char *warning)
 {
     check(context, "secrets", true, "", "warning: %s", warning);
@@ -489,6 +508,7 @@ json_t *control_doctor(struct agent *agent, const struct control_relay *relay)
               "plans see the first %u: %s and those after it are missing", LABELS_MAX,
               settings->labels[LABELS_MAX].key);
     edge_settings_exposed(settings, tell_exposed, &self);
+    check_confinement(&self, agent);
     check_flags(&self, agent);
     check_relay(&self, relay);
     (void)agent_each(agent, check_artifact, &self);

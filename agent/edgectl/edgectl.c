@@ -141,6 +141,10 @@ static enum exit run_status(const struct edgectl *self)
         if (json_is_object(failure))
             printf("its token is good until %s, and can't be renewed: %s\n",
                    edgectl_text(failure, "good_until"), edgectl_text(failure, "why"));
+        const json_t *gaps = json_object_get(status, "confinement_gaps");
+        for (size_t i = 0; i < json_array_size(gaps); i++)
+            printf("confinement is incomplete: %s; %s\n", edgectl_text(json_array_get(gaps, i), "detail"),
+                   edgectl_text(json_array_get(gaps, i), "mend"));
         printf("\n%-20s %-16s %-10s %s\n", "ARTIFACT", "VERSION", "STATE", "ACTIVATED");
         for (size_t i = 0; i < json_array_size(all); i++)
             print_artifact(json_array_get(all, i));

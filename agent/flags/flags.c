@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
+#include "agent/confine/shared.h"
 #include "agent/flags/reserve.h"
 #include "base/check.h"
 #include "base/disk/disk.h"
@@ -24,6 +25,7 @@
 #define POSITION_BYTES     256u
 
 struct edge_flags {
+    const char *state_dir;
     char path[PATH_TEXT_BYTES];
     struct clock clock;
 
@@ -116,8 +118,10 @@ static void keep(struct edge_flags *self, enum flags_change change, struct span 
         flags_file_text(file, &text);
     const bool written =
         reserve_replace(self->path, text.length > 0 ? bytes_span(&text) : sent, &error) == ERROR_OK;
-    if (written)
+    if (written) {
         store_position(self);
+        shared_announce(self->state_dir, EDGE_FLAGS_FILE);
+    }
     if (keeps_time)
         (void)!utimensat(AT_FDCWD, self->path, (struct timespec[]){before.st_atim, before.st_mtim}, 0);
     flags_state_note_write(&self->state, written, clock_now_ms(&self->clock));
@@ -404,7 +408,8 @@ struct edge_flags *edge_flags_open(const struct edge_settings *settings, const s
                      settings->limits.canary_seconds * 1000);
     self->clock = *clock;
     self->snapshot = flag_snapshot_new();
-    path_join(self->path, settings->state_dir, EDGE_FLAGS_FILE);
+    self->state_dir = settings->state_dir;
+    shared_adopt(self->state_dir, EDGE_FLAGS_FILE, self->path);
     recall(self);
     return self;
 }

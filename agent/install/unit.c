@@ -6,6 +6,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "agent/confine/shared.h"
 #include "agent/flags/flags.h"
 #include "agent/install/unit_internal.h"
 #include "base/check.h"
@@ -211,8 +212,9 @@ static enum error_code open_folders(struct unit *self, struct error *error)
     path_join(data, self->folder, DATA);
     const bool known = disk_exists(self->folder);
     if (disk_folder_make(artifacts, error) == ERROR_OK && disk_folder_make(self->folder, error) == ERROR_OK &&
-        disk_folder_make(self->versions, error) == ERROR_OK && disk_folder_make(data, error) == ERROR_OK &&
-        disk_folder_make(self->archives, error) == ERROR_OK &&
+        shared_make_versions(self->owner.settings->state_dir, self->name, self->versions, error) ==
+            ERROR_OK &&
+        disk_folder_make(data, error) == ERROR_OK && disk_folder_make(self->archives, error) == ERROR_OK &&
         disk_folder_make(self->seals, error) == ERROR_OK)
         return ERROR_OK;
     if (!known)
@@ -306,6 +308,7 @@ void unit_forget(struct unit *self)
         disk_list(self->folder, remove_all_but_data, self->folder, &error) == ERROR_OK &&
         rmdir(data) == 0) /* it was empty */
         (void)rmdir(self->folder);
+    shared_forget_versions(self->owner.settings->state_dir, self->name, self->versions);
     unit_free(self);
 }
 

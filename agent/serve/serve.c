@@ -77,6 +77,11 @@ static void find_route(const struct serve *self, struct serve_request *request)
 
 /* --- requests --- */
 
+int serve_socket(const struct serve_request *request)
+{
+    return MHD_get_connection_info(request->connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
 const char *serve_header(const struct serve_request *request, const char *name)
 {
     const char *value = MHD_lookup_connection_value(request->connection, MHD_HEADER_KIND, name);
@@ -145,6 +150,8 @@ static bool begin_request(const struct serve *self, struct serve_request *reques
     read_target(request, target);
     if (!request->fault)
         find_route(self, request);
+    if (!is_refused(request) && self->options.admit && self->options.admit(request) != ERROR_OK)
+        request->route = &no_route;
     request->status = request->route->status;
     if (request->route->begin && !request->route->begin(request))
         return false;

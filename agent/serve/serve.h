@@ -83,6 +83,8 @@ struct serve_options {
     const char *pem;     /* TLS with this key and certificate; NULL: without */
     /** At least one; the last one is {0}. */
     struct serve_table tables[SERVE_TABLES_MAX + 1];
+    /** May refuse a request before its route sees it; NULL: all are admitted. */
+    enum error_code (*admit)(struct serve_request *request);
 
     uint32_t connections_max;
     uint32_t connections_of_address_max; /* 0: no bound of its own */
@@ -98,6 +100,8 @@ enum error_code serve_open(const struct serve_options *options, struct serve **o
 /** Cuts what is under way, after the functions that run. NULL is fine. */
 void serve_close(struct serve *self);
 
+/** The descriptor of the request's connection. */
+int serve_socket(const struct serve_request *request);
 /** @return "": there is no such header */
 const char *serve_header(const struct serve_request *request, const char *name);
 /** A text of `arguments`; "": there is none */

@@ -15,6 +15,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/confine/confine.h"
 #include "agent/worker/after_stop.h"
 #include "agent/worker/group_limits.h"
 #include "agent/worker/keeper_answers.h"
@@ -253,6 +254,10 @@ _Noreturn static void execute_command(struct keeper *self, const char *const *wo
     struct error error = {0};
     const char **command = arena_new(&self->arena, (count + 1) * sizeof *command); /* NULL at its end */
     memcpy(command, words, count * sizeof *words);
+    if (confine_enter(self->folder, self->run, words == self->artifact.worker.command, &error) != ERROR_OK) {
+        dprintf(STDERR_FILENO, "edged: %s can't be confined: %s\n", command[0], error.message);
+        _exit(127);
+    }
     if (make_environment(self, &error) != ERROR_OK) {
         dprintf(STDERR_FILENO, "edged: worker.environment_file: %s\n", error.message);
         _exit(127);

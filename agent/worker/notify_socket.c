@@ -12,6 +12,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "agent/confine/confine.h"
+
 #define SHARED_FOLDER "/run/edged-notify"
 
 __attribute__((format(printf, 3, 4))) static bool bind_path(struct notify_socket *self, int fd,
@@ -41,7 +43,7 @@ static bool bind_file(struct notify_socket *self, int fd, const char *run)
         (fstat(self->folder, &folder) == 0 &&
          bind_path(self, fd, SHARED_FOLDER "/%ju-%ju", (uintmax_t)folder.st_dev, (uintmax_t)folder.st_ino)) ||
         bind_path(self, fd, "%s/notify", run) ||
-        bind_path(self, fd, "/proc/%d/fd/%d/notify", (int)getpid(), self->folder);
+        (!confine_is_on() && bind_path(self, fd, "/proc/%d/fd/%d/notify", (int)getpid(), self->folder));
     (void)umask(mask);
     return bound;
 }

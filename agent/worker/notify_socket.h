@@ -3,7 +3,7 @@
  *
  *   /run/edged-notify/ID   if the keeper may write there, as root may; a worker that changes its user can reach it
  *   RUN/notify             in the keeper's run folder
- *   /proc/PID/fd/N/notify  the same file, if its path is too long for a socket address
+ *   /proc/PID/fd/N/notify  the same file, if its path is too long for a socket address; confined workers can't follow that
  *   @ID                    an abstract address, if no file can be created, as on a full disk
  *
  * The agent's own /run/edged won't do: systemd removes it when the agent restarts, and workers keep running.

@@ -1,7 +1,8 @@
-"""One section of docs/recipes.md on a cluster with three hosts: its files, its commands, and Debian's programs."""
+"""One section of docs/recipes.md on a cluster with three confined hosts: its files, its commands, and Debian's programs."""
 import concurrent.futures
 import contextlib
 import os
+import pathlib
 import re
 import shlex
 import socket
@@ -91,7 +92,7 @@ class Recipe(contextlib.ExitStack):
         self.cluster.make_people_admins()
         for name, address in ADDRESSES.items():
             host = Host([self.cluster.nodes[0].url], name=name, labels={"quorum": "main"}, values={"HOST": name, "ADDRESS": address},
-                        limits={"start_seconds": 60}, **enrol(self.cluster, name))
+                        limits={"start_seconds": 60}, confine=True, writable=[str(self.folder)], **enrol(self.cluster, name))
             self.hosts.append(self.push(host))
             host.start(self.env)
         self.push(self.show_logs)
@@ -146,6 +147,7 @@ class Recipe(contextlib.ExitStack):
         after = self.list_workers()
         assert len(after) == len(ADDRESSES) and all(after) and not set(before) & set(after), (before, after)
         for pid in after:
+            assert re.search(r"Max file locks +0 +0 ", text_of(pathlib.Path(f"/proc/{pid}/limits"))), "it has the mark of confinement"
             with open(f"/proc/{pid}/cwd/artifact.yaml", encoding="utf-8") as manifest:
                 assert f"version: {version}\n" in manifest.read()
 

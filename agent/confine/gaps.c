@@ -1,0 +1,99 @@
+#include "agent/confine/gaps.h"
+
+#include <jansson.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "agent/confine/confine.h"
+#include "agent/confine/landlock.h"
+#include "agent/confine/secrets.h"
+#include "agent/flags/flags.h"
+#include "base/logger.h"
+
+static const struct {
+    uint32_t abi;
+    const char *kind, *detail, *kernel;
+} kernel_gaps[] = {
+    {LANDLOCK_ABI_TRUNCATE, "truncate", "truncate the agent's files and those of other artifacts", "6.2"},
+    {LANDLOCK_ABI_SIGNALS, "signals", "signal the agent and other workers", "6.12"},
+    {LANDLOCK_ABI_SOCKETS, "sockets", "connect to sockets in other artifacts' folders", "7.1"},
+};
+
+static void add_gap(json_t *gaps, const char *kind, bool is_severe, json_t *detail, json_t *fix)
+{
+    (void)json_array_append_new(gaps, json_pack("{s:s, s:b, s:o, s:o}", "kind", kind, "severe", is_severe,
+                                                "detail", detail, "mend", fix));
+}
+
+static void check_kernel(json_t *gaps)
+{
+    const uint32_t abi = confine_landlock_abi();
+    if (abi == 0)
+        add_gap(
+            gaps, "landlock", true,
+            json_string("Landlock is unavailable, so workers have all of the agent's access"),
+            json_string(
+                "use Linux 5.19 or later with `landlock` in lsm=, and allow the landlock_* system calls"));
+    for (size_t i = 0; abi > 0 && i < sizeof kernel_gaps / sizeof kernel_gaps[0]; i++)
+        if (abi < kernel_gaps[i].abi)
+            add_gap(gaps, kernel_gaps[i].kind, false, json_sprintf("workers can %s", kernel_gaps[i].detail),
+                    json_sprintf("use Linux %s or later", kernel_gaps[i].kernel));
+    if (abi >= LANDLOCK_ABI_SIGNALS && !confine_forwards_signals())
+        add_gap(gaps, "seccomp", false, json_string("hooks and probes can't signal their own worker"),
+                json_string("allow the seccomp system call"));
+}
+
+static void check_secret(void *gaps, const char *path)
+{
+    if (!secret_can_be_hidden(path))
+        add_gap(gaps, "secret", true, json_sprintf("workers can read %s", path),
+                json_string("move it from /etc into state_dir, change edged.yaml, and restart edged"));
+}
+
+static void check_flag_file(json_t *gaps, const char *state_dir)
+{
+    char path[PATH_TEXT_BYTES];
+    struct stat status;
+    path_join(path, state_dir, EDGE_FLAGS_FILE);
+    if (lstat(path, &status) == 0 && !S_ISLNK(status.st_mode))
+        add_gap(gaps, "flags", true, json_sprintf("workers can't read %s", path),
+                json_string("make room on the disk, then restart edged and the workers"));
+}
+
+static void check_worker(void *gaps, const struct unit_report *report)
+{
+    if (confine_read_mark(report->worker.worker) == CONFINE_UNMARKED &&
+        (!report->is_external || report->worker.probe.passed)) /* its keeper runs a probe */
+        add_gap(gaps, "worker", true, json_sprintf("%s was started without confinement", report->name),
+                report->is_external ? json_sprintf("release a new version of %s", report->name)
+                                    : json_sprintf("edgectl restart %s", report->name));
+}
+
+json_t *gaps_list(struct agent *agent)
+{
+    const struct edge_settings *settings = agent_settings(agent);
+    if (!settings->confine)
+        return json_null();
+    json_t *gaps = json_array();
+    check_kernel(gaps);
+    if (geteuid() == 0)
+        add_gap(gaps, "root", false, json_string("workers run as root, which can get around confinement"),
+                json_string("run edged as its own user"));
+    secrets_each(settings, check_secret, gaps);
+    check_flag_file(gaps, settings->state_dir);
+    (void)agent_each(agent, check_worker, gaps);
+    return gaps;
+}
+
+void gaps_log(struct agent *agent)
+{
+    json_t *gaps = gaps_list(agent), *gap;
+    size_t i;
+    json_array_foreach(gaps, i, gap)
+    {
+        log_warn("confine", "confinement is incomplete", "why=\"%s\" fix=\"%s\"",
+                 json_string_value(json_object_get(gap, "detail")),
+                 json_string_value(json_object_get(gap, "mend")));
+    }
+    json_decref(gaps);
+}

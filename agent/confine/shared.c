@@ -1,0 +1,97 @@
+#include "agent/confine/shared.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/disk/disk.h"
+#include "base/logger.h"
+
+#define VERSIONS_PATH "%s/" SHARED_FOLDER_NAME "/versions-%s"
+
+enum error_code shared_make(const char *parent, struct error *error)
+{
+    char folder[PATH_TEXT_BYTES];
+    path_join(folder, parent, SHARED_FOLDER_NAME);
+    if (disk_folders_make(folder, error) != ERROR_OK)
+        return error->code;
+    return chmod(folder, 0755) == 0 ? ERROR_OK
+                                    : path_error(error, folder); /* the parent decides who enters */
+}
+
+static bool is_linked(const char *parent, const char *name)
+{
+    char usual[PATH_TEXT_BYTES], wanted[PATH_TEXT_BYTES], found[PATH_TEXT_BYTES] = "";
+    path_join(usual, parent, name);
+    path_join(wanted, SHARED_FOLDER_NAME, name);
+    return readlink(usual, found, sizeof found - 1) > 0 && strcmp(found, wanted) == 0;
+}
+
+static bool place_link(const char *parent, const char *name)
+{
+    char usual[PATH_TEXT_BYTES], target[PATH_TEXT_BYTES], fresh[PATH_TEXT_BYTES];
+    path_join(usual, parent, name);
+    path_join(target, SHARED_FOLDER_NAME, name);
+    (void)text_print(fresh, sizeof fresh, "%s.link", usual);
+    (void)unlink(fresh);
+    return symlink(target, fresh) == 0 && rename(fresh, usual) == 0;
+}
+
+/** What an earlier move has left at `shared` is out of date. */
+static bool move_file(const char *parent, const char *name, const char *usual, const char *shared)
+{
+    struct error error = {0};
+    (void)unlink(shared);
+    if ((link(usual, shared) != 0 && errno != ENOENT) || disk_sync_parent(shared, &error) != ERROR_OK ||
+        !place_link(parent, name))
+        return false;
+    (void)!path_sync(parent, &error);
+    return true;
+}
+
+void shared_adopt(const char *parent, const char *name, char out[PATH_TEXT_BYTES])
+{
+    char folder[PATH_TEXT_BYTES], shared[PATH_TEXT_BYTES];
+    path_join(out, parent, name);
+    path_join(folder, parent, SHARED_FOLDER_NAME);
+    path_join(shared, folder, name);
+    if (!disk_exists(folder))
+        return;
+    if (is_linked(parent, name) || move_file(parent, name, out, shared))
+        path_join(out, folder, name);
+    else
+        log_error("confine", "confined workers can't reach a file", "path=%s why=\"%s\"", out,
+                  strerror(errno));
+}
+
+void shared_announce(const char *parent, const char *name)
+{
+    if (is_linked(parent, name))
+        (void)place_link(parent, name);
+}
+
+enum error_code shared_make_versions(const char *parent, const char *artifact, const char *versions,
+                                     struct error *error)
+{
+    char shared[PATH_TEXT_BYTES], target[PATH_TEXT_BYTES];
+    path_join(shared, parent, SHARED_FOLDER_NAME);
+    if (!disk_exists(shared) || access(versions, F_OK) == 0)
+        return disk_folder_make(versions, error);
+    (void)text_print(shared, sizeof shared, VERSIONS_PATH, parent, artifact);
+    (void)text_print(target, sizeof target, VERSIONS_PATH, "../..", artifact);
+    if (disk_folder_make(shared, error) != ERROR_OK)
+        return error->code;
+    if (symlink(target, versions) == 0 && access(versions, F_OK) != 0)
+        (void)unlink(versions); /* the artifact's folder is itself a link to another place */
+    return disk_folder_make(versions, error);
+}
+
+void shared_forget_versions(const char *parent, const char *artifact, const char *versions)
+{
+    char shared[PATH_TEXT_BYTES];
+    (void)text_print(shared, sizeof shared, VERSIONS_PATH, parent, artifact);
+    if (access(versions, F_OK) != 0 && errno == ENOENT)
+        (void)rmdir(shared);
+}

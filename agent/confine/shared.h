@@ -1,0 +1,25 @@
+/* The folder for what confined workers must reach although it is created or replaced after their start.
+ *
+ * A rule for state_dir would expose the token, and a rule for flags.json would end with the next rename. So the flags, the socket and
+ * the versions of new artifacts are in this folder, with links at their usual paths. It stays in use once it exists, because
+ * confined workers outlive the setting.
+ *
+ * Threads: any; one for each path. */
+#pragma once
+
+#include "base/disk/path.h"
+
+#define SHARED_FOLDER_NAME "for-workers"
+
+/** @param parent  state_dir or run_dir, as everywhere here */
+enum error_code shared_make(const char *parent, struct error *error) MUST_USE;
+/** Moves a file or socket into the folder, if there is one. Its usual path works throughout. It needn't exist yet.
+ * @param out  where it is now */
+void shared_adopt(const char *parent, const char *name, char out[PATH_TEXT_BYTES]);
+/** Replaces the link to an adopted file, which wakes programs that watch the usual folder. */
+void shared_announce(const char *parent, const char *name);
+/** Makes an artifact's `versions` if it is missing: as a link into the folder, if there is one. */
+enum error_code shared_make_versions(const char *parent, const char *artifact, const char *versions,
+                                     struct error *error) MUST_USE;
+/** If that link has been removed, removes the empty folder that it led to. */
+void shared_forget_versions(const char *parent, const char *artifact, const char *versions);

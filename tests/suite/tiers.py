@@ -11,7 +11,7 @@ CORE = ["consensus/*", "fsm/*", "agent/*"]
 RELEASE_TIERS = {
     "console": ["node/console/*", "tests/e2e/browser.py", "tests/e2e/console/test_console*"],
     "interop": ["docs/metrics/*", "docs/examples/client.*", "docs/proxy.md", "docs/sso.md", "node/api/openapi*"],
-    "recipes": ["docs/recipes.md", "tests/e2e/*recipes.py", "agent/core/drain.c"],
+    "recipes": ["docs/recipes.md", "tests/e2e/*recipes.py", "agent/core/drain.c", "agent/confine/*"],
     "long": [],
     "chaos": CORE,
     "failing-calls": CORE,

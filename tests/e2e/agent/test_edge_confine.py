@@ -4,17 +4,19 @@ import json
 import os
 import pathlib
 import shutil
+import subprocess
 import tempfile
 
 from edge import Archive, Host, add_file, edgectl, text_of
 from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
 from network import free_port
+from released import last_released
 from agent.test_edge_fleet import enrol
 
 NOBODY = 65534
 AS_USER = ("setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups") if os.getuid() == 0 else ()
 # It runs each script that the test puts into its data folder.
-WORKER = """cd "$EDGED_DATA"; echo $$ >pid; trap 'echo >signalled' USR1
+WORKER = """cd "$EDGED_DATA"; export EDGED_SOCKET=$STATE/ctl.sock; echo $$ | tee pid; trap 'echo >signalled' USR1
 while :; do if [ -e job ]; then sh job >output 2>&1; echo $? >>output; rm job; mv output result; fi; sleep 0.1; done"""
 FORBIDDEN = {
     "token": "cat $TOP/edged.token",
@@ -47,18 +49,21 @@ class Site(Host):
         for path in (folder, *folder.iterdir()) if AS_USER else ():
             os.chown(path, NOBODY, NOBODY)
         self.through = through
-        self.variables = {"TOP": str(folder), "STATE": str(self.state), "BILLING": str(self.artifact("billing")),
-                          "EDGED_SOCKET": str(self.state / "ctl.sock")}
+        self.variables = {"TOP": str(folder), "STATE": str(self.state), "BILLING": str(self.artifact("billing"))}
 
     def __enter__(self):
         self.start({"PATH": f"{self.folder}:/usr/bin:/bin"}, (*AS_USER, *self.through), self.folder / "edged")
         return self
 
-    def restart(self, **settings):
+    def restart(self, program=None, **changes):
         assert self.stop() == 0
-        self.config.write_text(json.dumps({**json.loads(self.config.read_text()), **settings}))
+        if program:
+            (self.folder / "edged").unlink()
+            shutil.copy(program, self.folder)
+        settings = {**json.loads(self.config.read_text()), **changes}
+        self.config.write_text(json.dumps({name: value for name, value in settings.items() if value is not None}))
         self.__enter__()  # pylint: disable=unnecessary-dunder-call
-        wait_for("a look at all artifacts", lambda: not self.read("/v1/status")["starting"])
+        wait_for("a look at all artifacts", lambda: not self.read("/v1/status").get("starting"))
 
     def pack(self, name, version="1", worker=None, **more):
         about = {"name": name, "version": version, **more, "worker": {
@@ -105,7 +110,7 @@ def other_kernel(answer):
 
 def test_nothing_changes_without_the_setting():
     with Site(confine=False) as site:
-        assert site.try_all() == set(FORBIDDEN)
+        assert not (refused := set(FORBIDDEN) - site.try_all()), refused
         assert site.read("/v1/status")["confinement_gaps"] is None and not (site.state / "for-workers").exists()
 
 
@@ -155,7 +160,9 @@ def test_a_hook_signals_its_own_worker():
 
 def test_flags_and_files_reach_workers_through_every_change():
     def check_flag(value):
-        cli(cli_env(cluster), "flags", "set", f"colour={value}", "--reason", "a test")
+        flag = {"state": "ENABLED", "variants": {"one": value}, "defaultVariant": "one"}
+        (cluster.folder / "flags.json").write_text(json.dumps({"flags": {"colour": flag}}))
+        cli(cli_env(cluster), "flags", "import", str(cluster.folder / "flags.json"), "--reason", "a test")
         wait_for("the flag", lambda: value in text_of(site.state / "flags.json"))
         for script in "cat $STATE/flags.json", "curl -sf --unix-socket $EDGED_SOCKET http://edged/ofrep/v1/evaluate/flags/colour -d {}":
             assert value in site.run("shop", f"{script}; echo")
@@ -183,6 +190,26 @@ def test_flags_and_files_reach_workers_through_every_change():
             edgectl(site, "uninstall", "indigo")
             site.restart()
             assert not list(site.state.glob("**/*indigo*/*/artifact.yaml"))
+
+
+def test_the_released_agent_takes_over_and_hands_back():
+    with confined() as site:
+        site.add_billing()
+        for version, program, confine in ("2", last_released("edged"), None), ("3", BIN / "edged", True):
+            worker = site.wait_well("billing")["worker"]["pid"]
+            site.restart(program, confine=confine)
+            assert site.wait_well("billing")["worker"]["pid"] == worker
+            edgectl(site, "activate", site.pack("billing", version))
+            site.run("billing", FORBIDDEN["token"], code=1 if confine else 0)
+
+
+def test_the_agents_user_commands_it_unless_it_has_a_workers_mark():
+    """A process that has outlived its keeper has nothing but that mark."""
+    with Site() as site:
+        for mark in (), ("prlimit", "--locks=0"):
+            command = [*AS_USER, *mark, site.folder / "edgectl", "--socket", site.state / "ctl.sock", "uninstall", "none"]
+            said = subprocess.run(command, capture_output=True, text=True, check=False).stderr
+            assert ("can't command the agent" if mark else "there is no artifact") in said, said
 
 
 def test_what_a_worker_may_write():

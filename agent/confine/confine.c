@@ -14,6 +14,7 @@
 #include "agent/confine/shared.h"
 #include "agent/confine/signal_proxy.h"
 #include "agent/worker/group.h"
+#include "agent/worker/temporary.h"
 #include "base/check.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
@@ -192,7 +193,7 @@ enum error_code confine_enter(const char *folder, const char *run, bool is_worke
         return ERROR_OK;
     if (setrlimit(MARK_LIMIT, &(struct rlimit){0, 0}) != 0 || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
         return path_error(error, "giving up privileges");
-    path_join(temporary, run, "tmp");
+    path_join(temporary, run, TEMPORARY_FOLDER);
     path_join(worker, folder, "worker");
     path_join(data, folder, "data");
     (void)mkdir(temporary, 0700);

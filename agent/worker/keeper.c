@@ -248,7 +248,7 @@ _Noreturn static void execute_command(struct keeper *self, const char *const *wo
     struct error error = {0};
     const char **command = arena_new(&self->arena, (count + 1) * sizeof *command); /* NULL at its end */
     memcpy(command, words, count * sizeof *words);
-    if (confine_enter(self->folder, self->run, words == self->artifact.worker.command, &error) != ERROR_OK) {
+    if (confine_enter(self->folder, self->run, self->is_worker, &error) != ERROR_OK) {
         dprintf(STDERR_FILENO, "edged: %s can't be confined: %s\n", command[0], error.message);
         _exit(127);
     }

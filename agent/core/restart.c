@@ -194,7 +194,7 @@ static enum unit_state watch_reader(struct unit_core *self, const struct unit_ev
 {
     if (!stuck_reader_needs_restart(&self->stuck_reader, event, self->settings->name))
         return STATE_RESTING;
-    log_warn("unit", "the worker is still unhealthy after a staged flag was taken back",
+    log_warn("unit", "the worker is still unhealthy after a change of flags or files was taken back",
              "artifact=%s why=\"%s\"", self->report.name, self->report.why);
     return restart_begin(self, event);
 }

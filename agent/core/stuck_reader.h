@@ -1,4 +1,4 @@
-/* Decides when to restart a worker that a staged flag has left unhealthy, although the flag was taken back.
+/* Decides when to restart a worker that a staged flag or released files have left unhealthy, although they were taken back.
  *
  * An outage looks the same, and on all hosts at once. So only a worker that doesn't serve is restarted, only once for each withdrawal, after
  * time to recover, and at another moment on each host. */

@@ -250,6 +250,13 @@ void edge_flags_forget_last_run(struct edge_flags *self)
     pthread_mutex_unlock(&self->changing);
 }
 
+void edge_flags_note_withdrawn_files(struct edge_flags *self, json_t *readers, struct flag_exposure exposure)
+{
+    pthread_mutex_lock(&self->changing);
+    withdrawn_flags_add_files(&self->withdrawn, readers, exposure);
+    pthread_mutex_unlock(&self->changing);
+}
+
 struct flag_exposure edge_flags_find_withdrawn(struct edge_flags *self, const char *artifact)
 {
     pthread_mutex_lock(&self->changing);

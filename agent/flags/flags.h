@@ -62,7 +62,10 @@ void edge_flags_note_versions(struct edge_flags *self, const char *artifact, con
                               const char *next);
 /** All artifacts have done that. Until then, the versions of the last run count for the others. */
 void edge_flags_forget_last_run(struct edge_flags *self);
-/** The last staged change that was taken back from this reader; none while flags.json may still have it. */
+/** See withdrawn_flags_add_files(). */
+void edge_flags_note_withdrawn_files(struct edge_flags *self, struct json_t *readers,
+                                     struct flag_exposure exposure);
+/** The last change of flags or files that was taken back from this reader; none while flags.json may still have it. */
 struct flag_exposure edge_flags_find_withdrawn(struct edge_flags *self, const char *artifact);
 /** Has a staged change come since then, by the steady clock? */
 bool edge_flags_were_staged_since(struct edge_flags *self, uint64_t since_ms);

@@ -75,6 +75,13 @@ void withdrawn_flags_follow(struct withdrawn_flags *self, const json_t *staged, 
     self->current = current;
 }
 
+void withdrawn_flags_add_files(struct withdrawn_flags *self, json_t *readers, struct flag_exposure exposure)
+{
+    json_t *change = json_pack("{s:o, s:I}", "readers", readers, "from_ms", (json_int_t)exposure.from_ms);
+    note_withdrawal(self, change, exposure.until_ms);
+    json_decref(change);
+}
+
 static bool is_reader(const json_t *readers, const char *artifact)
 {
     for (size_t i = 0; i < json_array_size(readers); i++) {

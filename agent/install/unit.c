@@ -1,5 +1,6 @@
 #include "agent/install/unit.h"
 
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,28 @@
 
 /* --- what both sides read --- */
 
+static json_t *list_readers(const struct unit_report *report)
+{
+    json_t *readers = json_array();
+    for (size_t i = 0; i < AGENT_READERS_MAX && report->readers[i][0]; i++)
+        (void)json_array_append_new(readers, json_string(report->readers[i]));
+    return readers;
+}
+
+/** Files can leave their readers stuck, as a flag can (core/stuck_reader.h). */
+static void follow_switch(struct unit *self)
+{
+    const struct unit_report *before = &self->report, *after = &self->core.report;
+    if (after->is_switching && !before->is_switching)
+        self->switch_ms = clock_monotonic_ms();
+    if (strcmp(before->now.sha256, after->now.sha256) == 0)
+        return;
+    if (before->files && (self->core.journal.goes_back || self->core.journal.is_rollback))
+        edge_flags_note_withdrawn_files(self->owner.flags, list_readers(before),
+                                        (struct flag_exposure){self->arrived_ms, clock_monotonic_ms()});
+    self->arrived_ms = self->switch_ms;
+}
+
 /** The flags come first: they must be right for a version before it starts, or is reported. */
 void unit_publish(struct unit *self)
 {
@@ -25,6 +48,7 @@ void unit_publish(struct unit *self)
     const struct offer *dealt = self->action.dealt;
     edge_flags_note_versions(self->owner.flags, self->name, core->report.now.version,
                              core->report.next_version);
+    follow_switch(self);
     if (dealt && dealt->archive[0])
         (void)unlink(dealt->archive); /* it was refused before it was taken over */
     pthread_mutex_lock(&self->lock);

@@ -44,6 +44,7 @@ struct unit {
     uint64_t opened_ms, probe_at_ms, look_at_ms, drift_at_ms;
     uint64_t changed_last_ms; /* when files were last found changed, since 1970; 0: not since the start */
     struct probe_result probe;
+    uint64_t switch_ms, arrived_ms; /* when the last switch began, and the one to the version in use */
     uint64_t sample_at_ms;
     struct worker_sample sample;
     struct warm_up warm_up;

@@ -160,6 +160,8 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         add_waits_and_restart(artifact, report);
     if (node_level >= LEVEL_4 && ((report->files && report->well) || report->is_removed))
         add_readers(artifact, report);
+    if (node_level >= LEVEL_5 && report->files && report->well && report->sample.is_reversible)
+        put(artifact, "is_reversible", json_true());
     if (node_level >= LEVEL_5)
         put(artifact, "facts", facts_json(report, flags_are_outdated));
     const struct answer_diff *diff = &report->comparison;

@@ -174,6 +174,9 @@ bool stall_awaits_only_recovery(const struct plan *plan);
 /** For a rollback that has ended: do the hosts that it moved serve? */
 void stall_find_unserved(struct view *view, const struct plan *plan, struct attention_time *time,
                          struct arena *arena, struct finding *found);
+/** The same for the readers of flags and files, which get time for a restart. */
+void readers_find_unserved(struct view *view, const struct plan *plan, struct attention_time *time,
+                           struct arena *arena, struct finding *found);
 void stall_explain_release(struct view *view, const struct plan *plan, struct attention_time *time,
                            struct arena *arena, struct finding *found);
 

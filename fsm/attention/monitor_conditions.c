@@ -84,7 +84,8 @@ static enum condition judge_bad_watch(struct view *view, const struct plan *plan
         return RELEASE_UNHEALTHY; /* it was resumed, and its next watch is about to begin */
     if (watch->phase == MONITOR_EXPIRED_DEGRADED)
         return RELEASE_WATCH_ENDED;
-    if (plan->guard.score.doubt == DOUBT_SIGN || plan->guard.score.detail.old_sick_ms != 0)
+    if (plan->guard.score.doubt == DOUBT_SIGN || plan->guard.score.detail.old_sick_ms != 0 ||
+        signs_are_checked(&plan->guard.score.detail.signs))
         return RELEASE_SUSPECT;
     return watch->rated && (watch->error_rate_bps > settings->degraded_bps ||
                             watch->error_rate_bps > settings->error_rate_bps)
@@ -117,10 +118,11 @@ bool monitor_find_harm(struct view *view, const struct plan *plan, struct attent
 {
     struct monitor monitor;
     const struct monitor_watch *watch = &monitor.watch;
-    if (plan->monitor.gate == PLAN_UNWATCHED || plan_exposed(plan) == 0 ||
+    const bool is_checked = signs_are_checked(&plan->guard.score.detail.signs);
+    if (plan->monitor.gate == PLAN_UNWATCHED || (plan_exposed(plan) == 0 && !is_checked) ||
         !monitor_read(view_reader(view), plan->plan_id, arena, &monitor))
         return false;
-    const bool is_bad = watch->decision != MONITOR_HEALTHY;
+    const bool is_bad = watch->decision != MONITOR_HEALTHY || is_checked;
     const bool is_decided =
         monitor.acknowledged || watch->phase == MONITOR_STOPPED || monitor.stage != plan->current;
     if (is_bad ? is_decided : is_long_healthy(view, &monitor, time->now_ms))

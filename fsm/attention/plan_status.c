@@ -139,20 +139,46 @@ static bool awaits_switch(const struct search *self)
     return budget_count_switching(self->plan) > earlier.count;
 }
 
+/* Of the hosts whose readers aren't awaited, an ended plan knows only its canaries. */
+static void name_down_canaries(struct search *self)
+{
+    const struct plan_flags *flags = &self->plan->flags;
+    for (size_t i = 0; i < flags->canary_count; i++) {
+        const struct plan_canary *canary = &flags->canaries[i];
+        struct arena one;
+        arena_init(&one, PLAN_ARENA_BYTES);
+        if (host_row_is_unhealthy(
+                host_read_artifact(view_reader(self->view), canary->host_id, canary->reader, &one)))
+            (void)note_match(self,
+                             arena_printf(&one, "%s (%s is unhealthy)", canary->host_id, canary->reader));
+        arena_done(&one);
+    }
+}
+
+static enum release_outcome judge_flag_rollback(struct search *self, const struct finding *finding)
+{
+    const struct plan *plan = self->plan;
+    release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
+    release_hosts(self->view, plan, NODE_ACTIVATED, find_host, self);
+    if (plan_flags_count_holders(plan) > 0)
+        return plan->guard.lost_canary || self->now.wall_ms > plan->ended_ms + DROP_MS
+                   ? RELEASE_OUTCOME_FAILED
+                   : RELEASE_OUTCOME_NONE;
+    if (finding->condition == RELEASE_UNSERVED) {
+        release_hosts(self->view, plan, NODE_REVERTED, find_host, self);
+        return finding->may_recover ? RELEASE_OUTCOME_NONE : RELEASE_OUTCOME_FAILED;
+    }
+    name_down_canaries(self);
+    return RELEASE_OUTCOME_ROLLED_BACK;
+}
+
 static enum release_outcome judge_rollback(struct search *self, const struct finding *finding)
 {
     const struct plan *plan = self->plan;
     const enum condition condition = finding->condition;
     const bool is_unfinished = condition == RELEASE_REVERTING || condition == RELEASE_REVERT_FAILED;
-    if (plan_stages_flags(plan)) {
-        release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
-        release_hosts(self->view, plan, NODE_ACTIVATED, find_host, self);
-        if (plan_flags_count_holders(plan) == 0)
-            return RELEASE_OUTCOME_ROLLED_BACK;
-        return plan->guard.lost_canary || self->now.wall_ms > plan->ended_ms + DROP_MS
-                   ? RELEASE_OUTCOME_FAILED
-                   : RELEASE_OUTCOME_NONE;
-    }
+    if (plan_stages_flags(plan))
+        return judge_flag_rollback(self, finding);
     if (plan->guard.lost_canary && owes_answer(self, plan->guard.canary)) {
         (void)note_match(self, plan->guard.canary);
         return RELEASE_OUTCOME_FAILED;

@@ -486,8 +486,8 @@ static void find_taken_back(struct release *self)
     if (plan->revert.state == REVERT_KEPT || failed + leaving + staying == 0) {
         find_at_rest(self);
         find_unconfirmed(self);
-        if (self->names_destination && plan_is_withdrawn(plan) && !plan_stages_flags(plan) &&
-            found->condition != RELEASE_UNCONFIRMED && found->condition != RELEASE_REPEATED)
+        if (self->names_destination && plan_is_withdrawn(plan) && found->condition != RELEASE_UNCONFIRMED &&
+            found->condition != RELEASE_REPEATED)
             stall_find_unserved(self->view, plan, self->time, self->arena, found);
     } else if (stall_find_in_rollback(self->view, plan, self->time, self->arena, found)) {
         found->count = failed + leaving + staying;

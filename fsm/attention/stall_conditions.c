@@ -226,7 +226,9 @@ void stall_find_unserved(struct view *view, const struct plan *plan, struct atte
     const uint64_t unserved = budget_count_unserved(plan);
     for (enum slot slot = SLOT_DOWN; slot <= SLOT_EXCUSED && unserved > 0 && host_id == NULL; slot++)
         host_id = slot_find_hosts(reader, plan, slot, arena).ids[0];
-    if (host_id == NULL)
+    if (arrivals.search.count == 0)
+        readers_find_unserved(view, plan, time, arena, found);
+    if (host_id == NULL || found->condition == RELEASE_UNSERVED)
         return;
     found->condition = RELEASE_UNSERVED;
     found->count = unserved > arrivals.search.count ? unserved : arrivals.search.count;

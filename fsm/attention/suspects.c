@@ -24,6 +24,7 @@
 
 struct suspect {
     const char *deed, *flag;
+    const char *back_host, *back_artifact; /* that its cross-check has sent to an older plan; NULL: none */
     const char *plan_id,
         *artifact; /* it has reached only hosts of this plan, or only these workers; NULL: all */
     uint64_t at_ms, ended_ms, reached; /* 0: it lasts, and has reached all */
@@ -119,16 +120,33 @@ static struct suspect *find_plan(struct suspects *self, const char *plan_id)
                                   .ended_ms = is_flags && !plan.guard.has_completed ? plan.ended_ms : 0,
                                   .at_ms = plan.created_ms,
                                   .reached = guard_count_reached(&plan) + plan_sum(&plan, NODE_REVERTED)};
+        const char *canary = plan.guard.score.detail.signs.host;
+        if (guard_sends_back(&plan, canary)) {
+            found->back_host = arena_printf(self->arena, "%s", canary);
+            found->back_artifact = arena_printf(self->arena, "%s", plan.artifact.name);
+            found->reached += found->reached == 0;
+        }
     }
     arena_done(&one);
     return found;
 }
 
-/* A flag plan that was taken back has left no rows. */
-static bool add_flag_plan(void *context, const struct audit_record *record)
+static struct suspect *find_mover(struct suspects *self, const struct host *host,
+                                  const struct host_artifact *row)
+{
+    for (struct suspect *each = self->all; each < self->all + self->count; each++)
+        if (version_same(each->back_host, host->host_id) && version_same(each->back_artifact, row->told.name))
+            return each;
+    return find_plan(self, row->plan_id);
+}
+
+/* No row names a flag plan that was taken back, or a plan whose canary has gone back for a cross-check. */
+static bool add_plan(void *context, const struct audit_record *record)
 {
     struct suspects *self = context;
-    return find_plan(self, record->resource) != NULL && ++self->records < STAGED_CHANGES_MAX;
+    const char *plan_id = audit_field(record, "plan_id");
+    return find_plan(self, plan_id != NULL ? plan_id : record->resource) != NULL &&
+           ++self->records < STAGED_CHANGES_MAX;
 }
 
 /* --- hosts --- */
@@ -165,7 +183,8 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
     if (self->unhealthy++ == 0) {
         read_records(self, (struct audit_filter){.category = "flags"}, add_record);
         read_records(self, (struct audit_filter){.event_type = EVENT_FLEET_RESTART_STARTED}, add_record);
-        read_records(self, (struct audit_filter){.event_type = EVENT_ROLLOUT_FLAG_STAGED}, add_flag_plan);
+        read_records(self, (struct audit_filter){.event_type = EVENT_ROLLOUT_FLAG_STAGED}, add_plan);
+        read_records(self, (struct audit_filter){.event_type = EVENT_MONITOR_CROSS_CHECK}, add_plan);
     }
     if (self->unhealthy > HOSTS_MAX_SEEN)
         return;
@@ -178,7 +197,7 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
          row++) {
         const uint64_t at_ms = store_wall_ms(reader_meta(view_reader(self->view)), row->offered_ms);
         if (row->plan_id != NULL && is_shortly_before(at_ms, since_ms))
-            blame(self, find_plan(self, row->plan_id), at_ms, since_ms);
+            blame(self, find_mover(self, host, row), at_ms, since_ms);
     }
     if (self->last != NULL)
         self->last->last_for++;

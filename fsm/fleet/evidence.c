@@ -78,6 +78,11 @@ bool evidence_is_failing(const struct host_artifact *row, uint64_t now_ms)
            (!is_up(row) || (self->exited_ms != 0 && now_ms < self->exited_ms + RECENT_EXIT_MS));
 }
 
+bool evidence_was_failing(const struct host_artifact *row, const char *worker)
+{
+    return is_listed(row->evidence.excused, row->evidence.excused_count, worker);
+}
+
 static bool is_being_released(const struct host_artifact *row, uint64_t now_ms)
 {
     return row->version != NULL && now_ms < row->offered_ms + OWN_TRIAL_MS && row->action == HOST_ACTIVATE &&
@@ -156,7 +161,7 @@ static void judge_version(const struct host *host, struct host_artifact *row, co
         has_recycler |= recycles;
         if (!is_judged_by(row, worker) || (is_up(worker) && exits[i] == 0))
             continue;
-        const bool is_excused = is_listed(self->excused, self->excused_count, worker->told.name);
+        const bool is_excused = evidence_was_failing(row, worker->told.name);
         if (is_excused && row->told.reader_count == 0 && count_judges(host, row) > 1)
             continue;
         self->healthy_ms = 0;
@@ -173,6 +178,11 @@ static void judge_version(const struct host *host, struct host_artifact *row, co
     self->healthy_ms = has_recycler ? kept_ms : self->healthy_ms;
     self->paused_ms = has_recycler && !is_healthy ? kept_ms : 0;
     self->healthy_ms = !is_healthy ? 0 : self->healthy_ms != 0 ? self->healthy_ms : now_ms;
+}
+
+static bool has_dropped_change(const struct host_artifact *row)
+{
+    return host_name_is_staged(row->told.name) && row->evidence.ran_count > 0 && !is_up(row);
 }
 
 void evidence_take_report(struct apply *apply, struct host *host, const struct host_report *report,
@@ -192,7 +202,7 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
             row->evidence.has_worker = false;
             row->evidence.ran_count = 0;
         }
-        was_rolled_back |= host_name_is_staged(row->told.name) && row->evidence.ran_count > 0 && !is_up(row);
+        was_rolled_back |= has_dropped_change(row);
         const bool ran_before =
             is_up(row) && is_listed(row->evidence.ran, row->evidence.ran_count, row->told.version);
         was_rolled_back |= remember_version(&row->evidence, row->told.version, apply->arena) && ran_before;
@@ -211,6 +221,8 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         changed[i] |= self->asked != before.asked || self->healthy_ms != before.healthy_ms ||
                       self->culprit != before.culprit || self->unhealthy_ms != before.unhealthy_ms ||
                       self->crashes != before.crashes;
+        changed[i] |=
+            apply->level >= LEVEL_5 && has_dropped_change(&host->artifacts[i]); /* its readers are awaited */
     }
 }
 
@@ -293,7 +305,7 @@ bool evidence_count_requests(const struct host *host, const struct host_artifact
 
 struct baseline evidence_find_baseline(const struct host *host, const struct host_artifact *row)
 {
-    struct baseline sum = {0};
+    struct baseline sum = {.is_reversible = row->told.is_reversible};
     if (row->evidence.has_worker)
         return row->evidence.recent;
     for (size_t i = 0; row->told.files && i < host->artifact_count; i++) {
@@ -302,6 +314,7 @@ struct baseline evidence_find_baseline(const struct host *host, const struct hos
             continue;
         usage_combine(&sum.usage, &reader->recent.usage);
         sum.fewest_good = usage_add(sum.fewest_good, reader->recent.fewest_good);
+        sum.counters_id = usage_add(sum.counters_id, reader->recent.counters_id);
     }
     return sum;
 }

@@ -26,6 +26,8 @@ void evidence_ask(struct apply *apply, const char *host_id, const char *artifact
 bool evidence_is_switching(const struct host_artifact *row);
 /** Is its own worker unhealthy, or has it just exited? */
 bool evidence_is_failing(const struct host_artifact *row, uint64_t now_ms);
+/** Was the worker with this name failing when the row got its newest offer? */
+bool evidence_was_failing(const struct host_artifact *row, const char *worker);
 /** What is wrong with a reader of these files; NULL: nothing. */
 const char *evidence_say_trouble(const struct host_artifact *row, struct arena *arena);
 /** Its plan has completed, so the worker is no longer being released. */

@@ -97,6 +97,8 @@ static const struct field told_fields[] = {
         .help = "the artifact's state as codes; only for nodes whose `node_level` is 5 or more"),
     ROW(host_told, comparison, FIELD_STRUCT, .schema = &comparison_schema, .omit_empty = true,
         .level = LEVEL_5, .help = "of a canary: what the `compare` command of `version` has found"),
+    ROW(host_told, is_reversible, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "of files: no hook or window speaks against a cross-check"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -230,6 +232,7 @@ void host_told_limit(struct host_told *told, uint32_t level)
     told->worker.recent = (struct baseline){0};
     told->facts = (struct host_facts){0};
     told->comparison = (struct answer_comparison){0};
+    told->is_reversible = false;
     if (level >= LEVEL_4)
         return;
     told->files = false;

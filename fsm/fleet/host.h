@@ -98,6 +98,7 @@ struct host_told {
     struct host_worker worker; /* set by the node; never in a record */
     struct host_facts facts;   /* since level 5 */
     struct answer_comparison comparison;
+    bool is_reversible; /* of files, as in a sample */
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {

@@ -10,6 +10,7 @@
 #include "fsm/flags/staging.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fsm.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "node/flags/definition.h"
@@ -34,13 +35,17 @@ static void rewrite_needs(struct view *view, const char *host_id, json_t *defini
 }
 
 static json_t *write_definitions(struct view *view, const struct host *host, const char *plan_id,
-                                 struct arena *arena)
+                                 bool is_back, struct arena *arena)
 {
     const struct staged_flags staged = staging_read_flags(view_reader(view), plan_id, arena);
     json_t *flags = json_array(), *definitions = json_object();
     struct bytes text;
-    for (size_t i = 0; i < staged.count; i++)
-        json_array_append_new(flags, flag_json(&(struct flag_evaluation){.flag = staged.flags[i]}, 0));
+    for (size_t i = 0; i < staged.count; i++) {
+        struct flag_evaluation shown = {.flag = staged.flags[i]};
+        if (is_back)
+            (void)flag_read(view_reader(view), staged.flags[i].key, arena, &shown.flag);
+        json_array_append_new(flags, flag_json(&shown, 0));
+    }
     definitions_in_force(flags, NULL);
     for (size_t i = 0; i < staged.count; i++)
         json_object_set(definitions, staged.flags[i].key,
@@ -57,18 +62,25 @@ static json_t *write_definitions(struct view *view, const struct host *host, con
     return json;
 }
 
-static json_t *describe_change(const struct plan *plan, const struct host_artifact *row)
+/* For a cross-check, the canary keeps the change but gets the stored definitions in it. A plan that was stopped leaves it there. */
+static bool gets_stored_flags(const struct plan *plan, const char *host_id, const struct host_artifact *row)
+{
+    return guard_sends_back(plan, host_id) ||
+           (signs_is_stored_flags(row->told.offer_id) && !plan_is_offering(plan));
+}
+
+static json_t *describe_change(const struct plan *plan, const char *offer_id)
 {
     json_t *readers = json_array();
     for (size_t i = 0; i < plan->flags.reader_count; i++)
         json_array_append_new(readers, json_string(plan->flags.readers[i]));
     return json_pack("{s:s, s:s, s:s, s:o, s:b}", "name", plan->artifact.name, "version",
-                     plan->artifact.version, "offer_id", row->offer_id, "readers", readers, "is_canary",
+                     plan->artifact.version, "offer_id", offer_id, "readers", readers, "is_canary",
                      plan->current == 0);
 }
 
-struct json_t *host_flags_list_staged(struct view *view, const char *host_id, const char *const *had,
-                                      size_t had_count)
+struct json_t *host_flags_list_staged(struct view *view, const char *host_id,
+                                      const struct host_told *const *had, size_t had_count)
 {
     const struct reader reader = view_reader(view);
     json_t *list = json_array();
@@ -82,15 +94,17 @@ struct json_t *host_flags_list_staged(struct view *view, const char *host_id, co
          is_known && i < staging.count && plan_read_alone(reader, staging.changes[i].plan_id, &arena, &plan);
          i++) {
         const struct host_artifact *row = host_artifact(&host, plan.artifact.name);
-        bool has_it = false;
+        const struct host_told *told = NULL;
         for (size_t j = 0; j < had_count; j++)
-            has_it |= strcmp(had[j], plan.artifact.name) == 0;
+            told = strcmp(had[j]->name, plan.artifact.name) == 0 ? had[j] : told;
         if (row == NULL || row->offer_id == NULL ||
-            !(has_it || row->on != NULL || (row->version != NULL && plan_is_offering(&plan))))
+            !(told != NULL || row->on != NULL || (row->version != NULL && plan_is_offering(&plan))))
             continue;
-        json_t *change = describe_change(&plan, row);
-        if (!has_it)
-            json_object_set_new(change, "flags", write_definitions(view, &host, plan.plan_id, &arena));
+        const bool is_back = gets_stored_flags(&plan, host_id, row);
+        json_t *change = describe_change(&plan, is_back ? SIGNS_STORED_FLAGS : row->offer_id);
+        if (told == NULL || is_back != signs_is_stored_flags(told->offer_id))
+            json_object_set_new(change, "flags",
+                                write_definitions(view, &host, plan.plan_id, is_back, &arena));
         json_array_append_new(list, change);
     }
     arena_done(&arena);

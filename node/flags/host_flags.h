@@ -6,12 +6,13 @@
 #include "fsm/view.h"
 
 struct flag_snapshot;
+struct host_told;
 struct json_t;
 
 /** The host's staged changes, as base/evaluation/compose.h takes them: a new array.
- * @param had  names of those that its agent has; they come without `flags` */
-struct json_t *host_flags_list_staged(struct view *view, const char *host_id, const char *const *had,
-                                      size_t had_count);
+ * @param had  those that its agent has; they come without `flags`, unless a cross-check changes those */
+struct json_t *host_flags_list_staged(struct view *view, const char *host_id,
+                                      const struct host_told *const *had, size_t had_count);
 /** The flags in which the host may differ from `all`. @param key  only this one; NULL: any
  * @return NULL: there are none; else until flag_snapshot_release() */
 struct flag_snapshot *host_flags_compile(struct view *view, const struct flag_snapshot *all,

@@ -323,7 +323,7 @@ static void pass_readers(const struct hosts *self, const struct host_report *rep
                          const struct host_told *files, const struct monitor_reading *readings,
                          struct arena *arena)
 {
-    struct monitor_reading sum = {.version = files->version};
+    struct monitor_reading sum = sample_begin_sum(files);
     for (size_t i = 0; i < report->artifact_count; i++)
         if (readings[i].counts && evidence_is_reader(files, report->artifacts[i].name))
             sample_add_reader(&sum, &readings[i], arena);

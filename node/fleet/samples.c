@@ -4,6 +4,7 @@
 #include <jansson.h>
 
 #include "base/logger.h"
+#include "fsm/rollout/health/signs.h"
 
 /* Not fuzzed. Input: reports that node/fleet/sync.c has taken by the same tables */
 
@@ -25,6 +26,14 @@ bool sample_read(const char *host_id, const struct host_told *told, struct arena
     return error.code == ERROR_OK;
 }
 
+struct monitor_reading sample_begin_sum(const struct host_told *files)
+{
+    return (struct monitor_reading){.version = signs_is_stored_flags(files->offer_id) ? SIGNS_STORED_FLAGS
+                                                                                      : files->version,
+                                    .is_reversible = files->is_reversible || host_name_is_staged(files->name),
+                                    .is_sum = true};
+}
+
 void sample_add_reader(struct monitor_reading *sum, const struct monitor_reading *reader, struct arena *arena)
 {
     struct monitor_counts counted = {sum->errors, sum->requests};
@@ -36,6 +45,9 @@ void sample_add_reader(struct monitor_reading *sum, const struct monitor_reading
     sum->timed = usage_add(sum->timed, reader->timed);
     sum->latency_ms = usage_add(sum->latency_ms, reader->latency_ms);
     sum->cpu_ms = usage_add(sum->cpu_ms, reader->cpu_ms);
+    sum->memory_mb = usage_add(sum->memory_mb, reader->memory_mb);
+    sum->fd_used = usage_add(sum->fd_used, reader->fd_used);
+    sum->counters_id = usage_add(sum->counters_id, reader->counters_id);
     /* The youngest reader's time, which stands still while it warms up. */
     sum->counted_ms =
         sum->counts && sum->counted_ms < reader->counted_ms ? sum->counted_ms : reader->counted_ms;

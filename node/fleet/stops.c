@@ -144,7 +144,7 @@ static uint64_t hash_texts(const json_t *texts)
 static void read_notice(const struct host_stops *self, struct view *view, struct stops_news *news)
 {
     const char *host_id = self->host_id;
-    const char *staged[STAGED_CHANGES_MAX];
+    const struct host_told *staged[STAGED_CHANGES_MAX];
     size_t staged_rows = 0;
     bool is_unsettled = false;
     struct arena arena;
@@ -162,7 +162,7 @@ static void read_notice(const struct host_stops *self, struct view *view, struct
         if (!host_name_is_staged(row->told.name))
             is_unsettled |= may_get_offer(row);
         else if (staged_rows < STAGED_CHANGES_MAX)
-            staged[staged_rows++] = row->told.name;
+            staged[staged_rows++] = &row->told;
     }
     if (is_unsettled)
         list_rollbacks(view, &host, &arena, news->rollbacks);

@@ -120,19 +120,19 @@ static void cut_text(struct arena *arena, const char **text, size_t bytes_max)
         *text = arena_printf(arena, "%.*s...", (int)bytes_max - 3, *text);
 }
 
-static size_t find_staged(const struct host_report *report, const char *names[STAGED_CHANGES_MAX])
+static size_t find_staged(const struct host_report *report, const struct host_told *found[STAGED_CHANGES_MAX])
 {
     size_t count = 0;
     for (size_t i = 0; i < report->artifact_count && count < STAGED_CHANGES_MAX; i++)
         if (host_name_is_staged(report->artifacts[i].name))
-            names[count++] = report->artifacts[i].name;
+            found[count++] = &report->artifacts[i];
     return count;
 }
 
 /* One long text, or one artifact too many, doesn't keep the rest from the log. What was cut says so in the record. */
 static void fit_report(struct host_report *report, struct arena *arena)
 {
-    const char *staged[STAGED_CHANGES_MAX];
+    const struct host_told *staged[STAGED_CHANGES_MAX];
     const size_t count = report->artifact_count, most = HOST_ARTIFACTS_MAX + find_staged(report, staged);
     if (count > most) {
         report->artifact_count = most;
@@ -294,7 +294,7 @@ static enum error_code read_flags(struct host_sync *self, struct view *view, str
         code = evaluator_file(evaluator, view, &self->file, error);
     self->file = evaluator_adapt_file(evaluator, view, &self->report, self->file);
     if (code == ERROR_OK && self->file != NULL && (self->takes_staged || self->standing.lost[0] != '\0')) {
-        const char *had[STAGED_CHANGES_MAX];
+        const struct host_told *had[STAGED_CHANGES_MAX];
         self->staged_count = find_staged(&self->report, had);
         self->staged = host_flags_list_staged(view, self->report.host_id, had, self->staged_count);
     }

@@ -48,6 +48,8 @@ static const struct field heard_fields[] = {
     FROM_AGENT(latency_ms, "the sum of those durations"),
     FROM_AGENT(cpu_ms, "of all its processes"),
     FROM_AGENT(counters_id, "differs if requests are counted in another way"),
+    ROW(monitor_reading, is_sum, FIELD_BOOL, .omit_empty = true,
+        .help = "it adds up the readers of flags or files, so no limit on memory applies"),
     ROW(monitor_reading, is_reversible, FIELD_BOOL, .omit_empty = true,
         .help = "it may be switched for a cross-check"),
     ROW(monitor_reading, has_recycled, FIELD_BOOL, .omit_empty = true,
@@ -67,7 +69,9 @@ void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
     if (level >= LEVEL_5)
         return;
     self->counted_ms = self->refused = self->timed = self->latency_ms = self->cpu_ms = self->counters_id = 0;
-    self->is_reversible = self->has_recycled = false;
+    if (self->is_sum)
+        self->memory_mb = self->fd_used = 0;
+    self->is_reversible = self->has_recycled = self->is_sum = false;
     if (level >= LEVEL_3)
         return;
     self->version = self->unmeasured = NULL;
@@ -122,7 +126,7 @@ struct monitor_sample monitor_reading_since(const struct monitor_reading *readin
         .slow = since(reading->slow, same ? base->slow : 0),
         .probe_ok = reading->probe_ok,
         .probe_reason = reading->probe_reason,
-        .memory_mb = reading->memory_mb,
+        .memory_mb = reading->is_sum ? 0 : reading->memory_mb,
         .fd_used = reading->fd_used,
         .fd_limit = reading->fd_limit,
         .exited = base->process[0] != '\0' && since(reading->exits, base->exits) > 0,

@@ -28,6 +28,7 @@ struct monitor_reading {
     uint64_t counted_ms, refused, timed, latency_ms, cpu_ms;
     uint64_t counters_id;
     bool is_reversible, has_recycled;
+    bool is_sum; /* of the readers of flags or files */
 };
 struct monitor_readings {
     struct monitor_reading *readings;

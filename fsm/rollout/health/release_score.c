@@ -39,6 +39,7 @@ static const struct field detail_fields[] = {
     DETAIL(old_sick_ms),
     DETAIL(excused_ms),
     ROW(release_detail, signs, FIELD_STRUCT, .schema = &signs_schema),
+    ROW(release_detail, has_inherited, FIELD_BOOL),
 };
 const struct schema release_detail_schema = SCHEMA("release detail", struct release_detail, detail_fields);
 

@@ -34,6 +34,7 @@ struct release_detail {
     uint64_t old_sick_ms;  /* since when most old hosts are sick; 0: they aren't */
     uint64_t excused_ms;   /* until when that explains unhealthy workers of the new version */
     struct signs signs;
+    bool has_inherited; /* the counts of an earlier plan */
 };
 extern const struct schema release_detail_schema;
 

@@ -104,6 +104,12 @@ static uint64_t find_back_value(const struct sign *sign)
     return usage_scale(sign->back_sum + sign->back_steps / 2, 1, sign->back_steps);
 }
 
+static bool may_last(const struct signs *self, enum sign_kind kind)
+{
+    return rules[kind].may_last ||
+           (self->has_readers && !self->has_restarted && self->all[kind].was_unsteady);
+}
+
 static uint64_t find_limit(const struct signs *self, enum sign_kind kind, const struct canary_check *check)
 {
     const struct sign *sign = &self->all[kind];
@@ -114,7 +120,7 @@ static uint64_t find_limit(const struct signs *self, enum sign_kind kind, const 
     if (now != NO_VALUE && before != NO_VALUE && is_beyond(kind, now, before))
         limit = rules[kind].falls ? usage_scale(limit, now, before)
                                   : limit + (now - before) * rules[kind].thirds / 3;
-    if (self->cross_check == CROSS_FORWARD && sign->back_steps > 0 && !rules[kind].may_last)
+    if (self->cross_check == CROSS_FORWARD && sign->back_steps > 0 && !may_last(self, kind))
         limit = widen(kind, limit, derive_limit(kind, find_back_value(sign)));
     return limit;
 }
@@ -140,6 +146,7 @@ static void step_sign(struct signs *self, enum sign_kind kind, const struct cana
         sign->back_sum += is_measured ? value : 0;
         sign->back_steps += is_measured;
         sign->was_unsteady |= is_bad && self->steps > 1;
+        sign->has_eased |= is_measured && !is_bad && !self->has_restarted;
         return;
     }
     if (is_measured) {
@@ -149,7 +156,7 @@ static void step_sign(struct signs *self, enum sign_kind kind, const struct cana
     }
     /* A lull in the traffic neither clears a sign, nor ends its cross-check well. */
     const bool is_open = !is_measured && sign->has_caused_check && self->cross_check == CROSS_FORWARD &&
-                         is_beyond(kind, sign->value, sign->limit) && rules[kind].may_last;
+                         is_beyond(kind, sign->value, sign->limit) && may_last(self, kind);
     const bool is_good =
         is_measured && (kind != SIGN_GOOD_ANSWERS || usage_count_good(step) >= USAGE_REQUESTS_MIN / 2);
     sign->was_unsteady |= is_open;
@@ -223,6 +230,8 @@ static void switch_canary(struct signs *self, enum cross_check to)
         if (to == CROSS_BACK) {
             sign->has_caused_check = sign->streak > 0;
             sign->first = sign->value;
+            sign->back_sum = sign->back_steps = 0;
+            sign->was_unsteady = false;
         } else {
             sign->is_raised = false;
             sign->streak = 0;
@@ -235,6 +244,31 @@ static bool can_cross_check(const struct signs *self, const struct canary_check 
 {
     return self->old_version != NULL && self->baseline.is_reversible && check->is_reversible &&
            self->baseline.counters_id == check->counters_id;
+}
+
+/* Was it beyond its limit at every step on the old version, before any restart of readers? */
+static bool has_stayed(const struct sign *sign)
+{
+    return sign->is_raised && sign->back_steps > 1 && !sign->has_eased;
+}
+
+static void end_way_back(struct signs *self, bool may_restart)
+{
+    bool stays = false, is_cured = false;
+    for (enum sign_kind kind = 0; kind < SIGN_KINDS; kind++) {
+        const struct sign *sign = &self->all[kind];
+        stays |= has_stayed(sign);
+        is_cured |= self->has_restarted && has_stayed(sign) && is_confirmed(sign) &&
+                    is_beyond(kind, sign->first, derive_limit(kind, find_back_value(sign)));
+    }
+    if (is_cured) {
+        self->cross_check = CROSS_CURED;
+    } else if (stays && may_restart && self->has_readers && !self->has_restarted) {
+        self->has_restarted = true;
+        switch_canary(self, CROSS_BACK);
+    } else {
+        switch_canary(self, CROSS_FORWARD);
+    }
 }
 
 static void take_step(struct signs *self, const struct canary_check *check, const struct usage *step,
@@ -251,7 +285,7 @@ static void take_step(struct signs *self, const struct canary_check *check, cons
         step_leak(self, kind);
     const enum sign_kind raised = find_raised(self);
     if (self->cross_check == CROSS_BACK && self->steps >= BACK_STEPS)
-        switch_canary(self, CROSS_FORWARD);
+        end_way_back(self, setting.may_restart);
     else if (raised == SIGN_KINDS)
         return;
     else if (self->cross_check == CROSS_NOT_BEGUN && setting.may_cross_check && can_cross_check(self, check))
@@ -292,7 +326,7 @@ enum signs_verdict signs_judge(const struct signs *self)
 {
     if (self->host == NULL || self->is_over)
         return SIGNS_CLEAR;
-    if (self->cross_check == CROSS_CONFIRMED)
+    if (self->cross_check == CROSS_CONFIRMED || self->cross_check == CROSS_CURED)
         return SIGNS_ROLL_BACK;
     if (self->cross_check == CROSS_BACK)
         return SIGNS_HOLD;
@@ -308,6 +342,17 @@ enum signs_verdict signs_judge(const struct signs *self)
 bool signs_send_back(const struct signs *self, const char *host)
 {
     return self->cross_check == CROSS_BACK && !self->is_over && is_same(self->host, host);
+}
+
+bool signs_are_checked(const struct signs *self)
+{
+    return !self->is_over && (self->cross_check == CROSS_BACK ||
+                              (self->cross_check == CROSS_FORWARD && self->steps < FORWARD_STEPS));
+}
+
+bool signs_is_stored_flags(const char *text)
+{
+    return is_same(text, SIGNS_STORED_FLAGS);
 }
 
 /* --- for people --- */
@@ -349,21 +394,29 @@ static const char *say_value(enum sign_kind kind, uint64_t value, struct arena *
                : arena_printf(arena, "%" PRIu64 ".%" PRIu64 "%s", tenths / 10, tenths % 10, rule->symbol);
 }
 
-static const char *say_when(const char *version, const char *otherwise, struct arena *arena)
+static const char *say_when(const struct signs *self, const char *version, const char *otherwise,
+                            struct arena *arena)
 {
-    return version != NULL ? arena_printf(arena, "on %.64s", version) : otherwise;
+    return version != NULL && !signs_is_stored_flags(self->old_version)
+               ? arena_printf(arena, "on %.64s", version)
+               : otherwise;
 }
 
 static const char *say_sign(const struct signs *self, enum sign_kind kind, struct arena *arena)
 {
     const struct sign *sign = &self->all[kind];
-    const char *old = say_when(self->old_version, "before the change", arena),
-               *new = say_when(self->new_version, "with it", arena),
+    const char *old = say_when(self, self->old_version, "without the change", arena),
+               *new = say_when(self, self->new_version, "with it", arena),
                *now = say_value(kind, sign->value, arena);
     const char *head = arena_printf(arena, "%s %s %s %s %s", self->host, rules[kind].verb,
                                     say_value(kind, find_baseline(self, kind), arena), rules[kind].noun, old);
     if (self->cross_check == CROSS_BACK)
-        return arena_printf(arena, "%s, and %s %s; it goes back for a cross-check", head, now, new);
+        return arena_printf(arena, "%s, and %s %s; %s for a cross-check", head, now, new,
+                            self->has_restarted ? "it has gone back, and its readers are restarted"
+                                                : "it goes back");
+    if (self->cross_check == CROSS_CURED)
+        return arena_printf(arena, "%s, %s %s, and %s %s again, but only after a restart of its readers",
+                            head, now, new, say_value(kind, find_back_value(sign), arena), old);
     if (self->cross_check == CROSS_ABANDONED)
         return arena_printf(arena, "%s, and %s %s; the cross-check with the old version couldn't be done",
                             head, now, new);

@@ -7,14 +7,27 @@
  *   NOT_BEGUN -- a sign --> BACK -- four steps --> FORWARD -- the sign returns --> CONFIRMED
  *                             `-- the old version doesn't come --> ABANDONED
  *
+ * Flags and files switch without a restart, so their harm may last in their readers. If the sign stays, those are restarted, and BACK
+ * begins again. If the sign then goes, CURED rolls back at once: going forward would leave the readers harmed after the rollback.
+ *
  * A sign that can't be cross-checked waits for a person, and so does a leak. */
 #pragma once
 
 #include "fsm/rollout/health/usage.h"
 
+/** The old version of a flag change, and the id of the offer that takes its canary back there. */
+#define SIGNS_STORED_FLAGS "stored-flags"
+
 enum sign_kind { SIGN_REFUSALS, SIGN_GOOD_ANSWERS, SIGN_NEIGHBOURS, SIGN_LATENCY, SIGN_CPU, SIGN_KINDS };
 enum leak_kind { LEAK_MEMORY, LEAK_FILES, LEAK_KINDS };
-enum cross_check { CROSS_NOT_BEGUN, CROSS_BACK, CROSS_FORWARD, CROSS_CONFIRMED, CROSS_ABANDONED };
+enum cross_check {
+    CROSS_NOT_BEGUN,
+    CROSS_BACK,
+    CROSS_FORWARD,
+    CROSS_CONFIRMED,
+    CROSS_ABANDONED,
+    CROSS_CURED
+};
 enum signs_verdict { SIGNS_CLEAR, SIGNS_HOLD, SIGNS_NEED_PERSON, SIGNS_ROLL_BACK };
 
 /** The canary's part of a check. */
@@ -32,6 +45,7 @@ struct sign {
     bool is_measured, is_raised;
     bool has_caused_check; /* it was raised when the cross-check began */
     bool was_unsteady;     /* the old version went beyond the limit, too */
+    bool has_eased;        /* the old version was within it at some step */
     uint64_t value, limit; /* at the last step */
     uint64_t streak;
     uint64_t first;                /* its value when the cross-check began */
@@ -45,7 +59,7 @@ struct leak {
 
 struct signs {
     const char *host;                      /* NULL: there is no baseline */
-    const char *old_version, *new_version; /* NULL: it is a flag change */
+    const char *old_version, *new_version; /* NULL: the host had none */
     struct baseline baseline;
     uint64_t neighbours; /* that were failing before */
     uint64_t process;
@@ -55,7 +69,8 @@ struct signs {
     uint64_t watched_ms;         /* the time of these steps */
     bool is_stalled;             /* a step is long overdue */
     bool has_leaked_long;
-    bool is_over; /* the canary's stage is */
+    bool is_over;                    /* the canary's stage is */
+    bool has_readers, has_restarted; /* it is about flags or files; their readers were restarted */
     struct sign all[SIGN_KINDS];
     struct leak leaks[LEAK_KINDS];
 };
@@ -63,7 +78,7 @@ extern const struct schema canary_check_schema, signs_schema;
 
 struct signs_setting {
     uint64_t now_ms, began_ms, period_ms; /* `began_ms` is the watch's */
-    bool may_cross_check;
+    bool may_cross_check, may_restart;
     bool is_disturbed; /* errors or an outage would explain any sign */
 };
 
@@ -71,6 +86,10 @@ void signs_take(struct signs *self, const struct canary_check *check, struct sig
 enum signs_verdict signs_judge(const struct signs *self);
 /** Should this host run the old version now? */
 bool signs_send_back(const struct signs *self, const char *host);
+/** Is a cross-check under way, in either direction? */
+bool signs_are_checked(const struct signs *self);
+/** Is this version or offer id SIGNS_STORED_FLAGS? It may be NULL. */
+bool signs_is_stored_flags(const char *text);
 
 struct arena;
 struct monitor_signals;

@@ -29,6 +29,7 @@ static const struct field sign_fields[] = {
     ROW(sign, first, FIELD_U64),
     ROW(sign, back_sum, FIELD_U64),
     ROW(sign, back_steps, FIELD_U64),
+    ROW(sign, has_eased, FIELD_BOOL),
 };
 static const struct schema sign_schema = SCHEMA("canary sign", struct sign, sign_fields);
 
@@ -46,7 +47,7 @@ static const struct field signs_fields[] = {
     ROW(signs, process, FIELD_U64),
     USAGE(signs, total),
     ROW(signs, step_ms, FIELD_U64),
-    ROW(signs, cross_check, FIELD_U64, .max = CROSS_ABANDONED),
+    ROW(signs, cross_check, FIELD_U64, .max = CROSS_CURED),
     ROW(signs, steps, FIELD_U64),
     ROW(signs, watched_ms, FIELD_U64),
     ROW(signs, is_stalled, FIELD_BOOL),
@@ -59,5 +60,7 @@ static const struct field signs_fields[] = {
     SIGN(SIGN_CPU, "cpu"),
     LEAK(LEAK_MEMORY, "memory"),
     LEAK(LEAK_FILES, "files"),
+    ROW(signs, has_readers, FIELD_BOOL),
+    ROW(signs, has_restarted, FIELD_BOOL),
 };
 const struct schema signs_schema = SCHEMA("canary signs", struct signs, signs_fields);

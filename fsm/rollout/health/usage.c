@@ -58,6 +58,8 @@ void usage_combine(struct usage *self, const struct usage *other)
         EACH_COUNT(RESCALE);
         scaled.ms = 0;
     }
+    scaled.memory_mb = usage_add(self->memory_mb, other->memory_mb);
+    scaled.files = usage_add(self->files, other->files);
     usage_extend(self, &scaled);
 }
 

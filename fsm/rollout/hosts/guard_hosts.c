@@ -50,8 +50,10 @@ bool guard_host_is_available(const struct apply *apply, const struct seats *seat
 static const struct host_artifact *find_judged(const struct seats *seats, const struct plan *plan,
                                                struct host_artifact *change)
 {
-    *change = (struct host_artifact){
-        .told = {.files = true, .readers = plan->flags.readers, .reader_count = plan->flags.reader_count}};
+    *change = (struct host_artifact){.told = {.files = true,
+                                              .is_reversible = true,
+                                              .readers = plan->flags.readers,
+                                              .reader_count = plan->flags.reader_count}};
     return plan_stages_flags(plan) ? change : seats->row;
 }
 
@@ -95,7 +97,7 @@ void guard_check_way_back(struct seats *seats, struct seat *seat)
 {
     struct signs *signs = &seat->plan->guard.score.detail.signs;
     const struct host_artifact *row = seats->row;
-    if (!guard_sends_back(seat->plan, seats->host.host_id))
+    if (!guard_sends_back(seat->plan, seats->host.host_id) || plan_stages_flags(seat->plan))
         return;
     seat->changed = true;
     const struct wanted wanted = wanted_version(seats->plans, seats->count, &seats->is, false);
@@ -145,8 +147,11 @@ static void inherit_baseline(const struct apply *apply, const struct release_sco
 {
     const struct signs *signs = &earlier->detail.signs;
     struct release_score *score = &plan->guard.score;
-    monitor_counts_add(&score->before, earlier->before);
-    usage_extend(&score->detail.recent, &signs->baseline.usage);
+    if (!score->detail.has_inherited) {
+        monitor_counts_add(&score->before, earlier->before);
+        usage_extend(&score->detail.recent, &signs->baseline.usage);
+    }
+    score->detail.has_inherited = true;
     if (plan->current == 0 && signs->old_version != NULL &&
         !version_same(plan->artifact.version, HOST_NO_VERSION))
         score->detail.signs =
@@ -154,8 +159,20 @@ static void inherit_baseline(const struct apply *apply, const struct release_sco
                            .old_version = arena_printf(plan->arena, "%s", signs->old_version),
                            .new_version = plan->artifact.version,
                            .baseline = signs->baseline,
+                           .has_readers = signs->has_readers,
                            .neighbours = signs->neighbours,
                            .step_ms = apply->time_ms};
+}
+
+/* A flag change may have several canaries. The first one whose readers have served keeps the signs. */
+static bool has_signs_elsewhere(const struct plan *plan, const char *host_id)
+{
+    const struct signs *signs = &plan->guard.score.detail.signs;
+    for (size_t i = 0; i < plan->flags.canary_count; i++)
+        if (version_same(plan->flags.canaries[i].host_id, signs->host))
+            return !version_same(signs->host, host_id) &&
+                   signs->baseline.usage.requests >= USAGE_REQUESTS_MIN;
+    return false;
 }
 
 /* Neither a withdrawn version nor one that has yet to pass its canary is a baseline. */
@@ -164,7 +181,8 @@ static void take_baseline(const struct apply *apply, const struct seats *seats, 
     struct release_detail *detail = &plan->guard.score.detail;
     struct host_artifact change;
     const struct host_artifact *row = find_judged(seats, plan, &change);
-    if (plan->current == 0)
+    const bool gets_signs = plan->current == 0 && !has_signs_elsewhere(plan, seats->host.host_id);
+    if (gets_signs)
         detail->signs = (struct signs){.host = NULL};
     const struct release_score *earlier = detail->applies ? find_earlier_trial(seats, plan) : NULL;
     if (earlier != NULL)
@@ -177,17 +195,17 @@ static void take_baseline(const struct apply *apply, const struct seats *seats, 
         return;
     const struct baseline baseline = evidence_find_baseline(&seats->host, row);
     usage_extend(&detail->recent, &baseline.usage);
-    if (plan->current > 0 || baseline.usage.ms == 0 || version_same(plan->artifact.version, HOST_NO_VERSION))
+    if (!gets_signs || baseline.usage.ms == 0 || version_same(plan->artifact.version, HOST_NO_VERSION))
         return;
-    const bool has_versions = !plan_stages_flags(plan) && seats->is.on != NULL;
-    detail->signs =
-        (struct signs){.host = arena_printf(plan->arena, "%s", seats->host.host_id),
-                       .old_version = has_versions ? arena_printf(plan->arena, "%s", seats->is.on) : NULL,
-                       .new_version = has_versions ? plan->artifact.version : NULL,
-                       .baseline = baseline,
-                       .neighbours = evidence_count_neighbours(&seats->host, row, apply->time_ms,
-                                                               plan->monitor.settings.interval_ms),
-                       .step_ms = apply->time_ms};
+    const char *old = plan_stages_flags(plan) ? SIGNS_STORED_FLAGS : seats->is.on;
+    detail->signs = (struct signs){.host = arena_printf(plan->arena, "%s", seats->host.host_id),
+                                   .old_version = old != NULL ? arena_printf(plan->arena, "%s", old) : NULL,
+                                   .new_version = old != NULL ? plan->artifact.version : NULL,
+                                   .baseline = baseline,
+                                   .has_readers = !row->evidence.has_worker,
+                                   .neighbours = evidence_count_neighbours(
+                                       &seats->host, row, apply->time_ms, plan->monitor.settings.interval_ms),
+                                   .step_ms = apply->time_ms};
 }
 
 static void begin_turn(const struct apply *apply, const struct seats *seats, struct plan *plan)

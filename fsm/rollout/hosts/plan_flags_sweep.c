@@ -1,5 +1,5 @@
 /* Deletes what a flag plan has for one host, once the plan has ended. A host that may still have a change that didn't complete keeps its
- * seat until it reports otherwise, so that the outcome is true. */
+ * seat until it reports otherwise, and since level 5 until its readers have recovered, so that the outcome is true. */
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -15,6 +15,7 @@ static void delete_seat(struct apply *apply, struct plan *plan, struct plan_node
                                      plan_exposed_key(plan->plan_id, node->stage, node->node_id)};
     plan_proof_stop(apply, plan, node);
     if (!plan->guard.has_completed) {
+        plan->flags.unserved -= node->state == NODE_REVERTED && plan->flags.unserved > 0;
         plan_node_expose(apply, plan, node, false);
         plan_node_count(apply, plan, node,
                         node->has_failed ? NODE_FAILED
@@ -43,6 +44,17 @@ static bool may_have_change(struct apply *apply, const struct plan *plan, const 
     return row->told.offer_id != NULL || (row->evidence.ran_count == 0 && row->evidence.asked != 0);
 }
 
+static void await_readers(struct apply *apply, struct plan *plan, struct plan_node *node)
+{
+    if (node->state == NODE_REVERTED)
+        return;
+    plan_proof_stop(apply, plan, node);
+    plan_node_expose(apply, plan, node, false);
+    plan_node_count(apply, plan, node, NODE_REVERTED);
+    plan_node_save(apply, plan, node);
+    plan->flags.unserved++;
+}
+
 void plan_flags_sweep_host(struct apply *apply, struct plan *plan, const char *host_id)
 {
     struct host host;
@@ -54,6 +66,11 @@ void plan_flags_sweep_host(struct apply *apply, struct plan *plan, const char *h
     if (has_seat && (node.state == NODE_OFFERED || node.state == NODE_ACTIVATED) &&
         may_have_change(apply, plan, &host, row))
         return;
+    if (has_seat && apply->level >= LEVEL_5 && !plan->guard.has_completed && row != NULL &&
+        row->evidence.ran_count > 0 && plan_flags_find_harmed(plan, &host) != NULL) {
+        await_readers(apply, plan, &node);
+        return;
+    }
     if (has_seat)
         delete_seat(apply, plan, &node);
     if (row == NULL)

@@ -9,6 +9,7 @@
 #include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/monitor/cross_check.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/series.h"
@@ -134,23 +135,6 @@ static void answer_check(struct apply *apply, const struct monitor *self, bool t
     value_text(body, "activated_switch", switched);
 }
 
-static void take_signs(struct apply *apply, struct plan *plan, const struct monitor_watch *watch,
-                       const struct monitor_check *sums)
-{
-    struct signs *signs = &plan->guard.score.detail.signs;
-    const bool was_back = guard_sends_back(plan, signs->host);
-    signs_take(
-        signs, &sums->canary,
-        release_score_setting(&plan->guard.score, watch, sums, apply->time_ms, guard_may_cross_check(plan)));
-    if (was_back == guard_sends_back(plan, signs->host))
-        return;
-    plan_record(apply, plan, plan_current_stage_id(plan), EVENT_MONITOR_CROSS_CHECK, "watch",
-                signs_say(signs, apply->arena), "plan_id", plan->plan_id, "host_id", signs->host,
-                "to_version", was_back ? signs->new_version : signs->old_version, NULL);
-    plan->revision++; /* its hosts are compared again */
-    plan_move(apply, plan);
-}
-
 /* A stage's time runs from its latest activation, also if it had passed before that. */
 static bool take_guarded_check(struct apply *apply, struct plan *plan, struct monitor *self,
                                const struct monitor_report *request)
@@ -160,7 +144,7 @@ static bool take_guarded_check(struct apply *apply, struct plan *plan, struct mo
     else if (plan->moved_ms > self->watch.from_ms)
         self->watch.from_ms = plan->moved_ms;
     if (monitor_watch_goes_on(&self->watch) && request->number == self->watch.checks + 1)
-        take_signs(apply, plan, &self->watch, &request->sums);
+        cross_check_take(apply, plan, &self->watch, &request->sums);
     if (!release_score_take(&plan->guard.score, &self->watch, request->number, apply->time_ms, &request->sums,
                             apply->arena))
         return false;

@@ -30,6 +30,7 @@ static const struct field flags_fields[] = {
         .max = PLAN_CANARIES_MAX),
     ROW(plan_flags, was_read, FIELD_BOOL),
     ROW(plan_flags, was_killed, FIELD_BOOL),
+    ROW(plan_flags, unserved, FIELD_U64, .level = LEVEL_5),
 };
 const struct schema plan_flags_schema = SCHEMA("plan flags", struct plan_flags, flags_fields);
 

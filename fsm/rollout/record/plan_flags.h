@@ -29,12 +29,16 @@ struct plan_flags {
     size_t canary_count;
     bool was_read;   /* from some host's agent, by a program */
     bool was_killed; /* a kill switch has ended it, which says nothing against the change */
+    uint64_t
+        unserved; /* hosts that have dropped the change, and whose readers have yet to recover. Since level 5 */
 };
 extern const struct schema plan_flags_schema;
 
 bool plan_stages_flags(const struct plan *plan);
 /** Is this row of the host a worker that may read the change? */
 bool plan_flags_is_reader(const struct plan *plan, const struct host *host, size_t row);
+/** A reader that doesn't serve, and wasn't failing before the host got the change. NULL: none */
+const char *plan_flags_find_harmed(const struct plan *plan, const struct host *host);
 /** Its agent is new enough, it meets the needs, and it runs a reader. */
 bool plan_flags_can_show(const struct plan *plan, const struct host *host);
 /** May it join the open stage? */

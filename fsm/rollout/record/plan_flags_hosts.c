@@ -13,6 +13,18 @@ bool plan_flags_is_reader(const struct plan *plan, const struct host *host, size
            evidence_is_reader(&change, worker->told.name);
 }
 
+const char *plan_flags_find_harmed(const struct plan *plan, const struct host *host)
+{
+    const struct host_artifact *change = host_artifact(host, plan->artifact.name);
+    for (size_t i = 0; change != NULL && i < host->artifact_count; i++) {
+        const struct host_told *worker = &host->artifacts[i].told;
+        if (plan_flags_is_reader(plan, host, i) && !text_given(worker->version) &&
+            !evidence_was_failing(change, worker->name))
+            return worker->name;
+    }
+    return NULL;
+}
+
 static bool meets_need(const struct plan *plan, const struct host *host, const struct flag_need *need)
 {
     if (plan->level >= LEVEL_5)

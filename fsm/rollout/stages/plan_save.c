@@ -74,7 +74,7 @@ void plan_save(struct apply *apply, struct plan *plan)
     }
     plan->due_ms = plan_due_ms(plan, apply->time_ms);
     plan_write(apply, plan);
-    if (has_ended_flags && plan_flags_count_holders(plan) == 0 &&
+    if (has_ended_flags && plan_flags_count_holders(plan) + plan->flags.unserved == 0 &&
         !round_read(apply, plan->artifact.name).runs && !plan_round_has_lists(apply, plan->artifact.name))
         plan_unfile(apply, plan);
 }

@@ -56,9 +56,8 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
         .ran = ran,
         .failed_ms = seat->there && !has_come_up(self, plan) ? node->failed_ms : 0,
     };
-    if (guard_sends_back(plan,
-                         self->host.host_id)) /* as if it had given the version up, whatever a retry says */
-        seen.failed_ms = UINT64_MAX;
+    if (guard_sends_back(plan, self->host.host_id) && !plan_stages_flags(plan))
+        seen.failed_ms = UINT64_MAX; /* as if it had given the version up, whatever a retry says */
     for (size_t i = 0; i < plan->stage_count; i++) {
         const struct wanted_stage stage = {.phase = plan->stages[i].phase,
                                            .opened_ms = plan->stages[i].opened_ms,

@@ -2,6 +2,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/archive/artifact.h"
 #include "base/document/document.h"
 #include "tools/autonomy/attention/wait.h"
 #include "tools/autonomy/cli/command_flags.h"
@@ -53,6 +54,7 @@ static void print_start(struct cli *cli, const json_t *trial, const json_t *answ
         cli->out, "  %-8s %s\n", member_text(cli, item, "stage_id"), member_text(cli, item, "covers"));
     json_array_foreach(json_object_get(trial, "notes"), i, item)
         fprintf(cli->out, "%s\n", printable(cli, json_string_value(item)));
+    release_print_signals(cli, json_object_get(trial, "signals"));
     if (answer == trial || *plan_id)
         fputs(answer == trial ? "Nothing was changed.\n"
                               : "Ctrl-C stops following it. The release continues.\n",
@@ -74,6 +76,8 @@ static enum cli_exit run_flags_release(struct cli *cli)
     enum cli_exit exit = read_change(cli, body);
     if (exit == CLI_DONE)
         exit = cli_call(cli, "POST", "/v1/flag-releases?dry_run=true", body, &trial);
+    if (cli_on(cli, "dry-run") && json_array_size(json_object_get(trial, "stages")) > 0)
+        json_object_set_new(trial, "signals", release_list_signals(&(struct artifact){0}, false));
     if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
         exit = cli_call(cli, "POST", "/v1/flag-releases", body, &started);
     const char *plan_id = arena_printf(&cli->arena, "%s", member_text(cli, started, "plan_id"));

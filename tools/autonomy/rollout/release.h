@@ -23,7 +23,7 @@ struct release_log {
 
 /** What a release of this artifact can't notice: a new array of sentences. */
 struct json_t *release_list_undetected(const struct artifact *about, bool has_prometheus);
-/** [{name, needs}]; empty for files, whose readers decide. */
+/** [{name, needs}]. For files and flags, `needs` is null and `readers_need` names the setting that the signal takes. */
 struct json_t *release_list_signals(const struct artifact *about, bool has_prometheus);
 void release_print_signals(struct cli *cli, const struct json_t *signals);
 /** What the query of a dry run has found; NULL prints nothing. */

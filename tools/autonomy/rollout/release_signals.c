@@ -24,20 +24,26 @@ json_t *release_list_signals(const struct artifact *about, bool has_prometheus)
     const struct {
         const char *name;
         bool is_there;
-        const char *needs;
+        const char *needs, *readers_need;
     } signals[] = {
-        {"errors", metrics->errors != NULL || has_prometheus, "set metrics.errors and metrics.requests"},
-        {"good answers", metrics->requests != NULL, "set metrics.requests"},
-        {"4xx answers", selects_status(metrics), "let metrics.errors select a status, as in {code=~\"5..\"}"},
-        {"latency", metrics->duration != NULL, "set metrics.duration and metrics.slow_after"},
-        {"CPU", metrics->requests != NULL && !about->is_external, "run it as a worker with metrics.requests"},
-        {"leaks", !about->is_external, "run it as a worker"},
-        {"other workers on the host", true, NULL},
+        {"errors", metrics->errors != NULL || has_prometheus, "set metrics.errors and metrics.requests",
+         has_prometheus ? NULL : "metrics.errors"},
+        {"good answers", metrics->requests != NULL, "set metrics.requests", "metrics.requests"},
+        {"4xx answers", selects_status(metrics), "let metrics.errors select a status, as in {code=~\"5..\"}",
+         "a status in metrics.errors"},
+        {"latency", metrics->duration != NULL, "set metrics.duration and metrics.slow_after",
+         "metrics.duration"},
+        {"CPU", metrics->requests != NULL && !about->is_external, "run it as a worker with metrics.requests",
+         "a worker with metrics.requests"},
+        {"leaks", !about->is_external, "run it as a worker", "a worker with metrics.requests"},
+        {"other workers on the host", true, NULL, "metrics.requests"},
     };
+    const bool has_readers = about->worker.command_count == 0;
     json_t *list = json_array();
-    for (size_t i = 0; i < sizeof signals / sizeof signals[0] && about->worker.command_count > 0; i++)
-        json_array_append_new(list, json_pack("{s:s, s:s?}", "name", signals[i].name, "needs",
-                                              signals[i].is_there ? NULL : signals[i].needs));
+    for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
+        json_array_append_new(list, json_pack("{s:s, s:s?, s:s*}", "name", signals[i].name, "needs",
+                                              signals[i].is_there || has_readers ? NULL : signals[i].needs,
+                                              "readers_need", has_readers ? signals[i].readers_need : NULL));
     return list;
 }
 
@@ -49,8 +55,12 @@ void release_print_signals(struct cli *cli, const json_t *signals)
         fputs("Signals (all but errors need level 5, and an old version that has them too):\n", cli->out);
     json_array_foreach(signals, i, signal)
     {
-        const char *needs = member_text(cli, signal, "needs");
-        fprintf(cli->out, "  %-26s %s%s\n", member_text(cli, signal, "name"), *needs ? "missing: " : "yes",
-                needs);
+        const char *needs = member_text(cli, signal, "needs"),
+                   *readers_need = member_text(cli, signal, "readers_need");
+        fprintf(cli->out, "  %-26s %s%s\n", member_text(cli, signal, "name"),
+                *needs          ? "missing: "
+                : *readers_need ? "if a reader has "
+                                : "yes",
+                *needs ? needs : readers_need);
     }
 }

@@ -25,7 +25,7 @@ struct stage {
     struct arena arena;
     uint64_t now_ms;
     uint32_t switches;
-    bool may_cross_check;
+    bool may_cross_check, may_restart;
 };
 
 static int set_up(void **state)
@@ -80,8 +80,10 @@ static void pass_minute(struct stage *self, struct usage usage)
     check->canary.version = was_back ? "1" : "2";
     check->canary.process = self->switches + 1;
     usage_extend(&check->canary.total, &usage);
-    signs_take(&self->score.detail.signs, &check->canary,
-               release_score_setting(&self->score, &self->watch, check, self->now_ms, self->may_cross_check));
+    struct signs_setting setting =
+        release_score_setting(&self->score, &self->watch, check, self->now_ms, self->may_cross_check);
+    setting.may_restart = self->may_restart;
+    signs_take(&self->score.detail.signs, &check->canary, setting);
     assert_true(release_score_take(&self->score, &self->watch, self->watch.checks + 1, self->now_ms, check,
                                    &self->arena));
     self->switches += was_back != is_back(self);
@@ -126,6 +128,39 @@ static void hanging_version_is_confirmed(void **state)
     play(*state, IDLE, USUAL);
     expect_rollback(*state,
                     "a1 gave 100 good answers a minute on 1, 0 on 2, 100 on 1 again, and 0 on 2 again");
+}
+
+static void play_readers(struct stage *self, bool may_restart, struct usage before, struct usage restarted)
+{
+    self->score.detail.signs.has_readers = true;
+    self->may_restart = may_restart;
+    while (is_open(self))
+        pass_minute(self, self->score.detail.signs.has_restarted ? restarted : before);
+}
+
+static void harm_that_a_restart_of_readers_cures_rolls_back(void **state)
+{
+    play_readers(*state, true, IDLE, USUAL);
+    expect_rollback(*state, "a1 gave 100 good answers a minute on 1, 0 on 2, and 100 on 1 again, but only "
+                            "after a restart of its readers");
+}
+
+static void sign_that_outlasts_a_restart_of_readers_is_excused(void **state)
+{
+    play_readers(*state, true, SLOWER, SLOWER);
+    expect_pass(*state, 2);
+}
+
+static void small_gain_from_a_restart_is_no_cure(void **state)
+{
+    play_readers(*state, true, MINUTE(.requests = 60), MINUTE(.requests = 70));
+    expect_pass(*state, 2);
+}
+
+static void sign_that_stays_without_a_restart_waits(void **state)
+{
+    play_readers(*state, false, SLOWER, USUAL);
+    expect_person(*state, 2);
 }
 
 static void costly_version_is_confirmed(void **state)
@@ -312,6 +347,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(plain_release_takes_one_period),
         TEST(hanging_version_is_confirmed),
+        TEST(harm_that_a_restart_of_readers_cures_rolls_back),
+        TEST(sign_that_outlasts_a_restart_of_readers_is_excused),
+        TEST(small_gain_from_a_restart_is_no_cure),
+        TEST(sign_that_stays_without_a_restart_waits),
         TEST(costly_version_is_confirmed),
         TEST(harm_to_a_neighbour_is_confirmed),
         TEST(cold_old_version_just_within_the_limit_excuses_the_new_one),

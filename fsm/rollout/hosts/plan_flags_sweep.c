@@ -44,8 +44,10 @@ static bool may_have_change(struct apply *apply, const struct plan *plan, const 
     return row->told.offer_id != NULL || (row->evidence.ran_count == 0 && row->evidence.asked != 0);
 }
 
-static void await_readers(struct apply *apply, struct plan *plan, struct plan_node *node)
+/* The row stays for its evidence. It loses its offer, or the host would count as changing. */
+static void await_readers(struct apply *apply, struct plan *plan, struct plan_node *node, struct host *host)
 {
+    struct host_artifact *row = host_artifact(host, plan->artifact.name);
     if (node->state == NODE_REVERTED)
         return;
     plan_proof_stop(apply, plan, node);
@@ -53,6 +55,8 @@ static void await_readers(struct apply *apply, struct plan *plan, struct plan_no
     plan_node_count(apply, plan, node, NODE_REVERTED);
     plan_node_save(apply, plan, node);
     plan->flags.unserved++;
+    row->plan_id = row->version = row->offer_id = NULL;
+    host_write(apply, host);
 }
 
 void plan_flags_sweep_host(struct apply *apply, struct plan *plan, const char *host_id)
@@ -68,7 +72,7 @@ void plan_flags_sweep_host(struct apply *apply, struct plan *plan, const char *h
         return;
     if (has_seat && apply->level >= LEVEL_5 && !plan->guard.has_completed && row != NULL &&
         row->evidence.ran_count > 0 && plan_flags_find_harmed(plan, &host) != NULL) {
-        await_readers(apply, plan, &node);
+        await_readers(apply, plan, &node, &host);
         return;
     }
     if (has_seat)

@@ -52,6 +52,7 @@ enum command_previews {
     PREVIEWS_SWITCH_PLAINLY,
     PREVIEWS_FLAG,
     PREVIEWS_FLAG_PLAINLY,
+    PREVIEWS_MESSAGE, /* plainly, with the `message` of its answer */
     PREVIEWS_COUNT
 };
 

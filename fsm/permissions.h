@@ -14,6 +14,8 @@
 #define PERMISSION_WRITE_PLANS       "rollout:write"
 #define PERMISSION_RECOVER_PLANS     "rollout:recover"
 #define PERMISSION_APPROVE_STAGES    "rollout:approve"
+#define PERMISSION_WRITE_POLICIES    "policy:write"
+#define PERMISSION_OVERRIDE          "policy:override"
 #define PERMISSION_REPORT            "rollout:report"
 #define PERMISSION_ALERT_HOOK        "alerts:hook"
 #define PERMISSION_WRITE_FLAGS       "flags:write"

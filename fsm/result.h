@@ -70,7 +70,8 @@
     X(RESULT_REQUEST_TOO_OLD, "request_too_old", 504) /* 504: an earlier attempt may have been applied */    \
     X(RESULT_DRILL_NOT_FOUND, "drill_not_found", 404)                                                        \
     X(RESULT_DRILL_REFUSED, "drill_refused", 409)                                                            \
-    X(RESULT_NEEDS_OVERRIDE, "needs_override", 409)
+    X(RESULT_NEEDS_OVERRIDE, "needs_override", 409)                                                          \
+    X(RESULT_POLICY_NOT_FOUND, "policy_not_found", 404)
 
 #define RESULT_ENUM(code, name, status) code,
 enum result_code { RESULT_CODES(RESULT_ENUM) RESULT_COUNT };

@@ -51,6 +51,7 @@
  *   'm' "down/", "list/", "busy/", "group/"  the budget's indexes: rollout/storage/slot_store.h
  *   'm' "aftercare/" time(8) plan_id     - (completed releases that are still watched)
  *   'm' "freezes"                        struct freezes
+ *   'm' "policy/" name                   struct policy
  *   'm' "staged"                         struct staging; with "/" and a plan_id, its struct staged_flags
  *   'm' "undo/" key                      struct flag_undo
  *   'm' "withdrawn/" key                 digest(8) of the flag's last staged change that was rolled back

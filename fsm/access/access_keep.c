@@ -99,7 +99,7 @@ static bool holder_visit(void *context, struct span key, struct span value)
     (void)key;
     arena_init(&one, HOLDER_ARENA_BYTES);
     const bool is_read = view_unpack(self->today, &role_holder_schema, value, &one, &holder);
-    if (is_read && holder.roles & ROLE_BIT(ROLE_BACKUP))
+    if (is_read && holder.roles & (ROLE_BIT(ROLE_BACKUP) | ROLE_BIT(ROLE_OVERRIDER)))
         self->meta->level = LEVEL_5;
     arena_done(&one);
     return is_read && self->meta->level < LEVEL_5;

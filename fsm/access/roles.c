@@ -7,9 +7,9 @@
 #include "fsm/commands.h"
 #include "fsm/person_spellings.h"
 
-const char *const role_names[ROLE_COUNT] = {"viewer",       "operator", "approver", "auditor",
-                                            "agent",        "admin",    "client",   "responder",
-                                            "alertmanager", "scraper",  "blocked",  "backup"};
+const char *const role_names[ROLE_COUNT] = {"viewer",  "operator", "approver",  "auditor",      "agent",
+                                            "admin",   "client",   "responder", "alertmanager", "scraper",
+                                            "blocked", "backup",   "overrider"};
 
 uint32_t role_first_level(uint32_t role)
 {
@@ -60,6 +60,9 @@ static const struct permission {
     {PERMISSION_INJECT_FAULTS, 0, false, "inject faults in a drill", "an admin"},
     {PERMISSION_DOWNLOAD_BACKUPS, ROLE_BIT(ROLE_BACKUP), false, "download a backup",
      "an admin, or the role backup"},
+    {PERMISSION_WRITE_POLICIES, 0, false, "change policies", "an admin"},
+    {PERMISSION_OVERRIDE, ROLE_BIT(ROLE_OVERRIDER), false, "override a policy",
+     "an admin, or the role overrider"},
 };
 
 const char *permission_at(uint32_t position)

@@ -40,6 +40,7 @@ enum role { /* stored by its place: a new one comes last */
             ROLE_BLOCKED,
             /* Since level 5: */
             ROLE_BACKUP,
+            ROLE_OVERRIDER,
             ROLE_COUNT
 };
 extern const char *const role_names[ROLE_COUNT];

@@ -6,6 +6,7 @@
 #include "fsm/permissions.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/storage/storage.h"
 
 struct host_pin {
@@ -47,7 +48,7 @@ static void set_pin(struct apply *apply, const struct host_pin *request, bool pi
     apply_attempt(apply, AUDIT_ROLLOUT, pins ? EVENT_HOST_PINNED : EVENT_HOST_UNPINNED,
                   pins ? "pin" : "unpin", "host", request->host_id, request->reason);
     struct host_artifact *row = find_row(apply, request, &host);
-    if (row == NULL)
+    if (row == NULL || !policy_permit_pin(apply, &host, row, pins, request->reason))
         return;
     const char *pin = arena_printf(apply->arena, "%s (%s)", apply->principal, request->reason);
     struct plan_errands *errands = plan_errands_open(apply);

@@ -14,6 +14,7 @@
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/older/older.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -411,6 +412,8 @@ static void remove_host(struct apply *apply, const void *body)
         apply_refuse(apply, RESULT_HOST_NOT_FOUND, "there is no host \"%s\"", request->host_id);
         return;
     }
+    if (!policy_permit_removal(apply, &host, request->reason))
+        return;
     struct plan_errands *errands = plan_errands_open(apply);
     plan_host_leaves(apply, host.host_id);
     store_delete(apply->store, &key);

@@ -12,6 +12,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart_budget.h"
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -519,6 +520,9 @@ static void start_restart(struct apply *apply, const void *body)
                      request.artifact, before.started_by);
         return;
     }
+    const struct plan_target scope = {.labels = request.labels, .label_count = request.label_count};
+    if (request.despite_one_per && !policy_permit_restart(apply, request.artifact, &scope, request.reason))
+        return;
     write_turns(apply, &before, NULL);
     struct restart restart = {
         .request = request,

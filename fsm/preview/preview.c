@@ -18,6 +18,7 @@ static const struct row {
     [PREVIEWS_SWITCH_PLAINLY] = {preview_switch_facts, NULL},
     [PREVIEWS_FLAG] = {preview_flag_facts, preview_tell_flag},
     [PREVIEWS_FLAG_PLAINLY] = {preview_flag_facts, NULL},
+    [PREVIEWS_MESSAGE] = {NULL, NULL},
 };
 _Static_assert(sizeof rows / sizeof rows[0] == PREVIEWS_COUNT, "each kind has a row");
 
@@ -111,6 +112,8 @@ static void run_trial(struct telling *self)
     }
     memcpy(out->token, token, sizeof token);
     tell_plainly(self);
+    if (self->command->type->previews == PREVIEWS_MESSAGE)
+        (void)value_get_text(result.body, "message", self->arena, &out->text);
     const struct row *row = &rows[self->command->type->previews];
     if (row->tell != NULL && !result.repeated && !store_failed(trial))
         row->tell(self);

@@ -54,6 +54,7 @@
     X(backup_routes) \
     X(rollout_routes) \
     X(files_routes) \
+    X(policy_routes) \
     X(attention_routes) \
     X(settled_routes) \
     X(monitor_routes) \

@@ -22,7 +22,7 @@ NODE_ORDER = [f"node/{name}/" for name in ("offline drill backup split_brain mem
 ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/agents.", "fsm/fleet/host_row.", "fsm/fleet/host_guess.", "fsm/fleet/host_status.",
                  "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/fleet/host_offer.",
                  "fsm/rollout/record/", "fsm/fleet/restart_record.", "fsm/rollout/storage/", "fsm/rollout/older/old_rules.",
-                 *(f"fsm/rollout/{name}/" for name in "gates wanted stages hosts progress older commands monitor".split()),
+                 *(f"fsm/rollout/{name}/" for name in "gates wanted stages hosts progress older policy commands monitor".split()),
                  "fsm/fleet/", "fsm/rollout/view/", "fsm/rollout/rollback/", "fsm/fleet/adoption_view.", "fsm/fleet/host_view."]
 
 # What a folder may include besides base/ and itself: folders, or single headers. The longest path that fits a file counts.
@@ -39,7 +39,7 @@ MAY_INCLUDE = {
     "consensus/": [],
     "tools/": ["fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/events.h", "fsm/trail/record_text.h",
                "fsm/rollout/health/monitor_rule.h", "fsm/rollout/health/release_score.h", "fsm/rollout/gates/guard.h",
-               "fsm/rollout/record/plan.h", "fsm/rollout/rollback/targets.h", "fsm/drill/", "chaos/probe/probe.h"],
+               "fsm/rollout/record/plan.h", "fsm/rollout/policy/policy.h", "fsm/rollout/rollback/targets.h", "fsm/drill/", "chaos/probe/probe.h"],
 
     "node/": ["fsm/", *CONSENSUS, "node/"],
     **{folder: ["fsm/", *CONSENSUS, "node/config.h", *NODE_ORDER[place:]] for place, folder in enumerate(NODE_ORDER)},

@@ -39,6 +39,7 @@
     X(mcp_rows) \
     X(bundle_rows) \
     X(artifact_rows) \
+    X(policy_rows) \
     X(version_rows) \
     X(config_rows) \
     X(completion_rows)

@@ -57,6 +57,8 @@ void plan_deadline_follow(struct apply *apply, struct plan *plan);
 
 /* --- plan_guard.c --- */
 
+/** Checks the approvals, the sizes of stages and Prometheus' counters. @return NULL: they are valid */
+const char *plan_guard_find_fault(const struct plan_guard_spec *spec, struct arena *arena);
 /** Turns a new plan, whose one stage names the scope, into a guarded one. @return false after apply_refuse() */
 bool plan_guard_make(struct apply *apply, struct reader reader, const struct plan_guard_spec *spec,
                      struct plan *plan);

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/storage/storage.h"
 
 static bool refuse_field(struct apply *apply, const char *path, const char *problem)
@@ -154,6 +155,7 @@ bool plan_make_over(struct apply *apply, struct reader reader, const struct plan
         .monitor = monitor,
         .flags = request->flags,
         .one_per = text_given(request->one_per) ? request->one_per : NULL,
+        .policy.author = policy_find_account(apply, reader),
         .rules = apply->level >= LEVEL_4 ? LEVEL_4 : 0,
         .arena = apply->arena,
         .level = apply->level,
@@ -164,8 +166,9 @@ bool plan_make_over(struct apply *apply, struct reader reader, const struct plan
         out->stages[i].spec = request->stages[i];
     if (request->guard.prove_seconds != 0 && !plan_guard_make(apply, reader, &request->guard, out))
         return false;
-    monitor_limit_switch(apply, reader, out);
+    if (out->monitor.settings.kill_switch == monitor.settings.kill_switch) /* not a policy's */
+        monitor_limit_switch(apply, reader, out);
     plan_history_fill_url(reader, out);
-    return plan_history_permit(apply, reader, out) &&
+    return plan_history_permit(apply, reader, out) && policy_permit_start(apply, reader, out) &&
            (!request->publish || plan_freeze_permit(apply, reader, out));
 }

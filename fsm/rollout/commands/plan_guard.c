@@ -10,6 +10,7 @@
 #include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
@@ -22,7 +23,7 @@ static bool take_override(struct reader reader, struct plan *plan, const char *n
         if (strcmp(name, plan_finding_names[i]) == 0)
             return i != FINDING_BYTES;
     if (!name_valid(name) || !kill_switch_read(reader, name, plan->arena, &freeze))
-        return false;
+        return plan->level >= LEVEL_5 && !plan_stages_flags(plan) && strcmp(name, POLICY_DESPITE) == 0;
     plan->despite_ms = freeze.activated_ms > plan->despite_ms ? freeze.activated_ms : plan->despite_ms;
     return true;
 }
@@ -47,6 +48,20 @@ static const char *find_fault_in_stages(const struct plan_guard_spec *spec)
                : NULL;
 }
 
+static const char *find_fault_in_counters(const struct plan_guard_spec *spec, struct arena *arena)
+{
+    struct error error = {0};
+    return spec->prometheus.errors != NULL && plan_prometheus_check(&spec->prometheus, &error) != ERROR_OK
+               ? arena_printf(arena, "%s", error.message)
+               : NULL;
+}
+
+const char *plan_guard_find_fault(const struct plan_guard_spec *spec, struct arena *arena)
+{
+    const char *fault = find_fault_in_counters(spec, arena);
+    return fault != NULL ? fault : find_fault_in_stages(spec);
+}
+
 static const char *find_fault(struct reader reader, const struct plan_guard_spec *spec, struct plan *plan)
 {
     const struct plan_stage_spec *scope = &plan->stages[0].spec;
@@ -69,9 +84,9 @@ static const char *find_fault(struct reader reader, const struct plan_guard_spec
     for (size_t i = 0; i < spec->despite_count; i++)
         if (!take_override(reader, plan, spec->despite[i]))
             return "despite takes withdrawn, newer, failures, and the names of kill switches";
-    struct error error = {0};
-    if (spec->prometheus.errors != NULL && plan_prometheus_check(&spec->prometheus, &error) != ERROR_OK)
-        return arena_printf(plan->arena, "%s", error.message);
+    const char *fault = find_fault_in_counters(spec, plan->arena);
+    if (fault != NULL)
+        return fault;
     if (spec->despite_count > 0 && !text_given(plan->reason))
         return "despite needs a reason";
     return host_any(reader) ? find_fault_in_stages(spec)
@@ -99,13 +114,15 @@ bool plan_guard_make(struct apply *apply, struct reader reader, const struct pla
         (spec->despite_count > 0 && !plan_stages_flags(plan) && !may_override(apply, reader)))
         return false;
     const struct plan_target scope = plan->stages[0].spec.target;
+    plan->guard.spec = *spec;
+    policy_shape_plan(reader, plan);
+    spec = &plan->guard.spec;
 
     const struct monitor_settings given = plan->monitor.settings;
     struct plan_gate *gates = arena_new(plan->arena, 2 * sizeof *gates);
     gates[0] = (struct plan_gate){.kind = GATE_SUCCESS_RATIO, .min_percent = GUARD_PROVEN_PERCENT};
     gates[1] = (struct plan_gate){.kind = GATE_MANUAL};
     plan->guard.score.ceiling_bps = given.error_rate_bps;
-    plan->guard.spec = *spec;
     plan->guard.score.detail.applies = apply->level >= LEVEL_5;
     plan->guard.score.counts = spec->prometheus.errors != NULL;
     plan->stage_count = GUARD_STAGES;

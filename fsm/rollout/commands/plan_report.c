@@ -6,6 +6,7 @@
 
 #include "fsm/answers.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -102,7 +103,7 @@ static void plan_report_handle(struct apply *apply, const void *body)
     const struct plan_report *report = body;
     struct plan plan;
     struct plan_node node;
-    if (!plan_load(apply, report->plan_id, &plan))
+    if (!plan_load(apply, report->plan_id, &plan) || !policy_permit_report(apply, &plan))
         return;
     if (plan.phase == PLAN_DRAFT || plan.phase == PLAN_PUBLISHED) {
         plan_permit(apply, &plan,

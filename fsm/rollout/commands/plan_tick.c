@@ -13,6 +13,7 @@
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/older/older.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -83,6 +84,8 @@ static void start_scheduled(struct apply *apply, struct plan *plan)
     const enum plan_finding refusal = plan_find_refusal(plan, &found);
     const char *objection = refusal != FINDING_COUNT ? found.texts[refusal] : found.overtaken;
     struct plan_verdict verdict;
+    if (objection == NULL)
+        objection = policy_find_objection(apply_reader(apply), plan);
     plan_enter(apply, plan, PLAN_EVENT_START);
     plan_open_first(apply, plan);
     if (objection != NULL)

@@ -8,6 +8,7 @@
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -45,8 +46,10 @@ bool plan_publish(struct apply *apply, struct plan *plan, const char *reason, st
     const bool later = plan->start_ms > apply_wall_ms(apply);
     const enum plan_event event = later ? PLAN_EVENT_PUBLISH_LATER : PLAN_EVENT_PUBLISH;
     if (!plan_permit(apply, plan, event) || !plan_history_permit(apply, apply_reader(apply), plan) ||
+        !policy_permit_start(apply, apply_reader(apply), plan) ||
         !plan_freeze_permit(apply, apply_reader(apply), plan))
         return false;
+    policy_record_start(apply, plan);
     note_actor(apply, plan, reason, verdict);
     plan_enter(apply, plan, event);
     plan_move(apply, plan);
@@ -117,6 +120,8 @@ bool plan_resume(struct apply *apply, struct plan *plan, const char *reason, str
         return false;
     if (plan->phase == PLAN_ROLLED_BACK)
         return hold_rollback(apply, plan, PLAN_EVENT_RESUME, reason, verdict);
+    if (!policy_permit_progress(apply, plan, reason))
+        return false;
     note_actor(apply, plan, reason, verdict);
     plan_enter(apply, plan, PLAN_EVENT_RESUME);
     plan_begin_survey(apply, plan);
@@ -229,7 +234,7 @@ bool plan_approve_gate(struct apply *apply, struct plan *plan, const char *stage
 {
     size_t index;
     if (!plan_permit(apply, plan, PLAN_EVENT_APPROVE) || !find_stage(apply, plan, stage_id, &index) ||
-        !approvable(apply, plan, &plan->stages[index]))
+        !approvable(apply, plan, &plan->stages[index]) || !policy_permit_approval(apply, plan, reason))
         return false;
     struct plan_stage *stage = &plan->stages[index];
     note_actor(apply, plan, reason, verdict);
@@ -243,7 +248,8 @@ bool plan_approve_gate(struct apply *apply, struct plan *plan, const char *stage
     plan->updated_ms = apply->time_ms;
     plan_record(apply, plan, stage->spec.stage_id, plan_event_info(PLAN_EVENT_APPROVE)->event_name, "approve",
                 reason, "plan_id", plan->plan_id, "stage_id", stage->spec.stage_id, "gate",
-                gate_kind_names[GATE_MANUAL], NULL);
+                gate_kind_names[GATE_MANUAL], "account", policy_find_account(apply, apply_reader(apply)),
+                NULL);
     plan_advance(apply, plan);
     verdict->approved = true;
     verdict->promoted = stage->phase == STAGE_PROMOTED;
@@ -325,6 +331,20 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
         "plan \"%s\" is rolled_back, pace %s; it can be changed to pace immediate or policy keep",
         plan->plan_id, revert_pace_names[plan->revert.pace]);
     return false;
+}
+
+static bool policy_permits_recovery(struct apply *apply, const struct plan *plan,
+                                    const struct plan_recover *request)
+{
+    const bool skips = request->strategy == RECOVER_SKIP_FAILED;
+    if (request->strategy == RECOVER_ROLLBACK)
+        return true;
+    if ((request->despite_one_per && !policy_permit_override(apply, plan, "one_per", request->reason)) ||
+        (request->despite_down &&
+         !policy_permit_override(apply, plan, "the wait for hosts that are down", request->reason)))
+        return false;
+    return skips ? policy_permit_skip(apply, plan, request->reason)
+                 : policy_permit_progress(apply, plan, request->reason);
 }
 
 /* An override given to a release doesn't extend to its rollback. */
@@ -434,7 +454,7 @@ bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan
                        struct plan_verdict *verdict)
 {
     const enum plan_event event = recover_event(request->strategy);
-    if (!recover_permit(apply, plan, request) ||
+    if (!recover_permit(apply, plan, request) || !policy_permits_recovery(apply, plan, request) ||
         (event == PLAN_EVENT_ROLLBACK && plan_stages_flags(plan) && !flag_plan_restore(apply, plan, request)))
         return false;
     note_actor(apply, plan, request->reason, verdict);

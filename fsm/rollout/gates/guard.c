@@ -6,9 +6,6 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
-#define EARLY_PERCENT   5u
-#define QUARTER_PERCENT 25u
-
 const char *const guard_stage_ids[GUARD_STAGES] = {"canary", "early", "quarter", "rest"};
 
 static uint64_t or_default(uint64_t given, uint64_t otherwise)
@@ -19,15 +16,16 @@ static uint64_t or_default(uint64_t given, uint64_t otherwise)
 uint64_t guard_quota(const struct plan_guard_spec *spec, uint64_t hosts, uint64_t stage)
 {
     const uint64_t percent = stage == 0   ? 0
-                             : stage == 1 ? or_default(spec->early_percent, EARLY_PERCENT)
-                             : stage == 2 ? or_default(spec->quarter_percent, QUARTER_PERCENT)
+                             : stage == 1 ? or_default(spec->early_percent, GUARD_EARLY_PERCENT)
+                             : stage == 2 ? or_default(spec->quarter_percent, GUARD_QUARTER_PERCENT)
                                           : 100;
     return or_default((hosts * percent + 99) / 100, 1);
 }
 
 uint64_t guard_pace(const struct plan_guard_spec *spec, uint64_t hosts)
 {
-    return or_default(spec->max_parallel, or_default(hosts / 10, 1));
+    const uint64_t tenth = or_default(hosts / 10, 1);
+    return spec->is_pace_capped && spec->max_parallel > tenth ? tenth : or_default(spec->max_parallel, tenth);
 }
 
 uint64_t guard_count_scope(const struct plan *plan)

@@ -8,9 +8,11 @@
 
 #include "fsm/rollout/record/plan.h"
 
-#define GUARD_STAGES         4u
-#define GUARD_PROVEN_PERCENT 95u
-#define GUARD_MISSES_MAX     12u /* looks in a row without the canary's answer */
+#define GUARD_STAGES          4u
+#define GUARD_EARLY_PERCENT   5u
+#define GUARD_QUARTER_PERCENT 25u
+#define GUARD_PROVEN_PERCENT  95u
+#define GUARD_MISSES_MAX      12u /* looks in a row without the canary's answer */
 
 extern const char *const guard_stage_ids[GUARD_STAGES];
 

@@ -9,6 +9,7 @@
 #include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/series.h"
@@ -256,6 +257,8 @@ static void stop_monitor(struct apply *apply, const void *data)
         refuse_phase(apply, &self, "only one that watches an open stage can be stopped");
         return;
     }
+    if (!policy_permit_override(apply, &plan, "the monitor", request->reason))
+        return;
     self.watch.phase = MONITOR_STOPPED;
     self.watch.ended_ms = apply->time_ms;
     self.ended_by = apply->principal;
@@ -324,7 +327,8 @@ static void acknowledge_monitor(struct apply *apply, const void *data)
     const struct monitor_request *request = data;
     struct plan plan;
     struct monitor self;
-    if (!find_running(apply, request, EVENT_MONITOR_ACKNOWLEDGED, "acknowledge", &plan, &self))
+    if (!find_running(apply, request, EVENT_MONITOR_ACKNOWLEDGED, "acknowledge", &plan, &self) ||
+        !policy_permit_skip(apply, &plan, request->reason))
         return;
     if (plan_is_guarded(&plan)) {
         pass_guarded_stage(apply, &plan, &self);

@@ -179,6 +179,8 @@ struct plan_guard_spec {
     uint64_t early_percent, quarter_percent, max_parallel; /* 0: the default */
     struct plan_prometheus prometheus;
     bool has_compare, skip_promote; /* see gates/compare_gate.h. Since level 5 */
+    bool prove_assumed;             /* a policy's default replaces prove_seconds. Since level 5 */
+    bool is_pace_capped; /* by a policy: max_parallel counts only below the default. Since level 5 */
 };
 
 struct plan_create { /* rollout.create */
@@ -339,6 +341,15 @@ struct plan_guard {
     uint64_t rehearsal; /* enum rehearsal_stage */
 };
 
+/** See policy/enforce.h. Since level 5 */
+struct plan_policy {
+    const char *author;  /* the account of `created_by`; NULL: it has none */
+    bool may_override;   /* its `despite` was permitted under a required policy */
+    bool keeps_to_scope; /* its previous_version is no way back for other hosts */
+    const char **notes;  /* what policies have changed in a new plan; no part of the record */
+    size_t note_count;
+};
+
 #define PLAN_STAGE_NONE 0xffffu /* where a stage's index is meant: in no stage's target */
 
 struct plan {
@@ -388,6 +399,7 @@ struct plan {
     /* Since level 5: */
     struct plan_budget budget;
     const char *one_per; /* a label: of the hosts with one value, only one may be out. NULL: none */
+    struct plan_policy policy;
     /* No part of the record, filled by loading for a command: */
     const struct budget_pool *pool; /* NULL outside a lineup */
     const char *frozen_by;          /* a kill switch; NULL: none. Ask plan_is_frozen() */

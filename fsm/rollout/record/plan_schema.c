@@ -103,7 +103,7 @@ static const struct field guard_spec_fields[] = {
         .help = "how long each stage must stay healthy"),
     ROW(plan_guard_spec, despite, FIELD_TEXTS, COUNT(plan_guard_spec, despite_count), .max = 8,
         .omit_empty = true,
-        .help = "findings to override: withdrawn, newer, failures; or the name of a freeze"),
+        .help = "findings to override: withdrawn, newer, failures; policy; or the name of a freeze"),
     ROW(plan_guard_spec, scope_assumed, FIELD_BOOL, .omit_empty = true,
         .help = "refuse the plan if an earlier one has another scope"),
     ROW(plan_guard_spec, has_matchers, FIELD_BOOL, .omit_empty = true,
@@ -122,6 +122,9 @@ static const struct field guard_spec_fields[] = {
         .help = "its artifact.yaml has `compare`, so the canary stage waits for the result"),
     ROW(plan_guard_spec, skip_promote, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
         .help = "a rehearsal: roll back after the canary, without withdrawing the version"),
+    ROW(plan_guard_spec, prove_assumed, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
+        .help = "a policy's default replaces prove_seconds"),
+    ROW(plan_guard_spec, is_pace_capped, FIELD_BOOL, .hidden = true, .level = LEVEL_5),
 };
 const struct schema plan_guard_spec_schema = SCHEMA("guard", struct plan_guard_spec, guard_spec_fields);
 
@@ -380,6 +383,9 @@ static const struct field plan_fields[] = {
     ROW(plan, flags, FIELD_STRUCT, .schema = &plan_flags_schema, .level = LEVEL_4),
     ROW(plan, budget, FIELD_STRUCT, .schema = &plan_budget_schema, .level = LEVEL_5),
     ROW(plan, one_per, FIELD_TEXT, .max = NAME_BYTES_MAX, .level = LEVEL_5),
+    ROW_AS(plan, policy.author, "author", FIELD_NAME, .level = LEVEL_5),
+    ROW_AS(plan, policy.may_override, "may_override", FIELD_BOOL, .level = LEVEL_5),
+    ROW_AS(plan, policy.keeps_to_scope, "keeps_to_scope", FIELD_BOOL, .level = LEVEL_5),
 };
 const struct schema plan_schema = SCHEMA("plan record", struct plan, plan_fields);
 

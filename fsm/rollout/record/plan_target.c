@@ -126,6 +126,22 @@ uint64_t plan_stage_of(const struct plan *plan, const struct candidate *who)
     return PLAN_STAGE_NONE;
 }
 
+bool plan_labels_split(const char *text, struct arena *arena, struct field_pair **labels, size_t *count)
+{
+    *labels = arena_new(arena, PLAN_LABELS_MAX * sizeof **labels);
+    *count = 0;
+    do {
+        const size_t length = strcspn(text, ","), key_bytes = strcspn(text, "=");
+        if (key_bytes == 0 || key_bytes >= length || *count == PLAN_LABELS_MAX)
+            return false;
+        (*labels)[(*count)++] =
+            (struct field_pair){arena_text(arena, text, key_bytes),
+                                arena_text(arena, text + key_bytes + 1, length - key_bytes - 1)};
+        text += length + (text[length] == ',');
+    } while (*text != '\0');
+    return true;
+}
+
 /* --- two plans --- */
 
 static bool reaches(const struct plan *plan, const struct candidate *who)

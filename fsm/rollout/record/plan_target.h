@@ -51,3 +51,5 @@ bool plans_overlap(const struct plan *a, const struct plan *b);
 bool plan_target_contradicts(const struct plan_target *target, const struct field_pair *labels,
                              size_t label_count);
 bool candidate_has_labels(const struct candidate *who, const struct field_pair *labels, size_t label_count);
+/** @return false: the text isn't KEY=VALUE,... */
+bool plan_labels_split(const char *text, struct arena *arena, struct field_pair **labels, size_t *count);

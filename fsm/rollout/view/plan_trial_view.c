@@ -22,6 +22,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/view/policy_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/wanted.h"
@@ -70,6 +71,7 @@ static const struct field trial_fields[] = {
     SHAPE_TIME("start_at", OR_NULL),
     SHAPE_TEXT("created_by"),
     SHAPE_TEXT("reason", OR_NULL),
+    SHAPE_STRUCT("policy", policy_trial_shape, .help = "only if one applies", OR_LEFT_OUT),
     SHAPE_TEXTS("warnings", .help = "what is allowed, but probably a mistake"),
 };
 const struct schema plan_trial_shape = SHAPE("plan trial", trial_fields);
@@ -473,6 +475,7 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
                   schema_to_json(&plan_artifact_schema, &plan->artifact), "stages", stages, "start_at",
                   start[0] != '\0' ? start : NULL, "created_by", plan->created_by, "reason",
                   text_given(plan->reason) ? plan->reason : NULL, "warnings", trial->warnings);
+    json_object_set_new(json, "policy", policy_trial_json(plan));
     return view_shown(trial->view, json, "the trial of plan",
                       text_given(request->plan_id) ? request->plan_id : "");
 }

@@ -1,5 +1,6 @@
 /* What `undo` would take back of an artifact, as readers see it. */
 #include "fsm/rollout/view/undo_view.h"
+#include "fsm/rollout/record/plan_target.h"
 
 #include <jansson.h>
 #include <string.h>
@@ -119,21 +120,6 @@ static json_t *undo_json(struct undo *self, const struct undo_request *request)
     return view_shown(self->reader.view, json, "what undo does to", self->artifact);
 }
 
-static bool split_labels(struct undo *self, const char *text)
-{
-    self->labels = arena_new(self->arena, PLAN_LABELS_MAX * sizeof *self->labels);
-    do {
-        const size_t length = strcspn(text, ","), key_bytes = strcspn(text, "=");
-        if (key_bytes == 0 || key_bytes >= length || self->label_count == PLAN_LABELS_MAX)
-            return false;
-        self->labels[self->label_count++] =
-            (struct field_pair){arena_text(self->arena, text, key_bytes),
-                                arena_text(self->arena, text + key_bytes + 1, length - key_bytes - 1)};
-        text += length + (text[length] == ',');
-    } while (*text != '\0');
-    return true;
-}
-
 enum error_code view_undo(struct view *self, const char *artifact, const char *version, struct json_t **out,
                           struct error *error)
 {
@@ -149,7 +135,8 @@ enum error_code view_undo_with(struct view *self, const char *artifact, const st
     arena_init(&arena, PLAN_LINEUP_BYTES);
     struct undo undo = {
         .reader = view_reader(self), .arena = &arena, .artifact = artifact, .to = request->to};
-    if (request->labels != NULL && !split_labels(&undo, request->labels)) {
+    if (request->labels != NULL &&
+        !plan_labels_split(request->labels, undo.arena, &undo.labels, &undo.label_count)) {
         arena_done(&arena);
         return error_set(error, ERROR_INVALID, "labels: give up to %u of KEY=VALUE, with commas between them",
                          PLAN_LABELS_MAX);

@@ -66,6 +66,8 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
                                            .has = stage_has(plan, i, &who)};
         wanted_stage_add(&seen, &stage);
     }
+    if (plan->policy.keeps_to_scope && !seen.may_have)
+        seen.previous_version = NULL;
     return seen;
 }
 

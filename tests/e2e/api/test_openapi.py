@@ -642,6 +642,10 @@ def use_staged_flags_and_pins(judge):
     ask("POST", "/v1/flags/limit/undo", reason, 200)
     ask("PUT", "/v1/hosts/edge-1/pins/shop", reason, 200)
     ask("DELETE", "/v1/hosts/edge-1/pins/shop", reason, 200)
+    ask("PUT", "/v1/policies/shop", {"required": True, "guard": {"prove_seconds": 60}, **reason}, 200)
+    ask("GET", "/v1/policies", status=200)
+    ask("GET", "/v1/artifacts/shop/policy?labels=env=prod", status=200)
+    ask("DELETE", "/v1/policies/shop", reason, 200)
 
 
 def use_drills(judge):

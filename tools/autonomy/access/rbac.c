@@ -57,16 +57,15 @@ static enum cli_exit run_rbac_assign(struct cli *cli)
     return change(cli, "PUT");
 }
 
-static const struct flag with_role[] = {
-    {.name = "role",
-     .type = FLAG_CHOICE,
-     .required = true,
-     .value = "ROLE",
-     .choices =
-         "viewer|operator|approver|auditor|agent|admin|client|responder|alertmanager|scraper|blocked|backup",
-     .help = "the role; docs/security.md says what each permits"},
-    REASON_ROW(true),
-    {0}};
+static const struct flag with_role[] = {{.name = "role",
+                                         .type = FLAG_CHOICE,
+                                         .required = true,
+                                         .value = "ROLE",
+                                         .choices = "viewer|operator|approver|auditor|agent|admin|client|"
+                                                    "responder|alertmanager|scraper|blocked|backup|overrider",
+                                         .help = "the role; docs/security.md says what each permits"},
+                                        REASON_ROW(true),
+                                        {0}};
 
 static const struct command rbac_assign_row = {
     .path = "rbac assign",

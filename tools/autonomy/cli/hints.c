@@ -52,6 +52,7 @@ static const struct {
     {"monitor_not_found", "list the monitors: autonomy monitor list"},
     {"alert_target_not_found", "list them: autonomy alerts targets list"},
     {"alert_rule_not_found", "list them: autonomy alerts rules list"},
+    {"policy_not_found", "list them: autonomy artifact policy list"},
     {"monitor_phase", "see what it does: autonomy monitor describe {plan-id}"},
     {"not_orchestrated", "see the manual steps: autonomy rollback preview --target {target}"},
     {"flag_not_found", "list the flags: autonomy flags list"},

@@ -15,3 +15,6 @@
 enum cli_exit plan_file_read(struct cli *cli, struct document *file) MUST_USE;
 /** Checks it once flags have been added. The server uses the same table, but knows no line numbers. */
 enum cli_exit plan_file_check(struct cli *cli, const struct document *file) MUST_USE;
+/** The same for a file with only some settings of a plan. */
+enum cli_exit plan_file_read_as(struct cli *cli, const struct schema *schema, struct document *file);
+enum cli_exit plan_file_check_as(struct cli *cli, const struct schema *schema, const struct document *file);

@@ -300,6 +300,8 @@ static void print_stages(struct cli *cli, const struct release *self, const json
             fprintf(cli->out, "  %-8s %s\n", member_text(cli, item, "stage_id"),
                     member_text(cli, item, "covers"));
     }
+    json_array_foreach(json_object_get(json_object_get(trial, "policy"), "notes"), i, item)
+        fprintf(cli->out, "%s\n", printable(cli, json_string_value(item)));
     json_array_foreach(json_object_get(trial, "warnings"), i, item)
         fprintf(cli->out, "warning: %s\n", printable(cli, json_string_value(item)));
     release_print_prometheus(cli, json_object_get(trial, "prometheus"));
@@ -382,14 +384,30 @@ static json_t *build_plan(struct cli *cli, const struct release *self)
     return plan;
 }
 
+/* Only a cluster with policies knows prove_assumed, so the first trial goes without it. */
+static enum cli_exit try_plan(struct cli *cli, const json_t *plan, bool is_prove_given, json_t **trial)
+{
+    const char *path = "/v1/rollouts?dry_run=true";
+    const enum cli_exit exit = cli_call(cli, "POST", path, plan, trial);
+    if (is_prove_given || json_object_get(*trial, "policy") == NULL)
+        return exit;
+    json_decref(*trial);
+    *trial = NULL;
+    json_object_set_new(json_object_get(plan, "guard"), "prove_assumed", json_true());
+    return cli_call(cli, "POST", path, plan, trial);
+}
+
 static enum cli_exit create_plan(struct cli *cli, const struct release *self)
 {
     json_t *trial = NULL, *created = NULL;
+    const bool is_prove_given = cli_typed(cli, "prove") ||
+                                json_object_get(json_object_get(self->file.json, "guard"), "prove_seconds");
     const json_t *plan = build_plan(cli, self);
     enum cli_exit exit = plan_file_check(cli, &self->file);
     if (exit == CLI_DONE)
-        exit = cli_call(cli, "POST", "/v1/rollouts?dry_run=true", plan, &trial);
-    const json_t *counters = json_object_get(json_object_get(plan, "guard"), "prometheus");
+        exit = try_plan(cli, plan, is_prove_given, &trial);
+    const json_t *policy = json_object_get(trial, "policy");
+    const json_t *counters = json_object_get(policy ? policy : json_object_get(plan, "guard"), "prometheus");
     json_t *found = NULL;
     if (exit == CLI_DONE && json_is_object(counters))
         exit = cli_call(cli, "POST", "/v1/prometheus/trial", counters, &found);
@@ -498,7 +516,7 @@ static const struct flag with_release[] = {
     {.name = "despite",
      .type = FLAG_WORD,
      .value = "FINDING,...",
-     .help = "override withdrawn, newer, failures, adopted, or the freeze of this name; needs --reason"},
+     .help = "override withdrawn, newer, failures, adopted, policy, or a freeze by name; needs --reason"},
     DRY_RUN_ROW,
     {0}};
 

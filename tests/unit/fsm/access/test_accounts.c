@@ -93,6 +93,25 @@ static void a_renamed_account_cannot_approve_its_own_reset(void **state)
     assert_result(access_run(fixture, "switch.approve_reset", "max@a.test", 3, name), RESULT_OK);
 }
 
+static void a_renamed_account_cannot_approve_its_own_plan(void **state)
+{
+    struct fixture *fixture = *state;
+    const char *stage = "{'plan_id': 'p', 'stage_id': 's'}";
+    access_assign(fixture, "okta:sre", "admin", "");
+    log_in(fixture, "kim@a.test", "u1", 1);
+    assert_result(access_run(fixture, "rollout.create", "kim@a.test", 1,
+                             "{'plan_id': 'p', 'artifact': {'name': 'web', 'version': '1'}, 'publish': true, "
+                             "'stages': [{'stage_id': 's', 'gates': [{'kind': 'manual'}]}]}"), RESULT_CREATED);
+    assert_result(AS_ANN("policy.set", "{'pattern': 'web', 'required': true, 'reason': 'r'}"), RESULT_OK);
+    assert_result(rebind(fixture, "lee@a.test", "u1"), RESULT_OK);
+    assert_result(rebind(fixture, "kim@a.test", "u2"), RESULT_OK);
+    log_in(fixture, "lee@a.test", "u1", 2);
+    assert_refusal(fixture, access_run(fixture, "rollout.gate.approve", "lee@a.test", 2, stage), RESULT_FORBIDDEN,
+                   "lee@a.test created plan p, so policy web requires that another person approves it");
+    log_in(fixture, "max@a.test", "u3", 3);
+    assert_result(access_run(fixture, "rollout.gate.approve", "max@a.test", 3, stage), RESULT_OK);
+}
+
 static void a_removed_issuer_leaves_bindings_but_no_roles(void **state)
 {
     struct fixture *fixture = *state;
@@ -251,6 +270,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_name_and_an_account_stay_together),
         TEST(a_renamed_account_cannot_approve_its_own_reset),
+        TEST(a_renamed_account_cannot_approve_its_own_plan),
         TEST(a_removed_issuer_leaves_bindings_but_no_roles),
         TEST(a_restore_keeps_bindings_and_their_level),
         TEST(a_name_that_matches_no_one_gets_a_warning),

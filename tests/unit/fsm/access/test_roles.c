@@ -96,6 +96,8 @@ static void roles_have_what_they_are_for(void **state)
         {"audit:prune", ""},
         {"ha:drill", ""},
         {"backup:download", "backup"},
+        {"policy:write", ""},
+        {"policy:override", "overrider"},
         {"alerts:hook", "operator alertmanager"},
         {"metrics:read", "viewer operator approver auditor scraper"},
         {"roles:write", ""},
@@ -122,7 +124,7 @@ static void roles_keep_their_numbers(void **state)
 {
     static const char *const names[] = {"viewer",       "operator", "approver", "auditor",
                                         "agent",        "admin",    "client",   "responder",
-                                        "alertmanager", "scraper",  "blocked",  "backup"};
+                                        "alertmanager", "scraper",  "blocked",  "backup", "overrider"};
     (void)state;
     assert_int_equal(ROLE_COUNT, sizeof names / sizeof names[0]);
     for (size_t i = 0; i < ROLE_COUNT; i++)

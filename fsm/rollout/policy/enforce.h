@@ -1,0 +1,52 @@
+/* Holds commands to the policies of their artifact. No rollback, halt, pause or kill switch calls anything here.
+ *
+ * A plan is shaped once, when it is created. It is checked again whenever a person moves it on, so a plan that is older than
+ * a policy gains nothing. Functions that return bool return false after apply_refuse(). */
+#pragma once
+
+#include "fsm/apply.h"
+#include "fsm/rollout/policy/policy.h"
+
+struct host;
+struct host_artifact;
+
+/* --- policy_plan.c --- */
+
+/** Gives a new guarded plan the defaults and minimums, before its stages are made. */
+void policy_shape_plan(struct reader reader, struct plan *plan);
+/** In what the plan's settings fall short of a required policy. @return a sentence in the plan's arena; NULL: in nothing */
+const char *policy_find_shortfall(struct reader reader, const struct plan *plan);
+/** The same, or what the artifact's other plans say against it. */
+const char *policy_find_objection(struct reader reader, const struct plan *plan);
+
+/* --- policy_permit.c --- */
+
+/** For creating and publishing. It writes nothing, so dry runs call it too. */
+bool policy_permit_start(struct apply *apply, struct reader reader, struct plan *plan);
+/** Records the `despite` of a plan that is being published. */
+void policy_record_start(struct apply *apply, const struct plan *plan);
+/** Only agents prove a guarded plan under a required policy. */
+bool policy_permit_report(struct apply *apply, const struct plan *plan);
+
+/* Under a required policy, these need the right to override, and record its use. */
+
+/** @param what  follows "overrode": "the monitor" */
+bool policy_permit_override(struct apply *apply, const struct plan *plan, const char *what,
+                            const char *reason);
+/** For passing the current stage without its gates. */
+bool policy_permit_skip(struct apply *apply, const struct plan *plan, const char *reason);
+/** Moving a plan on is an override if there is an objection to it. */
+bool policy_permit_progress(struct apply *apply, const struct plan *plan, const char *reason);
+/** The same for an approval, which the plan's author can never give. */
+bool policy_permit_approval(struct apply *apply, const struct plan *plan, const char *reason);
+/** Ending or replacing a pin is an override. So is pinning a host on trial, because another one would take its place. */
+bool policy_permit_pin(struct apply *apply, const struct host *host, const struct host_artifact *row,
+                       bool pins, const char *reason);
+/** Removing a host has both effects, for all its artifacts. */
+bool policy_permit_removal(struct apply *apply, const struct host *host, const char *reason);
+/** For a restart that ignores one_per. */
+bool policy_permit_restart(struct apply *apply, const char *artifact, const struct plan_target *scope,
+                           const char *reason);
+
+/** The sender's account at an issuer. @return NULL: there is none, or the cluster is below level 5 */
+const char *policy_find_account(struct apply *apply, struct reader reader);

@@ -1,0 +1,238 @@
+/* Decides who may override under a required policy, and records each override. */
+#include <string.h>
+
+#include "base/person.h"
+#include "fsm/access/roles.h"
+#include "fsm/commands.h"
+#include "fsm/fleet/host.h"
+#include "fsm/rollout/policy/enforce.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
+
+struct override {
+    const char *policy; /* the name of a required one; NULL: none applies */
+    const char *what, *resource_type, *resource, *reason;
+};
+
+/* Until responders are named, any token may break glass, and a limited role is all that marks a pipeline's token. */
+static bool may_override(struct apply *apply, struct reader reader)
+{
+    struct rights rights;
+    if (!rights_read(reader, apply->arena, apply->principal, apply->credential, &rights))
+        return false;
+    return roles_have(rights.roles, PERMISSION_OVERRIDE) ||
+           (break_glass_holds(reader, apply->arena, apply->principal) && !break_glass_excludes(&rights) &&
+            (rights.assigned & ROLE_BIT(ROLE_RESPONDER) || (rights.limited == 0 && !rights.session)));
+}
+
+static bool check_right(struct apply *apply, struct reader reader, const struct override *self)
+{
+    if (self->policy == NULL || may_override(apply, reader))
+        return true;
+    apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_ACCESS_DENIED, "override", "permission", PERMISSION_OVERRIDE,
+                  self->reason);
+    apply_refuse_with(apply, RESULT_FORBIDDEN, "policy", self->policy,
+                      "%s may not override %s: under policy %s, that takes an admin, the role overrider, or "
+                      "a responder's break-glass",
+                      apply->principal, self->what, self->policy);
+    return false;
+}
+
+static void record_override(struct apply *apply, const struct override *self)
+{
+    struct field_pair fields[] = {
+        {"overridden", arena_text(apply->arena, self->what, utf8_fit(self->what, AUDIT_VALUE_BYTES_MAX))},
+        {"policy", self->policy}};
+    const uint64_t answered_seq = apply->audit_seq; /* the answer names the command's own record */
+    apply_record(apply, &(struct audit_record){.category = AUDIT_ROLLOUT,
+                                               .event_name = EVENT_POLICY_OVERRIDDEN,
+                                               .action = "override",
+                                               .reason = self->reason,
+                                               .resource_type = self->resource_type,
+                                               .resource = self->resource,
+                                               .fields = fields,
+                                               .field_count = 2});
+    apply->audit_seq = answered_seq;
+}
+
+static bool permit_override(struct apply *apply, const struct override *self)
+{
+    if (!check_right(apply, apply_reader(apply), self))
+        return false;
+    if (self->policy != NULL)
+        record_override(apply, self);
+    return true;
+}
+
+/* Frees the rules. @return the name of a required policy; NULL: there is none */
+static const char *take_required(struct policy_rules *rules, struct arena *arena)
+{
+    const char *name = rules->required != NULL ? arena_printf(arena, "%s", rules->required->name) : NULL;
+    policy_rules_done(rules);
+    return name;
+}
+
+/* --- plans --- */
+
+static const char *find_required(struct apply *apply, const struct plan *plan)
+{
+    struct policy_rules rules;
+    policy_rules_init(&rules, apply_reader(apply), plan);
+    return take_required(&rules, apply->arena);
+}
+
+static struct override describe_despite(const struct plan *plan, const char *policy)
+{
+    const char *names = "";
+    for (size_t i = 0; i < plan->guard.spec.despite_count; i++)
+        names = arena_printf(plan->arena, "%s%s%s", names, i > 0 ? "," : "", plan->guard.spec.despite[i]);
+    return (struct override){*names != '\0' ? policy : NULL, names, "rollout_plan", plan->plan_id,
+                             plan->reason};
+}
+
+bool policy_permit_start(struct apply *apply, struct reader reader, struct plan *plan)
+{
+    struct policy_rules rules;
+    policy_rules_init(&rules, reader, plan);
+    plan->policy.keeps_to_scope = rules.is_required_somewhere;
+    const struct override despite = describe_despite(plan, take_required(&rules, apply->arena));
+    if (!check_right(apply, reader, &despite))
+        return false;
+    plan->policy.may_override = despite.policy != NULL;
+    const char *objection = policy_find_objection(reader, plan);
+    if (objection != NULL)
+        apply_refuse(apply, RESULT_NEEDS_OVERRIDE, "%s. %s", objection,
+                     plan_is_guarded(plan) && !plan->stored.there
+                         ? "To release it anyway, add --despite " POLICY_DESPITE
+                         : "Create a new plan with `autonomy release`");
+    return objection == NULL;
+}
+
+void policy_record_start(struct apply *apply, const struct plan *plan)
+{
+    const struct override despite =
+        describe_despite(plan, plan->policy.may_override ? find_required(apply, plan) : NULL);
+    if (despite.policy != NULL)
+        record_override(apply, &despite);
+}
+
+bool policy_permit_report(struct apply *apply, const struct plan *plan)
+{
+    const char *policy = plan_is_guarded(plan) ? find_required(apply, plan) : NULL;
+    if (policy != NULL)
+        apply_refuse(apply, RESULT_NODE_STATE, "plan \"%s\" is under policy %s, so only agents report to it",
+                     plan->plan_id, policy);
+    return policy == NULL;
+}
+
+bool policy_permit_override(struct apply *apply, const struct plan *plan, const char *what,
+                            const char *reason)
+{
+    return permit_override(
+        apply, &(struct override){find_required(apply, plan), what, "rollout_plan", plan->plan_id, reason});
+}
+
+bool policy_permit_skip(struct apply *apply, const struct plan *plan, const char *reason)
+{
+    const char *stage_id = plan->stages[plan->current].spec.stage_id;
+    return policy_permit_override(apply, plan, arena_printf(apply->arena, "the gates of stage %s", stage_id),
+                                  reason);
+}
+
+bool policy_permit_progress(struct apply *apply, const struct plan *plan, const char *reason)
+{
+    const char *objection =
+        plan_phase_terminal(plan->phase) ? NULL : policy_find_objection(apply_reader(apply), plan);
+    return objection == NULL ||
+           policy_permit_override(apply, plan, arena_printf(apply->arena, "an objection (%s)", objection),
+                                  reason);
+}
+
+const char *policy_find_account(struct apply *apply, struct reader reader)
+{
+    return apply->level < LEVEL_5 ? NULL
+                                  : rooms.access.identify_account(reader, apply->arena, apply->principal);
+}
+
+/* The author may have been renamed since. A plan from before level 5 has only the name. */
+static bool is_author(struct apply *apply, const struct plan *plan)
+{
+    const struct reader reader = apply_reader(apply);
+    const char *sender = policy_find_account(apply, reader), *author = plan->policy.author;
+    if (author == NULL)
+        author = rooms.access.identify_account(reader, apply->arena, plan->created_by);
+    return person_is_same(plan->created_by, apply->principal) ||
+           (sender != NULL && author != NULL && strcmp(sender, author) == 0);
+}
+
+bool policy_permit_approval(struct apply *apply, const struct plan *plan, const char *reason)
+{
+    const char *policy = find_required(apply, plan);
+    if (policy == NULL || !is_author(apply, plan))
+        return policy_permit_progress(apply, plan, reason);
+    apply_refuse_with(apply, RESULT_FORBIDDEN, "policy", policy,
+                      "%s created plan %s, so policy %s requires that another person approves it",
+                      apply->principal, plan->plan_id, policy);
+    return false;
+}
+
+/* --- hosts --- */
+
+static bool permit_unpinning(struct apply *apply, const struct host *host, const struct host_artifact *row,
+                             const char *reason)
+{
+    const struct candidate who = {.labels = host->labels, .label_count = host->label_count};
+    struct policy_rules rules;
+    if (row->pin == NULL)
+        return true;
+    struct override pin = {NULL, arena_printf(apply->arena, "the pin of %s by %s", row->told.name, row->pin),
+                           "host", host->host_id, reason};
+    policy_rules_init_scope(&rules, apply_reader(apply), row->told.name, &(struct plan_target){0});
+    for (const struct policy *one = rules.first; one != NULL; one = one->next)
+        if (one->required && candidate_has_labels(&who, one->labels, one->label_count))
+            pin.policy = one->name;
+    const bool is_permitted = permit_override(apply, &pin);
+    policy_rules_done(&rules);
+    return is_permitted;
+}
+
+static bool permit_leaving(struct apply *apply, const struct host *host, const struct host_artifact *row,
+                           const char *reason)
+{
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    const bool is_on_trial = apply->level >= LEVEL_5 && row->pin == NULL && row->plan_id != NULL &&
+                             plan_read_alone(apply_reader(apply), row->plan_id, &arena, &plan) &&
+                             !plan_phase_terminal(plan.phase);
+    const bool is_permitted =
+        !is_on_trial ||
+        policy_permit_override(apply, &plan, arena_printf(&arena, "the trial on %s", host->host_id), reason);
+    arena_done(&arena);
+    return is_permitted;
+}
+
+bool policy_permit_pin(struct apply *apply, const struct host *host, const struct host_artifact *row,
+                       bool pins, const char *reason)
+{
+    return permit_unpinning(apply, host, row, reason) && (!pins || permit_leaving(apply, host, row, reason));
+}
+
+bool policy_permit_removal(struct apply *apply, const struct host *host, const char *reason)
+{
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (!policy_permit_pin(apply, host, &host->artifacts[i], true, reason))
+            return false;
+    return true;
+}
+
+bool policy_permit_restart(struct apply *apply, const char *artifact, const struct plan_target *scope,
+                           const char *reason)
+{
+    struct policy_rules rules;
+    policy_rules_init_scope(&rules, apply_reader(apply), artifact, scope);
+    return permit_override(apply, &(struct override){take_required(&rules, apply->arena), "one_per",
+                                                     "artifact", artifact, reason});
+}

@@ -1,0 +1,228 @@
+/* Shapes a new plan by its policies, and finds their objections to any plan. */
+#include <string.h>
+
+#include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/policy/enforce.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
+
+static bool ignores_policies(const struct plan_guard_spec *spec)
+{
+    for (size_t i = 0; i < spec->despite_count; i++)
+        if (strcmp(spec->despite[i], POLICY_DESPITE) == 0)
+            return true;
+    return false;
+}
+
+/* --- settings --- */
+
+/* @return NULL: the setting meets its minimum */
+static const char *say_minimum(const struct policy_rules *rules, const struct policy_settings *settings,
+                               enum policy_setting setting, struct arena *arena)
+{
+    const struct policy *least = rules->minimums[setting];
+    if (least == NULL || !policy_setting_falls_short(settings, &least->settings, setting) ||
+        (setting == POLICY_TENTH && settings->guard.max_parallel <= 1))
+        return NULL;
+    return arena_printf(arena, "policy %s requires %s: %s", (least->required ? least : rules->required)->name,
+                        policy_setting_names[setting], policy_setting_say(&least->settings, setting, arena));
+}
+
+/* @return a note for the author; NULL: there is nothing to say */
+static const char *shape_setting(const struct policy_rules *rules, const struct policy_settings *given,
+                                 enum policy_setting setting, struct arena *arena,
+                                 struct policy_settings *shaped)
+{
+    const struct policy *usual = rules->defaults[setting];
+    if (usual != NULL && !policy_setting_is_given(given, setting)) {
+        policy_setting_copy(&usual->settings, setting, arena, shaped);
+        return usual == &policy_built_in
+                   ? NULL
+                   : arena_printf(arena, "policy %s sets %s: %s", usual->name, policy_setting_names[setting],
+                                  policy_setting_say(shaped, setting, arena));
+    }
+    const char *minimum = say_minimum(rules, given, setting, arena);
+    if (minimum != NULL)
+        policy_setting_copy(&rules->minimums[setting]->settings, setting, arena, shaped);
+    return minimum;
+}
+
+static void shape_guard(const struct policy_rules *rules, struct plan *plan, struct plan_guard_spec *spec)
+{
+    struct policy_settings given = {*spec, plan->monitor.settings, plan->one_per}, shaped = given;
+    if (spec->prove_assumed)
+        given.guard.prove_seconds = 0;
+    plan->policy.notes = arena_new(plan->arena, POLICY_SETTINGS * sizeof *plan->policy.notes);
+    for (enum policy_setting i = 0; i < POLICY_SETTINGS; i++) {
+        const char *note = shape_setting(rules, &given, i, plan->arena, &shaped);
+        if (note != NULL)
+            plan->policy.notes[plan->policy.note_count++] = note;
+    }
+    *spec = shaped.guard;
+    if (spec->early_percent > spec->quarter_percent) /* they may come from different policies */
+        spec->early_percent = spec->quarter_percent;
+    plan->monitor.settings = shaped.monitor;
+    plan->one_per = shaped.one_per;
+}
+
+void policy_shape_plan(struct reader reader, struct plan *plan)
+{
+    struct plan_guard_spec *spec = &plan->guard.spec;
+    struct policy_rules rules;
+    policy_rules_init(&rules, reader, plan);
+    if (rules.first != NULL && !ignores_policies(spec))
+        shape_guard(&rules, plan, spec);
+    spec->prove_assumed = false;
+    policy_rules_done(&rules);
+}
+
+static bool is_removal(const struct plan *plan)
+{
+    return strcmp(plan->artifact.version, HOST_NO_VERSION) == 0;
+}
+
+static const char *find_shortfall(const struct policy_rules *rules, const struct plan *plan)
+{
+    struct policy_settings settings = {plan->guard.spec, plan->monitor.settings, plan->one_per};
+    const char *name = rules->required->name, *minimum = NULL;
+    if (!plan_is_guarded(plan))
+        return arena_printf(
+            plan->arena, "policy %s allows only guarded releases, and this plan may reach its hosts", name);
+    if (settings.guard.despite_count > 0 && !plan->policy.may_override)
+        return arena_printf(plan->arena, "this plan's --despite is older than policy %s", name);
+    if (ignores_policies(&settings.guard))
+        return NULL;
+    if (rules->conflict != NULL)
+        return arena_printf(plan->arena, "%s, so their hosts need separate releases", rules->conflict);
+    if (plan->artifact.sha256.bytes == 0 && !is_removal(plan))
+        return arena_printf(plan->arena,
+                            "policy %s requires a sha256, so that all hosts get the canary's file", name);
+    settings.monitor.error_rate_bps = plan->guard.score.ceiling_bps;
+    settings.guard.early_percent = guard_quota(&plan->guard.spec, 100, 1);
+    settings.guard.quarter_percent = guard_quota(&plan->guard.spec, 100, 2);
+    for (enum policy_setting i = 0; i < POLICY_SETTINGS && minimum == NULL; i++)
+        minimum = say_minimum(rules, &settings, i, plan->arena);
+    return minimum;
+}
+
+const char *policy_find_shortfall(struct reader reader, const struct plan *plan)
+{
+    struct policy_rules rules;
+    policy_rules_init(&rules, reader, plan);
+    const char *shortfall = rules.required != NULL ? find_shortfall(&rules, plan) : NULL;
+    policy_rules_done(&rules);
+    return shortfall;
+}
+
+/* --- other plans of the same file --- */
+
+static bool has_same_file(const struct plan *a, const struct plan *b)
+{
+    return a->artifact.sha256.bytes != 0 && span_equal(a->artifact.sha256, b->artifact.sha256);
+}
+
+/* @param count  of the other started plans with this file or version, the newest first */
+static const struct plan *read_siblings(struct reader reader, const struct plan *plan, struct arena *arena,
+                                        size_t *count)
+{
+    const char *plan_ids[PLAN_STARTED_MAX];
+    const uint32_t started = plan_started(reader, plan->artifact.name, arena, PLAN_STARTED_MAX, plan_ids);
+    struct plan *all = arena_new(arena, (started + 1) * sizeof *all), *next = all;
+    for (uint32_t i = 0; i < started && plan_read_alone(reader, plan_ids[i], arena, next); i++)
+        next += strcmp(next->plan_id, plan->plan_id) != 0 &&
+                (has_same_file(plan, next) || strcmp(next->artifact.version, plan->artifact.version) == 0);
+    *count = (size_t)(next - all);
+    return all;
+}
+
+/* Each plan has a canary of its own, so many plans would take an unproven version to many hosts. */
+static const char *find_other_canary(const struct policy *policy, const struct plan *plan,
+                                     const struct plan *siblings, size_t count)
+{
+    if (!policy->required || guard_count_reached(plan) > 0)
+        return NULL;
+    for (const struct plan *other = siblings; other < siblings + count; other++) {
+        const uint64_t hosts = plan_exposed(other) + plan_sum(other, NODE_OFFERED);
+        if (plan_is_guarded(other) && other->current == 0 && policy_reaches_plan(policy, other) &&
+            (other->phase == PLAN_ACTIVE || hosts > 0))
+            return arena_printf(
+                plan->arena, "policy %s allows one canary for a version, and that of plan %s hasn't passed",
+                policy->name, other->plan_id);
+    }
+    return NULL;
+}
+
+/* The plan's own scope with the labels of `after`: env=prod,role=web becomes env=staging,role=web. */
+static struct plan_target find_earlier_scope(const struct policy *policy, const struct plan_target *scope,
+                                             struct arena *arena)
+{
+    struct plan_target earlier = {.label_count = policy->after_count};
+    earlier.labels = arena_new(arena, (policy->after_count + scope->label_count) * sizeof *earlier.labels);
+    memcpy(earlier.labels, policy->after, policy->after_count * sizeof *earlier.labels);
+    for (size_t i = 0; i < scope->label_count; i++)
+        if (!plan_target_contradicts(&earlier, &scope->labels[i], 1))
+            earlier.labels[earlier.label_count++] = scope->labels[i];
+    return earlier;
+}
+
+/* A plan also completes if it has no gates, or if all its stages are skipped. */
+static bool has_proven_itself(const struct plan *plan)
+{
+    for (size_t i = 0; plan_is_guarded(plan) && plan->phase == PLAN_COMPLETED && i < plan->stage_count; i++)
+        if (plan->stages[i].phase == STAGE_PROMOTED && !plan->stages[i].forced)
+            return true;
+    return false;
+}
+
+static const char *find_unmet_after(const struct policy *policy, const struct plan *plan,
+                                    const struct plan *siblings, size_t count, struct arena *arena)
+{
+    const struct plan_target *scope = &plan->stages[0].spec.target;
+    const struct candidate any_host = {.labels = scope->labels, .label_count = scope->label_count};
+    if (is_removal(plan) || candidate_has_labels(&any_host, policy->after, policy->after_count))
+        return NULL;
+    struct plan_stage stage = {.spec.target = find_earlier_scope(policy, scope, arena)};
+    const struct plan earlier = {.stages = &stage, .stage_count = 1};
+    const char *rolled_back = NULL;
+    for (const struct plan *other = siblings; other < siblings + count && rolled_back == NULL; other++) {
+        if (!has_same_file(plan, other) || other->guard.spec.skip_promote || !plans_overlap(other, &earlier))
+            continue;
+        if (has_proven_itself(other) && plan_covers(other, &earlier))
+            return NULL;
+        if (other->phase == PLAN_ROLLED_BACK)
+            rolled_back = arena_printf(arena, ", where plan %s was rolled back", other->plan_id);
+    }
+    return arena_printf(plan->arena, "policy %s requires that this file first completes a release to %s%s",
+                        policy->name, policy_say_labels(policy->after, policy->after_count, arena),
+                        rolled_back != NULL ? rolled_back : "");
+}
+
+static const char *compare_with_siblings(struct reader reader, const struct policy_rules *rules,
+                                         const struct plan *plan)
+{
+    const char *objection = NULL;
+    struct arena arena;
+    size_t count;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    const struct plan *siblings = read_siblings(reader, plan, &arena, &count);
+    for (const struct policy *one = rules->first; one != NULL && objection == NULL; one = one->next) {
+        objection = find_unmet_after(one, plan, siblings, count, &arena);
+        if (objection == NULL)
+            objection = find_other_canary(one, plan, siblings, count);
+    }
+    arena_done(&arena);
+    return objection;
+}
+
+const char *policy_find_objection(struct reader reader, const struct plan *plan)
+{
+    struct policy_rules rules;
+    policy_rules_init(&rules, reader, plan);
+    const char *objection = rules.required != NULL ? find_shortfall(&rules, plan) : NULL;
+    if (objection == NULL && rules.first != NULL && plan_is_guarded(plan) &&
+        !ignores_policies(&plan->guard.spec))
+        objection = compare_with_siblings(reader, &rules, plan);
+    policy_rules_done(&rules);
+    return objection;
+}

@@ -115,14 +115,14 @@ const char *policy_find_shortfall(struct reader reader, const struct plan *plan)
     return shortfall;
 }
 
-/* --- other plans of the same file --- */
+/* --- the artifact's other plans --- */
 
 static bool has_same_file(const struct plan *a, const struct plan *b)
 {
     return a->artifact.sha256.bytes != 0 && span_equal(a->artifact.sha256, b->artifact.sha256);
 }
 
-/* @param count  of the other started plans with this file or version, the newest first */
+/* @param count  of the artifact's other started plans, the newest first */
 static const struct plan *read_siblings(struct reader reader, const struct plan *plan, struct arena *arena,
                                         size_t *count)
 {
@@ -130,25 +130,40 @@ static const struct plan *read_siblings(struct reader reader, const struct plan 
     const uint32_t started = plan_started(reader, plan->artifact.name, arena, PLAN_STARTED_MAX, plan_ids);
     struct plan *all = arena_new(arena, (started + 1) * sizeof *all), *next = all;
     for (uint32_t i = 0; i < started && plan_read_alone(reader, plan_ids[i], arena, next); i++)
-        next += strcmp(next->plan_id, plan->plan_id) != 0 &&
-                (has_same_file(plan, next) || strcmp(next->artifact.version, plan->artifact.version) == 0);
+        next += strcmp(next->plan_id, plan->plan_id) != 0;
     *count = (size_t)(next - all);
     return all;
 }
 
-/* Each plan has a canary of its own, so many plans would take an unproven version to many hosts. */
+/* A withdrawn plan never holds its fix up. One that was rolled back with policy keep counts while hosts run it.
+ * @return what it has yet to pass; NULL: nothing */
+static const char *find_open_trial(const struct plan *plan, const struct policy *policy)
+{
+    if (!plan_is_guarded(plan) || plan->guard.has_completed || plan->superseded_by != NULL ||
+        plan_is_withdrawn(plan) ||
+        (plan->phase != PLAN_ACTIVE && plan_exposed(plan) + plan_sum(plan, NODE_OFFERED) == 0))
+        return NULL;
+    if (plan->current == 0)
+        return "its canary stage";
+    for (uint32_t i = (uint32_t)plan->current; i < GUARD_STAGES && i < plan->stage_count; i++)
+        if (policy_setting_is_given(&policy->settings, POLICY_APPROVAL + i) && !plan->stages[i].approved)
+            return "its approvals";
+    return NULL;
+}
+
+/* Each plan has a canary of its own, so a plan for each host would change them all at once. */
 static const char *find_other_canary(const struct policy *policy, const struct plan *plan,
                                      const struct plan *siblings, size_t count)
 {
     if (!policy->required || guard_count_reached(plan) > 0)
         return NULL;
     for (const struct plan *other = siblings; other < siblings + count; other++) {
-        const uint64_t hosts = plan_exposed(other) + plan_sum(other, NODE_OFFERED);
-        if (plan_is_guarded(other) && other->current == 0 && policy_reaches_plan(policy, other) &&
-            (other->phase == PLAN_ACTIVE || hosts > 0))
+        const char *trial = find_open_trial(other, policy);
+        if (trial != NULL && policy_reaches_plan(policy, other))
             return arena_printf(
-                plan->arena, "policy %s allows one canary for a version, and that of plan %s hasn't passed",
-                policy->name, other->plan_id);
+                plan->arena,
+                "policy %s allows one canary at a time: plan %s must first pass %s, or be rolled back",
+                policy->name, other->plan_id, trial);
     }
     return NULL;
 }

@@ -74,6 +74,7 @@ def list_attempts(two, three, other):
         ("create_rollout", {}, plan_of(three, "3", guard={**guard, "despite": ["DISABLE_NEW"]}), "may not override DISABLE_NEW"),
         ("create_rollout", {}, plan_of(three, "3", guard=guard, artifact={"name": "rules", "version": "3"}), "requires a sha256"),
         ("create_rollout", {}, plan_of(two, "2", {"labels": {"id": other}}, guard=guard), "one canary"),
+        ("create_rollout", {}, plan_of(three, "3", guard=guard), "one canary"),
         ("publish_rollout", {"plan_id": "ordinary"}, {}, "only guarded releases"),
         ("publish_rollout", {"plan_id": "hasty"}, {}, "requires prove_seconds"),
         ("publish_rollout", {"plan_id": "exempt"}, {}, "may not override policy"),
@@ -119,11 +120,11 @@ def test_no_route_takes_a_second_host_past_the_canary():
         one, two, three = (pack_rules(hosts[0], version) for version in "123")
         release(cluster, one)
         run(cluster, "fleet", "pin", "web-2", "rules")
-        for plan_id, guard in ("ordinary", None), ("hasty", {"prove_seconds": 1}), ("exempt", {"prove_seconds": 1, "despite": ["policy"]}):
-            send("create_rollout", {}, plan_of(three, "3", plan_id=plan_id, publish=False, guard=guard), 201)
         stages = [{"target": {"nodes": ["absent"]}, "gates": [{"kind": "manual"}]}, {}]
         send("create_rollout", {}, plan_of(pack_rules(hosts[0], "4"), "4", plan_id="paused", stages=stages), 201)
         send("pause_rollout", {"plan_id": "paused"}, {}, 200)
+        for plan_id, guard in ("ordinary", None), ("hasty", {"prove_seconds": 1}), ("exempt", {"prove_seconds": 1, "despite": ["policy"]}):
+            send("create_rollout", {}, plan_of(two, "2", plan_id=plan_id, publish=False, guard=guard), 201)
         assert "pause them: paused." in set_policy(cluster, "rul*", "--labels", "env=prod", "--required", "--prove", "1h")
         hurry = {"prove_seconds": 1, "early_percent": 100, "quarter_percent": 100, "max_parallel": 100}
         send("create_rollout", {}, plan_of(two, "2", plan_id="p2", guard=hurry), 201)
@@ -188,13 +189,15 @@ def test_production_comes_after_staging_and_a_second_person():
     with fleet_of("staging", "prod") as (cluster, hosts):
         one, two, three = (pack_rules(hosts[0], version) for version in "123")
         staging, prod = ("--labels", "env=staging"), ("--labels", "env=prod")
-        set_policy(cluster, "rules", *prod, "--required", *write_plan(cluster, "after: env=staging\nguard: {prove_seconds: 1, approve_after: [canary]}"))
+        file = write_plan(cluster, "after: env=staging\nguard: {prove_seconds: 1, approve_after: [early]}")
+        set_policy(cluster, "rules", *prod, "--required", *file)
         assert "first completes a release to env=staging" in release(cluster, one, *prod, code=1)
         release(cluster, one, *staging)
         assert "first completes" in release(cluster, pack_rules(hosts[1], "1", b"other bytes"), *prod, code=1)
         release(cluster, one, *prod, code=11)
-        assert "another person" in run(cluster, "rollout", "approve", "rules-1-2", "canary", code=4)
-        run_as(cluster, LEAD, "rollout", "approve", "rules-1-2", "canary")
+        assert "first pass its approvals" in release(cluster, one, "--labels", "env=prod,id=web-1", code=1)
+        assert "another person" in run(cluster, "rollout", "approve", "rules-1-2", "early", code=4)
+        run_as(cluster, LEAD, "rollout", "approve", "rules-1-2", "early")
         release(cluster, one, *prod, "--wait")
         release(cluster, two, *staging)
         run(cluster, "rollout", "undo", "rules", "--version", "2", "--wait")

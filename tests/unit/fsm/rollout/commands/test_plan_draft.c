@@ -1,6 +1,7 @@
 /* Drafts: trying a plan before it is there, and deleting one. */
 #include "support/fleet_fixture.h"
 
+#include "base/clock.h"
 #include "fsm/rollout/view/view.h"
 
 /* What a trial of this body answers, as text: the description, or "code: sentence" of a refusal. Nothing may
@@ -176,12 +177,31 @@ static void only_drafts_can_be_deleted(void **state)
     assert_non_null(strstr(fixture_text(fixture, answer, "detail"), "is rolled_back and stays on record"));
 }
 
+static void scheduled_plan_obeys_a_later_policy(void **state)
+{
+    struct fixture *fixture = *state;
+    char start[TIME_TEXT_BYTES];
+    fixture_found(fixture, FSM_LEVEL);
+    time_format(fixture->log->wall_ms + 5000, start);
+    assert_result(run(fixture, "rollout.create",
+                      HEAD "\"stages\": [{}], \"publish\": true, \"start_at\": \"%s\"}", start),
+                  RESULT_CREATED);
+    assert_result(
+        fixture_run(fixture, "policy.set", "{\"pattern\": \"*\", \"required\": true, \"reason\": \"r\"}"),
+        RESULT_OK);
+    pass_time(fixture, 6000);
+    tick(fixture);
+    assert_string_equal(phase(fixture), "paused");
+    assert_result(verb(fixture, "resume"), RESULT_OK);
+    assert_int_equal(fixture_count(fixture, "policy.overridden", AUDIT_SUCCESS), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         plan_test(trial_tells_what_a_plan_would_do),     plan_test(trial_refuses_what_the_command_would),
         plan_test(deleted_draft_leaves_only_its_record), plan_test(only_drafts_can_be_deleted),
-        plan_test(trial_warns_of_the_real_destination),
+        plan_test(trial_warns_of_the_real_destination),  plan_test(scheduled_plan_obeys_a_later_policy),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -273,7 +273,9 @@ static bool check_set(struct apply *apply, const struct target_set *body, bool i
                               "topics[%zu]: there are no alerts about \"%.64s\"; there are: rollback, "
                               "escalation, kill-switch, quorum, split-brain, break-glass, host, delivery%s",
                               i, body->topics[i],
-                              apply->level >= LEVEL_4   ? ", token, incident, problem, waiting, progress"
+                              apply->level >= LEVEL_5
+                                  ? ", token, incident, policy, problem, waiting, progress"
+                              : apply->level >= LEVEL_4 ? ", token, incident, problem, waiting, progress"
                               : apply->level >= LEVEL_3 ? ", token, incident"
                                                         : "");
     if (!apply_refused(apply) && is_new &&

@@ -38,7 +38,7 @@ static void write_much(struct apply *apply, const void *body)
 }
 
 static const struct command_type commands[] = {
-    {.number = 200,
+    {.number = 250,
      .name = "test.write",
      .schema = &writes_schema,
      .handler = write_much,

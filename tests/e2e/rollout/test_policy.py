@@ -168,7 +168,8 @@ def test_the_strictest_value_counts():
         file = write_plan(cluster, "one_per: env\nguard: {max_parallel: 8, approve_after: [canary]}")
         set_policy(cluster, "*", "--labels", "env=prod", "--required", "--prove", "10m", *file)
         shown = {" ".join(row.values()) for row in read_policy(cluster, "show", "rules")["settings"]}
-        assert shown == {"prove_seconds 10m required *@env=prod", "early_percent 5 required (built in)", "quarter_percent 25 required (built in)",
+        assert shown == {"prove_seconds 10m required *@env=prod", "early_percent 5 required (built in)",
+                         "quarter_percent 25 required (built in)",
                          "max_parallel 8 required *@env=prod", "max_parallel 4 default rules", "error_rate_bps 200 default rules",
                          "approve_after canary required *@env=prod", "one_per env required *@env=prod"}, shown
         assert read_policy(cluster, "show", "rules", "--labels", "env=dev")["required_by"] is None

@@ -52,6 +52,7 @@
  *   'm' "aftercare/" time(8) plan_id     - (ended releases that are still watched)
  *   'm' "latest-change/" artifact        the plan that last completed a change of it, or of a flag that it reads
  *   'm' "freezes"                        struct freezes
+ *   'm' "policy/" name                   struct policy
  *   'm' "staged"                         struct staging; with "/" and a plan_id, its struct staged_flags
  *   'm' "undo/" key                      struct flag_undo
  *   'm' "withdrawn/" key                 digest(8) of the flag's last staged change that was rolled back

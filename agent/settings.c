@@ -79,6 +79,7 @@ static const struct field fields[] = {
     ROW(edge_settings, log, FIELD_ENUM, .names = log_names, .names_count = 2,
         .help = "stderr, or the file `log` in run_dir"),
     ROW(edge_settings, journal, FIELD_BOOL, .help = "what workers print goes to systemd's journal, too"),
+    ROW(edge_settings, confine, FIELD_BOOL, .help = "keep workers away from the agent's files"),
     ROW(edge_settings, metrics, FIELD_TEXT, .max = 255, .help = "HOST:PORT of GET /metrics"),
     ROW(edge_settings, install_roots, FIELD_TEXTS, COUNT_OF(install_root_count), .max = 64,
         .help = "folders below which artifacts may have links"),

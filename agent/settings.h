@@ -57,7 +57,8 @@ struct edge_settings {
     const char *run_dir; /* for pid, log and sockets; a `state_dir` of one's own when nobody says otherwise */
     uint32_t log;        /* enum edge_log */
     bool journal;        /* what workers print goes to systemd's journal, too */
-    const char *metrics; /* HOST:PORT for Prometheus; NULL: nowhere */
+    bool confine;
+    const char *metrics;        /* HOST:PORT for Prometheus; NULL: nowhere */
     const char **install_roots; /* folders below which artifacts may have links */
     size_t install_root_count;
     const char **links_to; /* folders to which links within artifacts may lead */

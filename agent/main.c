@@ -12,6 +12,7 @@
 #include "agent/control/control.h"
 #include "agent/control/metrics.h"
 #include "agent/flags/flags_http.h"
+#include "agent/join/join.h"
 #include "agent/relay/relay.h"
 #include "agent/sync/sync.h"
 #include "agent/worker/group_limits.h"
@@ -36,6 +37,8 @@ static const char usage[] =
     "      run with this configuration\n"
     "  edged --check-config --config FILE\n"
     "      check the configuration\n"
+    "  edged join INVITATION\n"
+    "      make this machine a host of a fleet; see edged join --help\n"
     "  edged --version | --help\n"
     "\n"
     "Example:\n"
@@ -225,6 +228,8 @@ int main(int argc, char **argv)
     logger_open();
     if (argc > 1 && strcmp(argv[1], "keep") == 0)
         return keeper_main(argc - 1, argv + 1);
+    if (argc > 1 && strcmp(argv[1], "join") == 0)
+        return join_main(argc - 1, argv + 1);
     if (argc == 2 && strcmp(argv[1], "release") == 0) { /* the service does it for an agent that was killed */
         group_limits_release();
         return EXIT_CLEAN;

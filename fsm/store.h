@@ -33,6 +33,7 @@
  *   'G' principal                        a break-glass that nobody else has looked at yet
  *   'C' sha256                           whose token or certificate that is
  *   'I' [sha256 sha256]                  a use of an invitation, by the new node's secret; alone: their series
+ *   'I' "hosts/" id                      an invitation for hosts
  *   'L' principal \0 sha256              - (credentials by owner)
  *   'E' room(1) end(8) sha256            - (credentials by end)
  *   'F' notice(8) sha256                 - (credentials by when their end is announced; bit 63: it was)

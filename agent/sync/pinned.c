@@ -17,7 +17,7 @@ static void keep_authority(const struct pinned *pinned, struct span certificate)
     bytes_done(&text);
 }
 
-static void recall_authority(struct pinned *pinned)
+void pinned_recall_authority(struct pinned *pinned)
 {
     struct error error = {0};
     struct bytes text;
@@ -53,7 +53,7 @@ static int check_authority(void *context, char *remote, char *local, int remote_
 
 void pinned_set_trust(struct pinned *pinned, struct http_call *call)
 {
-    recall_authority(pinned);
+    pinned_recall_authority(pinned);
     call->trust = TRUST_KEY;
     call->ca_file = pinned->kept[0] ? pinned->path : NULL;
     call->check = check_authority;

@@ -17,5 +17,7 @@ struct pinned {
     char kept[AUTHORITY_PIN_BYTES]; /* the pin of the authority in the file; "": there is none */
 };
 
+/** Sets `kept`. @param pinned  with `pin` and `path` set */
+void pinned_recall_authority(struct pinned *pinned);
 /** @param pinned  with `pin` and `path` set */
 void pinned_set_trust(struct pinned *pinned, struct http_call *call);

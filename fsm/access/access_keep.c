@@ -5,6 +5,7 @@
  * the same. */
 #include <string.h>
 
+#include "fsm/access/invitation_hosts.h"
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
 #include "fsm/cluster/leadership.h"
@@ -105,6 +106,21 @@ static bool holder_visit(void *context, struct span key, struct span value)
     return is_read && self->meta->level < LEVEL_5;
 }
 
+/** Nor can one that doesn't know invited hosts read their tokens. */
+static bool credential_visit(void *context, struct span key, struct span value)
+{
+    struct keeping *self = context;
+    struct credential credential;
+    struct arena one;
+    (void)key;
+    arena_init(&one, HOLDER_ARENA_BYTES);
+    const bool is_read = view_unpack(self->today, &credential_schema, value, &one, &credential);
+    if (is_read && credential.terms.invitation != NULL)
+        self->meta->level = LEVEL_5;
+    arena_done(&one);
+    return is_read && self->meta->level < LEVEL_5;
+}
+
 /** The state's time goes on from where it is now: what ends at some time of it ends at the same moment. */
 static void replace_access(struct keeping *self)
 {
@@ -125,6 +141,11 @@ static void replace_access(struct keeping *self)
     const struct store_key holders = store_key1('g', span_of(NULL, 0));
     if (self->meta->level < LEVEL_5)
         view_scan(self->today, &holders, false, holder_visit, self);
+    const struct store_key credentials = store_key1('C', span_of(NULL, 0));
+    if (self->meta->level < LEVEL_5 && host_invitations_exist(view_reader(self->today)))
+        self->meta->level = LEVEL_5;
+    if (self->meta->level < LEVEL_5)
+        view_scan(self->today, &credentials, false, credential_visit, self);
     self->meta->role_holder_count = today->role_holder_count;
     self->meta->break_glass_count = today->break_glass_count;
     memcpy(self->meta->authority, today->authority, DIGEST_BYTES);

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "fsm/access/credential.h"
+#include "fsm/access/invitation_hosts.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
 
@@ -21,6 +22,7 @@ static void renew_authority(struct apply *apply, const void *data)
     if (!apply_named(apply, "renewing the authority"))
         return;
     memcpy(store_meta(apply->store)->authority, body->pin.data, DIGEST_BYTES);
+    host_invitations_end(apply); /* they pin the old one */
     apply_record_attempt(apply, NULL, 0);
     value_map(apply_answer(apply), 0);
 }

@@ -109,6 +109,7 @@ uint64_t credential_next_deadline_ms(struct view *view);
 struct proof {
     char principal[PRINCIPAL_BYTES_MAX + 1];
     bool session;     /* its groups count: view_permits() needs its id */
+    bool invited;     /* it has a host's terms, and its role: likewise */
     bool first_use;   /* the node has to propose credential.use */
     uint64_t ends_ms; /* by the wall clock, once it is time for a new one; else 0 */
 };

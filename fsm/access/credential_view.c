@@ -121,6 +121,7 @@ bool view_proves(struct view *self, const uint8_t digest[DIGEST_BYTES], struct p
     const bool proven = credential_find(reader, &arena, span_of(digest, DIGEST_BYTES), &found, &sentence);
     if (proven) {
         *out = (struct proof){.session = found.kind == CREDENTIAL_SESSION,
+                              .invited = found.terms.invitation != NULL,
                               .first_use = found.unused && reader_meta(reader)->level >= LEVEL_3,
                               .ends_ms =
                                   wants_successor(reader, &found) ? credential_end_ms(reader, &found) : 0};

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/schema/shape.h"
+#include "fsm/access/invitation_hosts.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
 
@@ -105,7 +106,7 @@ struct uses {
 static bool list_use(void *context, struct span key, struct span value)
 {
     struct uses *uses = context;
-    if (key.bytes != USE_KEY_BYTES) /* the series */
+    if (key.bytes != USE_KEY_BYTES) /* the series, or an invitation for hosts */
         return true;
     struct listed_use *one = arena_new(uses->arena, sizeof *one);
     if (!reader_unpack(uses->reader, &used_schema, value, uses->arena, &one->used))
@@ -247,6 +248,7 @@ static void end_invitations(struct apply *apply, const void *data)
     const struct uses uses = find_uses(apply_reader(apply), span_of(NULL, 0), apply->arena);
     for (const struct listed_use *one = uses.first; one; one = one->next)
         store_delete(apply->store, &one->key);
+    host_invitations_end(apply);
     store_put_record(apply->store, &key, &series_schema, &series);
     apply_record_attempt(apply, NULL, 0);
     struct bytes *answer = apply_answer(apply);

@@ -151,6 +151,8 @@ struct rights rights_of(struct reader reader, struct arena *arena, const char *p
     }
     self.holders = arena_new(arena, (1 + group_count) * sizeof *self.holders);
     add_holder(reader, arena, principal, &self);
+    if (proof != NULL && proof->terms.invitation != NULL)
+        self.roles |= AGENT;
     for (size_t i = 0; i < group_count; i++)
         if (strcmp(proof->groups[i], principal) != 0) /* a job's name matches itself */
             add_holder(reader, arena, proof->groups[i], &self);

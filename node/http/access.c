@@ -165,7 +165,15 @@ static bool is_sure(struct request *request, const struct error *against)
     return false;
 }
 
-/** Finds out whose token or certificate that is. @return is it a session? */
+static bool take_terms(struct request *request, struct view *view, const uint8_t digest[DIGEST_BYTES])
+{
+    struct credential *token = arena_new(&request->arena, sizeof *token);
+    const char *why;
+    request->terms = &token->terms;
+    return credential_find(view_reader(view), &request->arena, span_of(digest, DIGEST_BYTES), token, &why);
+}
+
+/** Finds out whose token or certificate that is. @return does it bring roles of its own? */
 static bool take_credential(struct request *request, struct view *view, const uint8_t digest[DIGEST_BYTES])
 {
     char end[TIME_TEXT_BYTES];
@@ -190,7 +198,7 @@ static bool take_credential(struct request *request, struct view *view, const ui
         time_format(proof.ends_ms, end);
         answer_header(request, "X-Autonomy-Token-Ends", end);
     }
-    return proof.session;
+    return proof.session || (proof.invited && take_terms(request, view, digest));
 }
 
 /** @param value   of a parameter, argument or field; may be NULL
@@ -199,6 +207,19 @@ static bool is_another_host(const struct request *request, const char *value, co
 {
     return value != NULL && strncmp(value, prefix, strlen(prefix)) == 0 &&
            strcmp(value + strlen(prefix), request->prover + strlen(PRINCIPAL_HOST)) != 0;
+}
+
+/** Other labels are replaced, not refused: a host whose requests are refused gets no rollback. */
+static void impose_labels(struct request *request)
+{
+    const struct host_terms *terms = request->terms;
+    if (terms == NULL || json_object_get(request->json, "labels") == NULL ||
+        strcmp(route_permission(request->route), PERMISSION_REPORT) != 0)
+        return;
+    json_t *labels = json_object();
+    for (size_t i = 0; i < terms->label_count; i++)
+        json_object_set_new(labels, terms->labels[i].key, json_string(terms->labels[i].value));
+    json_object_set_new(request->json, "labels", labels);
 }
 
 bool access_keeps_to_own_host(struct request *request)
@@ -226,6 +247,7 @@ bool access_keeps_to_own_host(struct request *request)
             return false;
         }
     }
+    impose_labels(request);
     return true;
 }
 
@@ -314,9 +336,9 @@ static void check_person(struct request *request, const char *token, const struc
         undecided(request, error.message);
         return;
     }
-    const bool is_session = !is_permit && take_credential(request, view, token != NULL ? digest : peer->key);
+    const bool has_roles = !is_permit && take_credential(request, view, token != NULL ? digest : peer->key);
     if (!request->answer.ready && !request->doubted)
-        settle_person(request, view, is_permit || is_session ? request->credential : "");
+        settle_person(request, view, is_permit || has_roles ? request->credential : "");
     if (view != NULL)
         service_view_close(request->service, view);
 }

@@ -21,7 +21,8 @@ void access_check(struct request *request);
 void access_settle(struct request *request);
 
 /** A host's token is valid for that host only, so a stolen one can't speak for the rest of the fleet. Call this once the
- * body is read. @return false: the request names another host, and is answered */
+ * body is read. An invited host's report gets the labels of its invitation.
+ * @return false: the request names another host, and is answered */
 bool access_keeps_to_own_host(struct request *request);
 
 /** The same judgement of the change that a preview asks about, in the name that `asker` has proven. A refusal is the

@@ -89,6 +89,7 @@ struct request {
     enum audit_source source; /* what the audit trail says it came through */
     char request_id[REQUEST_ID_BYTES_MAX + 1];
     char principal[PRINCIPAL_BYTES_MAX + 1];
+    const struct host_terms *terms;       /* of an invited host that asks; else NULL */
     char prover[PRINCIPAL_BYTES_MAX + 1]; /* whom the proof names, where one is asked for; "": a node */
     char credential
         [CREDENTIAL_ID_BYTES]; /* id of the token or certificate that has proven it; "": another proof */

@@ -18,6 +18,7 @@
 #include "base/disk/package_paths.h"
 #include "base/disk/path.h"
 #include "base/process/exit_code.h"
+#include "base/process/set_up.h"
 #include "base/schema/schema.h"
 #include "node/config.h"
 #include "node/membership/bootstrap_check.h"
@@ -25,9 +26,10 @@
 
 /* Not fuzzed. Input: its own arguments */
 
-#define FOLDER_MAX   1024u      /* see PATH_TEXT_BYTES */
-#define INVITED_MS   3600000ull /* of an invitation: an hour */
-#define FIRST_NODES  2u         /* that init invites: the others of three */
+#define FOLDER_MAX   1024u        /* see PATH_TEXT_BYTES */
+#define UNFINISHED   "unfinished" /* in the data folder, while a set-up with --if-needed writes its files */
+#define INVITED_MS   3600000ull   /* of an invitation: an hour */
+#define FIRST_NODES  2u           /* that init invites: the others of three */
 #define DAY_MS       86400000ull
 #define ADMIN_MS     900000ull /* of an admin's token: a quarter of an hour */
 #define VALID_MAX_MS (30 * DAY_MS)
@@ -56,6 +58,9 @@ static const char usage[] =
     "  --host HOST      the name or address under which the others reach this host\n"
     "  --invitation-file FILE  instead of --invitation, so that it isn't in the shell's history; -: standard "
     "input\n"
+    "  --start          with init and join: also enable and start the systemd unit\n"
+    "  --if-needed      with init and join: finish an interrupted attempt. If this node is set up already,\n"
+    "                   succeed with output that begins with \"unchanged:\"\n"
     "  --nodes N        how many nodes the invitation serves, each of them once\n"
     "  --dir DIR        where the configuration is (default /etc/autonomy)\n"
     "  --data-dir DIR   of the new node (default /var/lib/autonomy)\n"
@@ -75,7 +80,7 @@ static const char usage[] =
 struct arguments {
     const char *verb, *dir, *data_dir, *name, *host, *pin, *authority, *valid, *url, *invitation_file;
     const char *nodes, *reason;
-    bool end_all;
+    bool end_all, if_needed, start;
     char invitation[AUTHORITY_PERMIT_BYTES];
     uint64_t api_port, wire_port, valid_ms, node_count;
     char tls_dir[PATH_TEXT_BYTES]; /* of the new node */
@@ -147,6 +152,10 @@ static int check_arguments(struct arguments *arguments)
         return wrong_usage(verb, "unexpected argument");
     if (arguments->authority && strcmp(verb, "init") != 0)
         return wrong_usage(verb, "--authority FILE is for init; join gets it from the node at URL");
+    if ((arguments->if_needed || arguments->start) && !makes_node)
+        return wrong_usage(verb, "--if-needed and --start are for init and join");
+    if (arguments->start && (strcmp(arguments->dir, PACKAGE_CONFIG_DIR) != 0 || !set_up_has_systemd()))
+        return wrong_usage(verb, "--start needs systemd, and the default --dir");
     return check_inviting(arguments);
 }
 
@@ -164,6 +173,8 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
                                             {"for", required_argument, NULL, 'v'},
                                             {"nodes", required_argument, NULL, 'N'},
                                             {"end-all", no_argument, NULL, 'e'},
+                                            {"if-needed", no_argument, NULL, 'f'},
+                                            {"start", no_argument, NULL, 's'},
                                             {"reason", required_argument, NULL, 'r'},
                                             {"api-port", required_argument, NULL, 'a'},
                                             {"wire-port", required_argument, NULL, 'w'},
@@ -191,6 +202,10 @@ static int read_arguments(int argc, char **argv, struct arguments *out)
             memset(optarg, '*', strlen(optarg));
         } else if (option == 'e') {
             out->end_all = true;
+        } else if (option == 'f') {
+            out->if_needed = true;
+        } else if (option == 's') {
+            out->start = true;
         } else if (!port) {
             *texts[option] = optarg;
         }
@@ -364,6 +379,16 @@ static enum error_code write_authority(const struct authority *authority, const 
     return ERROR_OK;
 }
 
+static enum error_code mark_unfinished(const struct arguments *arguments, bool is_unfinished,
+                                       struct error *error)
+{
+    char path[PATH_TEXT_BYTES];
+    path_join(path, arguments->data_dir, UNFINISHED);
+    if (is_unfinished)
+        return file_make(path, span_text(arguments->verb), 0644, true, error);
+    return disk_exists(path) ? disk_remove(path, error) : ERROR_OK;
+}
+
 /** What failed must not count later: half of it would be a host that makes a cluster of its own. */
 static enum error_code take_back(const struct arguments *arguments, const struct config_files *config,
                                  enum error_code code, struct error *error)
@@ -376,6 +401,8 @@ static enum error_code take_back(const struct arguments *arguments, const struct
         path_join(path, arguments->data_dir, made[i]);
         (void)!disk_remove(path, &failure);
     }
+    if (failure.code == ERROR_OK)
+        (void)!mark_unfinished(arguments, false, &failure);
     if (failure.code == ERROR_OK && config->before[0])
         (void)!disk_replace(config->before, config->path, &failure);
     else if (failure.code == ERROR_OK && config->path[0])
@@ -393,6 +420,8 @@ static enum error_code write_files(const struct arguments *arguments, const stru
                                    const struct bytes *config, bool founds, struct error *error)
 {
     struct config_files files = {0};
+    if (mark_unfinished(arguments, arguments->if_needed, error) != ERROR_OK)
+        return error->code;
     enum error_code code = write_authority(authority, arguments, error);
     if (code == ERROR_EXISTS) /* since check_free() looked: it is another attempt's */
         return code;
@@ -400,6 +429,8 @@ static enum error_code write_files(const struct arguments *arguments, const stru
         code = write_config(arguments, config, &files, error);
     if (code == ERROR_OK && founds)
         code = allow_founding(arguments->data_dir, error);
+    if (code == ERROR_OK)
+        code = mark_unfinished(arguments, false, error);
     if (code != ERROR_OK)
         return take_back(arguments, &files, code, error);
     if (files.before[0])
@@ -417,8 +448,10 @@ static struct invitation_wish wish_of(const struct arguments *arguments)
 
 static void print_start(const struct arguments *arguments)
 {
-    printf("Start it:\n  autonomyd --config %s/autonomyd.yaml     (or: systemctl enable --now autonomyd)\n",
-           arguments->dir);
+    if (!arguments->start)
+        printf(
+            "Start it:\n  autonomyd --config %s/autonomyd.yaml     (or: systemctl enable --now autonomyd)\n",
+            arguments->dir);
 }
 
 /* --- the commands --- */
@@ -513,6 +546,102 @@ static int run_join(struct arguments *arguments)
     return EXIT_CLEAN;
 }
 
+/* --- setting up again --- */
+
+static bool has_data(const struct arguments *arguments, const char *name)
+{
+    char path[PATH_TEXT_BYTES];
+    path_join(path, arguments->data_dir, name);
+    return disk_exists(path);
+}
+
+/** Takes back an attempt that was cut off. A node that has run keeps its key, whatever the mark says. */
+static enum error_code clear_unfinished(const struct arguments *arguments, struct error *error)
+{
+    if (disk_folders_make(arguments->data_dir, error) != ERROR_OK ||
+        set_up_lock(arguments->data_dir, error) != ERROR_OK)
+        return error->code;
+    if (has_data(arguments, UNFINISHED) && !has_data(arguments, "log"))
+        return take_back(arguments, &(struct config_files){0}, ERROR_OK, error);
+    return mark_unfinished(arguments, false, error);
+}
+
+/** @return NULL: the node is as the arguments say. Other settings are the operator's. */
+static const char *find_difference(const struct config *found, const struct config *wanted)
+{
+    if (!config_is_secure(found))
+        return "`security: off`";
+    if (strcmp(found->name, wanted->name) != 0)
+        return "another name";
+    if (strcmp(found->data_dir, wanted->data_dir) != 0)
+        return "another data folder";
+    if (strcmp(found->api_advertise_url, wanted->api_advertise_url) != 0 ||
+        strcmp(found->wire_advertise, wanted->wire_advertise) != 0)
+        return "another host or port";
+    return NULL;
+}
+
+static enum error_code check_same_config(const struct arguments *arguments, struct error *error)
+{
+    char path[PATH_TEXT_BYTES];
+    struct config found = {0}, wanted = {0};
+    struct bytes text;
+    const char *difference = NULL;
+    bytes_init(&text, 0);
+    path_join(path, arguments->dir, "autonomyd.yaml");
+    if (config_load(path, &found, error) == ERROR_OK &&
+        make_config(arguments, NULL, &text, error) == ERROR_OK &&
+        config_parse(path, (const char *)text.data, text.length, &wanted, error) == ERROR_OK)
+        difference = find_difference(&found, &wanted);
+    config_done(&found);
+    config_done(&wanted);
+    bytes_done(&text);
+    return difference ? error_set(error, ERROR_EXISTS, "%s has %s", path, difference) : error->code;
+}
+
+static enum error_code check_same_authority(const struct arguments *arguments, struct error *error)
+{
+    char pin[AUTHORITY_PIN_BYTES], given[AUTHORITY_PIN_BYTES];
+    struct authority *found = NULL, *wanted = NULL;
+    if (authority_load(arguments->tls_dir, &found, error) == ERROR_OK &&
+        (!arguments->authority || make_authority(arguments, &wanted, error) == ERROR_OK)) {
+        authority_pin(found, pin);
+        authority_pin(wanted ? wanted : found, given);
+        if (strcmp(pin, arguments->pin ? arguments->pin : given) != 0)
+            (void)error_set(error, ERROR_EXISTS,
+                            "its authority is another cluster's, or was renewed since: %s", pin);
+    }
+    authority_free(found);
+    authority_free(wanted);
+    return error->code;
+}
+
+/** `init` and `join`, with --if-needed and --start. */
+static int set_up_node(struct arguments *arguments, int (*run)(struct arguments *))
+{
+    struct error error = {0};
+    if (arguments->if_needed && clear_unfinished(arguments, &error) != ERROR_OK)
+        return fail(arguments, &error);
+    if (!arguments->if_needed || !has_data(arguments, "security/" AUTHORITY_KEY)) {
+        const int code = run(arguments);
+        if (code != EXIT_CLEAN || !arguments->start)
+            return code;
+    } else if (check_same_config(arguments, &error) != ERROR_OK ||
+               check_same_authority(arguments, &error) != ERROR_OK) {
+        (void)error_prefix(&error, "this host has a cluster's key already, and nothing was changed");
+        return fail(arguments, &error);
+    } else if (!arguments->start || set_up_is_running("autonomyd")) {
+        printf(SET_UP_UNCHANGED "%s is set up already.\n", arguments->name);
+        return EXIT_CLEAN;
+    }
+    if (set_up_start("autonomyd", &error) != ERROR_OK)
+        return fail(arguments, &error);
+    printf("%s is started.\n", arguments->name);
+    return EXIT_CLEAN;
+}
+
+/* --- on a node that is set up --- */
+
 /** The commands for the host of a node that has the authority. */
 static int run_permit(struct arguments *arguments)
 {
@@ -566,7 +695,7 @@ int enroll_command_main(int argc, char **argv)
         arguments.url = url;
     }
     path_join(arguments.tls_dir, arguments.data_dir, "security");
-    return strcmp(arguments.verb, "init") == 0   ? run_init(&arguments)
-           : strcmp(arguments.verb, "join") == 0 ? run_join(&arguments)
+    return strcmp(arguments.verb, "init") == 0   ? set_up_node(&arguments, run_init)
+           : strcmp(arguments.verb, "join") == 0 ? set_up_node(&arguments, run_join)
                                                  : run_permit(&arguments);
 }

@@ -249,6 +249,11 @@ NAMED_ROUTES = {
     "alerts-9": ("DELETE /v1/alerts/rules/r1", OPERATOR, '{"reason":"r"}'),
     "trust": ("POST /v1/internal/trust", OPERATOR, json.dumps({"invitation": INVITATION})),
     "trust-end-1": ("DELETE /v1/invitations", OPERATOR, '{"reason":"r"}'), "trust-end-2": ("GET /v1/invitations", "", ""),
+    "invite-1": ("POST /v1/invitations/hosts", OPERATOR,
+                 json.dumps({"digest": hashlib.sha256(b"test").hexdigest(), "names": "w*", "labels": {"a": "b"}, "valid_s": 86400, "reason": "r"})),
+    "invite-2": ("POST /v1/invitations/join", OPERATOR, json.dumps({"invitation": "test", "host_id": "w77", "token": "aut_" + "0" * 64})),
+    "invite-3": ("GET /v1/invitations/hosts", "", ""),
+    "invite-4": ("DELETE /v1/invitations/hosts/9f86d081884c7d65", OPERATOR, '{"reason":"r"}'),
     "rejoin": ("POST /v1/internal/rejoin", OPERATOR,
                '{"cluster_id":"0123456789abcdef0123456789abcdef","generation":2,"node_id":1,"urls":["http://h:2"]}'),
 }

@@ -184,6 +184,24 @@ FIXTURE_FN const char *random_invitation(const struct draws *a, char *json, size
     return "invitation.use";
 }
 
+FIXTURE_FN const char *random_host_invitation(const struct draws *a, char *json, size_t bytes)
+{
+    if (a->d[0] % 5 == 0) {
+        snprintf(json, bytes, "{\"invitation_id\": \"%016x\", \"reason\": \"r\"}", 0u);
+        return "invitation.revoke";
+    }
+    if (a->d[0] % 5 <= 2) {
+        snprintf(json, bytes,
+                 "{\"digest\": \"%064x\", \"names\": \"*\", \"forget_after_ms\": 1000, "
+                 "\"valid_s\": 86400, \"reason\": \"r\"}",
+                 0u);
+        return "invitation.add";
+    }
+    snprintf(json, bytes, "{\"invitation\": \"%064x\", \"token\": \"%016x%048x\", \"host_id\": \"h%u\"}", 0u,
+             a->d[1] % 16, 0u, a->d[2] % 8);
+    return "host.join";
+}
+
 /* Incidents about the plans, switches and hosts of the other commands. */
 FIXTURE_FN const char *random_incident(const struct draws *a, char *json, size_t bytes)
 {
@@ -484,6 +502,8 @@ FIXTURE_FN const char *random_flag(struct fsm_random *r, char *json, size_t byte
 {
     const struct draws a = random_draws(r);
     const unsigned flag = random_below(r, 4);
+    if (r->level >= 5 && a.d[9] % 24 == 3)
+        return random_host_invitation(&a, json, bytes);
     if (r->level >= 3 && a.d[9] % 24 == 1)
         return random_invitation(&a, json, bytes);
     if (r->level >= 3 && a.d[9] % 24 == 2) {

@@ -19,6 +19,7 @@
     X(cluster_label_rows) \
     X(migrate_rows) \
     X(fleet_rows) \
+    X(invitation_rows) \
     X(restarts_rows) \
     X(relay_rows) \
     X(flags_rows) \
@@ -53,6 +54,7 @@ extern const struct command ha_split_brain_recover_row;
 extern const struct command ha_split_brain_detect_row;
 extern const struct command ha_drill_row;
 extern const struct command ha_probe_row;
+extern const struct command fleet_add_row;
 extern const struct command fleet_adopt_row;
 extern const struct command flags_list_row;
 extern const struct command flags_watch_row;

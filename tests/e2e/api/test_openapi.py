@@ -611,6 +611,12 @@ def use_proofs(judge, security):
     (security.folder / "autonomyd.yaml").write_text(judge.node.config.read_text())
     ask("DELETE", "/v1/invitations", {"reason": "r"}, 200)
     ask("GET", "/v1/invitations", status=200)
+    terms = {"digest": hashlib.sha256(b"test").hexdigest(), "names": "web-*", "labels": {"role": "web"}, "valid_s": 3600, "reason": "r"}
+    invited = ask("POST", "/v1/invitations/hosts", terms, 201).json()
+    for name, digit, status in ("web-77", "0", 200), ("web-77", "1", 409), ("db", "1", 403):
+        ask("POST", "/v1/invitations/join", {"invitation": "test", "host_id": name, "token": "aut_" + digit * 64}, status)
+    ask("GET", "/v1/invitations/hosts", status=200)
+    ask("DELETE", f"/v1/invitations/hosts/{invited['invitation_id']}", {"reason": "r"}, 200)
     invitation = re.search(r"--invitation (\S+)", security.run("invite").stdout)[1]
     ask("POST", "/v1/internal/trust", {"invitation": invitation}, 200)
     ask("GET", "/v1/internal/authority", status=403)

@@ -18,7 +18,7 @@ TUTORIAL = {"docs/tutorial.md"}  # starts its own cluster: test_first_hour.py
 RECOVERED = {"docs/runbooks/adopt-hosts.md"}  # needs a cluster that went back in time: test_adoption.py
 # On hosts of their own: test_package.py. For the `on:` blocks of docs/edge.md, see test_edge_package.py and test_edge_control.py.
 MACHINES = {"docs/install.md", "docs/security.md", "docs/runbooks/backup-restore.md", "docs/runbooks/quorum-loss.md",
-            "docs/runbooks/skip-entry.md"}
+            "docs/runbooks/skip-entry.md", "docs/provisioning.md"}
 # These start, test or stop a whole cluster of their own; tests/e2e/tools/test_tools.py and test_bench.py run them, and the gate is tools/test.
 ELSEWHERE = re.compile(r"^\s*(tools/(up|down|test|soak|bench|chaos|sim|fuzz|drill|failing-calls)\b|\. run/env)")
 COMMAND = re.compile(r"^\s*(\$ )?(autonomy|autonomyd|curl|jq|tools/\w+|docs/examples/\S+) ")

@@ -74,6 +74,25 @@ def test_the_installer_touches_only_its_own_files():
         assert (prefix / "bin/autonomy").read_text() == "another program"
 
 
+def test_the_installer_can_leave_the_same_files_alone():
+    with unpacked_tarball() as tree:
+        prefix = tree.parent / "prefix"
+
+        def installs():
+            before = {path: path.lstat().st_ctime_ns for path in prefix.rglob("*")}
+            said = run(tree / "install", "--prefix", prefix, "--if-needed", "cli")
+            changed = before != {path: path.lstat().st_ctime_ns for path in prefix.rglob("*")}
+            assert changed != said.startswith("unchanged:"), said
+            return changed
+
+        assert installs() and not installs()
+        for lost in "share/man/man1/autonomy.1", "lib/autonomy/*/.installed-*":  # as after an interruption
+            next(prefix.glob(lost)).unlink()
+            assert installs() and not installs()
+        (tree / "COMPONENTS").write_text("another build of the same version")
+        assert installs() and not installs()
+
+
 @contextlib.contextmanager
 def empty_root():
     need("unshare", "chroot", "ip")

@@ -113,8 +113,7 @@ static const struct flag with_credential[] = {
     REASON_ROW(true),
     {0}};
 
-/* What makes something new each time: under the same id it would be another request. */
-static const struct flag with_server_once[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("10s"), {0}};
+const struct flag with_server_once[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("10s"), {0}};
 
 static const struct command rbac_token_issue_row = {
     .path = "rbac token issue",
@@ -235,7 +234,7 @@ void credential_warn(const struct cli *cli)
 }
 
 /** By the clock of this machine, and only for people: what programs read has the date alone. */
-static void mark_ends(struct cli *cli, json_t *rows)
+void credential_mark_ends(struct cli *cli, json_t *rows)
 {
     const uint64_t now_ms = clock_utc_ms();
     char left[DURATION_TEXT_BYTES];
@@ -266,7 +265,7 @@ static enum cli_exit run_credential_list(struct cli *cli)
     if (exit == CLI_DONE && cli->json) {
         json_print(cli, rows);
     } else if (exit == CLI_DONE) {
-        mark_ends(cli, rows);
+        credential_mark_ends(cli, rows);
         rows_print(cli, rows, names, members, "no token or certificate has been issued");
     }
     json_decref(rows);

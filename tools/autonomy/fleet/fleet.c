@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 #include "base/limits.h"
 #include "tools/autonomy/access/credential.h"
@@ -11,7 +12,6 @@
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
-#include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/fleet/fleet_voice.h"
 
@@ -403,189 +403,6 @@ static const struct command fleet_remove_row = {
         "Plans stop waiting for it. If its agent is still running, the host reappears with its next request.",
     .example = "autonomy fleet remove edge-17 --reason \"scrapped\"",
     .mcp = {.kind = MCP_CHANGES, .look = &fleet_describe_row},
-};
-
-/* --- a new host --- */
-
-#define TOKEN_BYTES 128u
-
-/* "region=eu,site=lab" as a YAML map; NULL after a refusal. */
-static const char *labels_yaml(struct cli *cli)
-{
-    char *text = arena_printf(&cli->arena, "%s", cli_value(cli, "labels") ? cli_value(cli, "labels") : ""),
-         *rest;
-    const char *yaml = "";
-    for (const char *pair = strtok_r(text, ",", &rest); pair != NULL; pair = strtok_r(NULL, ",", &rest)) {
-        const char *equals = strchr(pair, '=');
-        if (equals == NULL || equals == pair || strpbrk(pair, "\"\\'\n") != NULL)
-            return NULL;
-        yaml = arena_printf(&cli->arena, "%s%s\"%.*s\": \"%s\"", yaml, yaml[0] == '\0' ? "" : ", ",
-                            (int)(equals - pair), pair, equals + 1);
-    }
-    return yaml;
-}
-
-/* A token of the host's own, which may do what an agent does. */
-static enum cli_exit enrol(struct cli *cli, const char *host, char token[TOKEN_BYTES])
-{
-    const char *who = arena_printf(&cli->arena, PRINCIPAL_HOST "%s", host);
-    const char *reason = arena_printf(&cli->arena, "the agent of host %s", host);
-    const char *path = arena_printf(&cli->arena, "/v1/roles/%s/agent", cli_escape(cli, who));
-    json_t *answer = NULL, *body = json_pack("{s:s}", "reason", reason);
-    enum cli_exit exit = cli_call(cli, "PUT", path, body, &answer);
-    json_decref(body);
-    json_decref(answer);
-    if (cli->client)
-        random_id(cli->client->request_id); /* the token is a change of its own */
-    return exit == CLI_DONE ? credential_issue(cli, who, reason, token, TOKEN_BYTES) : exit;
-}
-
-#define SETTINGS   "/etc/autonomy/edged.yaml"
-#define TOKEN_LINE "token_file: /etc/autonomy/edged.token"
-
-/* Only the host knows whether it is set up: the package's own file names no URLs. */
-#define IS_SET_UP "grep -qs '^[^#]*urls' " SETTINGS
-
-static void print_stop(FILE *out, const char *what)
-{
-    fprintf(out,
-            "{ echo 'Nothing was changed: " SETTINGS
-            " %s. Correct or remove that file, then run this again.' >&2; exit 1; }\n",
-            what);
-}
-
-/* Settings that stay must fit the new token, or the host would lose one that works. @param patterns  for grep: the nodes' URLs */
-static void print_checks(FILE *out, const char *host, const char *patterns, bool proven)
-{
-    fputs("if " IS_SET_UP "; then\n", out);
-    fprintf(out, "! grep '^name:' " SETTINGS " | grep -qvE '^name:[^[:alnum:]]*%s([^[:alnum:]._-]|$)' ||\n",
-            host);
-    print_stop(out, "gives this host another name");
-    if (patterns[0]) { /* a cluster that was founded a moment ago has no URL on record */
-        fprintf(out, "grep -qF%s " SETTINGS " ||\n", patterns);
-        print_stop(out, "names no node of this cluster");
-    }
-    if (proven) {
-        fputs("grep -q '^[^#]*token_file.*/etc/autonomy/edged.token' " SETTINGS " ||\n", out);
-        print_stop(out, "lacks the line " TOKEN_LINE);
-    }
-    fputs("fi\n", out);
-}
-
-static void print_settings(FILE *out, const char *host, const char *labels, const char *urls, bool proven)
-{
-    fprintf(out, "if " IS_SET_UP "; then\necho 'The settings in " SETTINGS " stay as they are%s.' >&2\n",
-            labels[0] ? ", also the labels: change those there, then restart edged" : "");
-    fprintf(out, "else\ncat >" SETTINGS " <<'END'\nname: %s\nlabels: {%s}\nurls: [%s]\n%sEND\nfi\n", host,
-            labels, urls, proven ? TOKEN_LINE "\n" : "");
-}
-
-/* Anything else could be misread by root's shell, by YAML or by the agent. */
-#define URL_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._~:/[]%"
-
-struct host_urls {
-    const char *yaml;     /* for a new host */
-    const char *patterns; /* for grep: a host that is set up must name one */
-};
-
-static void add_url(struct cli *cli, struct host_urls *self, const char *url, bool is_written)
-{
-    if (is_written)
-        self->yaml = arena_printf(&cli->arena, "%s%s\"%s\"", self->yaml, self->yaml[0] ? ", " : "", url);
-    self->patterns = arena_printf(&cli->arena, "%s -e '%s'", self->patterns, url);
-}
-
-static enum cli_exit add_typed_urls(struct cli *cli, struct host_urls *self)
-{
-    char *rest = cli_on(cli, "url") ? arena_printf(&cli->arena, "%s", cli_value(cli, "url")) : NULL;
-    for (uint32_t i = 0; rest != NULL; i++) {
-        char *url = strsep(&rest, ",");
-        size_t length = strlen(url);
-        while (length > 0 && url[length - 1] == '/')
-            url[--length] = '\0';
-        const size_t scheme = strncmp(url, "https://", 8) == 0 ? 8 : strncmp(url, "http://", 7) == 0 ? 7 : 0;
-        if (i == CLUSTER_CLIENT_URLS_MAX)
-            return cli_fail(cli, CLI_USAGE, "--url takes at most %u URLs", CLUSTER_CLIENT_URLS_MAX);
-        if (scheme == 0 || strcspn(url + scheme, ":/") == 0 || strspn(url, URL_CHARACTERS) != length)
-            return cli_fail(cli, CLI_USAGE, "--url: \"%s\" isn't a URL such as https://autonomy.example.net",
-                            printable(cli, url));
-        if (user_identity_is_proven(NULL) && !user_identity_is_proven(url))
-            return cli_fail(cli, CLI_USAGE,
-                            "--url: the host's token needs encryption, so %s must begin with https://", url);
-        add_url(cli, self, url, true);
-    }
-    return CLI_DONE;
-}
-
-static enum cli_exit run_fleet_add(struct cli *cli)
-{
-    const char *host = cli->positional[0], *labels = labels_yaml(cli);
-    struct host_urls urls = {"", ""};
-    char token[TOKEN_BYTES] = "";
-    json_t *members = NULL, *member;
-    size_t i;
-    if (!name_valid(host))
-        return cli_fail(cli, CLI_USAGE, "\"%s\" is not a name: [A-Za-z0-9][A-Za-z0-9._-]{0,127}", host);
-    if (labels == NULL)
-        return cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,... without quotes");
-    enum cli_exit exit = add_typed_urls(cli, &urls);
-    if (exit == CLI_DONE)
-        exit = cli_list(cli, "/v1/ha/members", 0, &members);
-    if (exit != CLI_DONE)
-        return exit;
-    json_array_foreach(members, i, member)
-    {
-        const char *url = member_text(cli, member, "url");
-        if (url[0] == '\0' || strpbrk(url, "'\"\n") != NULL) /* it goes into a script for root */
-            continue;
-        add_url(cli, &urls, url, !cli_on(cli, "url"));
-    }
-    json_decref(members);
-    if (urls.yaml[0] == '\0' &&
-        strchr(cli->client->answered_url, '\n') == NULL) /* founded a moment ago: no URL is on record yet */
-        urls.yaml = arena_printf(&cli->arena, "\"%s\"", cli->client->answered_url);
-    const bool proven = user_identity_is_proven(NULL);
-    if (proven && (exit = enrol(cli, host, token)) != CLI_DONE)
-        return exit;
-    fputs("set -e\ninstall -d -m 755 /etc/autonomy\n", cli->out);
-    print_checks(cli->out, host, urls.patterns, proven);
-    if (proven) {
-        const char *pin = user_identity_authority_pin(&cli->arena);
-        fprintf(cli->out, "(umask 077 && echo '%s%s%s' >/etc/autonomy/edged.token)\n", token, pin ? " " : "",
-                pin ? pin : "");
-    }
-    print_settings(cli->out, host, labels, urls.yaml, proven);
-    fputs("systemctl enable --now edged\n", cli->out);
-    explicit_bzero(token, sizeof token);
-    return CLI_DONE;
-}
-
-static const struct flag with_host_add[] = {
-    {.name = "labels",
-     .type = FLAG_WORD,
-     .value = "KEY=VALUE,...",
-     .help = "labels that plans use to select hosts"},
-    {.name = "url",
-     .type = FLAG_WORD,
-     .value = "URL,...",
-     .help = "where the host reaches the cluster, such as a load balancer; every member's URL when absent"},
-    FOR_ROW("365d", "how long its token is valid"),
-    {0}};
-
-static const struct command fleet_add_row = {
-    .path = "fleet add",
-    .summary = "Print commands that set up a host's agent",
-    .run = run_fleet_add,
-    .sets = {with_host_add, with_server_write},
-    .positional = "HOST",
-    .positional_min = 1,
-    .positional_max = 1,
-    .detail = "Prints shell commands: run them as root on the host, after installing autonomy-edge there. "
-              "With security on, they include a token that is valid for this host only. The host is "
-              "registered as soon as its agent connects. A host that is already set up keeps its settings, "
-              "and gets only the new token.",
-    .example = "autonomy fleet add edge-17 --labels region=eu",
-    .mcp = {.kind = MCP_LEFT_OUT, .why = "it prints a token"},
 };
 
 const struct command *const fleet_rows[] = {&fleet_status_row, &fleet_list_row,     &fleet_add_row,

@@ -1,0 +1,32 @@
+/* Invitations for hosts: a secret with which any machine can get a token, on stated terms.
+ *
+ * Unlike a node's invitation, one of these may serve thousands of machines for months. So it is a record, which can be
+ * listed and revoked alone, and its uses are only counted. A join stores the host's credential and nothing else. */
+#pragma once
+
+#include "fsm/access/credential.h"
+
+#define HOST_INVITATIONS_MAX 256u /* on record; expired ones make room */
+
+struct host_join {                 /* host.join */
+    struct span invitation, token; /* SHA-256 of each secret */
+    const char *host_id;
+};
+
+enum join_verdict {
+    JOIN_NEW,
+    JOIN_REPEATED,   /* the host has this token already, whatever has become of the invitation since */
+    JOIN_NAME_TAKEN, /* it may be free later */
+    JOIN_REFUSED
+};
+/** @param why  set for the last two verdicts */
+enum join_verdict host_join_judge(struct reader reader, struct arena *arena, const struct host_join *join,
+                                  const char **why);
+
+/** Whatever ends all invitations for nodes calls this, too. */
+void host_invitations_end(struct apply *apply);
+bool host_invitations_exist(struct reader reader);
+
+extern const struct schema host_invitation_schema, host_joined_shape;
+enum error_code view_host_invitations(struct view *self, const struct page *page, struct json_t **out,
+                                      struct error *error) MUST_USE;

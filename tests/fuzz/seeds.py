@@ -528,6 +528,10 @@ def write_all(build, corpus):
         write(corpus / "backup", name, content)
     write(corpus / "command", "backup.downloaded", bytes([104]) + b'{"backup_id":"b1","node":"n1","checksum":"aa","reason":"r"}')
     write(corpus / "command", "monitor.regression", bytes([89]) + b'{"plan_id":"p1","failing":2,"hosts":3,"errors":5,"requests":9}')
+    for name, number, body in (("invitation.add", 172, {"digest": "1" * 64, "names": "w*", "labels": {"a": "b"}, "valid_s": 60, "reason": "r"}),
+                               ("invitation.revoke", 173, {"invitation_id": "1" * 16, "reason": "r"}),
+                               ("host.join", 174, {"invitation": "1" * 64, "token": "2" * 64, "host_id": "w1"})):
+        write(corpus / "command", name, bytes([number]) + json.dumps(body).encode())
     for name, content in JWT_INPUTS.items():
         write(corpus / "jwt", name, content)
     write(corpus / "command", "issuer.report", ISSUER_REPORT)

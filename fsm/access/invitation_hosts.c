@@ -414,7 +414,8 @@ static void admit_host(struct apply *apply, struct joining *self)
 }
 
 static const struct field joined_fields[] = {SHAPE_TEXT("invitation_id"),
-                                             SHAPE_ANY("labels", .help = "the host's")};
+                                             SHAPE_ANY("labels", .help = "the host's"), SHAPE_COUNT("index"),
+                                             SHAPE_COUNT("audit_seq", OR_LEFT_OUT)};
 const struct schema host_joined_shape = SHAPE("host joined", joined_fields);
 
 static void answer_terms(struct bytes *answer, const struct host_terms *terms)

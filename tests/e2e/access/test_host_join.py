@@ -89,7 +89,7 @@ def mistakes_use_nothing_up(cluster):
     join(cluster, "web-2", "--confine", invitation)
     assert "\nconfine: true\n" in config.read_text()
     assert "used up" in join(cluster, "web-3", invitation, code=1)
-    assert "1 of 1" in cli(cli_env(cluster), "fleet", "invitations", "list").stdout
+    assert re.search("role=web +never +1 of 1", cli(cli_env(cluster), "fleet", "invitations", "list").stdout)
 
 
 def a_name_has_one_machine(cluster):
@@ -121,7 +121,8 @@ def killed_at_each_sync(cluster, label, command_for):
     for number in itertools.count(1):
         folder = cluster.folder / f"{label}-{number}"
         command = command_for(folder)
-        first = run("strace", "-E", "ASAN_OPTIONS=detect_leaks=0", "-e", "trace=fsync", "-e", f"inject=fsync:signal=KILL:when={number}", *command, code=None)
+        first = run("strace", "-E", "ASAN_OPTIONS=detect_leaks=0", "-e", "trace=fsync", "-e", f"inject=fsync:signal=KILL:when={number}",
+                    *command, code=None)
         if first.returncode == 0:
             assert number > 4 and not first.stdout.startswith("unchanged:"), first
             return

@@ -613,7 +613,7 @@ def use_proofs(judge, security):
     ask("GET", "/v1/invitations", status=200)
     terms = {"digest": hashlib.sha256(b"test").hexdigest(), "names": "web-*", "labels": {"role": "web"}, "valid_s": 3600, "reason": "r"}
     invited = ask("POST", "/v1/invitations/hosts", terms, 201).json()
-    for name, digit, status in ("web-77", "0", 200), ("web-77", "1", 409), ("db", "1", 403):
+    for name, digit, status in ("web-77", "c", 200), ("web-77", "d", 409), ("db", "d", 403):
         ask("POST", "/v1/invitations/join", {"invitation": "test", "host_id": name, "token": "aut_" + digit * 64}, status)
     ask("GET", "/v1/invitations/hosts", status=200)
     ask("DELETE", f"/v1/invitations/hosts/{invited['invitation_id']}", {"reason": "r"}, 200)

@@ -22,6 +22,7 @@ mv autonomy-* 'moved here'
 env -i 'moved here/bin/autonomy' --version
 'moved here/install' node
 'moved here/install' agent
+for part in node agent; do 'moved here/install' --if-needed $part | grep ^unchanged:; done
 mv 'moved here' unpacked
 
 start_node() {

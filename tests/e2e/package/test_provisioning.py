@@ -108,7 +108,8 @@ def test_the_playbook_changes_nothing_the_second_time():
             machine.run("runuser", "--login", USER, "--command", "umask 077; mkdir .ssh; cat >.ssh/authorized_keys", stdin=key)
 
         def state():
-            trail = Shell(machines["n1"]).run("AUTONOMY_TOKEN=$(sudo autonomyd admin-token) autonomy audit query --category auth --output json")
+            trail = Shell(machines["n1"]).run("export AUTONOMY_TOKEN=$(sudo autonomyd admin-token)\n"
+                                              "autonomy audit query --category auth --output json")
             assert "auth.host.joined" in trail
             return trail, [footprint(machines[name]) for name in (*NODES, *hosts)]
 

@@ -334,7 +334,7 @@ static void describe_terms(struct cli *cli, json_t *row)
     json_object_foreach(json_object_get(row, "labels"), key, value)
     {
         labels = arena_printf(&cli->arena, "%s%s%s=%s", labels, labels[0] ? "," : "", key,
-                              json_value_text(cli, value));
+                              json_is_string(value) ? json_string_value(value) : "");
     }
     json_object_set_new(row, "labels", json_string(labels));
     json_object_set_new(

@@ -136,7 +136,8 @@ def killed_at_each_sync(cluster, label, command_for):
 def test_a_set_up_that_was_killed_is_finished_by_repeating_it():
     """Each invitation serves one machine, so a repeat fails if the cluster takes it for another one."""
     def node_command(folder, verb="init", *words):
-        return BIN / "autonomyd", verb, "--if-needed", "--dir", folder, "--data-dir", folder / "data", "--name", "n9", "--host", "127.0.0.1", *words
+        return (BIN / "autonomyd", verb, "--if-needed", "--dir", folder, "--data-dir", folder / "data",
+                "--name", "n9", "--host", "127.0.0.1", *words)
 
     def node_invitation():
         return re.search(r"--invitation.*", cluster.security.run("invite").stdout.replace("\\\n", ""))[0].split()

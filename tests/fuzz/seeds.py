@@ -252,6 +252,11 @@ NAMED_ROUTES = {
     "policy-4": ("DELETE /v1/policies/z*", OPERATOR, '{"reason":"r"}'),
     "trust": ("POST /v1/internal/trust", OPERATOR, json.dumps({"invitation": INVITATION})),
     "trust-end-1": ("DELETE /v1/invitations", OPERATOR, '{"reason":"r"}'), "trust-end-2": ("GET /v1/invitations", "", ""),
+    "invite-1": ("POST /v1/invitations/hosts", OPERATOR,
+                 json.dumps({"digest": hashlib.sha256(b"test").hexdigest(), "names": "w*", "labels": {"a": "b"}, "valid_s": 86400, "reason": "r"})),
+    "invite-2": ("POST /v1/invitations/join", OPERATOR, json.dumps({"invitation": "test", "host_id": "w77", "token": "aut_" + "0" * 64})),
+    "invite-3": ("GET /v1/invitations/hosts", "", ""),
+    "invite-4": ("DELETE /v1/invitations/hosts/9f86d081884c7d65", OPERATOR, '{"reason":"r"}'),
     "rejoin": ("POST /v1/internal/rejoin", OPERATOR,
                '{"cluster_id":"0123456789abcdef0123456789abcdef","generation":2,"node_id":1,"urls":["http://h:2"]}'),
 }
@@ -527,6 +532,10 @@ def write_all(build, corpus):
         write(corpus / "backup", name, content)
     write(corpus / "command", "backup.downloaded", bytes([104]) + b'{"backup_id":"b1","node":"n1","checksum":"aa","reason":"r"}')
     write(corpus / "command", "monitor.regression", bytes([89]) + b'{"plan_id":"p1","failing":2,"hosts":3,"errors":5,"requests":9}')
+    for name, number, body in (("invitation.add", 172, {"digest": "1" * 64, "names": "w*", "labels": {"a": "b"}, "valid_s": 60, "reason": "r"}),
+                               ("invitation.revoke", 173, {"invitation_id": "1" * 16, "reason": "r"}),
+                               ("host.join", 174, {"invitation": "1" * 64, "token": "2" * 64, "host_id": "w1"})):
+        write(corpus / "command", name, bytes([number]) + json.dumps(body).encode())
     for name, content in JWT_INPUTS.items():
         write(corpus / "jwt", name, content)
     write(corpus / "command", "issuer.report", ISSUER_REPORT)

@@ -185,6 +185,8 @@ def test_fleet_commands_say_what_holds() -> None:
 def test_a_new_host_gets_the_url_that_was_asked_while_none_is_on_record() -> None:
     with stand_in(lambda _: (200, {"items": [{"name": "n1", "url": None}]})) as url:
         assert f'urls: ["{url}"]\n' in cli(ALONE, "fleet", "add", "h1", "--orchestrator-url", url).stdout
+        for words, is_set in ((), False), (("--confine",), True):
+            assert ("\nconfine: true\nEND\n" in cli(ALONE, "fleet", "add", "h1", "--orchestrator-url", url, *words).stdout) == is_set
 
 
 def test_a_new_host_gets_the_typed_urls_unless_one_is_malformed() -> None:

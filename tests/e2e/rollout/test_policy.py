@@ -22,10 +22,11 @@ forward_change forward_changes confirm_leadership offer_authority exchange_scrub
 tell_local_switches forward_hosts forward_samples find_file
 define_alert_target remove_alert_target test_alert_target define_alert_rule remove_alert_rule
 sync_host await_stops report_sample report_node approve_gates acknowledge_monitor set_policy remove_policy
+invite_hosts revoke_host_invitation
 """.split()
 # Whatever its body, it gives no host another version.
 HARMLESS = """
-log_in log_in_by_code renew_credential revoke_credential acknowledge_break_glass get_trust get_events_ticket
+log_in log_in_by_code renew_credential revoke_credential acknowledge_break_glass join_host get_trust get_events_ticket
 detect_split_brain find_test_switch_reach preview_change preview_rollback try_prometheus upload_file hear_alertmanager
 import_flags set_flags set_flag define_flag unset_flag delete_flag evaluate_flag evaluate_flags release_flags undo_flag
 define_kill_switch delete_kill_switch activate_kill_switch activate_kill_switch_here reset_kill_switch approve_kill_switch_reset

@@ -82,12 +82,17 @@ static void print_checks(FILE *out, const char *host, const char *patterns, bool
     fputs("fi\n", out);
 }
 
-static void print_settings(FILE *out, const char *host, const char *labels, const char *urls, bool proven)
+static void print_settings(FILE *out, const char *host, const char *labels, const char *urls, bool proven,
+                           bool confine)
 {
     fprintf(out, "if " IS_SET_UP "; then\necho 'The settings in " SETTINGS " stay as they are%s.' >&2\n",
             labels[0] ? ", also the labels: change those there, then restart edged" : "");
-    fprintf(out, "else\ncat >" SETTINGS " <<'END'\nname: %s\nlabels: {%s}\nurls: [%s]\n%sEND\nfi\n", host,
-            labels, urls, proven ? TOKEN_LINE "\n" : "");
+    if (confine)
+        fputs("grep -q '^confine: *true' " SETTINGS
+              " || echo 'Its workers are NOT confined; see confinement.md.' >&2\n",
+              out);
+    fprintf(out, "else\ncat >" SETTINGS " <<'END'\nname: %s\nlabels: {%s}\nurls: [%s]\n%s%sEND\nfi\n", host,
+            labels, urls, proven ? TOKEN_LINE "\n" : "", confine ? "confine: true\n" : "");
 }
 
 /* Anything else could be misread by root's shell, by YAML or by the agent. */
@@ -181,7 +186,7 @@ static enum cli_exit run_fleet_add(struct cli *cli)
         fprintf(cli->out, "(umask 077 && echo '%s%s%s' >/etc/autonomy/edged.token)\n", token, pin ? " " : "",
                 pin ? pin : "");
     }
-    print_settings(cli->out, host, labels, urls.yaml, proven);
+    print_settings(cli->out, host, labels, urls.yaml, proven, cli_on(cli, "confine"));
     fputs("systemctl enable --now edged\n", cli->out);
     explicit_bzero(token, sizeof token);
     return CLI_DONE;
@@ -197,7 +202,12 @@ static const struct flag with_new_host[] = {
      .value = "URL,...",
      .help = "where the host reaches the cluster, such as a load balancer; every member's URL when absent"},
     {0}};
-static const struct flag with_host_add[] = {FOR_ROW("365d", "how long its token is valid"), {0}};
+static const struct flag with_host_add[] = {
+    {.name = "confine",
+     .type = FLAG_SWITCH,
+     .help = "keep a new host's workers away from the agent's token and from each other's data"},
+    FOR_ROW("365d", "how long its token is valid"),
+    {0}};
 
 const struct command fleet_add_row = {
     .path = "fleet add",

@@ -41,6 +41,7 @@
 #include "node/membership/quorum.h"
 #include "node/monitor/monitors.h"
 #include "node/monitor/prometheus.h"
+#include "node/monitor/pulse.h"
 #include "node/node_internal.h"
 #include "node/offline/skip_report.h"
 #include "node/ports.h"
@@ -481,6 +482,7 @@ static void operations_start(struct node *self)
         [SERVICE_BACKUP_RESTORE] = {backup_restore_run, "POST", "/v1/ha/backups", "backup_id", "/restore",
                                     backup_holder, .room = self->backups},
         [SERVICE_SAMPLE] = {monitor_sample_run, .here = true, .room = self->monitors},
+        [SERVICE_PULSE] = {pulse_run, .here = true, .room = monitors_readings(self->monitors)},
         [SERVICE_REACH] = {hosts_reach_run, .here = true, .room = self->hosts},
         [SERVICE_TEST_REACH] = {hosts_test_reach_run, .here = true, .room = self->hosts},
         [SERVICE_DRILL] = {drill_start_run, "POST", "/v1/ha/drills", .room = self->drills},

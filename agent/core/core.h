@@ -109,7 +109,7 @@ struct unit_action {
     uint64_t delay_ms;    /* to wait first */
     bool keeps_watch;     /* meanwhile, pass a look to unit_note_look() every UNIT_LOOK_MS */
     bool is_idle;         /* ACTION_REST */
-    bool wants_output;    /* ACTION_LOOK: of a worker that has exited or is unhealthy */
+    bool wants_output;    /* ACTION_LOOK: also of a healthy worker that has exited */
     bool skips_command;   /* ACTION_CHECK */
     bool skips_probe;     /* ACTION_START */
     bool spares_download; /* ACTION_SWEEP: do nothing if a download could be resumed */

@@ -7,15 +7,21 @@ const char *const unit_doing_names[] = {"resting",  "fetching",  "unpacking",
 
 /* --- outcomes --- */
 
+/** Whole lines if possible. */
+static const char *find_tail(const char *output, size_t room)
+{
+    const size_t length = strlen(output);
+    if (length <= room)
+        return output;
+    const char *line_end = strchr(output + length - room - 1, '\n');
+    return line_end && line_end[1] ? line_end + 1 : output + length - room;
+}
+
 void report_describe(char out[DETAIL_BYTES], const char *reason, const char *output)
 {
     (void)text_print(out, DETAIL_BYTES, "%.600s", reason);
-    const size_t used = strlen(out), room = DETAIL_BYTES - used - 21, length = strlen(output);
-    const char *tail = output;
-    if (length > room) {
-        const char *line_end = strchr(output + length - room - 1, '\n');
-        tail = line_end && line_end[1] ? line_end + 1 : output + length - room;
-    }
+    const size_t used = strlen(out);
+    const char *tail = find_tail(output, DETAIL_BYTES - used - 21);
     if (tail[0])
         (void)text_print(out + used, DETAIL_BYTES - used, "; last lines:\n%s", tail);
 }
@@ -122,6 +128,7 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     report->unreadable = !self->loaded.is_readable;
     report->worker = look->worker;
     report->sample = look->sample;
+    SET_TEXT(report->output, "%s", find_tail(event->output, sizeof report->output - 1));
     report->files = well && !self->loaded.has_worker;
     memcpy(report->readers, look->readers, sizeof report->readers);
     if (obstacle)

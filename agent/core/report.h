@@ -28,7 +28,8 @@ struct unit_report {
     bool was_looked_at;                                /* since the agent's start */
     bool well;                                         /* and it runs, and its probe answers */
     char why[KEEPER_REASON_BYTES];                     /* why it isn't well */
-    bool unreadable; /* its artifact.yaml is, so its worker is left as it is */
+    char output[256]; /* the last lines of a worker that is unhealthy or keeps exiting */
+    bool unreadable;  /* its artifact.yaml is, so its worker is left as it is */
     char offer_id[OFFER_ID_BYTES];
     bool failed;
     enum artifact_failure failure;

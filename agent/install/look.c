@@ -199,6 +199,7 @@ void look_at_version(struct unit *self, struct unit_event *result)
     look->sample = self->sample;
     for (size_t i = 0; i < AGENT_READERS_MAX && i < self->artifact.reader_count; i++)
         (void)text_print(look->readers[i], sizeof look->readers[i], "%s", self->artifact.readers[i]);
-    if (self->action.wants_output && (!look->is_healthy || look->worker.exits > 0))
+    if (!look->is_healthy || look->worker.restarts > 0 ||
+        (self->action.wants_output && look->worker.exits > 0))
         keeper_last_lines(self->keepers.worker, result->output, sizeof result->output);
 }

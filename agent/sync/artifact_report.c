@@ -33,6 +33,16 @@ static void add_usage(json_t *json, const struct worker_sample *sample)
         put(json, "is_reversible", json_true());
 }
 
+/** Control characters would take six bytes each between nodes. */
+static void add_output(json_t *json, const struct unit_report *report)
+{
+    char output[sizeof report->output];
+    snprintf(output, sizeof output, "%s", report->output);
+    utf8_mend(output);
+    text_disarm(output);
+    put(json, "output", json_string(output));
+}
+
 /** What a health monitor judges by; the process is known by when it started. */
 static json_t *sample_json(const struct unit_report *report, uint64_t node_level, uint64_t now_ms)
 {
@@ -59,6 +69,8 @@ static json_t *sample_json(const struct unit_report *report, uint64_t node_level
         add_usage(json, sample);
     if (node_level >= LEVEL_5 && report->worker.has_recycled)
         put(json, "has_recycled", json_true());
+    if (node_level >= LEVEL_5 && report->output[0])
+        add_output(json, report);
     return json;
 }
 

@@ -49,6 +49,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "fails on {of}", "{why}"},
     [RELEASE_REGRESSED]     = {"release_regressed", RANK_HARM, UNDO,
         "began to fail {rate} of its requests on {of} after its release", "An outage would look the same, so nothing is rolled back automatically."},
+    [RELEASE_DOWN]          = {"workers_down", RANK_HARM, false,
+        "is on {hosts}, but doesn't serve on {names}", "See why: autonomy status {by}"},
     [RELEASE_WAS_BAD]       = {"was_unhealthy", RANK_HARM, UNDO,
         "had bad health checks less than a minute ago", RUNS " {why}"},
     [RELEASE_STALLED]       = {"rollback_stalled", RANK_HARM, false,

@@ -25,6 +25,7 @@ enum condition {
     RELEASE_STOPPED_BAD,
     RELEASE_FAILS,
     RELEASE_REGRESSED,
+    RELEASE_DOWN,
     RELEASE_WAS_BAD,
     RELEASE_STALLED,
     RELEASE_REVERT_FAILED,
@@ -182,6 +183,8 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
 /** The one condition of a plan. */
 struct finding release_find(struct view *view, const struct plan *plan, struct attention_time *time,
                             struct arena *arena);
+/** The words after `autonomy rollout` that take this plan back, and no other. */
+const char *release_spell_undo(const struct plan *plan, struct arena *arena);
 /** That of each plan which may need someone. @return how many releases are under way */
 uint64_t releases_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 /** Visits a plan's hosts that are in one state. @return false to stop */
@@ -214,6 +217,12 @@ void monitor_explain_wait(struct view *view, const struct plan *plan, struct are
                           struct finding *out);
 
 /* --- fleet_conditions.c --- */
+
+#define RECOVERY_MS_MIN 20000u
+
+/** Is its worker unhealthy or crashing? An agent says "crashing" for an hour after the last exit. For people, the worker has recovered
+ * once it has been healthy for RECOVERY_MS_MIN, and for twice the usual time between its exits. */
+bool fleet_row_is_sick(struct reader reader, const struct host_artifact *row, struct attention_time *time);
 
 struct host;
 struct fleet_counts {

@@ -64,6 +64,19 @@ void fleet_each_with_flags(struct view *view, fleet_host_fn *visit, void *contex
 
 /* --- troubles --- */
 
+bool fleet_row_is_sick(struct reader reader, const struct host_artifact *row, struct attention_time *time)
+{
+    const struct host_told *told = &row->told;
+    if (!text_given(told->version) || told->restarts < 2)
+        return host_row_is_unhealthy(row);
+    const uint64_t exited_ms = row->evidence.exited_ms,
+                   up_ms = store_wall_ms(reader_meta(reader),
+                                         exited_ms > row->since_ms ? exited_ms : row->since_ms);
+    const uint64_t usual_ms =
+        up_ms > told->restarts_since_ms ? (up_ms - told->restarts_since_ms) / (told->restarts - 1) : 0;
+    return time_is_before(time, up_ms + (2 * usual_ms > RECOVERY_MS_MIN ? 2 * usual_ms : RECOVERY_MS_MIN));
+}
+
 struct trouble {
     struct finding finding; /* its reason is that of the first host */
     const char *names[NAMES_SHOWN];
@@ -114,13 +127,12 @@ static void survey_workers(struct fleet_survey *self, const struct host *host, s
     const struct host_artifact *crashing = NULL, *unwell = NULL, *changed = NULL, *drained = NULL;
     for (size_t i = host->artifact_count; i > 0; i--) {
         const struct host_artifact *row = &host->artifacts[i - 1];
-        const enum artifact_health health = host_last_status(row).health;
-        if (health == ARTIFACT_CRASHING && row->told.restarts > 0) /* no count comes during a download */
+        const bool is_sick = fleet_row_is_sick(self->reader, row, self->time);
+        if (is_sick && row->told.restarts > 0) /* no count comes during a download */
             crashing = row;
         else if (host_last_status(row).owes_undrain)
             drained = row;
-        else if ((health == ARTIFACT_UNHEALTHY || health == ARTIFACT_CRASHING) &&
-                 !host_name_is_staged(row->told.name))
+        else if (is_sick && !host_name_is_staged(row->told.name))
             unwell = row;
         if (row->told.changed_ms != 0 && time_is_before(self->time, row->told.changed_ms + CHANGE_STAYS_MS))
             changed = row;

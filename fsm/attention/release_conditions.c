@@ -219,7 +219,7 @@ static void find_in_open_stage(struct release *self)
 }
 
 /* Without its labels, `undo` would reach other environments. Words that a shell could misread are avoided. */
-static const char *say_undo(const struct plan *plan, struct arena *arena)
+const char *release_spell_undo(const struct plan *plan, struct arena *arena)
 {
     const struct plan_target *scope = &plan->stages[0].spec.target;
     const char *command =
@@ -239,8 +239,9 @@ static void offer_undo(struct release *self)
     const struct plan *plan = self->plan;
     struct finding *found = &self->found;
     if (!release_has_no_way_back(view_reader(self->view), plan, self->arena))
-        found->remedies[found->remedy_count++] = arena_printf(
-            self->arena, "take it back: autonomy rollout %s --reason REASON", say_undo(plan, self->arena));
+        found->remedies[found->remedy_count++] =
+            arena_printf(self->arena, "take it back: autonomy rollout %s --reason REASON",
+                         release_spell_undo(plan, self->arena));
 }
 
 static void find_live(struct release *self)

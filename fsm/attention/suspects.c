@@ -1,5 +1,6 @@
 #include "fsm/attention/suspects.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
@@ -18,6 +19,7 @@
 #define SUSPECTS_MAX   (3 * RECORDS_MAX)
 #define NAMED_MAX      3u
 #define BEFORE_MS      600000u
+#define RECENT_MS      (24u * 3600u * 1000u)
 #define SKEW_MS        100u /* of a host's clock */
 #define PERCENT_MIN                                                                                          \
     5u /* of the hosts that a change has reached; in a large fleet, some worker is always crashing */
@@ -29,6 +31,9 @@ struct suspect {
     uint64_t at_ms, ended_ms, reached; /* 0: it lasts, and has reached all */
     uint64_t hosts, gap_ms;            /* that it explains, and how soon the first one failed */
     uint64_t last_for;                 /* hosts on which no other change came later */
+    uint64_t worker;                   /* the hash of the first one that it explains */
+    uint64_t holders;                  /* unhealthy hosts that had it by then, for however long */
+    bool is_release;
 };
 
 struct suspects {
@@ -36,9 +41,10 @@ struct suspects {
     struct arena *arena;
     struct suspect all[SUSPECTS_MAX];
     uint32_t count, records;
-    uint64_t unhealthy;
-    struct suspect *last; /* for the host that is being added, */
-    uint64_t last_ms;     /* and when it came there */
+    bool has_records;
+    uint64_t unhealthy, workers[HOSTS_MAX_SEEN]; /* the hashes of their names */
+    struct suspect *last;                        /* for the host that is being added, */
+    uint64_t last_ms;                            /* and when it came there */
 };
 
 static const struct {
@@ -117,6 +123,7 @@ static struct suspect *find_plan(struct suspects *self, const char *plan_id)
                                               : NULL,
                                   .plan_id = arena_printf(self->arena, "%s", plan_id),
                                   .ended_ms = is_flags && !plan.guard.has_completed ? plan.ended_ms : 0,
+                                  .is_release = !is_flags,
                                   .at_ms = plan.created_ms,
                                   .reached = guard_count_reached(&plan) + plan_sum(&plan, NODE_REVERTED)};
     }
@@ -131,6 +138,16 @@ static bool add_flag_plan(void *context, const struct audit_record *record)
     return find_plan(self, record->resource) != NULL && ++self->records < STAGED_CHANGES_MAX;
 }
 
+static void read_changes(struct suspects *self)
+{
+    if (self->has_records)
+        return;
+    self->has_records = true;
+    read_records(self, (struct audit_filter){.category = "flags"}, add_record);
+    read_records(self, (struct audit_filter){.event_type = EVENT_FLEET_RESTART_STARTED}, add_record);
+    read_records(self, (struct audit_filter){.event_type = EVENT_ROLLOUT_FLAG_STAGED}, add_flag_plan);
+}
+
 /* --- hosts --- */
 
 static bool is_shortly_before(uint64_t at_ms, uint64_t since_ms)
@@ -143,6 +160,11 @@ static void blame(struct suspects *self, struct suspect *suspect, uint64_t at_ms
     const uint64_t gap_ms = since_ms > at_ms ? since_ms - at_ms : 0;
     if (suspect == NULL)
         return;
+    suspect->holders += at_ms <= since_ms + SKEW_MS;
+    if (!is_shortly_before(at_ms, since_ms))
+        return;
+    if (suspect->hosts == 0)
+        suspect->worker = self->workers[self->unhealthy - 1];
     if (suspect->hosts++ == 0 || gap_ms < suspect->gap_ms)
         suspect->gap_ms = gap_ms;
     if (self->last == NULL || at_ms > self->last_ms) {
@@ -162,22 +184,19 @@ struct suspects *suspects_new(struct view *view, struct arena *arena)
 void suspects_add_host(struct suspects *self, const struct host *host, const struct host_artifact *worker,
                        uint64_t since_ms)
 {
-    if (self->unhealthy++ == 0) {
-        read_records(self, (struct audit_filter){.category = "flags"}, add_record);
-        read_records(self, (struct audit_filter){.event_type = EVENT_FLEET_RESTART_STARTED}, add_record);
-        read_records(self, (struct audit_filter){.event_type = EVENT_ROLLOUT_FLAG_STAGED}, add_flag_plan);
-    }
-    if (self->unhealthy > HOSTS_MAX_SEEN)
+    read_changes(self);
+    if (++self->unhealthy > HOSTS_MAX_SEEN)
         return;
+    self->workers[self->unhealthy - 1] = span_hash(span_text(worker->told.name));
     for (struct suspect *each = self->all; each < self->all + self->count; each++)
         if ((each->plan_id == NULL || since_ms <= each->ended_ms) &&
-            is_shortly_before(each->at_ms, since_ms) &&
             (each->artifact == NULL || strcmp(each->artifact, worker->told.name) == 0))
             blame(self, each, each->at_ms, since_ms);
     for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
          row++) {
         const uint64_t at_ms = store_wall_ms(reader_meta(view_reader(self->view)), row->offered_ms);
-        if (row->plan_id != NULL && is_shortly_before(at_ms, since_ms))
+        if (row->plan_id != NULL &&
+            (row == worker || !row->evidence.has_worker || is_shortly_before(at_ms, since_ms)))
             blame(self, find_plan(self, row->plan_id), at_ms, since_ms);
     }
     if (self->last != NULL)
@@ -186,6 +205,21 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
 }
 
 /* --- in words --- */
+
+/* Do half of the hosts without the change fail in the same worker? If it has reached all: did most fail before it? */
+static bool is_cleared(const struct suspects *self, const struct suspect *suspect, uint64_t hosts)
+{
+    uint64_t alike = 0;
+    for (uint64_t i = 0; i < self->unhealthy && i < HOSTS_MAX_SEEN; i++)
+        alike += self->workers[i] == suspect->worker;
+    if (alike <= suspect->holders)
+        return false;
+    const uint64_t others = alike - suspect->holders;
+    if (suspect->reached == 0 || suspect->reached >= hosts)
+        return others > suspect->holders;
+    const uint64_t seen = self->unhealthy < HOSTS_MAX_SEEN ? self->unhealthy : HOSTS_MAX_SEEN;
+    return 2 * others * self->unhealthy >= (hosts - suspect->reached) * seen;
+}
 
 /* Not by how many hosts it explains: an older change explains all that a newer one does. */
 static struct suspect *find_likeliest(struct suspects *self, uint64_t hosts)
@@ -207,13 +241,54 @@ struct suspicion suspects_name(struct suspects *self, uint64_t hosts)
     struct suspicion out = {0};
     struct suspect *next;
     char gap[DURATION_TEXT_BYTES];
+    for (struct suspect *each = self->all; each < self->all + self->count; each++)
+        if (each->hosts > 0 && is_cleared(self, each, hosts)) {
+            each->hosts = 0;
+            out.is_shared = true;
+        }
     for (uint32_t i = 0; i < NAMED_MAX && (next = find_likeliest(self, hosts)) != NULL; i++) {
         duration_format(next->gap_ms / 1000 + 1, gap);
         out.text = arena_printf(self->arena, "%s%s %s after %s", i == 0 ? "It began" : out.text,
                                 i == 0 ? "" : ", and", gap, next->deed);
         out.flag = i == 0 ? next->flag : out.flag;
+        out.plan_id = i == 0 ? next->plan_id : out.plan_id;
+        out.is_shared = false;
         next->hosts = 0;
     }
     out.text = out.text != NULL ? arena_printf(self->arena, "%s.", out.text) : NULL;
     return out;
+}
+
+static int compare_changes(const void *a, const void *b)
+{
+    const struct recent_change *x = a, *y = b;
+    return x->at_ms != y->at_ms ? (x->at_ms > y->at_ms ? -1 : 1) : strcmp(x->deed, y->deed);
+}
+
+uint32_t suspects_list_changes(struct suspects *self, const char *artifact, uint64_t now_ms,
+                               uint32_t count_max, struct recent_change *out)
+{
+    const struct reader reader = view_reader(self->view);
+    struct recent_change *all = arena_new(self->arena, (SUSPECTS_MAX + 2 * count_max) * sizeof *all);
+    const char **plan_ids = arena_new(self->arena, count_max * sizeof *plan_ids);
+    uint32_t count = 0, listed = 0;
+    struct plan plan;
+    read_changes(self);
+    for (const struct suspect *each = self->all; each < self->all + self->count; each++)
+        if (!each->is_release && (each->artifact == NULL || strcmp(each->artifact, artifact) == 0))
+            all[count++] = (struct recent_change){each->deed, each->at_ms};
+    for (uint32_t i = plan_started(reader, artifact, self->arena, count_max, plan_ids); i > 0; i--) {
+        if (!plan_read_alone(reader, plan_ids[i - 1], self->arena, &plan))
+            continue;
+        const char *release = arena_printf(self->arena, "%s %s", artifact, plan.artifact.version);
+        all[count++] = (struct recent_change){
+            arena_printf(self->arena, "%s released %s", plan.created_by, release), plan.stages[0].opened_ms};
+        if (plan.phase == PLAN_ROLLED_BACK)
+            all[count++] = (struct recent_change){arena_printf(self->arena, "%s was rolled back", release),
+                                                  plan.ended_ms};
+    }
+    qsort(all, count, sizeof *all, compare_changes);
+    for (; listed < count && listed < count_max && now_ms < all[listed].at_ms + RECENT_MS; listed++)
+        out[listed] = all[listed];
+    return listed;
 }

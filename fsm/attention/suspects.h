@@ -8,8 +8,15 @@ struct host_artifact;
 struct suspects;
 
 struct suspicion {
-    const char *text; /* whole sentences; NULL: no change stands out */
-    const char *flag; /* whose undo would take the likeliest one back; NULL: none */
+    const char *text;    /* whole sentences; NULL: no change stands out */
+    const char *flag;    /* whose undo would take the likeliest one back; NULL: none */
+    const char *plan_id; /* that has made the likeliest one; NULL: none */
+    bool is_shared;      /* no change is named, because hosts without it fail too */
+};
+
+struct recent_change {
+    const char *deed;
+    uint64_t at_ms;
 };
 
 struct suspects *suspects_new(struct view *view, struct arena *arena);
@@ -18,3 +25,6 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
                        uint64_t since_ms);
 /** @param hosts  that were looked at, healthy or not */
 struct suspicion suspects_name(struct suspects *self, uint64_t hosts);
+/** The last day's changes of flags and of this artifact, newest first. @return how many */
+uint32_t suspects_list_changes(struct suspects *self, const char *artifact, uint64_t now_ms,
+                               uint32_t count_max, struct recent_change *out);

@@ -55,6 +55,7 @@
     X(rollout_routes) \
     X(files_routes) \
     X(attention_routes) \
+    X(services_routes) \
     X(settled_routes) \
     X(monitor_routes) \
     X(hosts_routes) \

@@ -292,12 +292,17 @@ static void read_now(struct request *request)
         answer_json(request, 200, json);
 }
 
+void flow_scan(struct request *request)
+{
+    request_lane(request, LANE_SCAN, read_now);
+}
+
 static void read_somewhere(struct request *request)
 {
     if (request->route->previews)
         request_lane(request, LANE_PREVIEW, read_now);
     else if (request->route->kind == ROUTE_SCAN)
-        request_lane(request, LANE_SCAN, read_now);
+        (request->route->serve != NULL ? request->route->serve : flow_scan)(request);
     else if (request->route->kind == ROUTE_WALK)
         request_lane(request, LANE_WALK, read_now);
     else

@@ -446,3 +446,8 @@ struct prometheus *monitors_prometheus(const struct monitors *self)
 {
     return self->prometheus;
 }
+
+struct readings *monitors_readings(const struct monitors *self)
+{
+    return self->readings;
+}

@@ -33,3 +33,4 @@ struct baseline monitor_find_baseline(struct monitors *self, const char *host, c
 void monitor_sample_run(struct operation *operation);
 void monitor_readings_run(struct operation *operation);
 struct prometheus *monitors_prometheus(const struct monitors *self);
+struct readings *monitors_readings(const struct monitors *self);

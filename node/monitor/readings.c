@@ -6,8 +6,11 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "fsm/rollout/health/release_score.h"
 
-#define BUCKETS 16384u /* a power of 2 */
+#define BUCKETS   16384u /* a power of 2 */
+#define LATELY_MS 2000u
+#define QUIET_MS  60000u
 
 struct readings {
     struct kept_reading *buckets[BUCKETS];
@@ -55,8 +58,35 @@ static const char *copy(char out[NAME_BYTES_MAX + 1], const char *text)
     return out;
 }
 
+struct usage readings_sum_lately(const struct kept_reading *kept)
+{
+    return kept->unmeasured[0] == '\0' ? past_sum(&kept->past, LATELY_MS) : (struct usage){0};
+}
+
+/* Some services always fail a few requests, so trouble begins again when it turns severe. */
+static void note_trouble(struct kept_reading *kept, uint64_t now_ms)
+{
+    struct worker_trouble *trouble = &kept->trouble;
+    const struct usage lately = readings_sum_lately(kept);
+    const struct monitor_counts counts = {lately.errors, lately.requests};
+    const uint64_t lowest_limit_bps = release_limit_bps((struct monitor_counts){0});
+    const bool is_down = !kept->reading.probe_ok,
+               is_severe = is_down || release_is_burst(counts, lowest_limit_bps);
+    if (!is_severe && now_ms > trouble->seen_ms + QUIET_MS)
+        *trouble = (struct worker_trouble){0};
+    if (!is_severe && (trouble->is_severe || !release_is_excess(counts, lowest_limit_bps)))
+        return;
+    if (trouble->began_ms == 0 || is_severe != trouble->is_severe)
+        trouble->began_ms = now_ms;
+    trouble->is_severe = is_severe;
+    trouble->seen_ms = now_ms;
+    trouble->down_ms = is_down ? now_ms : trouble->down_ms;
+}
+
 static void keep(struct kept_reading *kept, const struct monitor_reading *reading, uint64_t now_ms)
 {
+    if (reading->version != NULL && strcmp(kept->version, reading->version) != 0)
+        kept->trouble = (struct worker_trouble){0};
     kept->reading = *reading;
     kept->reading.plan_id = NULL;
     kept->reading.host = copy(kept->host, reading->host);
@@ -65,9 +95,12 @@ static void keep(struct kept_reading *kept, const struct monitor_reading *readin
     kept->reading.probe_reason = copy(kept->probe_reason, reading->probe_reason);
     kept->reading.version = copy(kept->version, reading->version);
     kept->reading.unmeasured = copy(kept->unmeasured, reading->unmeasured);
+    snprintf(kept->output, sizeof kept->output, "%s", reading->output ? reading->output : "");
+    kept->reading.output = reading->output ? kept->output : NULL;
     kept->heard_ms = now_ms;
     kept->news = true;
     past_add(&kept->past, reading, now_ms);
+    note_trouble(kept, now_ms);
 }
 
 bool readings_overflow(const struct readings *self, uint64_t now_ms)

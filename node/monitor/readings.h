@@ -25,6 +25,11 @@ struct kept_reading {
     struct monitor_reading reading; /* its texts point into this struct */
     char host[NAME_BYTES_MAX + 1], artifact[NAME_BYTES_MAX + 1], process[NAME_BYTES_MAX + 1],
         probe_reason[NAME_BYTES_MAX + 1], version[NAME_BYTES_MAX + 1], unmeasured[NAME_BYTES_MAX + 1];
+    char output[MONITOR_OUTPUT_BYTES_MAX + 1];
+    struct worker_trouble { /* it is down, or answers with errors; zeros after a quiet minute */
+        uint64_t began_ms, seen_ms, down_ms;
+        bool is_severe;
+    } trouble;
     uint64_t heard_ms;
     bool news;               /* the leader hasn't heard it */
     struct counted own;      /* in the watch of the version that it runs, */
@@ -44,6 +49,8 @@ uint32_t readings_count(const struct readings *self);
  * @return whether it was kept */
 bool readings_hear(struct readings *self, const struct monitor_reading *reading, bool from_zero, bool beside,
                    uint64_t now_ms);
+/** Since about its previous report; empty while its counters can't be read. */
+struct usage readings_sum_lately(const struct kept_reading *kept);
 /** Was there no room for a host that is watched, lately? Then nobody knows who is silent. */
 bool readings_overflow(const struct readings *self, uint64_t now_ms);
 /** NULL: nothing was heard. */

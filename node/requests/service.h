@@ -163,6 +163,7 @@ enum service_act {
     SERVICE_TEST_REACH,      /* {test_switch, hosts}; on this node */
     SERVICE_SAMPLE,          /* POST /v1/rollouts/{plan_id}/samples: on this node */
     SERVICE_READINGS,        /* POST /v1/internal/samples {readings}: on this node */
+    SERVICE_PULSE,           /* {artifact, asks_leader}: see node/monitor/pulse.h; on this node */
     SERVICE_REACH,           /* {}: how many hosts have all flags; on this node */
     SERVICE_HEARD,           /* POST /v1/internal/heard {node_id, hosts}: on this node */
     SERVICE_SCRUB_REPORT,    /* POST /v1/internal/scrub: on this node */

@@ -52,6 +52,8 @@ static const struct field heard_fields[] = {
         .help = "it may be switched for a cross-check"),
     ROW(monitor_reading, has_recycled, FIELD_BOOL, .omit_empty = true,
         .help = "its last exit was a clean one"),
+    ROW(monitor_reading, output, FIELD_TEXT, .max = MONITOR_OUTPUT_BYTES_MAX, .omit_empty = true,
+        .help = "the last lines of a worker that is unhealthy or keeps exiting"),
 };
 const struct schema monitor_heard_schema = SCHEMA("heard reading", struct monitor_reading, heard_fields);
 static const struct field readings_fields[] = {
@@ -68,6 +70,7 @@ void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
         return;
     self->counted_ms = self->refused = self->timed = self->latency_ms = self->cpu_ms = self->counters_id = 0;
     self->is_reversible = self->has_recycled = false;
+    self->output = NULL;
     if (level >= LEVEL_3)
         return;
     self->version = self->unmeasured = NULL;

@@ -4,7 +4,8 @@
 #include "base/limits.h"
 #include "fsm/rollout/health/monitor_rule.h"
 
-#define MONITOR_READINGS_MAX 1000u /* in one message between nodes */
+#define MONITOR_READINGS_MAX     1000u /* in one message between nodes */
+#define MONITOR_OUTPUT_BYTES_MAX 255u
 
 /** Counters only rise while a process runs; `exits` rises for as long as the host's supervisor runs. */
 struct monitor_reading {
@@ -28,6 +29,7 @@ struct monitor_reading {
     uint64_t counted_ms, refused, timed, latency_ms, cpu_ms;
     uint64_t counters_id;
     bool is_reversible, has_recycled;
+    const char *output; /* the last lines of a worker that is unhealthy or keeps exiting */
 };
 struct monitor_readings {
     struct monitor_reading *readings;

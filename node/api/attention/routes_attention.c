@@ -206,7 +206,7 @@ static void see_archives(struct request *request, struct attention_cluster *out)
     json_decref(missing);
 }
 
-static struct attention_cluster see_cluster(struct request *request, struct view *view, struct arena *arena)
+struct attention_cluster attention_see_node(struct request *request, struct view *view, struct arena *arena)
 {
     struct switch_local *acts = arena_new(arena, LOCAL_ACTS_MAX * sizeof *acts);
     service_update_status(request->service);
@@ -215,7 +215,6 @@ static struct attention_cluster see_cluster(struct request *request, struct view
     cluster.local_acts = acts;
     cluster.local_act_count =
         local_switches_holding(server_local_switches(request->server), view_reader(view), arena, acts);
-    see_archives(request, &cluster);
     strangers_list(server_strangers(request->server), view, service_now_ms(request->service), arena,
                    &cluster);
     return cluster;
@@ -247,7 +246,8 @@ enum error_code attention_get(struct request *request, struct view *view, json_t
         self->stamp = now;
     }
     arena_init(&arena, SWITCHES_BYTES);
-    const struct attention_cluster cluster = see_cluster(request, view, &arena);
+    struct attention_cluster cluster = attention_see_node(request, view, &arena);
+    see_archives(request, &cluster);
     request->answer.index = self->stamp.index;
     *out = attention_json(self->survey, &cluster, now.time.now_ms);
     arena_done(&arena);

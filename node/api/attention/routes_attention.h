@@ -16,3 +16,5 @@ struct surveys *server_surveys(struct http_server *self); /* server.c */
 enum error_code attention_get(struct request *request, struct view *view, json_t **out, struct error *error);
 /** From the published status, without local switches and `stale_after_ms`. Any thread may call it. */
 struct attention_cluster attention_see_cluster(struct service *service, struct arena *arena);
+/** The same with both, in a lane. */
+struct attention_cluster attention_see_node(struct request *request, struct view *view, struct arena *arena);

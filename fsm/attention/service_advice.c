@@ -1,0 +1,82 @@
+/* The one command to run next for a service. It takes a change back only if that change is the suspect. */
+#include <string.h>
+
+#include "fsm/attention/service.h"
+#include "fsm/flags/kill_switch.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+/* @return a kill switch that would give the suspect flag its safe value; NULL: there is none, or one is on */
+static const char *find_switch(const struct service_survey *self)
+{
+    const struct attention_cluster *cluster = self->question->cluster;
+    const struct reader reader = view_reader(self->view);
+    const char *flag = self->suspicion.flag, *name;
+    if (flag == NULL || kill_switch_covering(reader, flag, self->arena, &name) ||
+        !kill_switch_naming(reader, flag, self->arena, &name))
+        return NULL;
+    for (uint32_t i = 0; i < cluster->local_act_count; i++)
+        if (strcmp(cluster->local_acts[i].name, name) == 0)
+            return NULL;
+    return name;
+}
+
+static struct advice advise_without_quorum(const struct service_survey *self)
+{
+    const char *name = find_switch(self);
+    if (name == NULL)
+        return (struct advice){ADVICE_SEE_CLUSTER, NULL, "see why the cluster takes no changes",
+                               "autonomy cluster status"};
+    return (struct advice){
+        ADVICE_KILL_SWITCH, name, arena_printf(self->arena, "give %s its safe value", self->suspicion.flag),
+        arena_printf(self->arena, "autonomy kill-switch activate %s --local --reason REASON", name)};
+}
+
+/* @return NULL: no release is suspect, or it can't be taken back */
+static const struct plan *find_plan_to_undo(const struct service_survey *self)
+{
+    const struct reader reader = view_reader(self->view);
+    struct plan *plan = arena_new(self->arena, sizeof *plan);
+    if (self->suspicion.text == NULL)
+        return self->release.undo && !self->suspicion.is_shared &&
+                       self->release.condition != RELEASE_WAS_BAD &&
+                       self->plan->guard.score.detail.old_sick_ms == 0
+                   ? self->plan
+                   : NULL;
+    return self->suspicion.plan_id != NULL && plan_read(reader, self->suspicion.plan_id, self->arena, plan) &&
+                   !plan_stages_flags(plan) && !plan_is_withdrawn(plan) &&
+                   !release_has_no_way_back(reader, plan, self->arena)
+               ? plan
+               : NULL;
+}
+
+struct advice service_advise(const struct service_survey *self)
+{
+    struct arena *arena = self->arena;
+    const char *flag = self->suspicion.flag;
+    if (!self->question->cluster->takes_changes)
+        return advise_without_quorum(self);
+    if (flag != NULL)
+        return (struct advice){ADVICE_UNDO_FLAG, flag, "take the flag back",
+                               arena_printf(arena,
+                                            name_valid(flag) ? "autonomy flags undo %s --reason REASON"
+                                                             : "autonomy flags undo '%s' --reason REASON",
+                                            flag)};
+    const struct plan *plan = find_plan_to_undo(self);
+    if (plan != NULL)
+        return (struct advice){
+            ADVICE_UNDO_RELEASE, plan->plan_id, "take the release back",
+            arena_printf(arena, "autonomy rollout %s --reason REASON", release_spell_undo(plan, arena))};
+    plan = self->plan;
+    const bool needs_person = plan != NULL && self->release.condition != RELEASE_DOWN &&
+                              condition_rule(self->release.condition)->rank != RANK_NONE;
+    if (self->sick_count > 0 && !needs_person)
+        return (struct advice){ADVICE_SEE_HOST, self->sick[0].host_id, "look at the worst host",
+                               arena_printf(arena, "autonomy fleet describe %s", self->sick[0].host_id)};
+    if (needs_person || (plan != NULL && !plan_phase_terminal(plan->phase)))
+        return (struct advice){ADVICE_SEE_RELEASE, plan->plan_id, "look at the release",
+                               arena_printf(arena, "autonomy rollout status %s", plan->plan_id)};
+    return (struct advice){.command = NULL};
+}

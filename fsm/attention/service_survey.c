@@ -1,0 +1,270 @@
+/* Counts the hosts of one artifact by version and by whether they serve, and finds the sickest. */
+#include <string.h>
+
+#include "fsm/attention/service.h"
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/view/plan_outlook.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+#define PLANS_MAX 8u /* the newest of the artifact */
+
+bool service_state_is_current(const struct attention_cluster *cluster)
+{
+    return cluster->takes_changes && !cluster->is_behind && !cluster->is_copy;
+}
+
+static const char *keep_text(const struct service_survey *self, const char *text)
+{
+    return text_given(text) ? arena_printf(self->arena, "%s", text) : NULL;
+}
+
+/* --- signals --- */
+
+static uint64_t divide(uint64_t count, uint64_t times, uint64_t requests)
+{
+    return requests < USAGE_REQUESTS_MIN ? SIGNAL_NO_VALUE : usage_scale(count, times, requests);
+}
+
+/* Until a version is accepted, its own errors mustn't raise its limit. A first release is its own baseline. */
+static struct monitor_signal measure_errors(const struct plan *plan, const struct usage *now)
+{
+    struct release_score score = plan->guard.score;
+    if (!plan->guard.has_completed)
+        score.seen = (struct monitor_counts){0};
+    const struct monitor_counts recent = {score.detail.recent.errors, score.detail.recent.requests},
+                                before = recent.requests > 0         ? recent
+                                         : score.before.requests > 0 ? score.before
+                                                                     : score.seen;
+    struct monitor_signal signal = {.kind = SIGNAL_ERROR_RATE,
+                                    .value = divide(now->errors, MONITOR_BPS, now->requests),
+                                    .baseline = divide(before.errors, MONITOR_BPS, before.requests),
+                                    .limit = release_score_final_limit_bps(&score)};
+    if (signal.value != SIGNAL_NO_VALUE)
+        signal.verdict = release_is_excess((struct monitor_counts){now->errors, now->requests}, signal.limit)
+                             ? SIGNAL_EXCEEDED
+                             : SIGNAL_FINE;
+    return signal;
+}
+
+/* A monitor also has the canary's signs, and the error rate from Prometheus. */
+static void add_watched(const struct service_survey *self, const struct plan *plan,
+                        struct monitor_signals *signals)
+{
+    const struct reader reader = view_reader(self->view);
+    struct monitor monitor;
+    if (plan->phase != PLAN_ACTIVE || !monitor_read(reader, plan->plan_id, self->arena, &monitor))
+        return;
+    const struct monitor_signals watched = plan_list_signals(reader, plan, &monitor);
+    for (const struct monitor_signal *each = watched.all; each < watched.all + watched.count; each++)
+        if (each->kind >= SIGNAL_SLOW_RATE)
+            signals_add(signals, *each);
+        else if (each->kind == SIGNAL_ERROR_RATE && signals->all[0].value == SIGNAL_NO_VALUE &&
+                 each->value != SIGNAL_NO_VALUE)
+            signals->all[0] = *each;
+}
+
+static void add_unjudged(struct monitor_signals *signals, enum signal_kind kind, uint64_t value,
+                         uint64_t baseline)
+{
+    for (size_t i = 0; i < signals->count; i++)
+        if (signals->all[i].kind == kind)
+            return;
+    if (value != SIGNAL_NO_VALUE && value > 0)
+        signals_add(signals,
+                    (struct monitor_signal){
+                        .kind = kind, .value = value, .baseline = baseline, .limit = SIGNAL_NO_VALUE});
+}
+
+static const char *say_unmeasured(const struct plan *plan, const struct pulse_version *heard)
+{
+    if (plan->guard.spec.prometheus.errors != NULL && !heard->counts)
+        return "its requests are counted in Prometheus";
+    if (heard->version == NULL)
+        return "no worker has reported counters lately";
+    if (text_given(heard->unmeasured))
+        return heard->unmeasured;
+    return heard->counts ? "too few requests were reported lately" : "its manifest has no worker.metrics";
+}
+
+static void measure_version(const struct service_survey *self, struct service_version *version)
+{
+    const struct reader reader = view_reader(self->view);
+    const struct pulse *pulse = &self->question->pulse;
+    struct pulse_version heard = {0};
+    struct plan plan;
+    for (size_t i = 0; i < pulse->version_count; i++)
+        if (version_same(pulse->versions[i].version, version->name))
+            heard = pulse->versions[i];
+    version->plan_id = plan_of_version(reader, self->question->artifact, version->name, self->arena);
+    if (version->plan_id == NULL || !plan_read(reader, version->plan_id, self->arena, &plan))
+        plan = (struct plan){.phase = PLAN_DRAFT};
+    const struct usage *now = &heard.usage, *before = &plan.guard.score.detail.recent;
+    signals_add(&version->signals, measure_errors(&plan, now));
+    add_watched(self, &plan, &version->signals);
+    add_unjudged(&version->signals, SIGNAL_SLOW_RATE, divide(now->slow, MONITOR_BPS, now->requests),
+                 divide(before->slow, MONITOR_BPS, before->requests));
+    add_unjudged(&version->signals, SIGNAL_LATENCY, divide(now->latency_ms, 1000, now->timed),
+                 divide(before->latency_ms, 1000, before->timed));
+    if (version->signals.all[0].value == SIGNAL_NO_VALUE)
+        version->unmeasured = say_unmeasured(&plan, &heard);
+}
+
+/* @return NULL: it is unknown, or there is no room for another */
+static struct service_version *find_version(struct service_survey *self, const char *name)
+{
+    for (uint32_t i = 0; i < self->version_count; i++)
+        if (version_same(self->versions[i].name, name))
+            return &self->versions[i];
+    if (!host_version_is_known(name) || self->version_count == SERVICE_VERSIONS_MAX)
+        return NULL;
+    struct service_version *version = &self->versions[self->version_count++];
+    version->name = keep_text(self, name);
+    measure_version(self, version);
+    return version;
+}
+
+/* --- hosts --- */
+
+static struct pulse_worker find_worker(const struct pulse *pulse, const char *host_id, const char *version)
+{
+    for (size_t i = 0; i < pulse->worker_count; i++)
+        if (strcmp(pulse->workers[i].host, host_id) == 0 && version_same(pulse->workers[i].version, version))
+            return pulse->workers[i];
+    return (struct pulse_worker){0};
+}
+
+/* Without a quorum the records stand still, so a worker's own report counts instead. */
+static enum serving judge_host(struct service_survey *self, const struct host *host,
+                               const struct host_artifact *row, const struct pulse_worker *worker)
+{
+    if (worker->host != NULL && !service_state_is_current(self->question->cluster))
+        return worker->is_down                                                     ? SERVING_DOWN
+               : worker->down_ago_ms != 0 && worker->down_ago_ms < RECOVERY_MS_MIN ? SERVING_CRASHING
+                                                                                   : SERVING_YES;
+    if (host->silent_ms != 0)
+        return SERVING_SILENT;
+    if (fleet_row_is_sick(view_reader(self->view), row, &self->time))
+        return text_given(row->told.version) ? SERVING_CRASHING : SERVING_DOWN;
+    if (text_given(row->told.version))
+        return SERVING_YES;
+    return host_row_is_changing(row) ? SERVING_CHANGING : SERVING_DOWN;
+}
+
+static void explain_sickness(const struct service_survey *self, const struct host_artifact *row,
+                             const struct pulse_worker *worker, struct sick_host *sick, struct arena *arena)
+{
+    const uint64_t rate = release_rate_bps((struct monitor_counts){worker->errors, worker->requests});
+    const uint64_t recorded_ms = row->told.restarts > 0 && sick->state != SERVING_ERRORS
+                                     ? row->told.restarts_since_ms
+                                     : store_wall_ms(reader_meta(view_reader(self->view)), row->since_ms);
+    sick->since_ms = worker->host != NULL ? self->time.now_ms - worker->began_ago_ms : recorded_ms;
+    if (sick->state != SERVING_ERRORS && host_row_is_unhealthy(row))
+        sick->since_ms = plan_earlier(sick->since_ms, recorded_ms);
+    sick->output = worker->output;
+    if (sick->state == SERVING_ERRORS)
+        sick->reason = arena_printf(arena, "it fails %s of its requests", words_percent(rate, arena));
+    else if (sick->state == SERVING_CRASHING)
+        sick->reason = "its worker is up again, but not for long yet";
+    else if (text_given(worker->reason))
+        sick->reason = worker->reason;
+    else if (row->told.failed)
+        sick->reason = words_failure(row->told.detail, arena, &sick->output);
+    else
+        sick->reason = "its worker is down, or fails its probe";
+}
+
+static bool is_sicker(const struct sick_host *a, const struct sick_host *b)
+{
+    return a->state != b->state ? a->state < b->state : text_given(a->output) && !text_given(b->output);
+}
+
+static void keep_sick(struct service_survey *self, struct sick_host sick)
+{
+    uint32_t at = self->sick_count;
+    while (at > 0 && is_sicker(&sick, &self->sick[at - 1]))
+        at--;
+    if (at == SERVICE_SICK_MAX)
+        return;
+    self->sick_count += self->sick_count < SERVICE_SICK_MAX;
+    memmove(&self->sick[at + 1], &self->sick[at], (self->sick_count - 1 - at) * sizeof sick);
+    sick.host_id = keep_text(self, sick.host_id);
+    sick.version = keep_text(self, sick.version);
+    sick.reason = keep_text(self, sick.reason);
+    sick.output = keep_text(self, sick.output);
+    self->sick[at] = sick;
+}
+
+static void survey_host(void *context, const struct host *host, struct arena *arena)
+{
+    struct service_survey *self = context;
+    const struct host_artifact *row = host_artifact(host, self->question->artifact);
+    const char *name = host_status(host, row).version;
+    if (row == NULL || version_same(row->told.version, HOST_NO_VERSION) ||
+        (name == NULL && !row->told.failed && !host_row_is_changing(row)))
+        return;
+    struct service_version *version = find_version(self, name);
+    const struct pulse_worker worker = find_worker(&self->question->pulse, host->host_id, name);
+    struct sick_host sick = {
+        .host_id = host->host_id, .version = name, .state = judge_host(self, host, row, &worker)};
+    if (version != NULL) {
+        if (sick.state == SERVING_YES &&
+            release_is_excess((struct monitor_counts){worker.errors, worker.requests},
+                              version->signals.all[0].limit))
+            sick.state = SERVING_ERRORS;
+        version->hosts++;
+        version->serving += sick.state == SERVING_YES || sick.state == SERVING_ERRORS;
+    }
+    self->total++;
+    self->hosts[sick.state]++;
+    if (sick.state == SERVING_SILENT) {
+        sick.reason = "its agent is silent, so its health is unknown";
+        sick.since_ms = store_wall_ms(reader_meta(view_reader(self->view)), host->silent_ms);
+    } else if (sick.state < SERVING_SILENT) {
+        explain_sickness(self, row, &worker, &sick, arena);
+        suspects_add_host(self->suspects, host, row, sick.since_ms);
+    }
+    if (sick.state < SERVING_CHANGING)
+        keep_sick(self, sick);
+}
+
+/* --- plans --- */
+
+/* Sick hosts are shown anyway, so they alone don't put an old plan before a newer one. */
+static enum attention_rank rank_release(const struct finding *finding)
+{
+    return finding->condition == RELEASE_DOWN ? RANK_NONE : condition_rule(finding->condition)->rank;
+}
+
+static void survey_plans(struct service_survey *self)
+{
+    const struct reader reader = view_reader(self->view);
+    const char *plan_ids[PLANS_MAX];
+    const uint32_t count = plan_started(reader, self->question->artifact, self->arena, PLANS_MAX, plan_ids);
+    for (uint32_t i = 0; i < count; i++) {
+        struct plan *plan = arena_new(self->arena, sizeof *plan);
+        if (!plan_read(reader, plan_ids[i], self->arena, plan))
+            continue;
+        const struct finding finding = release_find(self->view, plan, &self->time, self->arena);
+        if (self->plan == NULL || (finding.condition != RELEASE_UNSERVED &&
+                                   rank_release(&finding) < rank_release(&self->release))) {
+            self->plan = plan;
+            self->release = finding;
+        }
+    }
+}
+
+struct service_survey *service_survey(struct view *view, const struct service_question *question,
+                                      struct arena *arena)
+{
+    struct service_survey *self = arena_new(arena, sizeof *self);
+    self->view = view;
+    self->question = question;
+    self->arena = arena;
+    self->time = (struct attention_time){question->now_ms, UINT64_MAX};
+    self->suspects = suspects_new(view, arena);
+    fleet_each_with_flags(view, survey_host, self);
+    survey_plans(self);
+    self->suspicion = suspects_name(self->suspects, self->total - self->hosts[SERVING_SILENT]);
+    return self;
+}

@@ -1,0 +1,308 @@
+/* A service's present health as one answer: a sentence, the evidence, and the next command. */
+#include <jansson.h>
+
+#include "base/schema/json_text.h"
+#include "base/schema/shape.h"
+#include "fsm/attention/service.h"
+#include "fsm/rollout/storage/storage.h"
+
+#define CHANGES_MAX 4u
+
+enum service_health { SERVICE_HEALTHY, SERVICE_DEGRADED, SERVICE_DOWN, SERVICE_UNKNOWN, SERVICE_ABSENT };
+static const char *const health_names[] = {"healthy", "degraded", "down", "unknown", "absent"};
+static const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors",
+                                                         "silent", "changing", "healthy"};
+static const char *const action_names[ADVICE_COUNT] = {"kill_switch", "undo_flag",   "undo_release",
+                                                       "see_cluster", "see_release", "see_host"};
+
+/* --- the verdict --- */
+
+static uint64_t count_serving(const struct service_survey *self)
+{
+    return self->hosts[SERVING_YES] + self->hosts[SERVING_ERRORS];
+}
+
+static const struct service_version *find_failing_version(const struct service_survey *self)
+{
+    for (uint32_t i = 0; i < self->version_count; i++)
+        if (signals_have_exceeded(&self->versions[i].signals, SIGNAL_ERROR_RATE))
+            return &self->versions[i];
+    return NULL;
+}
+
+/* @return NULL: nothing speaks against what this node knows */
+static const char *say_doubt(const struct service_survey *self)
+{
+    const struct attention_cluster *cluster = self->question->cluster;
+    if (!service_state_is_current(cluster))
+        return arena_printf(self->arena, "%s, so this is current only for hosts that report to node %s.",
+                            cluster->has_majority ? "The records may be out of date" : "There is no quorum",
+                            cluster->name);
+    return self->question->pulse.is_from_leader
+               ? NULL
+               : arena_printf(self->arena,
+                              "The leader sent no signals, so these cover only the hosts of node %s.",
+                              cluster->name);
+}
+
+static bool is_release_harmful(const struct service_survey *self)
+{
+    return self->plan != NULL && condition_rule(self->release.condition)->rank == RANK_HARM &&
+           service_state_is_current(self->question->cluster);
+}
+
+static enum service_health judge_health(const struct service_survey *self)
+{
+    const uint64_t *hosts = self->hosts, sick = hosts[SERVING_DOWN] + hosts[SERVING_CRASHING];
+    if (sick > 0 && count_serving(self) == 0)
+        return SERVICE_DOWN;
+    if (sick + hosts[SERVING_ERRORS] > 0 || find_failing_version(self) != NULL || is_release_harmful(self))
+        return SERVICE_DEGRADED;
+    if (self->total == 0)
+        return SERVICE_ABSENT;
+    return hosts[SERVING_SILENT] > 0 || count_serving(self) == 0 || say_doubt(self) != NULL ? SERVICE_UNKNOWN
+                                                                                            : SERVICE_HEALTHY;
+}
+
+static const char *say_health(const struct service_survey *self)
+{
+    static const char *const clauses[SERVING_YES][2] = {{"is down", "are down"},
+                                                        {"has just crashed", "have just crashed"},
+                                                        {"answers with errors", "answer with errors"},
+                                                        {"is silent", "are silent"},
+                                                        {"is switching", "are switching"}};
+    const struct service_version *failing = find_failing_version(self);
+    struct arena *arena = self->arena;
+    if (self->total == 0)
+        return "is on no host that has an agent";
+    const char *text =
+        arena_printf(arena, "serves on %s", words_of(count_serving(self), self->total, "host", arena));
+    for (enum serving state = 0; state < SERVING_YES; state++)
+        if (state == SERVING_ERRORS && failing != NULL)
+            text = arena_printf(arena, "%s; version %s fails %s of its requests", text, failing->name,
+                                words_percent(failing->signals.all[0].value, arena));
+        else if (self->hosts[state] > 0)
+            text = arena_printf(arena, "%s; %s %s", text, words_number(self->hosts[state], arena),
+                                clauses[state][self->hosts[state] > 1]);
+    return self->sick_count == 0 && failing == NULL && is_release_harmful(self)
+               ? arena_printf(arena, "%s, but a release has a problem", text)
+               : text;
+}
+
+/* --- as JSON --- */
+
+static json_t *count_json(uint64_t count)
+{
+    return count == SIGNAL_NO_VALUE ? json_null() : json_integer((json_int_t)count);
+}
+
+static json_t *hosts_json(const struct service_survey *self)
+{
+    json_t *json =
+        json_pack("{s:o, s:o}", "total", count_json(self->total), "serving", count_json(count_serving(self)));
+    for (enum serving state = 0; state < SERVING_COUNT; state++)
+        json_object_set_new(json, serving_names[state], count_json(self->hosts[state]));
+    return json;
+}
+
+static json_t *version_json(const struct service_version *version)
+{
+    json_t *signals = json_array();
+    for (size_t i = 0; i < version->signals.count; i++) {
+        const struct monitor_signal *signal = &version->signals.all[i];
+        json_array_append_new(
+            signals, json_pack("{s:s, s:o, s:o, s:o, s:s}", "name", signal_kind_names[signal->kind], "value",
+                               count_json(signal->value), "baseline", count_json(signal->baseline), "limit",
+                               count_json(signal->limit), "verdict", signal_verdict_names[signal->verdict]));
+    }
+    return json_pack("{s:s, s:s?, s:o, s:o, s:o, s:s?}", "version", version->name, "plan_id",
+                     version->plan_id, "hosts", count_json(version->hosts), "serving",
+                     count_json(version->serving), "signals", signals, "unmeasured", version->unmeasured);
+}
+
+static json_t *sick_json(const struct sick_host *sick, bool shows_output)
+{
+    return json_pack("{s:s, s:s?, s:s, s:s, s:s?, s:o}", "host_id", sick->host_id, "version", sick->version,
+                     "state", serving_names[sick->state], "reason", sick->reason, "output",
+                     shows_output ? sick->output : NULL, "since", json_of_time(sick->since_ms));
+}
+
+/* The detail may quote a worker. */
+static json_t *release_json(const struct service_survey *self)
+{
+    if (self->plan == NULL)
+        return json_null();
+    const struct attention_row row = finding_row(&self->release, self->arena);
+    const struct condition_rule *rule = condition_rule(row.condition);
+    const bool shows_detail = self->question->shows_output || row.condition == RELEASE_UNDER_WAY;
+    return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:s}", "plan_id", self->plan->plan_id, "condition",
+                     rule->name, "rank", rule->rank == RANK_NONE ? NULL : attention_rank_names[rule->rank],
+                     "subject", row.subject, "text", row.text, "detail", shows_detail ? row.detail : "");
+}
+
+static json_t *changes_json(const struct service_survey *self)
+{
+    struct recent_change changes[CHANGES_MAX];
+    const uint32_t count = suspects_list_changes(self->suspects, self->question->artifact, self->time.now_ms,
+                                                 CHANGES_MAX, changes);
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < count; i++)
+        json_array_append_new(
+            list, json_pack("{s:o, s:s}", "at", json_of_time(changes[i].at_ms), "text", changes[i].deed));
+    return list;
+}
+
+static json_t *suspect_json(const struct suspicion *suspicion)
+{
+    return suspicion->text == NULL ? json_null()
+                                   : json_pack("{s:s, s:s?, s:s?}", "text", suspicion->text, "flag",
+                                               suspicion->flag, "plan_id", suspicion->plan_id);
+}
+
+static json_t *advice_json(struct advice advice)
+{
+    return advice.command == NULL
+               ? json_null()
+               : json_pack("{s:s, s:s?, s:s, s:s}", "action", action_names[advice.action], "target",
+                           advice.target, "purpose", advice.purpose, "command", advice.command);
+}
+
+static json_t *service_json(const struct service_survey *self)
+{
+    const struct service_question *question = self->question;
+    json_t *versions = json_array(), *sick = json_array();
+    for (uint32_t i = 0; i < self->version_count; i++)
+        json_array_append_new(versions, version_json(&self->versions[i]));
+    for (uint32_t i = 0; i < self->sick_count; i++)
+        json_array_append_new(sick, sick_json(&self->sick[i], question->shows_output));
+    json_t *json =
+        json_pack("{s:s, s:s, s:s, s:s?, s:o, s:o, s:o, s:b, s:o, s:o, s:o, s:b, s:o}", "artifact",
+                  question->artifact, "health", health_names[judge_health(self)], "text", say_health(self),
+                  "doubt", say_doubt(self), "hosts", hosts_json(self), "versions", versions, "sick", sick,
+                  "output_hidden", !question->shows_output, "release", release_json(self), "changes",
+                  changes_json(self), "suspect", suspect_json(&self->suspicion), "shared_cause",
+                  self->suspicion.is_shared, "next", advice_json(service_advise(self)));
+    return view_shown(self->view, json, "artifact", question->artifact);
+}
+
+enum error_code view_service(struct view *view, const struct service_question *question, json_t **out,
+                             struct error *error)
+{
+    struct arena arena;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    const struct service_survey *survey = service_survey(view, question, &arena);
+    const enum error_code code =
+        survey->total == 0 && survey->plan == NULL && view_result(view, NULL) == ERROR_OK
+            ? error_set(error, ERROR_NOT_FOUND, "no host and no release has an artifact \"%s\"",
+                        question->artifact)
+            : view_answer(view, service_json(survey), out, error);
+    arena_done(&arena);
+    return code;
+}
+
+/* --- what the answer is made of --- */
+
+static const struct field hosts_fields[] = {
+    SHAPE_COUNT("total", .help = "with an agent, that have the artifact or should have it"),
+    SHAPE_COUNT("serving", .help = "healthy and errors together"),
+    SHAPE_COUNT("down"),
+    SHAPE_COUNT("crashing", .help = "up at this moment, but not for long yet"),
+    SHAPE_COUNT("errors", .help = "up, with more errors than their version's limit; at most 200 are found"),
+    SHAPE_COUNT("silent"),
+    SHAPE_COUNT("changing"),
+    SHAPE_COUNT("healthy"),
+};
+static const struct schema hosts_shape = SHAPE("service hosts", hosts_fields);
+static const struct field signal_fields[] = {
+    SHAPE_WORD("name", signal_kind_names),
+    SHAPE_COUNT("value", .help = "in about the last half minute; null: not measured", OR_NULL),
+    SHAPE_COUNT("baseline", .help = "before this version; of a first release, during it", OR_NULL),
+    SHAPE_COUNT("limit", .help = "null: it isn't judged", OR_NULL),
+    SHAPE_WORD("verdict", signal_verdict_names),
+};
+static const struct schema signal_shape = SHAPE("service signal", signal_fields);
+static const struct field version_fields[] = {
+    SHAPE_TEXT("version"),
+    SHAPE_TEXT("plan_id", .help = "its newest plan", OR_NULL),
+    SHAPE_COUNT("hosts"),
+    SHAPE_COUNT("serving"),
+    SHAPE_LIST("signals", signal_shape, .help = "the error rate first"),
+    SHAPE_TEXT("unmeasured", .help = "why its error rate is unknown", OR_NULL),
+};
+static const struct schema version_shape = SHAPE("service version", version_fields);
+static const struct field sick_fields[] = {
+    SHAPE_TEXT("host_id"),
+    SHAPE_TEXT("version", OR_NULL),
+    SHAPE_WORD("state", serving_names),
+    SHAPE_TEXT("reason"),
+    SHAPE_TEXT("output", .help = "its worker's last lines", OR_NULL),
+    SHAPE_TIME("since", OR_NULL),
+};
+static const struct schema sick_shape = SHAPE("sick host", sick_fields);
+static const struct field release_fields[] = {
+    SHAPE_TEXT("plan_id"), SHAPE_TEXT("condition"), SHAPE_WORD("rank", attention_rank_names, OR_NULL),
+    SHAPE_TEXT("subject"), SHAPE_TEXT("text"),      SHAPE_TEXT("detail"),
+};
+static const struct schema release_shape = SHAPE("service release", release_fields);
+static const struct field change_fields[] = {SHAPE_TIME("at"), SHAPE_TEXT("text")};
+static const struct schema change_shape = SHAPE("service change", change_fields);
+static const struct field suspect_fields[] = {
+    SHAPE_TEXT("text", .help = "changes that came shortly before, the likeliest first"),
+    SHAPE_TEXT("flag", .help = "whose undo would take that one back", OR_NULL),
+    SHAPE_TEXT("plan_id", .help = "that has made it", OR_NULL),
+};
+static const struct schema suspect_shape = SHAPE("service suspect", suspect_fields);
+static const struct field next_fields[] = {
+    SHAPE_WORD("action", action_names),
+    SHAPE_TEXT("target", .help = "a kill switch, flag, plan or host", OR_NULL),
+    SHAPE_TEXT("purpose"),
+    SHAPE_TEXT("command"),
+};
+static const struct schema next_shape = SHAPE("service advice", next_fields);
+static const struct field service_fields[] = {
+    SHAPE_TEXT("artifact"),
+    SHAPE_WORD("health", health_names),
+    SHAPE_TEXT("text", .help = "follows the artifact's name, as one sentence"),
+    SHAPE_TEXT("doubt", .help = "why this node may not know everything", OR_NULL),
+    SHAPE_STRUCT("hosts", hosts_shape),
+    SHAPE_LIST("versions", version_shape, .help = "at most 8"),
+    SHAPE_LIST("sick", sick_shape, .help = "the worst first; at most 10"),
+    SHAPE_YES_NO("output_hidden", .help = "the caller may not roll out this artifact"),
+    SHAPE_STRUCT("release", release_shape, .help = "the plan that most needs a person, or the newest",
+                 OR_NULL),
+    SHAPE_LIST("changes", change_shape, .help = "of the artifact and of flags in the last day; the newest 4"),
+    SHAPE_STRUCT("suspect", suspect_shape, OR_NULL),
+    SHAPE_YES_NO("shared_cause", .help = "there is no suspect, because hosts without the change fail too"),
+    SHAPE_STRUCT("next", next_shape, .help = "null: nothing needs to be done", OR_NULL),
+};
+const struct schema service_shape = SHAPE("service", service_fields);
+
+static const struct field pulse_version_fields[] = {
+    ROW(pulse_version, version, FIELD_TEXT),
+    ROW(pulse_version, unmeasured, FIELD_TEXT),
+    ROW(pulse_version, counts, FIELD_BOOL),
+    ROW(pulse_version, usage, FIELD_STRUCT, .schema = &usage_schema),
+};
+static const struct schema pulse_version_schema =
+    SCHEMA("pulse version", struct pulse_version, pulse_version_fields);
+static const struct field pulse_worker_fields[] = {
+    ROW(pulse_worker, host, FIELD_NAME, .required = true),
+    ROW(pulse_worker, version, FIELD_TEXT),
+    ROW(pulse_worker, reason, FIELD_TEXT),
+    ROW(pulse_worker, output, FIELD_TEXT),
+    ROW(pulse_worker, is_down, FIELD_BOOL),
+    ROW(pulse_worker, errors, FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW(pulse_worker, requests, FIELD_U64, .max = MONITOR_COUNT_MAX),
+    ROW(pulse_worker, began_ago_ms, FIELD_U64),
+    ROW(pulse_worker, down_ago_ms, FIELD_U64),
+};
+static const struct schema pulse_worker_schema =
+    SCHEMA("pulse worker", struct pulse_worker, pulse_worker_fields);
+static const struct field pulse_fields[] = {
+    ROW(pulse, is_from_leader, FIELD_BOOL),
+    ROW(pulse, versions, FIELD_LIST, .schema = &pulse_version_schema,
+        .count_offset = offsetof(struct pulse, version_count), .max = SERVICE_VERSIONS_MAX),
+    ROW(pulse, workers, FIELD_LIST, .schema = &pulse_worker_schema,
+        .count_offset = offsetof(struct pulse, worker_count), .max = PULSE_WORKERS_MAX),
+};
+const struct schema pulse_schema = SCHEMA("pulse", struct pulse, pulse_fields);

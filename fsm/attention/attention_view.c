@@ -13,9 +13,10 @@
 #include "fsm/rollout/wanted/wanted.h"
 #include "fsm/trail/audit.h"
 
-#define SCRATCH_BYTES (2 * PLAN_ARENA_BYTES)
+#define SCRATCH_BYTES  (2 * PLAN_ARENA_BYTES)
 /* Of a lesser rank, where there are so many: 500 problems mustn't hide that a kill switch is on. */
-#define ROWS_RESERVED 20u
+#define ROWS_RESERVED  20u
+#define RELEASES_NAMED 10u
 
 /* The worst rows of one rank, in order. */
 struct group {
@@ -33,6 +34,7 @@ struct attention_survey {
     struct fleet_counts hosts;
     uint64_t under_way, drill_passed_ms;
     bool is_pending;
+    json_t *releases; /* under way without a row; shared like the rows */
 };
 
 /* --- rows --- */
@@ -51,6 +53,8 @@ static json_t *row_json(const struct finding *finding)
         json_object_set_new(json, "suspects", json_string(finding->suspicion.text));
     if (finding->suspicion.flag != NULL)
         json_object_set_new(json, "undo_flag", json_string(finding->suspicion.flag));
+    if (finding->artifact != NULL)
+        json_object_set_new(json, "artifact", json_string(finding->artifact));
     finding_put_remedies(finding, json);
     CHECK(json != NULL, "row %s has no JSON form", row.id);
     arena_done(&arena);
@@ -72,10 +76,22 @@ static bool stands_before(const struct finding *finding, const struct kept_row *
     return strcmp(finding->id, id_of(row)) < 0;
 }
 
+static void name_release(struct attention_survey *self, const struct finding *finding)
+{
+    struct arena arena;
+    arena_init(&arena, SCRATCH_BYTES);
+    const struct attention_row row = finding_row(finding, &arena);
+    json_array_append_new(
+        self->releases, json_pack("{s:s, s:s, s:s}", "id", row.id, "subject", row.subject, "text", row.text));
+    arena_done(&arena);
+}
+
 static void keep_finding(void *context, const struct finding *finding)
 {
     struct attention_survey *self = context;
     const enum attention_rank rank = condition_rule(finding->condition)->rank;
+    if (finding->condition == RELEASE_UNDER_WAY && json_array_size(self->releases) < RELEASES_NAMED)
+        name_release(self, finding);
     if (rank == RANK_NONE)
         return;
     struct group *group = &self->groups[rank];
@@ -108,6 +124,7 @@ enum error_code attention_survey_new(struct view *view, struct attention_time *t
                                      struct attention_survey **out, struct error *error)
 {
     struct attention_survey *self = memory_zero(1, sizeof *self);
+    self->releases = json_array();
     self->under_way = releases_find(view, time, keep_finding, self);
     self->is_pending = settled_hosts_are_busy(view);
     self->hosts = fleet_find(view, time, keep_finding, self);
@@ -123,7 +140,10 @@ enum error_code attention_survey_new(struct view *view, struct attention_time *t
 
 void attention_survey_free(struct attention_survey *self)
 {
-    for (size_t rank = 0; self != NULL && rank < RANK_COUNT; rank++)
+    if (self == NULL)
+        return;
+    json_decref(self->releases);
+    for (size_t rank = 0; rank < RANK_COUNT; rank++)
         for (uint32_t i = 0; i < self->groups[rank].kept; i++)
             json_decref(self->groups[rank].rows[i].json);
     free(self);
@@ -135,6 +155,7 @@ static struct attention_survey *survey_copy(const struct attention_survey *self)
     for (size_t rank = 0; rank < RANK_COUNT; rank++)
         for (uint32_t i = 0; i < self->groups[rank].kept; i++)
             json_incref(self->groups[rank].rows[i].json);
+    json_incref(self->releases);
     return copy;
 }
 
@@ -233,6 +254,7 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
         "nodes", "total", (json_int_t)cluster->node_count, "reachable", (json_int_t)knows.reachable, "hosts",
         "total", (json_int_t)self->hosts.total, "silent", (json_int_t)self->hosts.silent, "known",
         knows.is_sure, "silent_known_at", json_of_time(knows.known_ms));
+    json_object_set_new(json, "releases", json_deep_copy(self->releases));
     json_object_set_new(json, "pending", json_boolean(self->is_pending));
     arena_done(&arena);
     attention_survey_free(self);
@@ -292,10 +314,13 @@ static const struct field row_fields[] = {
     SHAPE_TIME("since", OR_NULL),
     SHAPE_YES_NO("undo", .help = "a rollback of the plan would end it"),
     SHAPE_TEXT("suspects", .help = "changes that came shortly before, the likeliest first", OR_LEFT_OUT),
+    SHAPE_TEXT("artifact", .help = "of the plan, or of the first sick worker", OR_LEFT_OUT),
     SHAPE_TEXTS("remedies", .help = "commands that help, each after its purpose", OR_LEFT_OUT),
     SHAPE_TEXT("undo_flag", .help = "whose undo would take that one back", OR_LEFT_OUT),
 };
 static const struct schema row_shape = SHAPE("attention row", row_fields);
+static const struct field release_fields[] = {SHAPE_TEXT("id"), SHAPE_TEXT("subject"), SHAPE_TEXT("text")};
+static const struct schema release_shape = SHAPE("attention release", release_fields);
 static const struct field counts_fields[] = {SHAPE_COUNT("harm"), SHAPE_COUNT("waits"), SHAPE_COUNT("held")};
 static const struct schema counts_shape = SHAPE("attention counts", counts_fields);
 static const struct field nodes_fields[] = {SHAPE_COUNT("total"), SHAPE_COUNT("reachable")};
@@ -314,6 +339,7 @@ static const struct field attention_fields[] = {
     SHAPE_LIST("items", row_shape, .help = "the worst first; at most 200"),
     SHAPE_COUNT("more", .help = "rows that are left out"),
     SHAPE_COUNT("under_way", .help = "plans that are active and not halted"),
+    SHAPE_LIST("releases", release_shape, .help = "under way, and without a row; at most 10"),
     SHAPE_YES_NO("pending",
                  .help = "hosts are changing or restarting, or the cluster is working out which will"),
     SHAPE_STRUCT("nodes", nodes_shape),

@@ -50,7 +50,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [RELEASE_REGRESSED]     = {"release_regressed", RANK_HARM, UNDO,
         "began to fail {rate} of its requests on {of} after its release", "An outage would look the same, so nothing is rolled back automatically."},
     [RELEASE_DOWN]          = {"workers_down", RANK_HARM, false,
-        "is on {hosts}, but doesn't serve on {names}", "See why: autonomy status {by}"},
+        "is on {hosts}, but doesn't serve on {names}", "See why: autonomy status {artifact}"},
     [RELEASE_WAS_BAD]       = {"was_unhealthy", RANK_HARM, UNDO,
         "had bad health checks less than a minute ago", RUNS " {why}"},
     [RELEASE_STALLED]       = {"rollback_stalled", RANK_HARM, false,
@@ -190,8 +190,9 @@ const struct condition_rule *condition_rule(enum condition condition)
 static const char *word_of(const struct finding *self, const char *name, struct arena *arena)
 {
     const struct field_pair texts[] = {
-        {"names", self->names}, {"version", self->version}, {"stage", self->stage}, {"rate", self->rate},
-        {"by", self->by},       {"time", self->time},       {"kept", self->kept},   {"why", self->why}};
+        {"names", self->names}, {"version", self->version}, {"stage", self->stage},
+        {"rate", self->rate},   {"by", self->by},           {"time", self->time},
+        {"kept", self->kept},   {"why", self->why},         {"artifact", self->artifact}};
     const char *bar = strchr(name, '|');
     if (bar != NULL)
         return self->count == 1 ? arena_text(arena, name, (size_t)(bar - name)) : bar + 1;

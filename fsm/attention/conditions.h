@@ -109,6 +109,7 @@ const struct condition_rule *condition_rule(enum condition condition);
 struct finding {
     enum condition condition;
     const char *id, *subject;
+    const char *artifact; /* that it is about; of hosts, the first one's. NULL: none */
     uint64_t since_ms;    /* 0: not known */
     uint64_t count;       /* {count}, {hosts}; it chooses in {one|many} */
     uint64_t total;       /* {of}: "2 of 5 hosts" */
@@ -191,6 +192,15 @@ uint64_t releases_find(struct view *view, struct attention_time *time, finding_f
 typedef bool release_host_fn(void *context, const struct plan_node *node);
 void release_hosts(struct view *view, const struct plan *plan, uint32_t state, release_host_fn *visit,
                    void *context);
+
+/* --- release_hosts.c --- */
+
+/** "h1, h2": hosts that have its version, and don't serve. NULL: none was found */
+const char *release_name_sick(struct view *view, const struct plan *plan, struct attention_time *time,
+                              struct arena *arena);
+/** What a guarded stage waits for, if not for a person. @param time  NULL: without a countdown, which reads hosts */
+const char *release_say_proof(struct view *view, const struct plan *plan, uint64_t blockers,
+                              struct attention_time *time, struct arena *arena);
 
 /* --- release_actions.c, release_view.c --- */
 

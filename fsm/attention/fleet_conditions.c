@@ -122,6 +122,16 @@ static const char *quote_row(struct fleet_survey *self, const struct host *host,
                       &self->arena);
 }
 
+static void count_worker(struct fleet_survey *self, struct trouble *trouble, const struct host *host,
+                         const struct host_artifact *row, uint64_t since_ms, const char *detail)
+{
+    suspects_add_host(trouble->suspects, host, row, since_ms);
+    if (!count_host(self, trouble, host, since_ms))
+        return;
+    trouble->finding.why = quote_row(self, host, row, detail);
+    trouble->finding.artifact = arena_printf(&self->arena, "%s", row->told.name);
+}
+
 static void survey_workers(struct fleet_survey *self, const struct host *host, struct arena *arena)
 {
     const struct host_artifact *crashing = NULL, *unwell = NULL, *changed = NULL, *drained = NULL;
@@ -138,17 +148,12 @@ static void survey_workers(struct fleet_survey *self, const struct host *host, s
             changed = row;
     }
     if (crashing != NULL)
-        suspects_add_host(self->crashing.suspects, host, crashing, crashing->told.restarts_since_ms);
-    if (unwell != NULL)
-        suspects_add_host(self->unwell.suspects, host, unwell,
-                          store_wall_ms(reader_meta(self->reader), unwell->since_ms));
-    if (crashing != NULL && count_host(self, &self->crashing, host, crashing->told.restarts_since_ms))
-        self->crashing.finding.why = quote_row(
-            self, host, crashing,
+        count_worker(
+            self, &self->crashing, host, crashing, crashing->told.restarts_since_ms,
             arena_printf(arena, "it has ended %s", words_count(crashing->told.restarts, "time", arena)));
-    if (unwell != NULL &&
-        count_host(self, &self->unwell, host, store_wall_ms(reader_meta(self->reader), unwell->since_ms)))
-        self->unwell.finding.why = quote_row(self, host, unwell, unwell->told.detail);
+    if (unwell != NULL)
+        count_worker(self, &self->unwell, host, unwell,
+                     store_wall_ms(reader_meta(self->reader), unwell->since_ms), unwell->told.detail);
     if (drained != NULL &&
         count_host(self, &self->drained, host, store_wall_ms(reader_meta(self->reader), drained->since_ms))) {
         struct finding *finding = &self->drained.finding;

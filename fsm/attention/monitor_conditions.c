@@ -120,7 +120,7 @@ bool monitor_find_harm(struct view *view, const struct plan *plan, struct attent
     if (plan->monitor.gate == PLAN_UNWATCHED || plan_exposed(plan) == 0 ||
         !monitor_read(view_reader(view), plan->plan_id, arena, &monitor))
         return false;
-    const bool is_bad = watch->decision != MONITOR_HEALTHY;
+    const bool is_bad = watch->decision != MONITOR_HEALTHY || plan_has_early_errors(plan, &monitor);
     const bool is_decided =
         monitor.acknowledged || watch->phase == MONITOR_STOPPED || monitor.stage != plan->current;
     if (is_bad ? is_decided : is_long_healthy(view, &monitor, time->now_ms))

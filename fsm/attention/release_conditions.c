@@ -159,11 +159,14 @@ static bool find_stopped(struct release *self)
     return plan_halted(plan) || plan->phase == PLAN_PAUSED;
 }
 
-static const char *say_what_holds(const struct release *self)
+static const char *say_what_holds(const struct release *self, uint64_t blockers)
 {
     char waits[WAITS_BYTES];
     if (self->plan->unsettled && !plan_hosts_known(self->plan))
         return "Its hosts are being selected.";
+    if (plan_is_guarded(self->plan) && guard_find_blocker(self->plan) == BLOCKER_NONE)
+        return release_say_proof(self->view, self->plan, blockers,
+                                 self->names_destination ? self->time : NULL, self->arena);
     return plan_waits_for(self->plan, self->time->now_ms, waits, sizeof waits)
                ? words_sentence(waits, self->arena)
                : NULL;
@@ -212,7 +215,7 @@ static void find_in_open_stage(struct release *self)
         found->since_ms = wait == BLOCKER_NONE    ? plan->stages[0].opened_ms
                           : wait == BLOCKER_STUCK ? still_ms
                                                   : plan->moved_ms;
-        found->why = say_what_holds(self);
+        found->why = say_what_holds(self, blockers);
     } else {
         monitor_explain_wait(self->view, plan, self->arena, found);
     }
@@ -287,6 +290,17 @@ static void find_completed(struct release *self)
         return;
     if (!find_failing(self) && !find_stopped(self))
         (void)find_not_started(self);
+}
+
+/* The attention list has these hosts in a row of their own. */
+static void find_workers_down(struct release *self)
+{
+    struct finding *found = &self->found;
+    if (found->condition == RELEASE_COMPLETED && self->names_destination &&
+        (found->names = release_name_sick(self->view, self->plan, self->time, self->arena)) != NULL) {
+        found->condition = RELEASE_DOWN;
+        found->since_ms = 0;
+    }
 }
 
 /* --- a plan that was taken back --- */
@@ -526,6 +540,7 @@ static struct finding find_condition(struct view *view, const struct plan *plan,
             ? arena_printf(arena, "The removal of %s", plan->artifact.name)
             : arena_printf(arena, "%s %s", plan_stages_flags(plan) ? "The change of" : plan->artifact.name,
                            plan->artifact.version);
+    self.found.artifact = plan_stages_flags(plan) ? NULL : plan->artifact.name;
     self.found.since_ms = plan->created_ms;
     self.found.count = plan_exposed(plan);
     self.found.stage = plan_current_stage_id(plan);
@@ -538,6 +553,7 @@ static struct finding find_condition(struct view *view, const struct plan *plan,
         find_live(&self);
     } else if (plan->phase == PLAN_COMPLETED) {
         find_completed(&self);
+        find_workers_down(&self);
     } else if (plan->phase != PLAN_DRAFT) {
         find_taken_back(&self);
     }

@@ -115,7 +115,6 @@ void pulse_run(struct operation *operation)
                                            .answer_bytes_max = ANSWER_BYTES,
                                            .done = on_leader_answer,
                                            .context = operation};
-    operation->asked = operation->service->now.leader_id;
     if (request.base == NULL || !json_is_true(json_object_get(operation->body, "asks_leader")) ||
         client_send(operation->service->client, &request, &operation->call, &error) != ERROR_OK)
         answer_from_memory(operation);

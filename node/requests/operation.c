@@ -353,8 +353,8 @@ static void operation_look_again(struct link *link)
 {
     struct operation *operation = (struct operation *)link;
     const struct service *self = operation->service;
-    if (operation->call && !kind_of(operation)->holder && self->now.leader_id != 0 &&
-        operation->asked != self->now.leader_id) {
+    if (operation->call && !kind_of(operation)->holder && !kind_of(operation)->here &&
+        self->now.leader_id != 0 && operation->asked != self->now.leader_id) {
         if (operation->kind != SERVICE_FAILOVER)
             operation_ask_elsewhere(operation);
         else if (operation->moved_ms == 0) /* a failover's answer comes from the leader that resigned */

@@ -51,6 +51,8 @@ const char *command_guess(const char *words)
     static const char *const guesses[][2] = {
         {"deploy", "release"},
         {"rollouts", "rollout list"},
+        {"releases", "rollout list"},
+        {"history", "rollout list"},
         {"rollout ls", "rollout list"},
         {"rollout history", "rollout list"},
         {"rollout describe", "rollout status"},

@@ -248,8 +248,11 @@ static json_t *time_of(struct view *view, uint64_t time_ms)
 }
 
 /* NULL: there was no check yet, or the last one found no harm but was unmeasured */
-static const char *decision_of(const struct monitor_watch *watch)
+static const char *decision_of(const struct plan *plan, const struct monitor *monitor)
 {
+    const struct monitor_watch *watch = &monitor->watch;
+    if (plan_has_early_errors(plan, monitor))
+        return monitor_decision_names[MONITOR_DEGRADE];
     const bool unknown = watch->checks == 0 || (watch->unmeasured && watch->decision == MONITOR_HEALTHY);
     return unknown ? NULL : monitor_decision_names[watch->decision];
 }
@@ -309,7 +312,7 @@ static json_t *monitor_json(struct view *view, const struct plan *plan, const st
         "s:s, s:o, s:o, s:b}",
         "plan_id", self->plan_id, "stage_id", plan->stages[self->stage].spec.stage_id, "artifact",
         plan->artifact.name, "version", plan->artifact.version, "state", state_of(view, plan, self),
-        "decision", decision_of(watch), "reason", watch->reason, "error_rate_bps",
+        "decision", decision_of(plan, self), "reason", watch->reason, "error_rate_bps",
         watch->rated && !watch->unmeasured ? json_integer((json_int_t)watch->error_rate_bps) : json_null(),
         "failure_count", (json_int_t)watch->failures, "checks", (json_int_t)watch->checks, "gaps",
         (json_int_t)watch->gaps, "started_at", time_of(view, watch->started_ms), "next_check_at",
@@ -331,7 +334,7 @@ json_t *monitor_summary(struct view *self, const struct plan *plan, struct arena
     const bool there = monitor_read(view_reader(self), plan->plan_id, arena, &monitor);
     return json_pack("{s:s, s:s?, s:s?, s:s?}", "gate", gates[plan->monitor.gate], "state",
                      there ? state_of(self, plan, &monitor) : NULL, "decision",
-                     there ? decision_of(&monitor.watch) : NULL, "reason",
+                     there ? decision_of(plan, &monitor) : NULL, "reason",
                      there ? monitor.watch.reason : NULL);
 }
 

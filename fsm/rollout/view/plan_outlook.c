@@ -40,3 +40,11 @@ struct monitor_signal plan_find_error_limit(struct reader reader, const struct p
     const struct monitor_signals signals = plan_list_signals(reader, plan, monitor);
     return signals_find_error_limit(&signals);
 }
+
+bool plan_has_early_errors(const struct plan *plan, const struct monitor *monitor)
+{
+    const struct monitor_watch *watch = &monitor->watch;
+    return plan_is_guarded(plan) && watch->decision == MONITOR_HEALTHY && watch->phase == MONITOR_WATCHING &&
+           watch->rated && watch->error_rate_bps > watch->settings.error_rate_bps &&
+           release_is_excess(plan->guard.score.seen, watch->settings.error_rate_bps);
+}

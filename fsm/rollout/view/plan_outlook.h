@@ -14,3 +14,6 @@ struct monitor_signals plan_list_signals(struct reader reader, const struct plan
 /** What the monitor will do about errors, and above which rate. */
 struct monitor_signal plan_find_error_limit(struct reader reader, const struct plan *plan,
                                             const struct monitor *monitor);
+/** A guarded plan's decision stays "healthy" through its first bad check, so that one burst rolls nothing back. Has that check
+ * clearly found too many errors? Then no view may call the version healthy. */
+bool plan_has_early_errors(const struct plan *plan, const struct monitor *monitor);

@@ -181,7 +181,7 @@ def use_rollouts(judge):
     ask("GET", "/v1/artifacts/web/undo?version=2", status=200)
     ask("GET", "/v1/artifacts?find=web", status=200)
     ask("GET", "/v1/attention", status=200)
-    for path in "/v1/releases", "/v1/releases?artifact=web", "/v1/fleet", "/v1/incidents/related":
+    for path in "/v1/releases", "/v1/releases?artifact=web", "/v1/services/web", "/v1/fleet", "/v1/incidents/related":
         ask("GET", path, status=200)
     ask("GET", "/v1/settled", status=200)
     ask("POST", "/v1/hosts/edge-8/sync?wait=1s", {"agent_version": "0.3.0", "artifacts": [{"name": "shop", "version": "1"}]}, 200)
@@ -410,6 +410,7 @@ def use_backups(judge, folder):
 def use_what_is_between_nodes(judge):
     ask = judge.ask
     ask("POST", "/v1/internal/confirm", status=200)
+    ask("GET", "/v1/internal/pulse/a", status=200)
     ask("POST", "/v1/internal/samples", {"readings": [{"artifact": "a", "host": "h", "process": "1", "probe_ok": True}]}, 200)
     ask("POST", "/v1/internal/scrub", {"node_id": "0123456789abcdef"}, 200)
     ask("POST", "/v1/internal/heard", {"node_id": "1", "hosts": ["h"]}, 200)

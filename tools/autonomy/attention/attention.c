@@ -6,6 +6,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "tools/autonomy/attention/service_status.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/screen.h"
@@ -92,6 +93,12 @@ void attention_print_brief(struct cli *cli, const json_t *answer, uint32_t lines
 
 /* --- the command --- */
 
+/* What `attention` prints into a pipe is released, and stays as it is. */
+static bool may_say_more(const struct cli *cli)
+{
+    return cli->for_people || strcmp(cli->spelling, cli->command->path) != 0;
+}
+
 /* The command that shows the thing itself. @return NULL: a newer node's kind of row */
 static const char *command_for(struct cli *cli, const json_t *row)
 {
@@ -109,7 +116,9 @@ static const char *command_for(struct cli *cli, const json_t *row)
                     {"node/", "ha status", false},
                     {"issuer/", "rbac issuer check ", true},
                     {"break-glass", "ha status", false}};
-    const char *id = shown(cli, row, "id");
+    const char *id = shown(cli, row, "id"), *artifact = shown(cli, row, "artifact");
+    if (*artifact && member_is(cli, row, "rank", "harm") && may_say_more(cli))
+        return arena_printf(&cli->arena, "autonomy status %s", cli_quoted(cli, artifact));
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
         const size_t length = strlen(commands[i].id);
         if (strncmp(id, commands[i].id, length) == 0)
@@ -159,6 +168,17 @@ static void print_group(struct cli *cli, const json_t *answer, size_t group)
         fprintf(cli->out, "  ... and %" PRIu64 " more\n", count_of(answer, group) - printed);
 }
 
+static void print_overview(struct cli *cli, const json_t *answer)
+{
+    const json_t *releases = json_object_get(answer, "releases");
+    print_verdict(cli, answer);
+    for (size_t group = 0; group < GROUP_COUNT; group++)
+        print_group(cli, answer, group);
+    for (size_t i = 0; i < json_array_size(releases) && may_say_more(cli); i++)
+        fprintf(cli->out, "%s  %s\n", i == 0 ? "\nUnder way\n" : "",
+                sentence_of(cli, json_array_get(releases, i)));
+}
+
 /* @return what is wrong with the answering node, if another one may know better; else NULL */
 static const char *find_doubt(struct cli *cli, const json_t *answer)
 {
@@ -172,11 +192,11 @@ static const char *find_doubt(struct cli *cli, const json_t *answer)
         if (strcmp(condition, "node_behind") == 0)
             return "behind";
     }
-    return NULL;
+    return json_is_string(json_object_get(answer, "doubt")) ? "out of touch with the leader" : NULL;
 }
 
 /* One node's view isn't the cluster's: replaces the answer of a sick node with that of a current one, if there is one. */
-static void prefer_current_node(struct cli *cli, json_t **answer)
+static void prefer_current_node(struct cli *cli, const char *path, json_t **answer)
 {
     struct cluster_client *client = cli_client(cli);
     struct cluster_answer second;
@@ -184,7 +204,7 @@ static void prefer_current_node(struct cli *cli, json_t **answer)
     const char *url = doubt != NULL ? members_find_current(client, first_url) : NULL;
     if (url == NULL)
         return;
-    cluster_client_send_to(client, url, "GET", ATTENTION_PATH, NULL, client->timeout_ms, &second);
+    cluster_client_send_to(client, url, "GET", path, NULL, client->timeout_ms, &second);
     if (second.exit == CLI_DONE && second.json != NULL) {
         fprintf(cli->err, "note: the node at %s is %s; this is what %s says\n", first_url, doubt, url);
         json_decref(*answer);
@@ -196,32 +216,44 @@ static void prefer_current_node(struct cli *cli, json_t **answer)
 static enum cli_exit run_attention(struct cli *cli)
 {
     json_t *answer = NULL;
-    const enum cli_exit exit = cli_call(cli, "GET", ATTENTION_PATH, NULL, &answer);
-    if (exit == CLI_DONE)
-        prefer_current_node(cli, &answer);
-    if (exit == CLI_DONE && cli->json) {
+    const char *artifact = cli_value(cli, "artifact");
+    const char *path = artifact == NULL ? ATTENTION_PATH
+                                        : arena_printf(&cli->arena, "/v1/services/%s?consistency=stale",
+                                                       cli_escape(cli, artifact));
+    const enum cli_exit exit = cli_call(cli, "GET", path, NULL, &answer);
+    if (exit != CLI_DONE)
+        return exit;
+    prefer_current_node(cli, path, &answer);
+    if (cli->json)
         json_print(cli, answer);
-    } else if (exit == CLI_DONE) {
-        print_verdict(cli, answer);
-        for (size_t group = 0; group < GROUP_COUNT; group++)
-            print_group(cli, answer, group);
-    }
+    else
+        (artifact == NULL ? print_overview : service_status_print)(cli, answer);
     json_decref(answer);
     return exit;
 }
+
+static const struct flag with_artifact[] = {
+    {.name = "artifact",
+     .type = FLAG_WORD,
+     .as_word = true,
+     .value = "ARTIFACT",
+     .help = "show whether this service works: serving hosts, signals, sick hosts, recent changes and the "
+             "next command"},
+    {0}};
 
 static const struct command attention_row = {
     .path = "attention",
     .name = "status",
     .summary = "What needs attention, the worst first",
     .run = run_attention,
-    .sets = {with_server_look, with_watched, with_output_text},
-    .detail = "Shows a verdict and what it rests on, then problems that may hurt users, what waits for a "
-              "decision, and what is held on purpose: kill switches, freezes, pins and drills. It works "
-              "without a quorum. \"No known problems\" "
-              "means that the cluster can't tell yet which hosts are silent. The exit code is 0 whatever the "
-              "verdict is; scripts read counts.harm and hosts.known of --output json.",
-    .example = "autonomy status",
+    .sets = {with_artifact, with_server_look, with_watched, with_output_text},
+    .detail =
+        "Shows a verdict and what it rests on, then problems that may hurt users, what waits for a "
+        "decision, and what is held on purpose: kill switches, freezes, pins and drills. It works "
+        "without a quorum. \"No known problems\" "
+        "means that the cluster can't tell yet which hosts are silent. The exit code is 0 whatever the "
+        "verdict is; scripts read counts.harm and hosts.known of --output json, or an artifact's health.",
+    .example = "autonomy status checkout",
     .mcp = {.kind = MCP_READS},
 };
 
@@ -239,7 +271,7 @@ static bool greet_with(struct cli *cli, struct cluster_client *client)
     const bool is_unknown =
         answer.exit != CLI_DONE && answer.status != 404; /* an older node has no such route */
     if (has_verdict) {
-        prefer_current_node(cli, &answer.json);
+        prefer_current_node(cli, ATTENTION_PATH, &answer.json);
         attention_print_brief(cli, answer.json, GREET_LINES, true);
         fputc('\n', cli->out);
     } else if (is_unknown) {

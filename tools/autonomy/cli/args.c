@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/schema/spelling.h"
+#include "tools/autonomy/cli/guesses.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/client/user_identity.h"
 
@@ -675,6 +676,8 @@ enum cli_exit args_parse(struct cli *cli, bool *help)
     const char *words;
     uint32_t at = args_find_command(cli, &words);
     *help = false;
+    if (!cli->command && guess_advise(cli))
+        return CLI_USAGE;
     if (!cli->command)
         at = guess_command(cli, at);
     if (!cli->command)

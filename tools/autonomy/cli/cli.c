@@ -14,6 +14,7 @@
 #include "tools/autonomy/cli/watch.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/client/user_identity.h"
+#include "tools/autonomy/rollout/plan_name.h"
 
 static void prepare_output(struct cli *cli)
 {
@@ -77,9 +78,11 @@ static enum cli_exit run(struct cli *cli)
     prepare_output(cli);
     user_identity_warn(user_identity_file(), cli->err);
     progress_init(&cli->progress, cli->err);
-    exit = cli_typed(cli, "watch") ? watch_run(cli)
-           : wait_is_asked(cli)    ? wait_after_change(cli)
-                                   : cli->command->run(cli);
+    exit = plan_name_resolve(cli);
+    if (exit == CLI_DONE)
+        exit = cli_typed(cli, "watch") ? watch_run(cli)
+               : wait_is_asked(cli)    ? wait_after_change(cli)
+                                       : cli->command->run(cli);
     progress_wipe(&cli->progress);
     credential_warn(cli);
     return exit;

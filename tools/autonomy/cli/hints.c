@@ -290,6 +290,8 @@ const char *hint_text(struct cli *cli, const char *code)
         at = WITHOUT_QUORUM;
     if (strcmp(code, "invalid_field") == 0 && cli->command && strcmp(cli->command->path, "release") == 0)
         return "see its options: autonomy release --help"; /* most of its refusals are about earlier plans */
+    if (strcmp(code, "not_found") == 0 && cli->command && strcmp(cli->command->path, "attention") == 0)
+        return "list the artifacts: autonomy fleet status";
     if (strcmp(code, "plan_terminal") == 0 && cli->command &&
         strcmp(cli->command->path, "rollout plan pause") == 0)
         at = arena_printf(

@@ -75,6 +75,8 @@ static void print_gates(struct cli *cli, const json_t *plan, const json_t *stage
                 voice_fill(cli, "Stage {stage_id} is open[, and waits for a host: {no_host}].", stage));
     for (size_t i = 0; i < json_array_size(gates); i++) {
         const json_t *gate = json_array_get(gates, i);
+        if (json_is_object(json_object_get(plan, "guard")) && member_is(cli, gate, "kind", "success_ratio"))
+            continue; /* the plan's detail says it in plain words */
         voice_verdict(cli,
                       member_is(cli, gate, "passed", "true")   ? MARK_GOOD
                       : member_is(cli, gate, "kind", "manual") ? MARK_WAITS

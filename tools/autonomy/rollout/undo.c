@@ -11,6 +11,7 @@
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/rollout/plan_name.h"
 #include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/plan_voice.h"
 #include "tools/autonomy/rollout/undo_preview.h"
@@ -368,13 +369,12 @@ static enum cli_exit check_options(struct cli *cli)
 
 static enum cli_exit run_undo(struct cli *cli)
 {
-    const char *artifact = cli->positional[0], *version = cli_value(cli, "version");
+    const char *name = cli->positional[0];
     json_t *plan = NULL, *undo = NULL;
     if (check_options(cli) != CLI_DONE)
         return CLI_USAGE;
-    enum cli_exit exit =
-        cli_call(cli, "GET", arena_printf(&cli->arena, "/v1/artifacts/%s/rollout", cli_escape(cli, artifact)),
-                 NULL, &plan);
+    enum cli_exit exit = plan_name_read_for_undo(cli, &plan);
+    const char *artifact = cli->positional[0], *version = cli_value(cli, "version");
     if (exit == CLI_DONE)
         exit = find_undo(cli, version, &undo);
     if (exit != CLI_DONE)
@@ -385,6 +385,8 @@ static enum cli_exit run_undo(struct cli *cli)
         undo = NULL;
         exit = version == NULL ? CLI_FAILED : find_undo(cli, version, &undo);
     }
+    if (exit == CLI_DONE && artifact != name)
+        exit = plan_name_check_undo(cli, name, undo);
     if (exit == CLI_DONE)
         exit = undo == NULL ? undo_newest(cli, artifact, plan) : undo_hosts(cli, artifact, undo);
     json_decref(undo);
@@ -432,7 +434,8 @@ const struct command rollout_undo_row = {
               "will return to. While hosts are still reverting, it shows the progress and changes nothing, "
               "unless you add --pace immediate. "
               "If you might mean another version, it asks; with --yes it prints the commands to choose from "
-              "instead. If no host has an agent, it rolls back the newest plan.",
+              "instead. If no host has an agent, it rolls back the newest plan. A plan's id in place of "
+              "ARTIFACT means that plan alone.",
     .example = "autonomy rollout undo checkout --reason \"INCIDENT: errors since 2.4.1\"",
     .mcp = {.kind = MCP_LEFT_OUT,
             .why = "what it takes back follows from what hosts run, and after a preview that may be another "

@@ -1,0 +1,138 @@
+"""In each incident of outages.py, `status shop` shows the cause, and the command that it prints does the right thing."""
+import signal
+
+import outages
+from harness import Cluster, cli, cli_env, hinted_commands, main, wait_for
+from rollout.test_release import run, versions
+
+
+def type_in(cluster, *words, code=0, **env):
+    """Also prints a transcript."""
+    done = cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s", **env), *words, check=False)
+    print(f"$ autonomy {' '.join(words)}\n{done.stdout}{done.stderr}")
+    assert done.returncode == code, done
+    return done
+
+
+def diagnose(shop, *causes):
+    """Returns the one command that it prints."""
+    done = type_in(shop.cluster, "status", "shop")
+    assert all(cause in " ".join(done.stdout.split()) for cause in causes), causes
+    assert sum(len(line) // 81 + 1 for line in (done.stdout + done.stderr).splitlines()) <= 24, "it fits one screen"
+    (command,) = hinted_commands(done.stderr)
+    return command
+
+
+def cure(shop, command):
+    assert not shop.serves()
+    type_in(shop.cluster, *command)
+    wait_for("good answers from all workers", shop.serves)
+
+
+def conditions(shop):
+    return [row["condition"] for row in shop.node.ask("GET", "/v1/attention").json()["items"]]
+
+
+def test_errors_after_completion():
+    with outages.shop(nodes=3) as shop:
+        outages.errors_after_completion(shop)
+        for node in shop.cluster.nodes:  # each hears only one host
+            assert shop.service(node)["hosts"]["errors"] == 3
+        cure(shop, diagnose(shop, "version 2 fails", "(baseline 0 %, limit 1 %)", "after plan shop-2 changed shop"))
+        assert versions(shop.hosts, "shop") == ["1"] * 3
+        shop.wait_until("health", lambda now: now["health"] == "healthy" and now["next"] is None)
+        type_in(shop.cluster, "status", "shop")
+        leader = shop.cluster.wait_leader()
+        leader.process.send_signal(signal.SIGSTOP)
+        try:
+            assert shop.service(next(node for node in shop.cluster.nodes if node is not leader))["hosts"]["serving"] == 3
+        finally:
+            leader.process.send_signal(signal.SIGCONT)
+
+
+def test_failing_canary():
+    with outages.shop() as shop:
+        outages.failing_canary(shop)
+        assert conditions(shop) == ["errors"]
+        assert "healthy (" not in cli(cli_env(shop.cluster), "rollout", "status", "shop").stdout
+        cure(shop, diagnose(shop, "version 2 fails", "Version 1: 2 of 2 serving", "after plan shop-2 changed shop"))
+        assert versions(shop.hosts, "shop") == ["1"] * 3
+
+
+def test_flag_that_crashes_workers():
+    with outages.shop() as shop:
+        outages.flag_crashes_workers(shop)
+        wait_for("three exits", lambda: conditions(shop) == ["crashing"])
+        assert "see: autonomy status shop" in type_in(shop.cluster, "status").stdout
+        assert shop.node.ask("GET", "/v1/rollouts/shop-1").json()["condition"] == "workers_down"
+        cure(shop, diagnose(shop, "serves on 0 of 3 hosts", "set NEW_CART", outages.CRASH_LINE))
+        shop.wait_until("health", lambda now: now["health"] == "healthy")
+        assert not conditions(shop) and shop.node.ask("GET", "/v1/rollouts/shop-1").json()["condition"] == "completed"
+        type_in(shop.cluster, "status", "shop")
+
+
+def test_database_outage():
+    with outages.shop(secure=True) as shop:
+        outages.database_outage(shop)
+        command = diagnose(shop, "serves on 0 of 3 hosts", "hosts without it fail too", outages.DATABASE_LINE)
+        assert shop.service()["suspect"] is None and "undo" not in command
+        type_in(shop.cluster, *command)
+        for who, sees, *role in (("vic", False, "viewer"), ("sam", False, "operator", "--only", "rollout:search"),
+                                 ("eve", False, "operator", "--only", "rollout:shop@env=staging"), ("sue", True, "operator", "--only", "rollout:shop")):
+            run(shop.cluster, "access", "assign", who, *role)
+            env = cli_env(shop.cluster, AUTONOMY_TOKEN=shop.cluster.security.issue(shop.node, who), AUTONOMY_OPERATOR=who)
+            assert (outages.DATABASE_LINE in cli(env, "status", "shop", "--output", "json").stdout) == sees, who
+        shop.set_fault("database", False)
+        wait_for("good answers from all workers", shop.serves)
+        assert sorted(versions(shop.hosts, "shop")) == ["1", "1", "2"]
+
+
+def test_bad_flag_without_a_quorum():
+    with outages.shop(nodes=3) as shop:
+        outages.bad_flag_without_quorum(shop)
+        cure(shop, diagnose(shop, "serves on 0 of 3 hosts", "no quorum", "set NEW_CART", outages.CRASH_LINE))
+        assert shop.wait_until("three serving hosts", lambda now: now["hosts"]["serving"] == 3)["health"] == "unknown"
+        assert diagnose(shop, "serves on 3 of 3 hosts") == ["cluster", "status"]
+
+
+def test_healthy_release_says_what_it_waits_for():
+    with outages.shop() as shop:
+        shop.start_canary()
+        canary = versions(shop.hosts, "shop").index("2")
+        shop.wait_until("the trial", lambda now: now["release"]["detail"].startswith(f"web-{canary} must stay healthy for"))
+        assert diagnose(shop, "serves on 3 of 3 hosts.") == ["rollout", "status", "shop-2"]
+        assert "shop 2 is on its way" in type_in(shop.cluster, "status").stdout
+        run(shop.cluster, "rollout", "undo", "shop-2", "--wait")
+        assert versions(shop.hosts, "shop") == ["1"] * 3
+
+
+def test_verbs_take_an_artifact_and_guesses_lead_somewhere():
+    with Cluster(nodes=1) as cluster:
+        def create(plan_id, *more):
+            run(cluster, "rollout", "create", "--plan-id", plan_id, "--artifact", "shop", "--artifact-version", plan_id, "--stage", "all:100%:manual", *more)
+
+        def phase(plan_id):
+            return cluster.nodes[0].ask("GET", f"/v1/rollouts/{plan_id}").json()["phase"]
+
+        cluster.make_people_admins()
+        create("one")
+        for verb, after in ("publish", "active"), ("pause", "paused"), ("hosts", "paused"), ("resume", "active"):
+            type_in(cluster, "rollout", verb, "shop")
+            assert phase("one") == after
+        type_in(cluster, "rollout", "pause", "--plan-id", "shop", code=1)
+        create("two", "--publish")
+        choices = hinted_commands(type_in(cluster, "rollout", "pause", "shop", code=1).stderr)
+        assert choices == [["rollout", "pause", "one"], ["rollout", "pause", "two"]] and phase("one") == phase("two") == "active"
+        assert "autonomy fleet status" in type_in(cluster, "status", "shpo", code=1).stderr
+
+        for word in "releases", "history":
+            assert "two" in type_in(cluster, word).stdout
+        assert hinted_commands(type_in(cluster, "rollback", "shop", code=2).stderr) == [["rollout", "undo", "shop", "--reason", "REASON"]]
+        for guess in "releases shop", "history shop", "changes", "changes shop", "logs shop", "freeze shop":
+            commands = hinted_commands(type_in(cluster, *guess.split(), code=2).stderr)
+            assert commands and all(type_in(cluster, *command).stdout for command in commands)
+        assert "freezes releases of shop" in type_in(cluster, "status").stdout
+
+
+if __name__ == "__main__":
+    main(globals())

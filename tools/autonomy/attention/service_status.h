@@ -1,0 +1,6 @@
+/* `autonomy status ARTIFACT`: the answer of GET /v1/services/{artifact} on one screen. */
+#pragma once
+
+#include "tools/autonomy/cli/cli.h"
+
+void service_status_print(struct cli *cli, const struct json_t *service);

@@ -56,10 +56,22 @@ void host_group_add(json_t *group, const char *host_id, enum tile tile)
 
 /* --- one host --- */
 
+/* Is the host unhealthy on record only because of exits that are over? */
+static bool has_recovered(const struct census *self, const struct host *host)
+{
+    if (self->filter->time == NULL || host->twin_ms != 0)
+        return false;
+    for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
+         row++)
+        if (row->told.failed || fleet_row_is_sick(self->reader, row, self->filter->time))
+            return false;
+    return true;
+}
+
 static enum tile judge_host(const struct census *self, const struct host *host)
 {
     const enum host_health health = host_health_of(host);
-    if (health != HEALTH_WELL)
+    if (health == HEALTH_SILENT || (health == HEALTH_UNWELL && !has_recovered(self, host)))
         return health == HEALTH_SILENT ? TILE_SILENT : TILE_FAILING;
     if (host_is_changing(host))
         return TILE_CHANGING;

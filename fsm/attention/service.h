@@ -37,6 +37,7 @@ extern const struct schema pulse_schema;
 
 struct service_question {
     const char *artifact;
+    const char *host_id; /* the only sick host to name; NULL: the sickest */
     uint64_t now_ms;
     const struct attention_cluster *cluster;
     struct pulse pulse; /* may be empty */

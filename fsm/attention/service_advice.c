@@ -72,6 +72,8 @@ struct advice service_advise(const struct service_survey *self)
     plan = self->plan;
     const bool needs_person = plan != NULL && self->release.condition != RELEASE_DOWN &&
                               condition_rule(self->release.condition)->rank != RANK_NONE;
+    if (self->suspicion.is_shared && !needs_person)
+        return (struct advice){.command = NULL}; /* the hosts come back when the outage ends */
     if (self->sick_count > 0 && !needs_person)
         return (struct advice){ADVICE_SEE_HOST, self->sick[0].host_id, "look at the worst host",
                                arena_printf(arena, "autonomy fleet describe %s", self->sick[0].host_id)};

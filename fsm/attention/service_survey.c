@@ -124,6 +124,18 @@ static struct service_version *find_version(struct service_survey *self, const c
     return version;
 }
 
+/* Its last good counts are from before it went down. */
+static void drop_outdated_signals(struct service_version *version)
+{
+    struct monitor_signal *errors = &version->signals.all[0];
+    if (version->serving > 0 || errors->verdict != SIGNAL_FINE)
+        return;
+    errors->value = SIGNAL_NO_VALUE;
+    errors->verdict = SIGNAL_UNKNOWN;
+    version->signals.count = 1;
+    version->unmeasured = "no worker serves";
+}
+
 /* --- hosts --- */
 
 static struct pulse_worker find_worker(const struct pulse *pulse, const char *host_id, const char *version)
@@ -213,7 +225,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
                               version->signals.all[0].limit))
             sick.state = SERVING_ERRORS;
         version->hosts++;
-        version->serving += sick.state == SERVING_YES || sick.state == SERVING_ERRORS;
+        version->serving +=
+            sick.state == SERVING_YES || sick.state == SERVING_ERRORS || sick.state == SERVING_CRASHING;
     }
     self->total++;
     self->hosts[sick.state]++;
@@ -224,7 +237,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
         explain_sickness(self, row, &worker, &sick, arena);
         suspects_add_host(self->suspects, host, row, sick.since_ms);
     }
-    if (sick.state < SERVING_CHANGING)
+    const char *only = self->question->host_id;
+    if (sick.state < SERVING_CHANGING && (only == NULL || strcmp(only, host->host_id) == 0))
         keep_sick(self, sick);
 }
 
@@ -264,6 +278,8 @@ struct service_survey *service_survey(struct view *view, const struct service_qu
     self->time = (struct attention_time){question->now_ms, UINT64_MAX};
     self->suspects = suspects_new(view, arena);
     fleet_each_with_flags(view, survey_host, self);
+    for (uint32_t i = 0; i < self->version_count; i++)
+        drop_outdated_signals(&self->versions[i]);
     survey_plans(self);
     self->suspicion = suspects_name(self->suspects, self->total - self->hosts[SERVING_SILENT]);
     return self;

@@ -19,7 +19,7 @@ static const char *const action_names[ADVICE_COUNT] = {"kill_switch", "undo_flag
 
 static uint64_t count_serving(const struct service_survey *self)
 {
-    return self->hosts[SERVING_YES] + self->hosts[SERVING_ERRORS];
+    return self->hosts[SERVING_YES] + self->hosts[SERVING_ERRORS] + self->hosts[SERVING_CRASHING];
 }
 
 static const struct service_version *find_failing_version(const struct service_survey *self)
@@ -67,7 +67,7 @@ static enum service_health judge_health(const struct service_survey *self)
 static const char *say_health(const struct service_survey *self)
 {
     static const char *const clauses[SERVING_YES][2] = {{"is down", "are down"},
-                                                        {"has just crashed", "have just crashed"},
+                                                        {"has crashed lately", "have crashed lately"},
                                                         {"answers with errors", "answer with errors"},
                                                         {"is silent", "are silent"},
                                                         {"is switching", "are switching"}};
@@ -78,7 +78,7 @@ static const char *say_health(const struct service_survey *self)
     const char *text =
         arena_printf(arena, "serves on %s", words_of(count_serving(self), self->total, "host", arena));
     for (enum serving state = 0; state < SERVING_YES; state++)
-        if (state == SERVING_ERRORS && failing != NULL)
+        if (state == SERVING_ERRORS && failing != NULL && failing->serving > 0)
             text = arena_printf(arena, "%s; version %s fails %s of its requests", text, failing->name,
                                 words_percent(failing->signals.all[0].value, arena));
         else if (self->hosts[state] > 0)
@@ -204,7 +204,7 @@ enum error_code view_service(struct view *view, const struct service_question *q
 
 static const struct field hosts_fields[] = {
     SHAPE_COUNT("total", .help = "with an agent, that have the artifact or should have it"),
-    SHAPE_COUNT("serving", .help = "healthy and errors together"),
+    SHAPE_COUNT("serving", .help = "healthy, errors and crashing together"),
     SHAPE_COUNT("down"),
     SHAPE_COUNT("crashing", .help = "up at this moment, but not for long yet"),
     SHAPE_COUNT("errors", .help = "up, with more errors than their version's limit; at most 200 are found"),

@@ -160,11 +160,11 @@ static void blame(struct suspects *self, struct suspect *suspect, uint64_t at_ms
     const uint64_t gap_ms = since_ms > at_ms ? since_ms - at_ms : 0;
     if (suspect == NULL)
         return;
+    if (suspect->hosts == 0)
+        suspect->worker = self->workers[self->unhealthy - 1];
     suspect->holders += at_ms <= since_ms + SKEW_MS;
     if (!is_shortly_before(at_ms, since_ms))
         return;
-    if (suspect->hosts == 0)
-        suspect->worker = self->workers[self->unhealthy - 1];
     if (suspect->hosts++ == 0 || gap_ms < suspect->gap_ms)
         suspect->gap_ms = gap_ms;
     if (self->last == NULL || at_ms > self->last_ms) {
@@ -196,7 +196,7 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
          row++) {
         const uint64_t at_ms = store_wall_ms(reader_meta(view_reader(self->view)), row->offered_ms);
         if (row->plan_id != NULL &&
-            (row == worker || !row->evidence.has_worker || is_shortly_before(at_ms, since_ms)))
+            (row == worker || host_name_is_staged(row->told.name) || is_shortly_before(at_ms, since_ms)))
             blame(self, find_plan(self, row->plan_id), at_ms, since_ms);
     }
     if (self->last != NULL)
@@ -221,6 +221,22 @@ static bool is_cleared(const struct suspects *self, const struct suspect *suspec
     return 2 * others * self->unhealthy >= (hosts - suspect->reached) * seen;
 }
 
+/* A release counts however old it is, since its plan may offer an undo. @return whether there were some, and none is left */
+static bool clear_suspects(struct suspects *self, uint64_t hosts)
+{
+    uint32_t count = 0, cleared = 0;
+    for (struct suspect *each = self->all; each < self->all + self->count; each++) {
+        if (each->hosts == 0 && !(each->is_release && each->holders > 0))
+            continue;
+        count++;
+        if (is_cleared(self, each, hosts)) {
+            each->hosts = 0;
+            cleared++;
+        }
+    }
+    return count > 0 && cleared == count;
+}
+
 /* Not by how many hosts it explains: an older change explains all that a newer one does. */
 static struct suspect *find_likeliest(struct suspects *self, uint64_t hosts)
 {
@@ -238,21 +254,15 @@ static struct suspect *find_likeliest(struct suspects *self, uint64_t hosts)
 
 struct suspicion suspects_name(struct suspects *self, uint64_t hosts)
 {
-    struct suspicion out = {0};
+    struct suspicion out = {.is_shared = clear_suspects(self, hosts)};
     struct suspect *next;
     char gap[DURATION_TEXT_BYTES];
-    for (struct suspect *each = self->all; each < self->all + self->count; each++)
-        if (each->hosts > 0 && is_cleared(self, each, hosts)) {
-            each->hosts = 0;
-            out.is_shared = true;
-        }
     for (uint32_t i = 0; i < NAMED_MAX && (next = find_likeliest(self, hosts)) != NULL; i++) {
         duration_format(next->gap_ms / 1000 + 1, gap);
         out.text = arena_printf(self->arena, "%s%s %s after %s", i == 0 ? "It began" : out.text,
                                 i == 0 ? "" : ", and", gap, next->deed);
         out.flag = i == 0 ? next->flag : out.flag;
         out.plan_id = i == 0 ? next->plan_id : out.plan_id;
-        out.is_shared = false;
         next->hosts = 0;
     }
     out.text = out.text != NULL ? arena_printf(self->arena, "%s.", out.text) : NULL;

@@ -302,7 +302,7 @@ static void read_somewhere(struct request *request)
     if (request->route->previews)
         request_lane(request, LANE_PREVIEW, read_now);
     else if (request->route->kind == ROUTE_SCAN)
-        (request->route->serve != NULL ? request->route->serve : flow_scan)(request);
+        (request->route->fetch != NULL ? request->route->fetch : flow_scan)(request);
     else if (request->route->kind == ROUTE_WALK)
         request_lane(request, LANE_WALK, read_now);
     else

@@ -336,8 +336,8 @@ static enum error_code walk_fleet(struct request *request, struct view *view, st
                                   .artifact = request_query(request, "artifact"),
                                   .version = request_query(request, "version"),
                                   .label = request_query(request, "label"),
-                                  .state = TILE_COUNT};
-    (void)time;
+                                  .state = TILE_COUNT,
+                                  .time = time};
     const enum error_code code = query_word(request, "state", &filter.state, error);
     return code != ERROR_OK ? code : view_fleet(view, &filter, out, error);
 }

@@ -48,6 +48,7 @@ static enum error_code service_get(struct request *request, struct view *view, j
     arena_init(&arena, ARENA_BYTES);
     const struct attention_cluster cluster = attention_see_node(request, view, &arena);
     struct service_question question = {.artifact = request_parameter(request, "artifact"),
+                                        .host_id = request_query(request, "host"),
                                         .now_ms = service_wall_ms(request->service),
                                         .cluster = &cluster,
                                         .shows_output = may_see_output(request, view, &arena)};
@@ -64,8 +65,9 @@ const struct route services_routes[] = {
      .path = "/v1/services/{artifact}",
      .kind = ROUTE_SCAN,
      .prepare = check_artifact,
-     .serve = take_pulse,
+     .fetch = take_pulse,
      .view = service_get,
+     .query = "host",
      .not_found = "not_found",
      .id = "get_service",
      .about = "Whether an artifact works now: serving hosts, signals, sick hosts, recent changes and the "

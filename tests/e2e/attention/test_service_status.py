@@ -3,6 +3,7 @@ import signal
 
 import outages
 from harness import Cluster, cli, cli_env, hinted_commands, main, wait_for
+from terminal import Terminal
 from rollout.test_release import run, versions
 
 
@@ -15,11 +16,11 @@ def type_in(cluster, *words, code=0, **env):
 
 
 def diagnose(shop, *causes):
-    """Returns the one command that it prints."""
+    """Returns the one command that it prints, if any."""
     done = type_in(shop.cluster, "status", "shop")
     assert all(cause in " ".join(done.stdout.split()) for cause in causes), causes
     assert sum(len(line) // 81 + 1 for line in (done.stdout + done.stderr).splitlines()) <= 24, "it fits one screen"
-    (command,) = hinted_commands(done.stderr)
+    (command,) = hinted_commands(done.stderr) or [None]
     return command
 
 
@@ -68,6 +69,7 @@ def test_flag_that_crashes_workers():
         cure(shop, diagnose(shop, "serves on 0 of 3 hosts", "set NEW_CART", outages.CRASH_LINE))
         shop.wait_until("health", lambda now: now["health"] == "healthy")
         assert not conditions(shop) and shop.node.ask("GET", "/v1/rollouts/shop-1").json()["condition"] == "completed"
+        assert not shop.node.ask("GET", "/v1/fleet?state=failing").json()["items"]
         type_in(shop.cluster, "status", "shop")
 
 
@@ -75,8 +77,9 @@ def test_database_outage():
     with outages.shop(secure=True) as shop:
         outages.database_outage(shop)
         command = diagnose(shop, "serves on 0 of 3 hosts", "hosts without it fail too", outages.DATABASE_LINE)
-        assert shop.service()["suspect"] is None and "undo" not in command
-        type_in(shop.cluster, *command)
+        assert shop.service()["suspect"] is None and command in (None, ["rollout", "status", "shop-2"])  # once its monitor has noticed
+        with Terminal(["fleet", "describe", "web-2"], cli_env(shop.cluster, AUTONOMY_TIMEOUT="30s")) as terminal:
+            terminal.wait_for(outages.DATABASE_LINE)
         for who, sees, *role in (("vic", False, "viewer"), ("sam", False, "operator", "--only", "rollout:search"),
                                  ("eve", False, "operator", "--only", "rollout:shop@env=staging"), ("sue", True, "operator", "--only", "rollout:shop")):
             run(shop.cluster, "access", "assign", who, *role)
@@ -91,7 +94,7 @@ def test_bad_flag_without_a_quorum():
     with outages.shop(nodes=3) as shop:
         outages.bad_flag_without_quorum(shop)
         cure(shop, diagnose(shop, "serves on 0 of 3 hosts", "no quorum", "set NEW_CART", outages.CRASH_LINE))
-        assert shop.wait_until("three serving hosts", lambda now: now["hosts"]["serving"] == 3)["health"] == "unknown"
+        assert shop.wait_until("three serving hosts", lambda now: now["hosts"]["healthy"] == 3)["health"] == "unknown"
         assert diagnose(shop, "serves on 3 of 3 hosts") == ["cluster", "status"]
 
 

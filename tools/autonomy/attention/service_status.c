@@ -138,3 +138,24 @@ void service_status_print(struct cli *cli, const json_t *service)
     if (json_is_object(json_object_get(service, "next")))
         hint_say(cli, "%s", printable(cli, voice_fill(cli, "{next.purpose}: {next.command}", service)));
 }
+
+void service_status_print_host(struct cli *cli, const json_t *host)
+{
+    const json_t *artifacts = json_object_get(host, "artifacts");
+    for (size_t i = 0; i < json_array_size(artifacts); i++) {
+        const json_t *row = json_array_get(artifacts, i), *status = json_object_get(row, "status");
+        if (!member_is(cli, status, "health", "unhealthy") && !member_is(cli, status, "health", "crashing"))
+            continue;
+        const char *name = member_text(cli, row, "name"),
+                   *path =
+                       arena_printf(&cli->arena, "/v1/services/%s?consistency=stale", cli_escape(cli, name));
+        json_t *service = voice_read(cli, cli_query(cli, path, "host", member_text(cli, host, "host_id")));
+        const json_t *sick = json_array_get(json_object_get(service, "sick"), 0);
+        if (service != NULL)
+            voice_verdict(cli, sick != NULL ? MARK_HARM : MARK_GOOD,
+                          arena_printf(&cli->arena, "%s: %s", name,
+                                       sick != NULL ? voice_fill(cli, "{reason}[\n{output}]", sick)
+                                                    : "its worker has recovered"));
+        json_decref(service);
+    }
+}

@@ -4,3 +4,5 @@
 #include "tools/autonomy/cli/cli.h"
 
 void service_status_print(struct cli *cli, const struct json_t *service);
+/** For each artifact that is unhealthy on this host: why, and its last lines. Older nodes give none. */
+void service_status_print_host(struct cli *cli, const struct json_t *host);

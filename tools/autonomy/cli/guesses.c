@@ -12,7 +12,8 @@
 #define LIST "to list its releases: autonomy rollout list --find @"
 #define LOGS "for the last lines of sick workers: autonomy status @"
 #define FREEZE                                                                                               \
-    "autonomy kill-switch define freeze-@ --artifacts @; autonomy kill-switch activate freeze-@ --reason "   \
+    "autonomy kill-switch define freeze-@ --artifacts @; then: autonomy kill-switch activate freeze-@ "      \
+    "--reason "                                                                                              \
     "REASON"
 
 static const struct guess {

@@ -3,6 +3,7 @@
 #include <jansson.h>
 
 #include "tools/autonomy/attention/attention.h"
+#include "tools/autonomy/attention/service_status.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/rollout/plan_text.h"
@@ -118,6 +119,7 @@ void fleet_print_host(struct cli *cli, const json_t *host)
         for (size_t i = 0; i < json_array_size(artifacts); i++)
             if (find_state(cli, json_array_get(artifacts, i)) == &states[rank])
                 print_artifact(cli, host, json_array_get(artifacts, i));
+    service_status_print_host(cli, host);
     fputc('\n', cli->out);
     label_print(cli, "", 6, "Labels", *labels ? labels : "none");
     label_print(cli, "", 6, "Agent", voice_fill(cli, "[{agent_version}, ]enrolled at {enrolled_at}", host));

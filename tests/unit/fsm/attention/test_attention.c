@@ -388,6 +388,11 @@ static void each_trouble_of_hosts_is_one_row(void **state)
         "hosts/crashing",
         "harm: 2 of 8 hosts have a worker that keeps crashing: h0, h1 | web 2 on h0: it has ended 3 times.");
     assert_row("hosts/unwell", "harm: 1 of 8 hosts has a worker that is not healthy: h2 | web 2 on h2.");
+    json_t *page = page_get(self, "p");
+    assert_string_equal(
+        read_out(self, page),
+        "harm: web 2 is on 8 hosts, but doesn't serve on h0, h1, h2 | See why: autonomy status web");
+    json_decref(page);
     assert_done(run(self, "host.silent", "{\"hosts\": [\"h0\", \"h1\", \"h2\", \"h3\", \"h4\"]}"));
     assert_row("hosts/silent",
                "harm: 5 of 8 hosts are silent: h0, h1, h2 and 2 more | Nobody knows what they run now.");
@@ -409,6 +414,19 @@ static void each_trouble_of_hosts_is_one_row(void **state)
     assert_int_equal(holds_until_ms, FIXTURE_START_MS + 24 * HOUR_MS);
     self->log->wall_ms = holds_until_ms;
     assert_row("hosts/changed", "no row");
+}
+
+static void worker_recovers_after_twice_the_time_between_its_exits(void **state)
+{
+    struct fixture *self = *state;
+    pass_time(self, 10 * MINUTE_MS);
+    host_says(self, "x",
+              "\"artifacts\": [{\"name\": \"db\", \"version\": \"7\", \"restarts\": 3, \"restarts_since\": "
+              "\"2026-01-01T00:00:00Z\"}]");
+    assert_string_equal(answer_at(self, "items.0.condition"), "crashing");
+    assert_in_range(holds_until_ms - self->log->wall_ms, 9 * MINUTE_MS, 11 * MINUTE_MS);
+    self->log->wall_ms = holds_until_ms;
+    assert_string_equal(answer_at(self, "items"), "[]");
 }
 
 static void hosts_that_may_miss_a_switch_have_rows(void **state)
@@ -762,6 +780,7 @@ int main(void)
         attention_test(unmeasured_monitor_waits_and_says_why),
         attention_test(monitor_that_cannot_decide_waits),
         attention_test(each_trouble_of_hosts_is_one_row),
+        attention_test(worker_recovers_after_twice_the_time_between_its_exits),
         attention_test(host_without_a_released_artifact_is_a_problem),
         attention_test(hosts_that_may_miss_a_switch_have_rows),
         attention_test(twins_pins_freezes_and_old_agents_have_rows),

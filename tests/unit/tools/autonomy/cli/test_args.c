@@ -85,8 +85,8 @@ static void mistyped_words_name_what_was_meant(void **state)
         {{"rollout", "halt", "--reasn=x"}, "did you mean: --reason REASON?\n"},
         {{"stop"}, "did you mean: autonomy rollout halt?\n"},
         {{"rollout", "abort"}, "did you mean: autonomy rollout cancel?\n"},
-        {{"undo", "checkout"}, "did you mean: autonomy rollout undo?\n"},
-        {{"rollback", "checkout"}, "did you mean: autonomy rollout undo?\n"},
+        {{"undo", "checkout"}, "autonomy rollout undo checkout --reason REASON"},
+        {{"rollback", "checkout"}, "autonomy rollout undo checkout --reason REASON"},
         {{"zzz"}, NULL},
         {{"rollout", "halt", "--zzz"}, NULL},
     };

@@ -137,7 +137,7 @@ def test_a_slow_node_is_heard_after_the_next_one_was_asked() -> None:
 
     with stand_in(slow) as first, stand_in(silent) as second:
         urls = [first, second, *(f"{second}/{more}" for more in range(14))]  # so that a share is short, and the deadline isn't
-        run = cli(ALONE, "rollout", "plan", "pause", "p", "--orchestrator-url", ",".join(urls), "--timeout", "16s", check=False)
+        run = cli(ALONE, "rollout", "plan", "pause", "--plan-id", "p", "--orchestrator-url", ",".join(urls), "--timeout", "16s", check=False)
         over.set()
     assert run.returncode == 0 and "paused" in run.stdout and len(asked) == 1, (run, asked)
 

@@ -108,7 +108,7 @@ struct advice {
     const char *target, *purpose;
     const char *command; /* NULL: none is needed */
 };
-struct advice service_advise(const struct service_survey *survey);
+struct advice service_advise(const struct service_survey *self);
 
 /* --- service_view.c --- */
 

@@ -56,7 +56,8 @@ class Shop:
         url = "http://127.0.0.1:${PORT}"
         worker = {"command": [sys.executable, "-S", "shop.py", "${PORT}"], "probe": {"http": f"{url}/health", "every": "500ms"},
                   "metrics": {"url": f"{url}/metrics", "requests": "requests_total", "errors": 'requests_total{code=~"5.."}'}}
-        return Archive(self.hosts[0].folder, {"name": "shop", "version": version, "worker": worker}, lambda tar: add_file(tar, "shop.py", WORKER))
+        return Archive(self.hosts[0].folder, {"name": "shop", "version": version, "worker": worker},
+                       lambda tar: add_file(tar, "shop.py", WORKER))
 
     def set_fault(self, name, is_on=True):
         for host in self.hosts:

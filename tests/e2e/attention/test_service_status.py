@@ -81,7 +81,8 @@ def test_database_outage():
         with Terminal(["fleet", "describe", "web-2"], cli_env(shop.cluster, AUTONOMY_TIMEOUT="30s")) as terminal:
             terminal.wait_for(outages.DATABASE_LINE)
         for who, sees, *role in (("vic", False, "viewer"), ("sam", False, "operator", "--only", "rollout:search"),
-                                 ("eve", False, "operator", "--only", "rollout:shop@env=staging"), ("sue", True, "operator", "--only", "rollout:shop")):
+                                 ("eve", False, "operator", "--only", "rollout:shop@env=staging"),
+                                 ("sue", True, "operator", "--only", "rollout:shop")):
             run(shop.cluster, "access", "assign", who, *role)
             env = cli_env(shop.cluster, AUTONOMY_TOKEN=shop.cluster.security.issue(shop.node, who), AUTONOMY_OPERATOR=who)
             assert (outages.DATABASE_LINE in cli(env, "status", "shop", "--output", "json").stdout) == sees, who
@@ -112,7 +113,8 @@ def test_healthy_release_says_what_it_waits_for():
 def test_verbs_take_an_artifact_and_guesses_lead_somewhere():
     with Cluster(nodes=1) as cluster:
         def create(plan_id, *more):
-            run(cluster, "rollout", "create", "--plan-id", plan_id, "--artifact", "shop", "--artifact-version", plan_id, "--stage", "all:100%:manual", *more)
+            run(cluster, "rollout", "create", "--plan-id", plan_id, "--artifact", "shop", "--artifact-version", plan_id,
+                "--stage", "all:100%:manual", *more)
 
         def phase(plan_id):
             return cluster.nodes[0].ask("GET", f"/v1/rollouts/{plan_id}").json()["phase"]

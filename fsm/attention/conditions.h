@@ -26,6 +26,7 @@ enum condition {
     RELEASE_FAILS,
     RELEASE_REGRESSED,
     RELEASE_OUTLASTED,
+    RELEASE_DOWN,
     RELEASE_WAS_BAD,
     RELEASE_STALLED,
     RELEASE_REVERT_FAILED,
@@ -109,6 +110,7 @@ const struct condition_rule *condition_rule(enum condition condition);
 struct finding {
     enum condition condition;
     const char *id, *subject;
+    const char *artifact; /* that it is about; of hosts, the first one's. NULL: none */
     uint64_t since_ms;    /* 0: not known */
     uint64_t count;       /* {count}, {hosts}; it chooses in {one|many} */
     uint64_t total;       /* {of}: "2 of 5 hosts" */
@@ -186,12 +188,23 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
 /** The one condition of a plan. */
 struct finding release_find(struct view *view, const struct plan *plan, struct attention_time *time,
                             struct arena *arena);
+/** The words after `autonomy rollout` that take this plan back, and no other. */
+const char *release_spell_undo(const struct plan *plan, struct arena *arena);
 /** That of each plan which may need someone. @return how many releases are under way */
 uint64_t releases_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 /** Visits a plan's hosts that are in one state. @return false to stop */
 typedef bool release_host_fn(void *context, const struct plan_node *node);
 void release_hosts(struct view *view, const struct plan *plan, uint32_t state, release_host_fn *visit,
                    void *context);
+
+/* --- release_hosts.c --- */
+
+/** "h1, h2": hosts that have its version, and don't serve. NULL: none was found */
+const char *release_name_sick(struct view *view, const struct plan *plan, struct attention_time *time,
+                              struct arena *arena);
+/** What a guarded stage waits for, if not for a person. @param time  NULL: without a countdown, which reads hosts */
+const char *release_say_proof(struct view *view, const struct plan *plan, uint64_t blockers,
+                              struct attention_time *time, struct arena *arena);
 
 /* --- release_actions.c, release_view.c --- */
 
@@ -218,6 +231,12 @@ void monitor_explain_wait(struct view *view, const struct plan *plan, struct are
                           struct finding *out);
 
 /* --- fleet_conditions.c --- */
+
+#define RECOVERY_MS_MIN 20000u
+
+/** Is its worker unhealthy or crashing? An agent says "crashing" for an hour after the last exit. For people, the worker has recovered
+ * once it has been healthy for RECOVERY_MS_MIN, and for twice the usual time between its exits. */
+bool fleet_row_is_sick(struct reader reader, const struct host_artifact *row, struct attention_time *time);
 
 struct host;
 struct fleet_counts {

@@ -64,6 +64,19 @@ void fleet_each_with_flags(struct view *view, fleet_host_fn *visit, void *contex
 
 /* --- troubles --- */
 
+bool fleet_row_is_sick(struct reader reader, const struct host_artifact *row, struct attention_time *time)
+{
+    const struct host_told *told = &row->told;
+    if (!text_given(told->version) || told->restarts < 2)
+        return host_row_is_unhealthy(row);
+    const uint64_t exited_ms = row->evidence.exited_ms,
+                   up_ms = store_wall_ms(reader_meta(reader),
+                                         exited_ms > row->since_ms ? exited_ms : row->since_ms);
+    const uint64_t usual_ms =
+        up_ms > told->restarts_since_ms ? (up_ms - told->restarts_since_ms) / (told->restarts - 1) : 0;
+    return time_is_before(time, up_ms + (2 * usual_ms > RECOVERY_MS_MIN ? 2 * usual_ms : RECOVERY_MS_MIN));
+}
+
 struct trouble {
     struct finding finding; /* its reason is that of the first host */
     const char *names[NAMES_SHOWN];
@@ -109,34 +122,38 @@ static const char *quote_row(struct fleet_survey *self, const struct host *host,
                       &self->arena);
 }
 
+static void count_worker(struct fleet_survey *self, struct trouble *trouble, const struct host *host,
+                         const struct host_artifact *row, uint64_t since_ms, const char *detail)
+{
+    suspects_add_host(trouble->suspects, host, row, since_ms);
+    if (!count_host(self, trouble, host, since_ms))
+        return;
+    trouble->finding.why = quote_row(self, host, row, detail);
+    trouble->finding.artifact = arena_printf(&self->arena, "%s", row->told.name);
+}
+
 static void survey_workers(struct fleet_survey *self, const struct host *host, struct arena *arena)
 {
     const struct host_artifact *crashing = NULL, *unwell = NULL, *changed = NULL, *drained = NULL;
     for (size_t i = host->artifact_count; i > 0; i--) {
         const struct host_artifact *row = &host->artifacts[i - 1];
-        const enum artifact_health health = host_last_status(row).health;
-        if (health == ARTIFACT_CRASHING && row->told.restarts > 0) /* no count comes during a download */
+        const bool is_sick = fleet_row_is_sick(self->reader, row, self->time);
+        if (is_sick && row->told.restarts > 0) /* no count comes during a download */
             crashing = row;
         else if (host_last_status(row).owes_undrain)
             drained = row;
-        else if ((health == ARTIFACT_UNHEALTHY || health == ARTIFACT_CRASHING) &&
-                 !host_name_is_staged(row->told.name))
+        else if (is_sick && !host_name_is_staged(row->told.name))
             unwell = row;
         if (row->told.changed_ms != 0 && time_is_before(self->time, row->told.changed_ms + CHANGE_STAYS_MS))
             changed = row;
     }
     if (crashing != NULL)
-        suspects_add_host(self->crashing.suspects, host, crashing, crashing->told.restarts_since_ms);
-    if (unwell != NULL)
-        suspects_add_host(self->unwell.suspects, host, unwell,
-                          store_wall_ms(reader_meta(self->reader), unwell->since_ms));
-    if (crashing != NULL && count_host(self, &self->crashing, host, crashing->told.restarts_since_ms))
-        self->crashing.finding.why = quote_row(
-            self, host, crashing,
+        count_worker(
+            self, &self->crashing, host, crashing, crashing->told.restarts_since_ms,
             arena_printf(arena, "it has ended %s", words_count(crashing->told.restarts, "time", arena)));
-    if (unwell != NULL &&
-        count_host(self, &self->unwell, host, store_wall_ms(reader_meta(self->reader), unwell->since_ms)))
-        self->unwell.finding.why = quote_row(self, host, unwell, unwell->told.detail);
+    if (unwell != NULL)
+        count_worker(self, &self->unwell, host, unwell,
+                     store_wall_ms(reader_meta(self->reader), unwell->since_ms), unwell->told.detail);
     if (drained != NULL &&
         count_host(self, &self->drained, host, store_wall_ms(reader_meta(self->reader), drained->since_ms))) {
         struct finding *finding = &self->drained.finding;

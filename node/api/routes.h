@@ -56,6 +56,7 @@
     X(files_routes) \
     X(policy_routes) \
     X(attention_routes) \
+    X(services_routes) \
     X(settled_routes) \
     X(monitor_routes) \
     X(hosts_routes) \

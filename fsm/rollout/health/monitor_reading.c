@@ -54,6 +54,8 @@ static const struct field heard_fields[] = {
         .help = "it may be switched for a cross-check"),
     ROW(monitor_reading, has_recycled, FIELD_BOOL, .omit_empty = true,
         .help = "its last exit was a clean one"),
+    ROW(monitor_reading, output, FIELD_TEXT, .max = MONITOR_OUTPUT_BYTES_MAX, .omit_empty = true,
+        .help = "the last lines of a worker that is unhealthy or keeps exiting"),
 };
 const struct schema monitor_heard_schema = SCHEMA("heard reading", struct monitor_reading, heard_fields);
 static const struct field readings_fields[] = {
@@ -72,6 +74,7 @@ void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
     if (self->is_sum)
         self->memory_mb = self->fd_used = 0;
     self->is_reversible = self->has_recycled = self->is_sum = false;
+    self->output = NULL;
     if (level >= LEVEL_3)
         return;
     self->version = self->unmeasured = NULL;

@@ -21,6 +21,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/cautions.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
@@ -71,6 +72,9 @@ static const struct field trial_fields[] = {
     SHAPE_TEXT("created_by"),
     SHAPE_TEXT("reason", OR_NULL),
     SHAPE_TEXTS("warnings", .help = "what is allowed, but probably a mistake"),
+    SHAPE_LIST("cautions", caution_shape,
+               .help = "of a guarded plan: where it is less careful than its history or the fleet suggests",
+               OR_LEFT_OUT),
 };
 const struct schema plan_trial_shape = SHAPE("plan trial", trial_fields);
 
@@ -354,12 +358,7 @@ static void warn_about_prometheus(struct trial *trial)
     struct plan last;
     if (trial->plan->guard.spec.prometheus.errors == NULL && plan_id != NULL &&
         plan_read_alone(reader, plan_id, trial->arena, &last) && last.guard.spec.prometheus.errors != NULL)
-        add_warning(
-            trial,
-            arena_printf(
-                trial->arena,
-                "Prometheus judged plan %s, but won't judge this one; each release needs the plan file",
-                plan_id));
+        add_warning(trial, arena_printf(trial->arena, CAUTION_NO_PROMETHEUS, plan_id));
 }
 
 static void warn_about_hosts(struct trial *trial)
@@ -458,7 +457,7 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
     warn_about_old_agents(trial);
     warn_about_needs(trial);
     warn_about_hosts(trial);
-    if (budget_applies(plan) && plan->one_per == NULL)
+    if (budget_applies(plan) && plan->one_per == NULL && !plan_is_guarded(plan)) /* else a caution */
         warn_about_one_per(trial);
     const struct plan_findings found = plan_findings(view_reader(trial->view), plan);
     for (size_t i = 0; i < FINDING_COUNT; i++)
@@ -473,6 +472,10 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
                   schema_to_json(&plan_artifact_schema, &plan->artifact), "stages", stages, "start_at",
                   start[0] != '\0' ? start : NULL, "created_by", plan->created_by, "reason",
                   text_given(plan->reason) ? plan->reason : NULL, "warnings", trial->warnings);
+    if (plan_is_guarded(plan))
+        json_object_set_new(
+            json, "cautions",
+            cautions_list(view_reader(trial->view), plan, trial->known != NULL ? count_live(trial) : 0));
     return view_shown(trial->view, json, "the trial of plan",
                       text_given(request->plan_id) ? request->plan_id : "");
 }

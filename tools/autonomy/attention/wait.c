@@ -475,12 +475,12 @@ enum cli_exit wait_after_change(struct cli *cli)
     return exit;
 }
 
-enum cli_exit wait_for_release(struct cli *cli, const char *plan_id)
+enum cli_exit wait_for_release(struct cli *cli, const char *plan_id, json_t *cautions)
 {
     json_t *outcome = NULL;
     cli->wait = arena_new(&cli->arena, sizeof *cli->wait);
     wait_add(cli, WAIT_RELEASE, plan_id);
-    cli->wait->findings = json_object();
+    cli->wait->findings = json_pack("{s:O*}", "cautions", cautions);
     const enum cli_exit exit =
         await_goals(cli, cli_on(cli, "wait") ? cli_duration_ms(cli, "wait") : UNHEARD_MS, &outcome);
     json_object_set_new(outcome, "plan_id", json_string(plan_id));

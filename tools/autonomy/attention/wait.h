@@ -23,7 +23,8 @@ enum cli_exit wait_after_change(struct cli *cli);
 /** Does nothing without --wait. @param name  the id of the plan or restart; copied */
 void wait_add(struct cli *cli, enum wait_goal goal, const char *name);
 
-/** Follows a guarded plan to its end. Without --wait, it stops when the plan waits for a person. */
-enum cli_exit wait_for_release(struct cli *cli, const char *plan_id);
+/** Follows a guarded plan to its end. Without --wait, it stops when the plan waits for a person.
+ * @param cautions  borrowed, for its JSON; may be NULL */
+enum cli_exit wait_for_release(struct cli *cli, const char *plan_id, struct json_t *cautions);
 
 extern const struct flag with_wait[];

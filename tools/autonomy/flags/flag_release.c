@@ -84,7 +84,7 @@ static enum cli_exit run_flags_release(struct cli *cli)
     json_decref(started);
     json_decref(trial);
     json_decref(body);
-    return exit == CLI_DONE && *plan_id != '\0' ? wait_for_release(cli, plan_id) : exit;
+    return exit == CLI_DONE && *plan_id != '\0' ? wait_for_release(cli, plan_id, NULL) : exit;
 }
 
 static const struct flag with_flags_release[] = {

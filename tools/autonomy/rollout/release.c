@@ -30,6 +30,7 @@ struct release {
     struct document file;               /* of -f, or empty: the plan is built on top of it */
     const char *plan_id, *next_plan_id; /* the second is free */
     json_t *existing;                   /* that plan; NULL: it is to be created */
+    json_t *cautions;                   /* about a plan that this command creates */
 };
 
 /* The labels of its last stage; NULL: it has none. */
@@ -382,7 +383,7 @@ static json_t *build_plan(struct cli *cli, const struct release *self)
     return plan;
 }
 
-static enum cli_exit create_plan(struct cli *cli, const struct release *self)
+static enum cli_exit create_plan(struct cli *cli, struct release *self)
 {
     json_t *trial = NULL, *created = NULL;
     const json_t *plan = build_plan(cli, self);
@@ -400,6 +401,8 @@ static enum cli_exit create_plan(struct cli *cli, const struct release *self)
     json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);
+    if (exit == CLI_DONE)
+        self->cautions = release_print_cautions(cli, trial);
     if (exit == CLI_DONE && !cli_on(cli, "remove"))
         exit = check_archive(cli, trial);
     if (exit == CLI_DONE && uploads_file(cli))
@@ -463,7 +466,10 @@ static enum cli_exit run_release(struct cli *cli)
     json_decref(self.artifact);
     json_decref(self.scope);
     json_decref(self.existing);
-    return exit != CLI_DONE || cli_on(cli, "dry-run") ? exit : wait_for_release(cli, self.plan_id);
+    if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
+        exit = wait_for_release(cli, self.plan_id, self.cautions);
+    json_decref(self.cautions);
+    return exit;
 }
 
 static const struct flag with_release[] = {

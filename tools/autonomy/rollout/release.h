@@ -26,6 +26,8 @@ struct json_t *release_list_undetected(const struct artifact *about, bool has_pr
 /** [{name, needs}]; empty for files, whose readers decide. */
 struct json_t *release_list_signals(const struct artifact *about, bool has_prometheus);
 void release_print_signals(struct cli *cli, const struct json_t *signals);
+/** Prints a trial's cautions to stderr. @return them, a new reference; NULL: the node is too old to tell */
+struct json_t *release_print_cautions(struct cli *cli, const struct json_t *trial);
 /** What the query of a dry run has found; NULL prints nothing. */
 void release_print_prometheus(struct cli *cli, const struct json_t *found);
 /** An empty line, then a line with a bar for each stage of any plan. */

@@ -29,6 +29,22 @@ json_t *release_list_undetected(const struct artifact *about, bool has_prometheu
     return list;
 }
 
+json_t *release_print_cautions(struct cli *cli, const json_t *trial)
+{
+    const json_t *warnings = cli->for_people ? json_object_get(trial, "warnings") : NULL;
+    json_t *cautions = json_object_get(trial, "cautions"), *caution;
+    size_t i;
+    json_array_foreach(cautions, i, caution)
+    {
+        bool is_repeat = false; /* on the same screen */
+        for (size_t j = 0; j < json_array_size(warnings); j++)
+            is_repeat |= json_equal(json_array_get(warnings, j), json_object_get(caution, "text")) != 0;
+        if (!is_repeat)
+            fprintf(cli->err, "autonomy: warning: %s\n", printable(cli, member_text(cli, caution, "text")));
+    }
+    return json_incref(cautions);
+}
+
 void release_print_prometheus(struct cli *cli, const json_t *found)
 {
     const json_int_t hosts = json_integer_value(json_object_get(found, "host_count"));

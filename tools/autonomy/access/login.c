@@ -10,7 +10,6 @@
 #include "base/clock.h"
 #include "base/crypto/authority.h"
 #include "base/crypto/credential_id.h"
-#include "base/crypto/jwt.h"
 #include "base/disk/file.h"
 #include "base/hash.h"
 #include "base/net/http_call.h"
@@ -275,6 +274,8 @@ static enum cli_exit read_token(struct cli *cli, char out[TOKEN_BYTES_MAX])
 
 /* --- logging in --- */
 
+enum way { BY_TOKEN, BY_JWT, BY_SIGN_ON };
+
 /** With an admin's token that soon ends: gets one that stays, for whoever uses it. */
 static enum cli_exit take_own(struct cli *cli, const json_t *who, const char **owner,
                               char token[TOKEN_BYTES_MAX])
@@ -297,12 +298,23 @@ static enum cli_exit take_own(struct cli *cli, const json_t *who, const char **o
     return exit;
 }
 
+/** Links in the path stay unresolved, since Kubernetes replaces a JWT by changing one. */
+static const struct job_login *describe_job(struct cli *cli, const json_t *who)
+{
+    struct job_login *job = arena_new(&cli->arena, sizeof *job);
+    const char *path = cli_value(cli, "jwt-file");
+    char *folder = path && *path != '/' ? getcwd(NULL, 0) : NULL;
+    job->jwt_file = folder ? arena_printf(&cli->arena, "%s/%s", folder, path) : path;
+    free(folder);
+    return time_parse(member_text(cli, who, "expires_at"), &job->ends_ms) == 0 ? job : NULL;
+}
+
 static enum cli_exit save(struct cli *cli, const char *url, const char *owner, const char *token,
-                          struct span authority)
+                          const struct job_login *job, struct span authority)
 {
     struct error error = {0};
     if (user_identity_keep_authority(&cli->arena, authority, &error) != ERROR_OK ||
-        user_identity_save(&cli->arena, owner, token, &error) != ERROR_OK ||
+        user_identity_save(&cli->arena, owner, token, job, &error) != ERROR_OK ||
         config_url_save(&cli->arena, url, &error) != ERROR_OK)
         return cli_fail(cli, CLI_FAILED, "%s", error.message);
     return CLI_DONE;
@@ -331,7 +343,7 @@ static void print_session(struct cli *cli, const json_t *who)
 
 /** Finds out who that is. Nothing is kept before it is good: there may be an earlier login. */
 static enum cli_exit take_office(struct cli *cli, char token[TOKEN_BYTES_MAX], const struct look *look,
-                                 bool session)
+                                 enum way way)
 {
     json_t *who = NULL;
     snprintf(token, TOKEN_BYTES_MAX, "%s", user_identity_token());
@@ -341,8 +353,9 @@ static enum cli_exit take_office(struct cli *cli, char token[TOKEN_BYTES_MAX], c
     if (exit == CLI_DONE && owner)
         exit = take_own(cli, who, &owner, token);
     if (exit == CLI_DONE && owner)
-        exit = save(cli, cli->url, owner, token, bytes_span(&look->pem));
-    if (exit == CLI_DONE && owner && session)
+        exit = save(cli, cli->url, owner, token, way == BY_JWT ? describe_job(cli, who) : NULL,
+                    bytes_span(&look->pem));
+    if (exit == CLI_DONE && owner && way != BY_TOKEN)
         print_session(cli, who);
     else if (exit == CLI_DONE && owner)
         fprintf(cli->out, "You are %s at %s.\n", printable(cli, owner), cli->url);
@@ -351,8 +364,6 @@ static enum cli_exit take_office(struct cli *cli, char token[TOKEN_BYTES_MAX], c
 }
 
 /* --- a session --- */
-
-enum way { BY_TOKEN, BY_JWT, BY_SIGN_ON };
 
 static enum cli_exit choose_way(struct cli *cli, enum way *out)
 {
@@ -369,29 +380,6 @@ static enum cli_exit choose_way(struct cli *cli, enum way *out)
         return cli_fail(cli, CLI_USAGE, "--callback-port is at most %u", UINT16_MAX);
     *out = sign_on ? BY_SIGN_ON : jwt || (!token && cli_from_environment("AUTONOMY_JWT")) ? BY_JWT : BY_TOKEN;
     return CLI_DONE;
-}
-
-/** @param body  a new reference: that of POST /v1/login */
-static enum cli_exit read_jwt(struct cli *cli, json_t **body)
-{
-    const char *path = cli_value(cli, "jwt-file");
-    struct error error = {0};
-    struct bytes text;
-    json_t *claims = NULL;
-    char *rest = NULL;
-    bytes_init(&text, 0);
-    if (!path)
-        bytes_append_text(&text, cli_from_environment("AUTONOMY_JWT"));
-    else if (file_read(path, &text, &error) != ERROR_OK)
-        return cli_fail(cli, CLI_USAGE, "%s", error.message);
-    bytes_append(&text, "", 1);
-    const char *jwt = strtok_r((char *)text.data, " \t\r\n", &rest);
-    if (jwt_peek(jwt ? jwt : "", &claims, &error) == ERROR_OK)
-        *body = json_pack("{s:s}", "jwt", jwt);
-    json_decref(claims);
-    bytes_forget(&text);
-    return *body ? CLI_DONE
-                 : cli_fail(cli, CLI_USAGE, "%s doesn't hold a signed JWT", path ? path : "AUTONOMY_JWT");
 }
 
 /** Trades a JWT for a token, which is in use afterwards. @param body  NULL in it: a person signs in first */
@@ -433,14 +421,15 @@ static enum cli_exit run_login(struct cli *cli)
     exit = choose_nodes(cli, &look);
     if (exit == CLI_DONE)
         exit = config_check_home(cli);
-    if (exit == CLI_DONE && way == BY_JWT)
-        exit = read_jwt(cli, &body);
+    if (exit == CLI_DONE && way == BY_JWT &&
+        user_identity_read_jwt(cli_value(cli, "jwt-file"), &body, &look.error) != ERROR_OK)
+        exit = cli_fail(cli, CLI_USAGE, "%s", look.error.message);
     if (exit == CLI_DONE)
         exit = find_authority(cli, &look);
     if (exit == CLI_DONE && way != BY_TOKEN)
         exit = begin_session(cli, &look, &body);
     if (exit == CLI_DONE)
-        exit = take_office(cli, token, &look, way != BY_TOKEN);
+        exit = take_office(cli, token, &look, way);
     json_decref(body);
     explicit_bzero(token, sizeof token);
     bytes_done(&look.pem);

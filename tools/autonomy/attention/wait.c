@@ -14,6 +14,7 @@
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/cli/watch.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/session.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/reach.h"
 #include "tools/autonomy/rollout/release.h"
@@ -104,6 +105,8 @@ static enum cli_exit ask_cluster(struct cli *cli, const char *path, json_t **out
     } else if (answer.status == 404 && self->current->goal == WAIT_HOST) {
         (void)note_state(cli, exit,
                          arena_printf(&cli->arena, "host %s hasn't enrolled", self->current->name));
+    } else if (answer.exit == CLI_DENIED && cli->client->denials > 0) {
+        exit = note_state(cli, CLI_UNKNOWN, answer.message);
     } else if (answer.status != 0 && answer.status < 500 && answer.status != 429) {
         exit = cli_call(cli, "GET", path, NULL, out); /* which explains the refusal */
     } else if (!cli->client->stopped) {
@@ -356,14 +359,22 @@ static enum cli_exit await_goal(struct cli *cli)
 /* @return NULL: a refusal, which has been explained */
 static const char *name_outcome(enum cli_exit exit)
 {
-    static const char *const names[CLI_INTERRUPTED + 1] = {[CLI_DONE] = "done",
-                                                           [CLI_UNREACHABLE] = "unreachable",
-                                                           [CLI_ROLLED_BACK] = "rolled_back",
-                                                           [CLI_HOSTS_FAILED] = "failed",
-                                                           [CLI_SUPERSEDED] = "superseded",
-                                                           [CLI_UNDER_WAY] = "under_way",
-                                                           [CLI_INTERRUPTED] = "interrupted"};
+    static const char *const names[CLI_INTERRUPTED + 1] = {
+        [CLI_DONE] = "done",           [CLI_UNREACHABLE] = "unreachable",
+        [CLI_UNKNOWN] = "unknown",     [CLI_ROLLED_BACK] = "rolled_back",
+        [CLI_HOSTS_FAILED] = "failed", [CLI_SUPERSEDED] = "superseded",
+        [CLI_UNDER_WAY] = "under_way", [CLI_INTERRUPTED] = "interrupted"};
     return names[exit];
+}
+
+/* Never the change again: a second undo or restart would be a new one. */
+static const char *say_how_to_resume(struct cli *cli)
+{
+    const enum wait_goal goal = cli->wait->current->goal;
+    if (goal == WAIT_NODE || goal == WAIT_HOST || goal == WAIT_SETTLED)
+        return cli_repeat(cli, NULL, NULL);
+    return arena_printf(&cli->arena, "autonomy wait %s %s", goal == WAIT_RESTART ? "restart" : "plan",
+                        name_resource(cli));
 }
 
 /* @return the same as JSON, a new reference; NULL after a refusal */
@@ -389,7 +400,9 @@ static json_t *report_outcome(struct cli *cli, enum cli_exit exit)
                                                                : "",
                        text);
     hint_list(cli, self->remedies);
-    if (exit != CLI_DONE && exit != CLI_UNREACHABLE)
+    if (exit == CLI_UNKNOWN)
+        (void)session_fail_wait(cli, say_how_to_resume(cli));
+    else if (exit != CLI_DONE && exit != CLI_UNREACHABLE)
         hint_say(cli, "see the details: autonomy %s%s", rules[self->current->goal].command,
                  name_resource(cli));
     return json_pack("{s:s, s:s}", "outcome", name_outcome(exit), "message", text);

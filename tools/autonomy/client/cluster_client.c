@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "base/net/refusal.h"
+#include "tools/autonomy/client/session.h"
 #include "tools/autonomy/client/transfer.h"
 
 void cluster_client_init(struct cluster_client *self, struct arena *arena, uint64_t timeout_ms)
@@ -98,6 +99,10 @@ void cluster_client_send_to(struct cluster_client *self, const char *url, const 
                             const char *path, const char *body, uint64_t timeout_ms,
                             struct cluster_answer *out)
 {
+    (void)attempt(self, url, method, path, body, timeout_ms, out);
+    if (!session_renew(self, out))
+        return;
+    cluster_answer_done(out);
     (void)attempt(self, url, method, path, body, timeout_ms, out);
 }
 
@@ -404,8 +409,8 @@ static void double_sole_url(struct cluster_client *self)
     self->urls[1].is_second = true;
 }
 
-void cluster_client_send(struct cluster_client *self, const char *method, const char *path, const char *body,
-                         struct cluster_answer *out)
+static void send_with_failover(struct cluster_client *self, const char *method, const char *path,
+                               const char *body, struct cluster_answer *out)
 {
     const uint64_t began_ms = clock_monotonic_ms();
     struct round round = {.began_ms = began_ms, .deadline_ms = began_ms + self->timeout_ms, .least_ms = 1};
@@ -455,4 +460,14 @@ void cluster_client_send(struct cluster_client *self, const char *method, const 
         out->exit = CLI_INTERRUPTED;
     } else if (!round.anyone || out->closed)
         out->exit = CLI_UNREACHABLE;
+}
+
+void cluster_client_send(struct cluster_client *self, const char *method, const char *path, const char *body,
+                         struct cluster_answer *out)
+{
+    send_with_failover(self, method, path, body, out);
+    if (!session_renew(self, out))
+        return;
+    cluster_answer_done(out);
+    send_with_failover(self, method, path, body, out);
 }

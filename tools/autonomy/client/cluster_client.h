@@ -70,6 +70,9 @@ struct cluster_client {
     bool watches;            /* asks again and again */
     uint32_t closed;         /* connections without an answer, of all reads of the command or of one change */
     uint64_t token_ends_ms;  /* a node has said that it does so soon; 0: none has */
+    bool is_anonymous;       /* it sends no token */
+    bool was_admitted;       /* a request of this command has succeeded */
+    uint32_t denials;        /* 401 and 403 since the last such success */
     bool member_sync;        /* refresh the remembered members after an answer */
     void *multi;             /* libcurl's, made by the first request: it keeps connections */
     /* Called about ten times a second while a request is under way, with who is asked and for how long;

@@ -41,7 +41,8 @@ static struct curl_slist *headers_for(const struct cluster_client *client, const
     struct curl_slist *list = NULL;
     http_call_header(&list, "Accept: application/json");
     http_call_header(&list, "X-Autonomy-Source: cli");
-    user_identity_header(url, &list);
+    if (!client->is_anonymous)
+        user_identity_header(url, &list);
     if (client->principal && (client->says_who || !user_identity_is_proven(url)))
         http_call_header(&list, "X-Autonomy-Operator: %s", client->principal);
     if (body_type)
@@ -148,10 +149,13 @@ static enum attempt read_answer(struct transfer *self)
     out->text = (char *)bytes_take(&self->response, &out->text_bytes);
     if (out->status >= 200 && out->status < 300) {
         out->exit = CLI_DONE;
+        self->client->was_admitted = true;
+        self->client->denials = 0;
         return ATTEMPT_ANSWERED;
     }
     read_problem(out);
     out->exit = out->status == 401 || out->status == 403 ? CLI_DENIED : CLI_FAILED;
+    self->client->denials += self->client->was_admitted && out->exit == CLI_DENIED;
     if (change && out->status >= 500 && !refusal_is_ours(out->json))
         return ATTEMPT_UNKNOWN; /* a proxy's own answer: it may have passed the request on */
     if (strcmp(out->code, CODE_REQUEST_TOO_OLD) == 0) {

@@ -9,9 +9,11 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/crypto/access_token.h"
 #include "base/crypto/authority.h"
 #include "base/crypto/certificate.h"
+#include "base/crypto/jwt.h"
 #include "base/disk/file.h"
 #include "base/hash.h"
 #include "base/schema/schema.h"
@@ -19,11 +21,16 @@
 
 /* Not fuzzed. Input: what `autonomy login` has written */
 
+#define SESSION_BYTES_MAX 512u
+
 static struct {
     struct access_token token;
     const char *authority, *certificate; /* files; NULL: none */
     const char *kept;                    /* the file that the token came from; NULL: none */
     bool follows; /* the authority is the one that `login` has kept: when it is replaced, so is the file */
+    const char *job_name; /* NULL: the token isn't a job's session */
+    struct job_login job;
+    char renewed[SESSION_BYTES_MAX]; /* the token, then: each look of a wait has a new arena */
 } own;
 
 static const char *path_of(struct arena *arena, const char *name)
@@ -44,6 +51,14 @@ static enum error_code check_file(const char *variable, const char *path, struct
     return error_set(error, ERROR_INVALID, "%s: %s: %s", variable, path, strerror(errno));
 }
 
+static void load_job(struct arena *arena, const char *name, const json_t *job)
+{
+    const char *file = json_string_value(json_object_get(job, "jwt_file"));
+    own.job_name = name && job ? arena_printf(arena, "%s", name) : NULL;
+    own.job = (struct job_login){.jwt_file = file ? arena_printf(arena, "%s", file) : NULL,
+                                 .ends_ms = (uint64_t)json_integer_value(json_object_get(job, "ends_ms"))};
+}
+
 static enum error_code load_login(struct arena *arena, struct error *error)
 {
     const char *path = path_of(arena, "credentials"), *authority = user_identity_authority_path(arena);
@@ -61,6 +76,7 @@ static enum error_code load_login(struct arena *arena, struct error *error)
         own.token.text = arena_text(arena, token, strlen(token));
     if (owner && !cli_from_environment("AUTONOMY_OPERATOR"))
         (void)setenv("AUTONOMY_OPERATOR", owner, 1);
+    load_job(arena, owner, json_object_get(json, "job"));
     json_decref(json);
     if (token && !own.authority && access(authority, R_OK) == 0) {
         own.authority = authority;
@@ -75,6 +91,7 @@ static enum error_code load_login(struct arena *arena, struct error *error)
 static void take_token(struct arena *arena, const char *text)
 {
     access_token_split(arena_text(arena, text ? text : "", text ? strlen(text) : 0), &own.token);
+    own.job_name = NULL;
 }
 
 enum error_code user_identity_load(struct arena *arena, struct error *error)
@@ -112,6 +129,7 @@ void user_identity_take(struct arena *arena, const char *text, const char *autho
 void user_identity_trust(const char *authority, const char *pin)
 {
     own.token = (struct access_token){.pin = text_given(pin) ? pin : NULL};
+    own.job_name = NULL;
     own.authority = authority;
     own.certificate = NULL;
     own.follows = false;
@@ -181,6 +199,45 @@ void user_identity_header(const char *url, struct curl_slist **headers)
         http_call_header(headers, "Authorization: Bearer %s", own.token.text);
 }
 
+/* --- a job's session --- */
+
+const struct job_login *user_identity_job(void)
+{
+    return own.job_name ? &own.job : NULL;
+}
+
+enum error_code user_identity_read_jwt(const char *path, json_t **body, struct error *error)
+{
+    const char *given = cli_from_environment("AUTONOMY_JWT");
+    struct bytes text;
+    json_t *claims = NULL;
+    char *rest = NULL;
+    bytes_init(&text, 0);
+    if (!path)
+        bytes_append_text(&text, given ? given : "");
+    enum error_code code = path ? file_read(path, &text, error) : ERROR_OK;
+    bytes_append(&text, "", 1);
+    const char *jwt = code == ERROR_OK ? strtok_r((char *)text.data, " \t\r\n", &rest) : NULL;
+    if (code == ERROR_OK && (jwt_peek(jwt ? jwt : "", &claims, error) != ERROR_OK ||
+                             (*body = json_pack("{s:s}", "jwt", jwt)) == NULL))
+        code = error_set(error, ERROR_INVALID, "%s doesn't hold a signed JWT", path ? path : "AUTONOMY_JWT");
+    json_decref(claims);
+    bytes_forget(&text);
+    return code;
+}
+
+bool user_identity_renew(const json_t *session)
+{
+    const char *token = json_string_value(json_object_get(session, "token")),
+               *name = json_string_value(json_object_get(session, "principal")),
+               *end = json_string_value(json_object_get(session, "expires_at"));
+    if (!token || !name || !end || strcmp(name, own.job_name) != 0 || time_parse(end, &own.job.ends_ms) != 0)
+        return false;
+    snprintf(own.renewed, sizeof own.renewed, "%s", token);
+    own.token.text = own.renewed;
+    return true;
+}
+
 /* --- an authority that took over --- */
 
 /** The handshake is over, and libcurl believes the other end: by the authority that is kept, or by a bridge from
@@ -242,13 +299,17 @@ enum error_code user_identity_keep_authority(struct arena *arena, struct span au
 }
 
 enum error_code user_identity_save(struct arena *arena, const char *owner, const char *token,
-                                   struct error *error)
+                                   const struct job_login *job, struct error *error)
 {
     const char *path = path_of(arena, "credentials");
     if (!path)
         return error_set(error, ERROR_NOT_FOUND, "no home folder: set HOME or XDG_CONFIG_HOME");
     folder_make(arena, path);
     json_t *json = json_pack("{s:s, s:s}", "operator", owner, "token", token);
+    if (job)
+        json_object_set_new(
+            json, "job",
+            json_pack("{s:s*, s:I}", "jwt_file", job->jwt_file, "ends_ms", (json_int_t)job->ends_ms));
     char *text = json ? json_dumps(json, JSON_INDENT(2)) : NULL;
     json_decref(json);
     CHECK(text, "both are text");

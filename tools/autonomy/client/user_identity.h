@@ -13,6 +13,14 @@
 #include "base/limits.h"
 #include "base/net/http_call.h"
 
+struct json_t;
+
+/** How a job has logged in, so that its session can be renewed. The JWT itself is never kept. */
+struct job_login {
+    const char *jwt_file; /* NULL: AUTONOMY_JWT */
+    uint64_t ends_ms;     /* of the session, by the cluster's clock */
+};
+
 /** Reads them; what they hold lives in the arena. Whoever gives no other name acts in his own: sets
  * AUTONOMY_OPERATOR. @return ERROR_INVALID, ERROR_IO naming the file or variable */
 enum error_code user_identity_load(struct arena *arena, struct error *error) MUST_USE;
@@ -38,6 +46,13 @@ bool user_identity_digest(uint8_t out[DIGEST_BYTES]);
  * @param url  NULL: is there a proof at all? */
 bool user_identity_is_proven(const char *url);
 
+/** NULL unless the token in use is a job's session that `login` has kept. */
+const struct job_login *user_identity_job(void);
+/** @param path  NULL: AUTONOMY_JWT  @param body  a new reference: that of POST /v1/login */
+enum error_code user_identity_read_jwt(const char *path, struct json_t **body, struct error *error) MUST_USE;
+/** Uses the session in this answer of POST /v1/login from now on. @return false: it isn't the same job's */
+bool user_identity_renew(const struct json_t *session);
+
 /** Says whom a request believes, and what it shows. */
 void user_identity_use(struct http_call *call);
 /** Adds the header with the token, where it may go. */
@@ -48,9 +63,9 @@ enum error_code user_identity_take_kept(struct arena *arena, struct error *error
 /** Keeps whom `login` believes from now on. @param authority  PEM; empty: those whom this system believes */
 enum error_code user_identity_keep_authority(struct arena *arena, struct span authority,
                                              struct error *error) MUST_USE;
-/** Keeps who has logged in. */
+/** Keeps who has logged in. @param job  NULL: no job has */
 enum error_code user_identity_save(struct arena *arena, const char *owner, const char *token,
-                                   struct error *error) MUST_USE;
+                                   const struct job_login *job, struct error *error) MUST_USE;
 /** @return false: nobody has logged in */
 bool user_identity_forget(struct arena *arena);
 /** Where the authority is kept; NULL: there is no home. */

@@ -8,6 +8,7 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/session.h"
 #include "tools/autonomy/commands.h"
 
 #define PATH    "/v1/ha/migration"
@@ -118,6 +119,8 @@ static enum cli_exit wait_for(struct cli *cli, json_int_t schema, json_t **plan)
         json_decref(*plan);
         *plan = NULL;
         const enum cli_exit exit = cli_call(cli, "GET", PATH, NULL, plan);
+        if (exit == CLI_DENIED)
+            return session_fail_wait(cli, "autonomy migrate plan");
         if (exit != CLI_DONE || number(*plan, "schema") >= schema)
             return exit;
         const json_t *running = json_object_get(*plan, "running");

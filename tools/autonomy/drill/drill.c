@@ -13,6 +13,7 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/session.h"
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/commands.h"
 
@@ -96,7 +97,7 @@ static enum cli_exit follow_drill(struct cli *cli, json_t *result)
     cli->client->timeout_ms = LOOK_TIMEOUT_MS;
     cli->client->watches = true;
     interrupt_catch();
-    while (drill_is(result_subject(result), "running") && !interrupt_seen() &&
+    while (drill_is(result_subject(result), "running") && !interrupt_seen() && cli->client->denials == 0 &&
            clock_monotonic_ms() < heard_ms + SILENCE_MS) {
         show_progress(cli, result, &shown);
         clock_sleep(LOOK_MS);
@@ -109,7 +110,9 @@ static enum cli_exit follow_drill(struct cli *cli, json_t *result)
         heard_ms = clock_monotonic_ms();
     }
     enum cli_exit exit = interrupt_release() ? CLI_INTERRUPTED : CLI_UNREACHABLE;
-    if (drill_is(result_subject(result), "running")) {
+    if (drill_is(result_subject(result), "running") && cli->client->denials > 0) {
+        exit = session_fail_wait(cli, arena_printf(&cli->arena, "autonomy ha drill --show %s", id));
+    } else if (drill_is(result_subject(result), "running")) {
         cli_fail(cli, exit, "%sdrill %s continues without this command; follow it again with --show %s",
                  exit == CLI_UNREACHABLE ? "no node answers; " : "", id, id);
         hint_say(cli, "to end it: autonomy ha drill --stop");

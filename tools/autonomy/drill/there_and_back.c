@@ -12,6 +12,7 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/session.h"
 #include "tools/autonomy/drill/drill.h"
 
 #define WHOLE_AGAIN_MS 15000u /* after a handover, until every member follows the new leader */
@@ -102,7 +103,9 @@ static enum cli_exit there_and_back(struct cli *cli, json_t *rows)
     random_id(client->request_id); /* the way back is a change of its own */
     if (exit == CLI_DONE)
         exit = hand_over(cli, first, rows);
-    return exit == CLI_DONE ? look(cli, first, WHOLE_AGAIN_MS, &last) : exit;
+    if (exit == CLI_DONE)
+        exit = look(cli, first, WHOLE_AGAIN_MS, &last);
+    return exit == CLI_DENIED ? session_fail_wait(cli, "autonomy ha status") : exit;
 }
 
 enum cli_exit drill_there_and_back(struct cli *cli)

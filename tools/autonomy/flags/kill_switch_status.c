@@ -12,6 +12,7 @@
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/session.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/reach.h"
 
@@ -144,11 +145,18 @@ static void print(struct cli *cli, const struct answers *answers)
                 answers->silent);
 }
 
+/* One node's refusal may be that node's fault. */
+static bool is_locked_out(const struct cli *cli, const json_t *members)
+{
+    return cli->client->denials > json_array_size(members);
+}
+
 static enum cli_exit show(struct cli *cli, const char *name, const char *path, const json_t *members)
 {
     const uint64_t until_ms = clock_monotonic_ms() + cli_duration_ms(cli, "wait");
     struct answers answers = ask_all(cli, members, path);
-    while (!answers.everywhere && clock_monotonic_ms() < until_ms && !interrupt_seen()) {
+    while (!answers.everywhere && clock_monotonic_ms() < until_ms && !interrupt_seen() &&
+           !is_locked_out(cli, members)) {
         progress_say(&cli->progress, "waiting until all nodes, clients and hosts have %s", name);
         clock_sleep(json_array_size(answers.missing) > 0 ? MISSING_PAUSE_MS : PAUSE_MS);
         answers_done(&answers);
@@ -157,6 +165,8 @@ static enum cli_exit show(struct cli *cli, const char *name, const char *path, c
     progress_say(&cli->progress, "%s", "");
     print(cli, &answers);
     answers_done(&answers);
+    if (is_locked_out(cli, members))
+        return session_fail_wait(cli, cli_repeat(cli, NULL, NULL));
     return answers.everywhere || cli_typed(cli, "wait") == NULL
                ? CLI_DONE
                : cli_fail(cli, CLI_FAILED, "not everybody has it yet");

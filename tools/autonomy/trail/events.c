@@ -18,6 +18,7 @@
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/session.h"
 #include "tools/autonomy/client/transfer.h"
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/commands.h"
@@ -166,6 +167,13 @@ static enum cli_exit refused(struct follow *self, const char *url, long status)
     return exit;
 }
 
+static bool is_refusal(struct cluster_client *client, const char *url, long status)
+{
+    struct cluster_answer answer = {.exit = CLI_DENIED, .status = status, .url = url};
+    return !session_renew(client, &answer) && answer.status >= 400 && answer.status < 500 &&
+           answer.status != 429;
+}
+
 static enum cli_exit follow_all(struct follow *self, struct cluster_client *client)
 {
     char why[CURL_ERROR_SIZE] = "";
@@ -179,7 +187,8 @@ static enum cli_exit follow_all(struct follow *self, struct cluster_client *clie
                 continue;
             url = client->urls[i].url;
             long status = follow_node(self, url, why);
-            if (!self->done && status >= 400 && status < 500 && status != 429)
+            client->was_admitted |= status == 200;
+            if (!self->done && is_refusal(client, url, status))
                 return refused(self, url, status);
         }
         if (self->done)

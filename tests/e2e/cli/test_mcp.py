@@ -5,7 +5,11 @@ import shutil
 import subprocess
 
 import npm
-from harness import BIN, Cluster, Skip, cli, cli_env, main
+from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
+from agent.test_edge_fleet import fleet
+from edge import Archive, manifest
+from rollout.test_release import pack_rules, release, run, versions
+from network import free_port
 
 PATIENT = {"AUTONOMY_TIMEOUT": "30s"}  # most commands have 2 s otherwise
 
@@ -28,13 +32,13 @@ class Server:
         assert (self.process.wait(60), self.process.stdout.read()) == (0, "")
         self.process.stdout.close()
 
-    def ask(self, method: str, **params: object) -> dict:
+    def ask(self, method: str, member: str = "result", **params: object) -> dict:
         assert self.process.stdin and self.process.stdout
         self.count += 1
         print(json.dumps({"jsonrpc": "2.0", "id": self.count, "method": method, "params": params}), file=self.process.stdin, flush=True)
         answer = json.loads(self.process.stdout.readline())
         assert answer["id"] == self.count, answer
-        return answer["result"]
+        return answer[member]
 
     def call(self, tool: str, **arguments: object) -> dict:
         """What it answers, where it must."""
@@ -93,11 +97,73 @@ def test_every_question_is_answered() -> None:
             assert len(plain) > 15 and len(of_plans) > 5, (plain, of_plans)
             cli(env, "incident", "open", "errors")  # which its tools are about
             for name in plain:
-                if name != "rollout_plan_create_preview":  # it needs an artifact, which a file could name
+                if name not in ("rollout_plan_create_preview", "flags_release_preview"):  # they need a change, which a file could name
                     server.call(name)
             name = plan(env, "checkout-2")
             for tool in of_plans:
                 server.call(tool, plan_id=name)
+
+
+def outcome_of(server: Server, plan_id: str) -> str:
+    return wait_for("the plan's end", lambda: server.call("rollout_plan_describe", plan_id=plan_id)["outcome"])
+
+
+def test_short_list_ships_a_version_and_takes_it_back() -> None:
+    with fleet(1, nodes=1) as (cluster, hosts), Server(cli_env(cluster, AUTONOMY_ASSUME_YES=""), "--tools", "short") as server:
+        names = [tool["name"] for tool in server.ask("tools/list")["tools"]]
+        assert len(names) == 16 and "verdict" in server.call("status"), names
+        assert "no such tool" in server.ask("tools/call", "error", name="mcp_admin_flags", arguments={"action": "get"})["message"]
+        path = str(pack_rules(hosts[0], "1").path)
+        stale = server.call("release_preview", file=path, prove="1s")["token"]
+        pack_rules(hosts[0], "1", b"built again")
+        assert "no longer the change" in server.refused("release_execute", token=stale, reason="r")
+        token = server.call("release_preview", file=path, prove="2s")["token"]
+        assert server.call("rollout_plan_list")["items"] == []
+        started = server.call("release_execute", token=token, reason="r")
+        assert server.call("release_execute", token=token, reason="r") == started
+        assert outcome_of(server, started["plan_id"]) == "completed" and versions(hosts) == ["1"]
+        assert server.call("release_preview", file=path)["token"] is None
+
+        two = pack_rules(hosts[0], "2")
+        assert server.call("release_preview", file=str(two.path), prove="1s")["would_happen"]["cautions"][0]["kind"] == "judged_by_less"
+        release(cluster, two)
+        stale = server.call("rollout_undo_preview", artifact="rules")["token"]
+        token = server.call("release_preview", file=str(pack_rules(hosts[0], "3").path), prove="1h")["token"]
+        assert server.call("release_execute", token=token, reason="r")["outcome"] == "under_way"
+        wait_for("version 3", lambda: server.call("rollout_plan_describe", plan_id="rules-3")["guard"]["running"] == 1)
+        assert "no longer the change" in server.refused("rollout_undo_execute", token=stale, reason="r")
+        server.call("rollout_undo_execute", token=server.call("rollout_undo_preview", artifact="rules")["token"], reason="r")
+        assert outcome_of(server, "rules-3") == "rolled_back" and versions(hosts) == ["2"]
+        assert server.call("rollout_undo_preview", artifact="rules", version="3")["token"] is None
+
+
+def test_flag_is_released_and_undone() -> None:
+    with fleet(1, nodes=1) as (cluster, hosts), Server(cli_env(cluster)) as server:
+        def preview(value: str, prove: str = "1s") -> str:
+            return server.call("flags_release_preview", key_value=[f"PROMPT_MODE={value}"], prove=prove)["token"]
+
+        release(cluster, Archive(hosts[0].folder, manifest("web", "1", free_port())))
+        stale = preview("full")
+        run(cluster, "flags", "set", "PROMPT_MODE=other")
+        assert "no longer the change" in server.refused("flags_release_execute", token=stale, reason="r")
+        assert preview("other") is None
+        for prove in "1h", "1s":  # the undo of a running plan, and of a completed one
+            stale = server.call("flags_undo_preview", key="PROMPT_MODE")["token"]
+            plan_id = server.call("flags_release_execute", token=preview(f"for-{prove}", prove), reason="r")["plan_id"]
+            assert prove == "1h" or outcome_of(server, plan_id) == "completed"
+            wait_for("the value on the host", lambda prove=prove: f"for-{prove}" in (hosts[0].state / "flags.json").read_text())
+            assert "no longer the change" in server.refused("flags_undo_execute", token=stale, reason="r")
+            assert "goes from" in cli(cli_env(cluster), "flags", "undo", "PROMPT_MODE", "--dry-run").stdout
+            assert server.call("flags_undo_execute", token=server.call("flags_undo_preview", key="PROMPT_MODE")["token"], reason="r")["changed"]
+            wait_for("the earlier value", lambda prove=prove: f"for-{prove}" not in (hosts[0].state / "flags.json").read_text())
+        assert "NO_SUCH" in server.refused("flags_undo_preview", key="NO_SUCH")
+
+
+def test_undo_without_agents() -> None:
+    with Cluster(1) as cluster, Server(cli_env(cluster)) as server:
+        run(cluster, *"rollout create --plan-id p --artifact web --artifact-version 2 --previous-version 1 --publish".split())
+        server.call("rollout_undo_execute", token=server.call("rollout_undo_preview", artifact="web")["token"], reason="r")
+        assert server.call("rollout_plan_describe", plan_id="p")["phase"] == "rolled_back"
 
 
 def test_roles_hold() -> None:

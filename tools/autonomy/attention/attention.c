@@ -222,7 +222,7 @@ static const struct command attention_row = {
               "means that the cluster can't tell yet which hosts are silent. The exit code is 0 whatever the "
               "verdict is; scripts read counts.harm and hosts.known of --output json.",
     .example = "autonomy status",
-    .mcp = {.kind = MCP_READS},
+    .mcp = {.kind = MCP_READS, .has_both_names = true},
 };
 
 /* --- `autonomy` alone --- */

@@ -229,6 +229,8 @@ static enum cli_exit judge_release(struct cli *cli, const json_t *plan)
     if (!cli_on(cli, "wait")) {
         cli->wait->deadline_ms = clock_monotonic_ms() + UNHEARD_MS;
         cli->wait->is_left = json_is_string(json_object_get(json_object_get(plan, "guard"), "waits"));
+    } else {
+        cli->wait->is_left = cli_duration_ms(cli, "wait") == 0; /* one look was asked for */
     }
     release_log_progress(cli, plan, &cli->wait->log);
     return note_state(cli, exit, release_say_state(cli, plan, exit));

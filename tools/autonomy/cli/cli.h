@@ -100,7 +100,7 @@ enum mcp_kind {
 };
 
 /** How `autonomy mcp` offers a command. `look` gets those of the change's flags that it has under the same name. A change
- * must name its target, because a default such as "the newest" can move between the preview and the execution. */
+ * must name its target or be tied, because a default such as "the newest" can move between the preview and the execution. */
 struct mcp_rule {
     enum mcp_kind kind;
     const struct command
@@ -108,7 +108,11 @@ struct mcp_rule {
     bool looks_stale;  /* CHANGES: it must work without a quorum, so `look` shows what the node has */
     bool adds_only;    /* CHANGES: nothing that was there is lost or replaced */
     bool has_no_flags; /* CHANGES: the tool is the plain command, with only a reason */
-    const char *why;   /* LEFT_OUT: the reason */
+    bool
+        is_tied; /* CHANGES: it runs only with its dry run's `preview_token`; without one, nothing would change */
+    bool follows; /* CHANGES: it would follow a plan to its end; the tool returns once that has begun */
+    bool has_both_names; /* READS: there is a second tool, named after the row's `name` */
+    const char *why;     /* LEFT_OUT: the reason */
 };
 
 #define COMMAND_SETS_MAX 5u

@@ -17,8 +17,8 @@
 bool transfer_is_change(const char *method, const char *path)
 {
     return strcmp(method, "GET") != 0 && strcmp(path, "/v1/rollback/preview") != 0 &&
-           strcmp(path, "/v1/prometheus/trial") != 0 && strncmp(path, "/ofrep/", 7) != 0 &&
-           strstr(path, "dry_run=true") == NULL;
+           strcmp(path, "/v1/preview") != 0 && strcmp(path, "/v1/prometheus/trial") != 0 &&
+           strncmp(path, "/ofrep/", 7) != 0 && strstr(path, "dry_run=true") == NULL;
 }
 
 CURL *transfer_prepare(CURL *reused, struct http_call call)

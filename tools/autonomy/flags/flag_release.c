@@ -6,6 +6,7 @@
 #include "tools/autonomy/attention/wait.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/preview_token.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
@@ -74,6 +75,11 @@ static enum cli_exit run_flags_release(struct cli *cli)
     enum cli_exit exit = read_change(cli, body);
     if (exit == CLI_DONE)
         exit = cli_call(cli, "POST", "/v1/flag-releases?dry_run=true", body, &trial);
+    if (exit == CLI_DONE && member_is(cli, trial, "outcome", "starts"))
+        exit = preview_token_check(cli,
+                                   json_pack("[O?, O?, O?]", json_object_get(body, "changes"),
+                                             json_object_get(body, "file"), json_object_get(trial, "notes")),
+                                   trial);
     if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
         exit = cli_call(cli, "POST", "/v1/flag-releases", body, &started);
     const char *plan_id = arena_printf(&cli->arena, "%s", member_text(cli, started, "plan_id"));
@@ -108,6 +114,7 @@ static const struct flag with_flags_release[] = {
      .value = "FINDING,...",
      .help = "override withdrawn, or the freeze of this name"},
     DRY_RUN_ROW,
+    PREVIEW_TOKEN_ROW,
     {0}};
 
 const struct command flags_release_row = {
@@ -121,18 +128,46 @@ const struct command flags_release_row = {
     .detail = "Stages and exit codes are those of `autonomy release`. The stored flags change only when the "
               "plan completes. Any other change of one of them ends the plan, and so does a kill switch.",
     .example = "autonomy flags release new-checkout=on --reason \"Pay on one page\"",
-    .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take an hour"},
+    .mcp = {.kind = MCP_CHANGES, .is_tied = true, .follows = true},
 };
+
+/* Prints what the undo would do if this is a dry run. */
+static enum cli_exit preview_undo(struct cli *cli, const char *path, json_t *body)
+{
+    json_t *preview = NULL,
+           *question = json_pack("{s:s, s:s, s:O}", "method", "POST", "path", path, "body", body);
+    enum cli_exit exit = cli_call(cli, "POST", "/v1/preview", question, &preview);
+    const char *text = member_text(cli, preview, "text");
+    json_t *shown = json_pack("{s:b, s:s}", "dry_run", 1, "message", text);
+    if (exit == CLI_DONE && json_is_false(json_object_get(preview, "allowed")))
+        exit = cli_fail(cli, member_is(cli, preview, "code", "forbidden") ? CLI_DENIED : CLI_FAILED, "%s",
+                        printable(cli, text));
+    if (exit == CLI_DONE)
+        exit = preview_token_check(cli, json_pack("[s, O?]", text, json_object_get(preview, "token")), shown);
+    if (exit == CLI_DONE && cli_on(cli, "dry-run") && cli->json)
+        json_print(cli, shown);
+    else if (exit == CLI_DONE && cli_on(cli, "dry-run"))
+        fprintf(cli->out, "%s\nNothing was changed.\n", printable(cli, text));
+    json_decref(shown);
+    json_decref(preview);
+    json_decref(question);
+    return exit;
+}
 
 static enum cli_exit run_flags_undo(struct cli *cli)
 {
-    json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
+    const char *path = arena_printf(&cli->arena, "/v1/flags/%s/undo", cli_escape(cli, cli->positional[0])),
+               *reason = cli_value(cli, "reason");
+    const bool is_dry = cli_on(cli, "dry-run");
+    json_t *answer = NULL, *body = json_pack("{s:s}", "reason", reason ? reason : "a dry run");
     if (cli_typed(cli, "despite"))
         json_object_set_new(body, "despite_safe_value", json_true());
-    const enum cli_exit exit = cli_call(
-        cli, "POST", arena_printf(&cli->arena, "/v1/flags/%s/undo", cli_escape(cli, cli->positional[0])),
-        body, &answer);
+    enum cli_exit exit = is_dry || cli_typed(cli, "preview-token") ? preview_undo(cli, path, body) : CLI_DONE;
+    if (exit == CLI_DONE && !is_dry)
+        exit = cli_call(cli, "POST", path, body, &answer);
     json_decref(body);
+    if (is_dry)
+        return exit;
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, answer);
     fprintf(cli->out, "%s\n", printable(cli, member_text(cli, answer, "message")));
@@ -141,18 +176,21 @@ static enum cli_exit run_flags_undo(struct cli *cli)
     return CLI_DONE;
 }
 
-static const struct flag with_undo[] = {{.name = "despite",
+static const struct flag with_undo[] = {REASON_OF_CHANGE_ROW,
+                                        {.name = "despite",
                                          .type = FLAG_CHOICE,
                                          .value = "CHECK",
                                          .choices = "safe_value",
                                          .help = "undo even a change that has set a flag to its safe value"},
+                                        DRY_RUN_ROW,
+                                        PREVIEW_TOKEN_ROW,
                                         {0}};
 
 const struct command flags_undo_row = {
     .path = "flags undo",
     .summary = "Take back a flag's last change, on all hosts at once",
     .run = run_flags_undo,
-    .sets = {with_reason_must, with_undo, with_server_write, with_output_text},
+    .sets = {with_undo, with_server_write, with_output_text},
     .positional = "KEY",
     .names = NAMES_FLAGS,
     .positional_min = 1,
@@ -160,5 +198,5 @@ const struct command flags_undo_row = {
     .detail = "It rolls back the flag's running plan, or else restores all flags of the last change. A "
               "second undo changes nothing.",
     .example = "autonomy flags undo new-checkout --reason \"payments fail\"",
-    .mcp = {.kind = MCP_LEFT_OUT, .why = "flags set says which value is meant"},
+    .mcp = {.kind = MCP_CHANGES, .is_tied = true},
 };

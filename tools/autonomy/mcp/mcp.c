@@ -110,6 +110,7 @@ static enum cli_exit run_mcp(struct cli *cli)
     struct inbox inbox = {0};
     bytes_init(&inbox.bytes, 0);
     server->cli = cli;
+    server->is_short = strcmp(cli_value(cli, "tools"), "short") == 0;
     unsetenv("AUTONOMY_RBAC_BREAK_GLASS"); /* a person takes that role, not a program in their name */
     for (;;) {
         while (count_calls(server) < MCP_CALLS_MAX && take_line(server, &inbox))
@@ -130,6 +131,12 @@ static enum cli_exit run_mcp(struct cli *cli)
 }
 
 static const struct flag with_mcp[] = {
+    {.name = "tools",
+     .type = FLAG_CHOICE,
+     .value = "LIST",
+     .choices = "all|short",
+     .fallback = "all",
+     .help = "short: only those that release, watch and undo a change, and activate a kill switch"},
     URL_ROW,
     OPERATOR_ROW,
     {.name = "timeout",

@@ -35,8 +35,10 @@ struct mcp_tool {
 /** The n-th tool, in the order of the help. @return false past the last */
 bool mcp_tool_at(uint32_t n, struct mcp_tool *out);
 bool mcp_tool_find(const char *name, struct mcp_tool *out);
+/** Is it in the short list, which is enough to ship a change, watch it and take it back? */
+bool mcp_tool_is_short(const struct mcp_tool *tool);
 /** Every tool as `tools/list` shows it. @return a new array */
-struct json_t *mcp_tools_describe(void);
+struct json_t *mcp_tools_describe(bool only_short);
 /** May a program set this flag of a command? Not who asks whom, how the output looks, and files. */
 bool mcp_flag_is_open(const struct command *command, const struct flag *flag);
 /** The name of an argument: "plan_id" for --plan-id, "key_value" for KEY=VALUE... */
@@ -153,6 +155,7 @@ struct json_t *mcp_admin_flags_schema(void);
 struct mcp_server {
     struct cli *cli;   /* its flags go on to every command */
     bool initialized;  /* somebody has said `initialize`: requests without a revision are his */
+    bool is_short;     /* it offers only the short list */
     bool gone;         /* nobody reads the answers any more */
     struct json_t *id; /* of the request that is being answered; borrowed */
     bool modern;       /* likewise */

@@ -55,7 +55,8 @@ struct json_t *mcp_result_error(const char *format, ...)
 
 bool mcp_ran_failed(const struct mcp_ran *ran)
 {
-    return ran->exit != CLI_DONE && ran->exit != CLI_POSSIBLE && ran->exit != CLI_DETECTED;
+    return ran->exit != CLI_DONE && ran->exit != CLI_POSSIBLE && ran->exit != CLI_DETECTED &&
+           ran->exit != CLI_UNDER_WAY;
 }
 
 struct json_t *mcp_ran_json(const struct mcp_ran *ran)

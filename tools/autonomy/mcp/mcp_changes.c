@@ -122,6 +122,10 @@ static json_t *finish_preview(struct mcp_server *server, struct mcp_call *call, 
     json_t *shown = mcp_ran_json(ran);
     shown = shown ? narrow(shown, &call->line) : json_string(ran->cut ? "too much to show" : ran->output);
     tie(&call->line, shown);
+    if (rule->is_tied && !is_given(&call->line, "preview-token"))
+        return mcp_result_object(
+            false, json_pack("{s:o, s:n, s:s}", "present_state", shown, "token", "note",
+                             "There is nothing to execute: this is done already, or under way."));
     struct arena arena;
     arena_init(&arena, CLI_MEMORY_MAX);
     const char *text = mcp_line_text(&call->line, &arena);
@@ -130,7 +134,9 @@ static json_t *finish_preview(struct mcp_server *server, struct mcp_call *call, 
         json_pack("{s:s, s:o, s:s, s:i}", "would_run", text, rule->look ? "present_state" : "would_happen",
                   shown, "token", change->token, "token_valid_s", (int)(MCP_TOKEN_MS / 1000));
     arena_done(&arena);
-    return mcp_result_object(false, preview);
+    json_t *result = mcp_result_object(false, preview);
+    mcp_result_add(result, ran->errors); /* warnings */
+    return result;
 }
 
 static void give_reason(struct mcp_line *line, const char *reason)
@@ -205,6 +211,12 @@ static bool is_open(const struct mcp_ran *ran)
     return ran->late || ran->exit < 0 || ran->exit == CLI_UNKNOWN || ran->exit == CLI_INTERRUPTED;
 }
 
+/* The release was made, and is over already. */
+static bool has_plan_ended(const struct mcp_ran *ran)
+{
+    return ran->exit == CLI_ROLLED_BACK || ran->exit == CLI_HOSTS_FAILED || ran->exit == CLI_SUPERSEDED;
+}
+
 /* Then another reason is as good, and the preview's time counts. */
 static void nothing_happened(struct mcp_change *change)
 {
@@ -221,7 +233,7 @@ static json_t *finish_execution(struct mcp_server *server, struct mcp_call *call
     json_t *result = mcp_finish_plain(server, call, ran);
     CHECK(change && change->running, "an execution has lost its preview");
     change->running = false;
-    if (!mcp_ran_failed(ran))
+    if (!mcp_ran_failed(ran) || has_plan_ended(ran))
         change->result = json_incref(result);
     else if (is_open(ran)) {
         change->open = true;
@@ -248,6 +260,8 @@ static json_t *start_execution(struct mcp_server *server, struct mcp_change *cha
     mcp_line_add(&line, "request-id", change->request_id);
     if (command_flag(line.command, "yes", 0))
         mcp_line_add(&line, "yes", NULL);
+    if (line.command->mcp.follows)
+        mcp_line_add(&line, "wait", "0s");
     struct mcp_call *call = mcp_call_new(server, finish_execution);
     call->executes = true;
     memcpy(call->token, change->token, sizeof call->token);

@@ -27,7 +27,8 @@ static const char *const older_revisions[] = {"2025-11-25", "2025-06-18", "2025-
 
 static const char instructions[] =
     "These tools use a cluster of autonomyd: rollout plans, flags, kill switches, hosts and the audit trail. "
-    "To learn whether anything is wrong, begin with attention. "
+    "To learn whether anything is wrong, begin with status. "
+    "Ship with release or flags_release: they reach a few hosts first, and roll back automatically. "
     "Reading takes one call. A change takes two: NAME_preview shows what would happen and returns a token; "
     "NAME_execute takes that token and a reason. Show the preview to the person you work for before you "
     "execute it.";
@@ -109,7 +110,7 @@ static void call_tool(struct mcp_server *server, const json_t *params)
     const json_t *arguments = json_object_get(params, "arguments");
     struct mcp_tool tool;
     json_t *result = NULL;
-    if (!name || !mcp_tool_find(name, &tool)) {
+    if (!name || !mcp_tool_find(name, &tool) || (server->is_short && !mcp_tool_is_short(&tool))) {
         refuse(server, server->id, INVALID_PARAMS, "there is no such tool; tools/list has all of them", NULL);
         return;
     }
@@ -184,7 +185,7 @@ static void take_request(struct mcp_server *server, const char *method, const js
         return;
     if (strcmp(method, "tools/list") == 0)
         answer(server, server->id, server->modern,
-               kept(server, json_pack("{s:o}", "tools", mcp_tools_describe())));
+               kept(server, json_pack("{s:o}", "tools", mcp_tools_describe(server->is_short))));
     else if (strcmp(method, "tools/call") == 0)
         call_tool(server, params);
     else if (strcmp(method, "server/discover") == 0 && server->modern)

@@ -15,12 +15,12 @@
 /* --- which there are --- */
 
 /* "rollback execute" makes rollback_preview and rollback_execute. */
-static void name_tool(struct mcp_tool *tool)
+static void name_tool(struct mcp_tool *tool, const char *path)
 {
     static const char verb[] = " execute";
-    const char *path = tool->command->path, *ending = tool->part == MCP_TOOL_PREVIEWS   ? ENDING_PREVIEW
-                                                      : tool->part == MCP_TOOL_EXECUTES ? ENDING_EXECUTE
-                                                                                        : "";
+    const char *ending = tool->part == MCP_TOOL_PREVIEWS   ? ENDING_PREVIEW
+                         : tool->part == MCP_TOOL_EXECUTES ? ENDING_EXECUTE
+                                                           : "";
     size_t length = strlen(path);
     if (tool->part != MCP_TOOL_READS && length > sizeof verb &&
         strcmp(path + length - (sizeof verb - 1), verb) == 0)
@@ -37,16 +37,18 @@ bool mcp_tool_at(uint32_t n, struct mcp_tool *out)
     const struct command *command;
     for (uint32_t i = 0; (command = command_row(i)) != NULL; i++) {
         const struct mcp_rule *rule = &command->mcp;
-        const uint32_t tools = rule->kind == MCP_READS ? 1 : rule->kind == MCP_CHANGES ? 2 : 0;
+        const uint32_t tools = rule->kind == MCP_READS     ? 1u + rule->has_both_names
+                               : rule->kind == MCP_CHANGES ? 2
+                                                           : 0;
         if (n >= tools) {
             n -= tools;
             continue;
         }
-        *out = (struct mcp_tool){.part = tools == 1 ? MCP_TOOL_READS
-                                         : n == 0   ? MCP_TOOL_PREVIEWS
-                                                    : MCP_TOOL_EXECUTES,
+        *out = (struct mcp_tool){.part = rule->kind == MCP_READS ? MCP_TOOL_READS
+                                         : n == 0                ? MCP_TOOL_PREVIEWS
+                                                                 : MCP_TOOL_EXECUTES,
                                  .command = command};
-        name_tool(out);
+        name_tool(out, out->part == MCP_TOOL_READS && n == 1 ? command->name : command->path);
         return true;
     }
     *out = (struct mcp_tool){.name = MCP_FLAGS_TOOL, .part = MCP_TOOL_FLAGS};
@@ -61,14 +63,24 @@ bool mcp_tool_find(const char *name, struct mcp_tool *out)
     return false;
 }
 
-/* --- what they take --- */
-
 static bool is_one_of(const char *name, const char *const *names)
 {
     while (*names && strcmp(*names, name) != 0)
         names++;
     return *names != NULL;
 }
+
+bool mcp_tool_is_short(const struct mcp_tool *tool)
+{
+    static const char *const reads[] = {
+        "status", "fleet_status", "rollout_plan_list", "rollout_plan_describe", "flags_list", "audit_query",
+        NULL};
+    static const char *const changes[] = {"release",    "rollout undo",         "flags release",
+                                          "flags undo", "kill-switch activate", NULL};
+    return is_one_of(tool->name, reads) || (tool->command && is_one_of(tool->command->path, changes));
+}
+
+/* --- what they take --- */
 
 bool mcp_flag_is_open(const struct command *command, const struct flag *flag)
 {
@@ -196,12 +208,15 @@ static json_t *describe_text(const struct mcp_tool *tool)
         return json_sprintf("%s.%s%s", summary, detail ? " " : "", detail ? detail : "");
     pair = *tool;
     pair.part = tool->part == MCP_TOOL_PREVIEWS ? MCP_TOOL_EXECUTES : MCP_TOOL_PREVIEWS;
-    name_tool(&pair);
+    name_tool(&pair, pair.command->path);
     if (tool->part == MCP_TOOL_EXECUTES)
         return json_sprintf(
             "%s. Takes the token of %s and does exactly what that has shown, once: to call it "
-            "again is safe and returns the same result.",
-            summary, pair.name);
+            "again is safe and returns the same result.%s",
+            summary, pair.name,
+            tool->command->mcp.follows ? " It returns once the release has begun, which proves nothing yet: "
+                                         "read `outcome` in rollout_plan_describe until it isn't null."
+                                       : "");
     return json_sprintf("Shows what %s would do, changes nothing, and returns a token for it. %s.%s%s",
                         pair.name, summary, detail ? " " : "", detail ? detail : "");
 }
@@ -233,11 +248,12 @@ static json_t *describe_tool(const struct mcp_tool *tool)
         "annotations", annotate(tool));
 }
 
-struct json_t *mcp_tools_describe(void)
+struct json_t *mcp_tools_describe(bool only_short)
 {
     json_t *list = json_array();
     struct mcp_tool tool;
     for (uint32_t i = 0; mcp_tool_at(i, &tool); i++)
-        json_array_append_new(list, describe_tool(&tool));
+        if (!only_short || mcp_tool_is_short(&tool))
+            json_array_append_new(list, describe_tool(&tool));
     return list;
 }

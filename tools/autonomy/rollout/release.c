@@ -11,6 +11,7 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/preview_token.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
@@ -383,6 +384,14 @@ static json_t *build_plan(struct cli *cli, const struct release *self)
     return plan;
 }
 
+static enum cli_exit check_preview(struct cli *cli, const json_t *plan, json_t *trial)
+{
+    json_t *facts = json_deep_copy(plan);
+    json_object_del(facts, "reason");
+    json_object_set(facts, "cautions", json_object_get(trial, "cautions"));
+    return preview_token_check(cli, facts, trial);
+}
+
 static enum cli_exit create_plan(struct cli *cli, struct release *self)
 {
     json_t *trial = NULL, *created = NULL;
@@ -401,6 +410,8 @@ static enum cli_exit create_plan(struct cli *cli, struct release *self)
     json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);
+    if (exit == CLI_DONE)
+        exit = check_preview(cli, plan, trial);
     if (exit == CLI_DONE)
         self->cautions = release_print_cautions(cli, trial);
     if (exit == CLI_DONE && !cli_on(cli, "remove"))
@@ -506,6 +517,7 @@ static const struct flag with_release[] = {
      .value = "FINDING,...",
      .help = "override withdrawn, newer, failures, adopted, or the freeze of this name; needs --reason"},
     DRY_RUN_ROW,
+    PREVIEW_TOKEN_ROW,
     {0}};
 
 static const struct command release_row = {
@@ -521,7 +533,7 @@ static const struct command release_row = {
               "automatically. Repeating the command follows the same plan. Exit codes: 0 proven, 1 refused, "
               "8 rolled back, 9 failed and some hosts still run it, 10 superseded, 11 still under way.",
     .example = "autonomy release checkout-2.4.1.tar.gz --reason \"Pay on one page\"",
-    .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a local file, and may take an hour"},
+    .mcp = {.kind = MCP_CHANGES, .is_tied = true, .follows = true},
 };
 
 const struct command *const release_rows[] = {&release_row, NULL};

@@ -8,6 +8,7 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/preview_token.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
@@ -161,11 +162,16 @@ static enum cli_exit undo_plan(struct cli *cli, const char *artifact, const json
                      plan_id, member_text(cli, plan, "phase"), artifact, member_text(cli, what, "version"),
                      to, (long long)runs, runs == 1 ? "" : "s", (long long)installs);
     json_t *plans = json_pack("[s]", plan_id);
-    const enum cli_exit exit = cli_on(cli, "dry-run")
-                                   ? check_rollbacks(cli, plans)
-                                   : roll_back_all(cli, artifact, plans, NULL, false, effect);
-    if (exit == CLI_DONE && cli_on(cli, "dry-run"))
+    json_t *shown = json_pack("{s:s, s:O, s:s}", "artifact", artifact, "plans", plans, "effect", effect);
+    enum cli_exit exit = preview_token_check(cli, json_incref(plans), shown);
+    if (exit == CLI_DONE)
+        exit = cli_on(cli, "dry-run") ? check_rollbacks(cli, plans)
+                                      : roll_back_all(cli, artifact, plans, NULL, false, effect);
+    if (exit == CLI_DONE && cli_on(cli, "dry-run") && cli->json)
+        json_print(cli, shown);
+    else if (exit == CLI_DONE && cli_on(cli, "dry-run"))
         fprintf(cli->out, "This %s.\nNothing was changed.\n", effect);
+    json_decref(shown);
     json_decref(plans);
     return exit;
 }
@@ -264,13 +270,15 @@ static const char *name_plans(struct cli *cli, const json_t *plans)
     return names;
 }
 
-static enum cli_exit carry_out(struct cli *cli, const json_t *undo, const json_t *plans, const char *pace,
+static enum cli_exit carry_out(struct cli *cli, json_t *undo, const json_t *plans, const char *pace,
                                const char *effect)
 {
     enum cli_exit exit =
         cli_on(cli, "dry-run") || json_array_size(plans) > 1 ? check_rollbacks(cli, plans) : CLI_DONE;
     if (exit == CLI_DONE)
         exit = undo_check_preview(cli, undo);
+    if (exit == CLI_DONE) /* not by its hosts: a release that is still spreading mustn't hold up its undo */
+        exit = preview_token_check(cli, json_deep_copy(plans), undo);
     if (exit != CLI_DONE)
         return exit;
     if (!cli_on(cli, "dry-run")) {
@@ -288,7 +296,7 @@ static enum cli_exit carry_out(struct cli *cli, const json_t *undo, const json_t
     return CLI_DONE;
 }
 
-static enum cli_exit undo_version(struct cli *cli, const char *artifact, const json_t *undo)
+static enum cli_exit undo_version(struct cli *cli, const char *artifact, json_t *undo)
 {
     const json_t *plans = json_object_get(undo, "plans");
     const char *refused = member_text(cli, undo, "refused");
@@ -321,7 +329,7 @@ static json_t *list_hurried(struct cli *cli, const json_t *undo)
     return plans;
 }
 
-static enum cli_exit hurry_rollbacks(struct cli *cli, const json_t *undo, const json_t *plans)
+static enum cli_exit hurry_rollbacks(struct cli *cli, json_t *undo, const json_t *plans)
 {
     return carry_out(
         cli, undo, plans, "staged",
@@ -332,7 +340,7 @@ static enum cli_exit hurry_rollbacks(struct cli *cli, const json_t *undo, const 
                 : "stop further hosts, although others are down"));
 }
 
-static enum cli_exit undo_hosts(struct cli *cli, const char *artifact, const json_t *undo)
+static enum cli_exit undo_hosts(struct cli *cli, const char *artifact, json_t *undo)
 {
     const char *refused = member_text(cli, undo, "refused");
     const bool has_progress =
@@ -416,6 +424,7 @@ static const struct flag with_undo[] = {
     PACE_ROW,
     WAVE_ROW,
     DRY_RUN_ROW,
+    PREVIEW_TOKEN_ROW,
     {0}};
 
 const struct command rollout_undo_row = {
@@ -434,7 +443,5 @@ const struct command rollout_undo_row = {
               "If you might mean another version, it asks; with --yes it prints the commands to choose from "
               "instead. If no host has an agent, it rolls back the newest plan.",
     .example = "autonomy rollout undo checkout --reason \"INCIDENT: errors since 2.4.1\"",
-    .mcp = {.kind = MCP_LEFT_OUT,
-            .why = "what it takes back follows from what hosts run, and after a preview that may be another "
-                   "version"},
+    .mcp = {.kind = MCP_CHANGES, .is_tied = true},
 };

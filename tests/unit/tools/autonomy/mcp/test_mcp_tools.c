@@ -71,7 +71,7 @@ static void tools_are_what_clients_accept(void **state)
     static const char letters[] = "abcdefghijklmnopqrstuvwxyz_";
     static const char *const hints[] = {"readOnlyHint", "destructiveHint", "idempotentHint", "openWorldHint"};
     (void)state;
-    json_t *tools = mcp_tools_describe(), *names = json_object(), *tool;
+    json_t *tools = mcp_tools_describe(false), *names = json_object(), *tool;
     size_t i;
     json_array_foreach(tools, i, tool)
     {
@@ -96,7 +96,7 @@ static void tools_are_what_clients_accept(void **state)
 static void a_schema_says_what_the_flags_say(void **state)
 {
     (void)state;
-    json_t *tools = mcp_tools_describe(), *tool, *schema = NULL;
+    json_t *tools = mcp_tools_describe(false), *tool, *schema = NULL;
     size_t i;
     json_array_foreach(tools, i, tool) if (strcmp(json_string_value(json_object_get(tool, "name")),
                                                   "rollout_recover_preview") == 0) schema =

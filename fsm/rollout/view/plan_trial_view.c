@@ -21,7 +21,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
-#include "fsm/rollout/view/cautions.h"
+#include "fsm/rollout/view/cautions_view.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"

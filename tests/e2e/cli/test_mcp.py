@@ -8,8 +8,8 @@ import npm
 from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from edge import Archive, manifest
-from rollout.test_release import pack_rules, release, run, versions
 from network import free_port
+from rollout.test_release import pack_rules, release, run, versions
 
 PATIENT = {"AUTONOMY_TIMEOUT": "30s"}  # most commands have 2 s otherwise
 

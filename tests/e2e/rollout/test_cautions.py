@@ -64,7 +64,8 @@ def test_every_weaker_setting_is_named():
     with fleet(2, nodes=1) as (cluster, hosts):
         def send(version, query, settings):
             artifact = {"name": "rules", "version": version, "url": f"file://{pack_rules(hosts[0], version).path}"}
-            answer = cluster.leader().ask("POST", f"/v1/rollouts?{query}", {"plan_id": f"p{version}", "artifact": artifact, "stages": [{}], **settings})
+            plan = {"plan_id": f"p{version}", "artifact": artifact, "stages": [{}], **settings}
+            answer = cluster.leader().ask("POST", f"/v1/rollouts?{query}", plan)
             assert answer.status in (200, 201), answer
             return answer.json()
 

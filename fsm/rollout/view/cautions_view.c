@@ -1,4 +1,4 @@
-#include "fsm/rollout/view/cautions.h"
+#include "fsm/rollout/view/cautions_view.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -39,7 +39,7 @@ struct review {
     json_t *cautions;
 };
 
-/* Each subject is mentioned once, for the newest plan that it applies to. */
+/* Each setting is mentioned once, for the newest plan that it applies to. */
 PRINTF(5, 6)
 static void add_caution(struct review *self, enum caution_kind kind, const char *setting,
                         const struct plan *earlier, const char *format, ...)
@@ -124,9 +124,6 @@ static void compare_safeguards(struct review *self, const struct plan *earlier)
     if (kill_switch != NULL && plan_switch(self->reader, plan, &plan->monitor.settings, self->arena) == NULL)
         add_loss(self, earlier, "monitor.switch",
                  arena_printf(self->arena, "kill switch %s for its rollback", kill_switch), NULL);
-    if (earlier->one_per != NULL && !version_same(earlier->one_per, plan->one_per))
-        add_loss(self, earlier, "one_per", arena_printf(self->arena, "one_per: %s", earlier->one_per),
-                 plan->one_per);
 }
 
 static void compare_limit(struct review *self, const struct plan *earlier, const char *name, uint64_t was,
@@ -149,20 +146,25 @@ static void compare_pace(struct review *self, const struct plan *earlier)
                       guard_pace(now, self->hosts));
 }
 
-/* Is it the last release on some of the new plan's hosts? One that was taken back lowers no standard. */
+/* Is it the last plan, or the last release, on some of the new plan's hosts? One that was taken back lowers no standard. */
 static bool is_previous(const struct review *self, const struct plan *earlier)
 {
     for (const struct plan *later = self->newest; later < earlier; later++)
-        if (is_release(later) && !plan_is_withdrawn(later) &&
+        if ((is_release(later) || !is_release(earlier)) && !plan_is_withdrawn(later) &&
             (plan_covers(later, earlier) || plan_covers(later, self->plan)))
             return false;
-    return is_release(earlier) && plans_overlap(earlier, self->plan);
+    return plans_overlap(earlier, self->plan);
 }
 
 static void review_settings(struct review *self)
 {
     for (const struct plan *earlier = self->newest; earlier < self->end; earlier++) {
         if (!is_previous(self, earlier))
+            continue;
+        if (earlier->one_per != NULL && !version_same(earlier->one_per, self->plan->one_per))
+            add_loss(self, earlier, "one_per", arena_printf(self->arena, "one_per: %s", earlier->one_per),
+                     self->plan->one_per);
+        if (!is_release(earlier) || !is_release(self->plan))
             continue;
         compare_signals(self, earlier);
         compare_safeguards(self, earlier);
@@ -277,10 +279,9 @@ json_t *cautions_list(struct reader reader, const struct plan *plan, uint64_t ho
                           .end = lineup.plans + lineup.count,
                           .cautions = json_array()};
     review_file(&self);
-    if (is_release(plan)) {
-        review_settings(&self);
+    review_settings(&self);
+    if (is_release(plan))
         review_scope(&self);
-    }
     arena_done(&arena);
     return self.cautions;
 }

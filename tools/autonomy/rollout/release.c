@@ -11,6 +11,7 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/preview_token.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
@@ -30,6 +31,7 @@ struct release {
     struct document file;               /* of -f, or empty: the plan is built on top of it */
     const char *plan_id, *next_plan_id; /* the second is free */
     json_t *existing;                   /* that plan; NULL: it is to be created */
+    json_t *cautions;                   /* about a plan that this command creates */
 };
 
 /* The labels of its last stage; NULL: it has none. */
@@ -398,7 +400,15 @@ static enum cli_exit try_plan(struct cli *cli, const json_t *plan, bool is_prove
     return cli_call(cli, "POST", path, plan, trial);
 }
 
-static enum cli_exit create_plan(struct cli *cli, const struct release *self)
+static enum cli_exit check_preview(struct cli *cli, const json_t *plan, json_t *trial)
+{
+    json_t *facts = json_deep_copy(plan);
+    json_object_del(facts, "reason");
+    json_object_set(facts, "cautions", json_object_get(trial, "cautions"));
+    return preview_token_check(cli, facts, trial);
+}
+
+static enum cli_exit create_plan(struct cli *cli, struct release *self)
 {
     json_t *trial = NULL, *created = NULL;
     const bool is_prove_given = cli_typed(cli, "prove") ||
@@ -419,6 +429,10 @@ static enum cli_exit create_plan(struct cli *cli, const struct release *self)
     json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);
+    if (exit == CLI_DONE)
+        exit = check_preview(cli, plan, trial);
+    if (exit == CLI_DONE)
+        self->cautions = release_print_cautions(cli, trial);
     if (exit == CLI_DONE && !cli_on(cli, "remove"))
         exit = check_archive(cli, trial);
     if (exit == CLI_DONE && uploads_file(cli))
@@ -482,7 +496,10 @@ static enum cli_exit run_release(struct cli *cli)
     json_decref(self.artifact);
     json_decref(self.scope);
     json_decref(self.existing);
-    return exit != CLI_DONE || cli_on(cli, "dry-run") ? exit : wait_for_release(cli, self.plan_id);
+    if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
+        exit = wait_for_release(cli, self.plan_id, self.cautions);
+    json_decref(self.cautions);
+    return exit;
 }
 
 static const struct flag with_release[] = {
@@ -519,6 +536,7 @@ static const struct flag with_release[] = {
      .value = "FINDING,...",
      .help = "override withdrawn, newer, failures, adopted, policy, or a freeze by name; needs --reason"},
     DRY_RUN_ROW,
+    PREVIEW_TOKEN_ROW,
     {0}};
 
 static const struct command release_row = {
@@ -534,7 +552,7 @@ static const struct command release_row = {
               "automatically. Repeating the command follows the same plan. Exit codes: 0 proven, 1 refused, "
               "8 rolled back, 9 failed and some hosts still run it, 10 superseded, 11 still under way.",
     .example = "autonomy release checkout-2.4.1.tar.gz --reason \"Pay on one page\"",
-    .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a local file, and may take an hour"},
+    .mcp = {.kind = MCP_CHANGES, .is_tied = true, .follows = true},
 };
 
 const struct command *const release_rows[] = {&release_row, NULL};

@@ -73,6 +73,19 @@ bool credential_holds(struct reader reader, struct arena *arena, const char *id,
     return false;
 }
 
+struct host_terms credential_host_terms(struct reader reader, struct arena *arena, const char *host)
+{
+    struct host_terms terms = {0};
+    if (reader_meta(reader)->level < LEVEL_5)
+        return terms;
+    for (const struct credential_found *found =
+             credentials_of(reader, arena, arena_printf(arena, PRINCIPAL_HOST "%s", host));
+         found; found = found->next)
+        if (found->credential.terms.invitation != NULL) /* the first use of another token ends this one */
+            terms = found->credential.terms;
+    return terms;
+}
+
 /* --- adding --- */
 
 #define DIGEST_ROW(record, about)                                                                            \

@@ -24,6 +24,16 @@ extern const char *const credential_kind_names[CREDENTIAL_KIND_COUNT];
 /** Each has a room of its own, so that a fleet or a busy pipeline takes nobody else's place. Stored by its place. */
 enum credential_room { ROOM_TOKENS, ROOM_HOSTS, ROOM_PEOPLE, ROOM_JOBS, ROOM_COUNT };
 
+/** The terms on which a host was invited. Its token carries them, and passes them on when it is renewed. Such a token
+ * has the role `agent` without a record of roles, so deleting a host's credentials leaves nothing of its join. */
+struct host_terms {
+    const char *invitation;    /* its id; NULL: the host wasn't invited, and has no terms */
+    uint64_t forget_after_ms;  /* of silence; 0: never */
+    struct field_pair *labels; /* the only ones that it may claim */
+    size_t label_count;
+};
+#define HOST_TERMS_LABELS_MAX 16u
+
 struct credential { /* key 'C' digest */
     const char *principal;
     uint32_t kind;       /* enum credential_kind */
@@ -39,7 +49,8 @@ struct credential { /* key 'C' digest */
     bool job;
     const char **groups; /* of a session: the holders of roles that its login matched */
     size_t group_count;
-    const char *account; /* of a session, since level 4: its owner's id at the issuer */
+    const char *account;     /* of a session, since level 4: its owner's id at the issuer */
+    struct host_terms terms; /* since level 5 */
 };
 struct credential_use { /* the body of credential.use */
     struct span digest;
@@ -57,6 +68,9 @@ bool credential_find(struct reader reader, struct arena *arena, struct span dige
 /** Does this one still stand for the name? @param id  as a command carries it */
 bool credential_holds(struct reader reader, struct arena *arena, const char *id, const char *principal,
                       struct credential *out);
+
+/** The terms of the token that a host uses, expired or not; all zero if it has none. @param host  without "host:" */
+struct host_terms credential_host_terms(struct reader reader, struct arena *arena, const char *host);
 
 /* --- credential_store.c: records, their indexes, and room for them --- */
 

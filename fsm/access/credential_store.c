@@ -49,6 +49,13 @@ static const struct field credential_fields[] = {
     ROW(credential, groups, FIELD_TEXTS, .count_offset = offsetof(struct credential, group_count),
         .max = CREDENTIAL_GROUPS_MAX, .level = LEVEL_3, .omit_empty = true),
     ROW(credential, account, FIELD_TEXT, .max = ACCOUNT_BYTES_MAX, .level = LEVEL_4, .omit_empty = true),
+    ROW_AS(credential, terms.invitation, "invitation_id", FIELD_TEXT, .max = CREDENTIAL_ID_BYTES - 1,
+           .level = LEVEL_5, .omit_empty = true),
+    ROW_AS(credential, terms.forget_after_ms, "forget_after_ms", FIELD_U64, .level = LEVEL_5,
+           .omit_empty = true),
+    ROW_AS(credential, terms.labels, "labels", FIELD_MAP,
+           .count_offset = offsetof(struct credential, terms.label_count), .max = HOST_TERMS_LABELS_MAX,
+           .level = LEVEL_5, .omit_empty = true),
 };
 const struct schema credential_schema = SCHEMA("credential", struct credential, credential_fields);
 

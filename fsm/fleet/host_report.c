@@ -4,11 +4,11 @@
 
 #include "base/check.h"
 #include "base/host_facts.h"
-#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_leave.h"
 #include "fsm/fleet/machine.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/commands/commands.h"
@@ -280,7 +280,8 @@ static void note_twin(struct apply *apply, struct host *host, const struct host_
 static void take_report(struct apply *apply, const struct host_report *report, struct noted *noted)
 {
     struct host host;
-    const bool known = host_read(apply_reader(apply), report->host_id, apply->arena, &host);
+    const bool known = host_read(apply_reader(apply), report->host_id, apply->arena, &host) ||
+                       (!report->is_twin && host_take_back(apply, report->host_id, &host));
     if (!known)
         host = (struct host){.host_id = report->host_id,
                              .enrolled_ms = apply->level < LEVEL_3 ? apply->time_ms : host_moment(apply)};
@@ -391,54 +392,6 @@ const struct command_type host_report_command = {
     .by_node = true,
 };
 
-struct host_remove { /* host.remove */
-    const char *host_id, *reason;
-};
-static const struct field remove_fields[] = {
-    ROW(host_remove, host_id, FIELD_NAME, .required = true),
-    ROW(host_remove, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
-};
-static const struct schema remove_schema = SCHEMA("host.remove", struct host_remove, remove_fields);
-
-static void remove_host(struct apply *apply, const void *body)
-{
-    const struct host_remove *request = body;
-    const struct store_key key = host_key(request->host_id);
-    struct host host;
-    apply_attempt(apply, AUDIT_ROLLOUT, EVENT_HOST_REMOVED, "remove", "host", request->host_id,
-                  request->reason);
-    if (!host_read(apply_reader(apply), request->host_id, apply->arena, &host)) {
-        apply_refuse(apply, RESULT_HOST_NOT_FOUND, "there is no host \"%s\"", request->host_id);
-        return;
-    }
-    struct plan_errands *errands = plan_errands_open(apply);
-    plan_host_leaves(apply, host.host_id);
-    store_delete(apply->store, &key);
-    host_uncount(apply, &host);
-    for (size_t i = 0; i < host.artifact_count && apply->level < LEVEL_3; i++)
-        if (host.artifacts[i].plan_id != NULL)
-            plan_host_gone(apply, host.artifacts[i].plan_id, host.host_id);
-    plan_errands_close(apply, errands);
-    apply_record_attempt(apply, NULL, 0);
-    host_relay_drop(apply, &host);
-    restart_note_removed(apply, &host);
-    struct bytes *answer = apply_answer(apply);
-    value_map(answer, 1);
-    value_text(answer, "host_id", request->host_id);
-}
-
-const struct command_type host_remove_command = {
-    .number = 151,
-    .name = "host.remove",
-    .level = LEVEL_2,
-    .schema = &remove_schema,
-    .handler = remove_host,
-    .answer = &host_removed_shape,
-    .permission = PERMISSION_WRITE_PLANS,
-    .touches = TOUCHES_CLUSTER,
-    .safety = COMMAND_REVERSIBLE,
-};
-
 static const struct field silent_fields[] = {
     ROW(host_silent, hosts, FIELD_TEXTS, .count_offset = offsetof(struct host_silent, host_count),
         .required = true, .min = 1, .max = HOST_REPORTS_MAX),
@@ -458,6 +411,7 @@ static bool note_one_silent(struct apply *apply, const char *host_id)
     if (is_new) {
         host.silent_ms = apply->time_ms;
         restart_note_silent(apply, &host);
+        host_schedule_leaving(apply, &host);
         host_write(apply, &host);
         if (apply->level >= LEVEL_5) /* its slot, its partners and the pace depend on it */
             plan_host_settle_all(apply, host_id);

@@ -7,7 +7,8 @@
 
 #include "base/check.h"
 #include "base/logger.h"
-#include "fsm/fleet/host.h"
+#include "fsm/fleet/host_leave.h"
+#include "fsm/result.h"
 #include "node/client/client.h"
 #include "node/fleet/batch.h"
 #include "node/fleet/hosts.h"
@@ -21,6 +22,8 @@
 #define TELL_BYTES      (512u * 1024u) /* of names in one message */
 #define NAME_HEAD_BYTES 2u             /* of a packed text */
 #define LOAD_HOSTS      1000u          /* that a new leader reads of the state in one turn */
+#define COUNT_MS        1000u          /* between two looks at the listening clock */
+#define STALL_MS        5000u          /* a longer gap between them means that this node was stalled */
 
 struct silence {
     struct service *service;
@@ -33,6 +36,9 @@ struct silence {
     uint64_t look_ms, before_ms; /* the next look; whoever wasn't heard since then is silent: */
     json_t *silent;              /* names, in the command on its way */
     struct batch batch;
+    uint64_t listened_ms;           /* that the listening clock lacks */
+    uint64_t counted_ms;            /* up to then */
+    bool forgetting, has_forgotten; /* host.forget is on its way; it may have left work */
     struct client_call *call;
     struct teller {
         uint64_t node_id, told_ms;
@@ -244,6 +250,37 @@ static void look(struct silence *self, uint64_t now_ms)
     free((void *)body.hosts);
 }
 
+/* --- the listening clock (fsm/fleet/host_leave.h) --- */
+
+/* The time of a failed command is lost, which only keeps hosts for longer. */
+static void on_forgotten(void *context, const struct outcome *outcome)
+{
+    struct silence *self = context;
+    self->forgetting = false;
+    self->has_forgotten = outcome->error == ERROR_OK && outcome->code == RESULT_OK;
+}
+
+static void count_listening(struct silence *self, uint64_t now_ms)
+{
+    const uint64_t passed_ms = now_ms - self->counted_ms;
+    if (self->forgetting || (passed_ms < COUNT_MS && !self->has_forgotten))
+        return;
+    self->counted_ms = now_ms;
+    self->has_forgotten = false;
+    struct view *view = state_view(self->service->state);
+    const uint64_t due_in_ms = host_forget_due_in_ms(view_reader(view));
+    state_view_close(self->service->state, view);
+    if (due_in_ms == UINT64_MAX || passed_ms > STALL_MS || !knows_all(self, now_ms))
+        return;
+    self->listened_ms += passed_ms;
+    if (self->listened_ms < due_in_ms && self->listened_ms + STALL_MS < LISTENED_MS_MAX)
+        return;
+    struct host_forget body = {.listened_ms = self->listened_ms};
+    self->listened_ms = 0;
+    self->forgetting = true;
+    change_by_node(self->service, OWN_COMMAND(host_forget_command, body), "", on_forgotten, self);
+}
+
 /* --- life --- */
 
 void silence_turn(struct silence *self)
@@ -260,6 +297,7 @@ void silence_turn(struct silence *self)
     if (self->term != service->now.term) {
         self->term = service->now.term;
         self->led_ms = now_ms;
+        self->listened_ms = 0;
         self->loaded[0] = '\0';
         self->loading = true;
     }
@@ -267,6 +305,8 @@ void silence_turn(struct silence *self)
         load(self, now_ms);
     else
         look(self, now_ms);
+    if (service->level >= LEVEL_5)
+        count_listening(self, now_ms);
 }
 
 struct silence *silence_open(struct service *service, struct hosts *hosts)

@@ -53,7 +53,7 @@ extern const struct command ha_split_brain_recover_row;
 extern const struct command ha_split_brain_detect_row;
 extern const struct command ha_drill_row;
 extern const struct command ha_probe_row;
-extern const struct command fleet_adopt_row;
+extern const struct command fleet_adopt_row, fleet_describe_row, fleet_remove_row;
 extern const struct command flags_list_row;
 extern const struct command flags_watch_row;
 extern const struct command flags_get_row;

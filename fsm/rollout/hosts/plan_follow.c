@@ -624,8 +624,9 @@ static void release(struct apply *apply, struct plan *plan, const char *host_id)
         (!node.exposed && node.state == NODE_SUPERSEDED && !plan_is_guarded(plan)))
         return;
     plan_node_expose(apply, plan, &node, false);
-    const bool keeps_state =
-        node.state == NODE_ACTIVATED && (!node.answers || plan_phase_terminal(plan->phase));
+    const bool keeps_state = /* a rollback would count it among the hosts that stay on the version */
+        node.state == NODE_ACTIVATED &&
+        (plan_phase_terminal(plan->phase) ? apply->level < LEVEL_5 : !node.answers);
     if (!keeps_state && node.state != NODE_REVERTED && node.state != NODE_SUPERSEDED)
         plan_node_count(apply, plan, &node, NODE_SUPERSEDED);
     if (plan_is_guarded(plan))

@@ -317,7 +317,7 @@ static enum cli_exit run_fleet_describe(struct cli *cli)
     return exit;
 }
 
-static const struct command fleet_describe_row = {
+const struct command fleet_describe_row = {
     .path = "fleet describe",
     .summary = "One host with its labels and artifacts",
     .run = run_fleet_describe,
@@ -373,36 +373,6 @@ static const struct command fleet_unpin_row = {
     .detail = "It gets the newest completed version at once.",
     .example = "autonomy fleet unpin edge-17 checkout --reason \"it is back\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "a person should decide which hosts miss fixes"},
-};
-
-static enum cli_exit run_fleet_remove(struct cli *cli)
-{
-    const char *host = cli->positional[0];
-    json_t *answer = NULL;
-    enum cli_exit exit = confirm(cli, arena_printf(&cli->arena, "forgets host \"%s\"", host), host);
-    if (exit != CLI_DONE)
-        return exit;
-    json_t *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
-    exit = cli_call(cli, "DELETE", host_path(cli), body, &answer);
-    json_decref(body);
-    return answer_print(cli, exit, answer);
-}
-
-static const struct command fleet_remove_row = {
-    .path = "fleet remove",
-    .summary = "Forget a host that is gone",
-    .run = run_fleet_remove,
-    .says = "Host {host_id} is removed, and rollouts no longer wait for it.",
-    .sets = {with_reason_must, with_server_write, with_confirmed, with_output_text},
-    .positional = "HOST",
-    .names = NAMES_HOSTS,
-    .positional_min = 1,
-    .positional_max = 1,
-    .needs_operator = true,
-    .detail =
-        "Plans stop waiting for it. If its agent is still running, the host reappears with its next request.",
-    .example = "autonomy fleet remove edge-17 --reason \"scrapped\"",
-    .mcp = {.kind = MCP_CHANGES, .look = &fleet_describe_row},
 };
 
 /* --- a new host --- */

@@ -164,7 +164,7 @@ static json_t *describe_arguments(const struct command *command)
     if (command->positional) {
         mcp_argument_name(command->positional, name);
         json_object_set_new(properties, name, describe_words(command));
-        if (command->positional_min > 0)
+        if (command->positional_min > 0 || command->mcp.has_no_flags)
             json_array_append_new(required, json_string(name));
     }
     for (uint32_t i = 0; (flag = command_flag_at(command, i)); i++) {

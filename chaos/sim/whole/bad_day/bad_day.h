@@ -42,9 +42,12 @@ void people_act(void);
 void promises_watch_action(const struct sim_program *program);
 /** Asks the cluster, so a little time passes. */
 void promises_check_views(void);
+/** A new machine has taken its place. */
+void promises_forget_host(const struct sim_host *host);
 
 /* promise_back.c: 1 and 3 */
 void back_watch_action(const struct sim_program *program);
+void back_forget_host(const struct sim_host *host);
 bool promises_are_all_served(void);
 /** Call it when the trouble has been over for long enough. */
 void promises_check_comeback(void);

@@ -28,6 +28,11 @@ static struct journey *journey_of(const struct sim_program *program)
     return &journeys[program->host - fleet.hosts];
 }
 
+void back_forget_host(const struct sim_host *host)
+{
+    *journey_of(host->programs) = (struct journey){0};
+}
+
 struct standing {
     bool is_completed, is_withdrawn, is_immediate, is_frozen, is_open, is_paused;
     bool was_given_up; /* its rollback, after hosts had got their offers */

@@ -22,6 +22,12 @@ static struct history *history_of(const struct sim_host *host)
     return &histories[host - fleet.hosts];
 }
 
+void promises_forget_host(const struct sim_host *host)
+{
+    *history_of(host) = (struct history){0};
+    back_forget_host(host);
+}
+
 struct order {
     bool is_active, is_completed, is_withdrawn, is_immediate;
 };

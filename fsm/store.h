@@ -17,6 +17,7 @@
  *   'J' history_id                       a lost history whose hosts this cluster has adopted: fleet/adoption.h
  *   'm' "restored"                       struct restored
  *   'h' host_id                          a host of the fleet: what it has, and what it should have
+ *   'm' "forgotten/", "leaving/", "listened"  hosts that have left, their timers, and the clock: fleet/host_leave.h
  *   'Z' artifact                         its newest restart on all hosts
  *   'Q' artifact                         - (restarts that have a turn to give)
  *   'y' artifact                         which hosts are still to be compared with its plans; without a name, for how many

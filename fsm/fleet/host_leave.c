@@ -113,6 +113,11 @@ void host_schedule_leaving(struct apply *apply, const struct host *host)
         set_timer(apply, host, UNDATED);
 }
 
+void host_await_first_report(struct apply *apply, const char *host_id)
+{
+    host_schedule_leaving(apply, &(struct host){.host_id = host_id, .silent_ms = apply->time_ms + 1});
+}
+
 /* --- leaving and returning --- */
 
 static struct store_key forgotten_key(const char *host_id)
@@ -250,9 +255,12 @@ static void run_timer(struct apply *apply, const struct timer *timer, uint64_t c
     struct host host;
     store_delete(apply->store, &key);
     const bool is_in_fleet = host_read(apply_reader(apply), timer->host_id, apply->arena, &host);
-    if ((!is_in_fleet && !read_forgotten(apply, timer->host_id, &host)) || host.silent_ms != timer->silent_ms)
-        return;
+    const bool has_record = is_in_fleet || read_forgotten(apply, timer->host_id, &host);
+    if (!has_record) /* it has joined, and never reported */
+        host = (struct host){.host_id = timer->host_id, .silent_ms = timer->silent_ms};
     const uint64_t after_ms = find_forget_after_ms(apply, &host); /* 0: its token was revoked since */
+    if (host.silent_ms != timer->silent_ms || (!has_record && after_ms == 0))
+        return;
     if (timer->due_ms == UNDATED && after_ms != 0) {
         set_timer(apply, &host, clock_ms + after_ms * (is_in_fleet ? 1 : FORGOTTEN_KEPT_TIMES));
     } else if (!is_in_fleet) {

@@ -21,6 +21,8 @@ struct host_forget { /* host.forget */
 
 /** Call it when the host's `silent_ms` was set. */
 void host_schedule_leaving(struct apply *apply, const struct host *host);
+/** Call it when a host has got its first token, which is erased too if the host never reports. */
+void host_await_first_report(struct apply *apply, const char *host_id);
 /** Puts a forgotten host back into the fleet, as a silent one. @return false: there is none of this name */
 bool host_take_back(struct apply *apply, const char *host_id, struct host *out);
 /** How long the leader must listen until host.forget has work. UINT64_MAX: the clock is stopped */

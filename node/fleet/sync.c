@@ -48,6 +48,7 @@ struct host_sync {
     const char *obstacle; /* why the host keeps what it has; NULL: it follows this cluster */
     bool must_compare;    /* its agent has yet to compare its flags with `file` */
     bool is_current;      /* the leader has confirmed this node's state since the host asked */
+    bool was_recorded;    /* an earlier look found this report in the record */
     bool is_freed;        /* the host is ahead only by its record, and may follow again */
     char history[HOST_HISTORY_BYTES];
     /* Of this look; NULL: the agent wants no flags, or what is killed goes ahead. */
@@ -370,6 +371,13 @@ static void judge_ahead(struct host_sync *self, struct view *view, struct host_o
     complete_report(self);
 }
 
+/* A request that has waited since before a removal may be that of a dead machine. An agent that lives asks again. */
+static bool was_removed(const struct host_sync *self, struct view *view)
+{
+    const struct store_key key = host_key(self->report.host_id);
+    return self->was_recorded && !reader_has(view_reader(view), &key);
+}
+
 static enum error_code read_state(struct host_sync *self, struct view *view, struct host_orders *orders,
                                   struct error *error)
 {
@@ -383,8 +391,9 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     complete_report(self);
     if (view_host_orders(view, &self->report, orders, error) != ERROR_OK)
         return error->code;
+    self->was_recorded |= !orders->differs;
     if (orders->differs && !orders->is_twin && self->report.followed == NULL &&
-        lacks_facts(self, reader_meta(view_reader(view))->level)) {
+        (lacks_facts(self, reader_meta(view_reader(view))->level) || was_removed(self, view))) {
         orders->differs = false;
         orders->is_asked = true;
     }

@@ -2,6 +2,7 @@
  * undos. In `wrong-silence`, each seed meets one case in which a silent host isn't simply gone. */
 #include <string.h>
 
+#include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/bad_day/bad_day.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
@@ -11,8 +12,9 @@
 
 #define GROUP_HOSTS  20u
 #define RELEASES_MAX 32u
-#define REPLACE_MS   (2 * MINUTE_MS) /* between two replacements, or up to twice that */
-#define NOTICE_MS    (8 * MINUTE_MS) /* in which even a new leader finds a silent host */
+#define REPLACE_MS   (2 * MINUTE_MS)  /* between two replacements, or up to twice that */
+#define NOTICE_MS    (8 * MINUTE_MS)  /* in which even a new leader finds a silent host */
+#define RUN_MS_MIN   (35 * MINUTE_MS) /* in which the first machine must be erased */
 #define DEAD_MAX     1000u
 #define NAME_HEAD    "vm-"
 
@@ -29,6 +31,22 @@ WRAP(credential_host_terms, struct host_terms, struct reader reader, struct aren
     if (group.forget_after_ms == 0)
         return REAL(credential_host_terms)(reader, arena, host);
     return (struct host_terms){.invitation = "sim", .forget_after_ms = group.forget_after_ms};
+}
+
+WRAP(host_find_need, enum host_need, struct apply *apply, const struct host *host, uint32_t *budget)
+{
+    return mutant_is("canary-forgotten") ? HOST_UNNEEDED : REAL(host_find_need)(apply, host, budget);
+}
+
+WRAP(host_take_back, bool, struct apply *apply, const char *host_id, struct host *out)
+{
+    return !mutant_is("return-as-stranger") && REAL(host_take_back)(apply, host_id, out);
+}
+
+WRAP(host_erase_from_plans, void, struct apply *apply, const struct host *host, uint32_t *budget)
+{
+    if (!mutant_is("rows-never-erased"))
+        REAL(host_erase_from_plans)(apply, host, budget);
 }
 
 /* --- steps of both scenarios --- */
@@ -127,7 +145,7 @@ static uint32_t number_machine(const char *name)
 
 static void replace_host(void *context)
 {
-    struct sim_host *host = &fleet.hosts[world_draw(0, fleet.count - 1)];
+    struct sim_host *host = &fleet.hosts[group.started < 2 ? 0 : world_draw(0, fleet.count - 1)];
     if (is_on_trial(host)) {
         alarm_set(&group.replacement, SECOND_MS, replace_host, context);
         return;
@@ -207,10 +225,12 @@ static uint32_t play_round(uint32_t round, uint32_t good)
 /* Records are kept for a fifth of the run: in a day, `forget_after` is three minutes. */
 void play_churn(void)
 {
-    const uint64_t run_ms = world.options.minutes * MINUTE_MS;
+    const uint64_t run_ms =
+        world.options.minutes * MINUTE_MS > RUN_MS_MIN ? world.options.minutes * MINUTE_MS : RUN_MS_MIN;
+    const uint64_t began_ms = world.now_ms;
     open_group(GROUP_HOSTS, run_ms / 480);
     replace_host(NULL);
-    for (uint32_t round = 0, good = 0; world.now_ms < run_ms; round++) {
+    for (uint32_t round = 0, good = 0; world.now_ms < began_ms + run_ms; round++) {
         const uint64_t end_ms = world.now_ms + run_ms / RELEASES_MAX;
         good = play_round(round, good);
         if (round % 16 == 2)
@@ -219,6 +239,7 @@ void play_churn(void)
         await_version(good);
         REQUIRE(check_records() > 0, "forget/records", "no key names a machine");
     }
+    REQUIRE(must_be_erased(0), "forget/length", "the run was too short to check erasing");
     alarm_clear(&group.replacement);
     recovery_save_disks();
     await_version(release_version(FLAW_NONE));

@@ -19,6 +19,7 @@
     X(cluster_label_rows) \
     X(migrate_rows) \
     X(fleet_rows) \
+    X(invitation_rows) \
     X(restarts_rows) \
     X(relay_rows) \
     X(flags_rows) \
@@ -54,6 +55,7 @@ extern const struct command ha_split_brain_detect_row;
 extern const struct command ha_drill_row;
 extern const struct command ha_probe_row;
 extern const struct command fleet_adopt_row, fleet_describe_row, fleet_remove_row;
+extern const struct command fleet_add_row;
 extern const struct command flags_list_row;
 extern const struct command flags_watch_row;
 extern const struct command flags_get_row;

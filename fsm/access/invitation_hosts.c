@@ -7,7 +7,7 @@
 #include "fsm/access/limit.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
-#include "fsm/fleet/host.h"
+#include "fsm/fleet/host_leave.h"
 
 /* Fuzzed by: command, route */
 
@@ -404,6 +404,7 @@ static void admit_host(struct apply *apply, struct joining *self)
         credential_delete(apply, old);
     if (!credential_put(apply, self->join->token.data, &token))
         return;
+    host_await_first_report(apply, self->join->host_id);
     invitation->joined++;
     write_invitation(apply, invitation);
     struct field_pair fields[] = {{"credential_id", id_of(self->arena, self->join->token)},

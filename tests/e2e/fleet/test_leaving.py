@@ -1,8 +1,10 @@
 """Hosts that leave the fleet: by `fleet remove`, or because they were invited with --forget-after."""
 import json
 import signal
+import subprocess
 
-from harness import cli, cli_env, main, wait_for
+from edge import Host
+from harness import BIN, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from rollout.test_release import pack_rules, release, run, versions
 
@@ -53,10 +55,50 @@ def test_remove_selects_previews_and_revokes():
         run(cluster, "rbac", "token", "revoke", "host:web-2", "--yes")  # as after an interrupted removal
         assert remove("--silent-for", "1ms", "--labels", "region=eu", "--revoke") == ["web-2", "web-3"]
         assert remove("web-1", "--revoke") == ["web-1"]
-        wait_for("the refusal of a running agent", lambda: "401" in hosts[1].log())
+        wait_for("the refusal of a running agent", lambda: "answered 401" in hosts[1].log())
         assert names(cluster) == ["web-0"] and token_owners(cluster) == ["host:web-0"]
         roles = cli(cli_env(cluster), "access", "list").stdout
         assert "host:web-0" in roles and "host:web-1" not in roles
+
+
+def join(cluster, name, forget_after, config):
+    made = cli(cli_env(cluster), "fleet", "invite", "--names", name, "--forget-after", forget_after, "--reason", "test", "--output", "json")
+    subprocess.run([BIN / "edged", "join", "--config", config, "--name", name, json.loads(made.stdout)["invitation"]],
+                   check=True, capture_output=True, timeout=120)
+
+
+def invited_host(cluster, name, forget_after):
+    host = Host([], spread=True)
+    host.config.write_text(f"state_dir: {host.state}\nlimits: {{free_bytes: 1}}\n")
+    join(cluster, name, forget_after, host.config)
+    return host
+
+
+def test_invited_host_is_forgotten_and_returns_or_is_erased():
+    """web-0 and web-1 weren't invited. vm-back misses an undo, vm-gone stays away for 100 periods, and vm-never starts no agent."""
+    with (fleet(2, nodes=1, secure=True, extra=QUICK) as (cluster, hosts),
+          invited_host(cluster, "vm-back", "3s") as back, invited_host(cluster, "vm-gone", "200ms") as gone):
+        join(cluster, "vm-never", "200ms", cluster.folder / "never/edged.yaml")
+        wait_for("the invited hosts", lambda: len(names(cluster)) == 4)
+        for version in "12":
+            release(cluster, pack_rules(hosts[0], version))
+        wait_for("version 2", lambda: versions([back, gone]) == ["2", "2"])
+        for host in (hosts[1], back, gone):
+            host.kill()
+        wait_for("forgetting", lambda: names(cluster) == ["web-0", "web-1"] and names(cluster, silent=True) == ["web-1"], 120)
+        wait_for("erasing", lambda: token_owners(cluster) == ["host:vm-back", "host:web-0", "host:web-1"], 120)
+        run(cluster, "fleet", "remove", "web-1", "--yes")
+        run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
+        back.start()
+        gone.start()
+        wait_for("the rollback that it has missed", lambda: versions([back]) == ["1"])
+        wait_for("the refusal", lambda: "answered 401" in gone.log())
+        assert names(cluster) == ["vm-back", "web-0"] and versions([gone]) == ["2"]
+        gone.stop()
+        (gone.folder / "edged.token").unlink()
+        join(cluster, "vm-gone", "1h", gone.config)
+        gone.start()
+        wait_for("the host that has joined again", lambda: versions([gone]) == ["1"])
 
 
 if __name__ == "__main__":

@@ -204,6 +204,18 @@ static void try_kill_switch(void)
                    "{'reason': 'r', 'approver': 'second@example.com', 'root_cause': 'c'}");
 }
 
+/* A machine that has died during the rollback makes it `failed`, until that host is forgotten. */
+static void await_rollback(uint32_t version)
+{
+    const uint64_t end_ms = world.now_ms + NOTICE_MS + group.forget_after_ms;
+    while (strcmp(member_text(world_do("GET", text_of("/v1/rollouts/h%u?nodes=false", version), NULL),
+                              "outcome"),
+                  "rolled_back") != 0) {
+        REQUIRE(world.now_ms < end_ms, "forget/undo", "the rollback of 1.%u doesn't end well", version);
+        pass_time(5 * SECOND_MS);
+    }
+}
+
 /* Of four releases, one is undone and one is bad. @return the version that hosts run afterwards */
 static uint32_t play_round(uint32_t round, uint32_t good)
 {
@@ -218,7 +230,7 @@ static uint32_t play_round(uint32_t round, uint32_t good)
     await_version(good);
     stop_watch_end();
     if (round % 4 == 1)
-        expect_outcome(version, "rolled_back");
+        await_rollback(version);
     return good;
 }
 

@@ -126,7 +126,7 @@ const struct mutant sim_mutants[] = {
          .caught_by = "destination/dead-host", .seeds = 400, .scenario = "bad-day", .nodes = 1),
     HOOK("serving-host-stays", "a host that was serving stays on a failed destination",
          .caught_by = "destination/no-return", .seeds = 20, .scenario = "tight-spot"),
-    HOOK("canary-forgotten", "a host that a release has silenced is forgotten", .caught_by = "forget/fleet", .seeds = 10, .scenario = "wrong-silence", .nodes = 1),
+    HOOK("victim-forgotten", "a host that a release has silenced is forgotten", .caught_by = "forget/fleet", .seeds = 10, .scenario = "wrong-silence", .nodes = 1),
     HOOK("return-as-stranger", "a forgotten host returns without its record", .caught_by = "forget/undo|forget/version", .seeds = 10, .scenario = "wrong-silence", .nodes = 1),
     HOOK("rows-never-erased", "plans keep the rows of hosts that never returned", .caught_by = "forget/records", .seeds = 1, .scenario = "churn", .nodes = 1),
     HOOK("host-gives-up", "a host on which nothing serves never tries again",

@@ -35,7 +35,7 @@ WRAP(credential_host_terms, struct host_terms, struct reader reader, struct aren
 
 WRAP(host_find_need, enum host_need, struct apply *apply, const struct host *host, uint32_t *budget)
 {
-    return mutant_is("canary-forgotten") ? HOST_UNNEEDED : REAL(host_find_need)(apply, host, budget);
+    return mutant_is("victim-forgotten") ? HOST_UNNEEDED : REAL(host_find_need)(apply, host, budget);
 }
 
 WRAP(host_take_back, bool, struct apply *apply, const char *host_id, struct host *out)

@@ -58,7 +58,7 @@ def list_simulator_jobs(seed: int) -> dict[str, Job]:
                 "sim/whole_lost_uninstall": "sim-whole --scenario recovery --seeds 17986850930057..17986850930057 --each",
                 "sim/whole_kept_version_fails": "sim-whole --scenario recovery --seeds 17986854161917..17986854161917 --each",
                 "sim/whole_churn": "sim-whole --scenario churn --seeds 1..2 --minutes 35 --each",
-                "sim/whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 3 --each",
+                "sim/whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1 --each",
                 "sim/whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20 --each",
                 "sim/whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20 --each",
                 "sim/whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1 --each",

@@ -336,7 +336,9 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
     if (r->level >= 5 && a.d[0] % 16 == 14) { /* mostly removed, because a required one refuses most plans */
         const bool sets = a.d[1] % 3 == 0;
         snprintf(json, bytes, "{\"pattern\": \"w*\", \"reason\": \"r\"%s}",
-                 !sets ? "" : PICK(a.d[2], ", \"required\": true", ", \"after\": {\"site\": \"lab\"}", ", \"guard\": {\"max_parallel\": 2}"));
+                 !sets ? ""
+                       : PICK(a.d[2], ", \"required\": true", ", \"after\": {\"site\": \"lab\"}",
+                              ", \"guard\": {\"max_parallel\": 2}"));
         return sets ? "policy.set" : "policy.remove";
     }
     if (r->level >= 5 && a.d[0] % 32 == 17) { /* a host that is ahead */
@@ -350,6 +352,10 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
     if (a.d[0] % 16 == 1) {
         snprintf(json, bytes, "{\"cluster_id\": \"c%u\", \"reason\": \"r\"}", a.d[1] % 3);
         return "fleet.adopt";
+    }
+    if (r->level >= 5 && a.d[0] % 64 == 2) {
+        snprintf(json, bytes, "{\"listened_ms\": %u}", a.d[1] % 60 * 1000);
+        return "host.forget";
     }
     if (a.d[0] % 16 == 2) {
         snprintf(json, bytes, "{\"hosts\": [\"e%u\", \"e%u\"]}", a.d[1] % 12, a.d[2] % 12);

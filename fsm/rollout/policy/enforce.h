@@ -48,5 +48,8 @@ bool policy_permit_removal(struct apply *apply, const struct host *host, const c
 bool policy_permit_restart(struct apply *apply, const char *artifact, const struct plan_target *scope,
                            const char *reason);
 
+/** Why this sender's skip, or else retry, would be refused. @return a sentence in the plan's arena; NULL: it wouldn't */
+const char *policy_foresee_denial(struct reader reader, const struct plan *plan, bool skips,
+                                  const char *principal, const char *credential);
 /** The sender's account at an issuer. @return NULL: there is none, or the cluster is below level 5 */
 const char *policy_find_account(struct apply *apply, struct reader reader);

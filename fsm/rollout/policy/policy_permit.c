@@ -17,26 +17,34 @@ struct override {
 };
 
 /* Until responders are named, any token may break glass, and a limited role is all that marks a pipeline's token. */
-static bool may_override(struct apply *apply, struct reader reader)
+static bool may_override(struct reader reader, struct arena *arena, const char *principal,
+                         const char *credential)
 {
     struct rights rights;
-    if (!rights_read(reader, apply->arena, apply->principal, apply->credential, &rights))
+    if (!rights_read(reader, arena, principal, credential, &rights))
         return false;
     return roles_have(rights.roles, PERMISSION_OVERRIDE) ||
-           (break_glass_holds(reader, apply->arena, apply->principal) && !break_glass_excludes(&rights) &&
+           (break_glass_holds(reader, arena, principal) && !break_glass_excludes(&rights) &&
             (rights.assigned & ROLE_BIT(ROLE_RESPONDER) || (rights.limited == 0 && !rights.session)));
+}
+
+static const char *say_denial(const struct override *self, const char *principal, struct arena *arena)
+{
+    return arena_printf(
+        arena,
+        "%s may not override %s: under policy %s, that takes an admin, the role overrider, or "
+        "a responder's break-glass",
+        principal, self->what, self->policy);
 }
 
 static bool check_right(struct apply *apply, struct reader reader, const struct override *self)
 {
-    if (self->policy == NULL || may_override(apply, reader))
+    if (self->policy == NULL || may_override(reader, apply->arena, apply->principal, apply->credential))
         return true;
     apply_attempt(apply, AUDIT_AUTH, EVENT_AUTH_ACCESS_DENIED, "override", "permission", PERMISSION_OVERRIDE,
                   self->reason);
-    apply_refuse_with(apply, RESULT_FORBIDDEN, "policy", self->policy,
-                      "%s may not override %s: under policy %s, that takes an admin, the role overrider, or "
-                      "a responder's break-glass",
-                      apply->principal, self->what, self->policy);
+    apply_refuse_with(apply, RESULT_FORBIDDEN, "policy", self->policy, "%s",
+                      say_denial(self, apply->principal, apply->arena));
     return false;
 }
 
@@ -134,20 +142,40 @@ bool policy_permit_override(struct apply *apply, const struct plan *plan, const 
         apply, &(struct override){find_required(apply, plan), what, "rollout_plan", plan->plan_id, reason});
 }
 
+static const char *describe_skip(const struct plan *plan, struct arena *arena)
+{
+    return arena_printf(arena, "the gates of stage %s", plan->stages[plan->current].spec.stage_id);
+}
+
+/* @return NULL: moving the plan on overrides nothing */
+static const char *describe_progress(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    const char *objection = plan_phase_terminal(plan->phase) ? NULL : policy_find_objection(reader, plan);
+    return objection != NULL ? arena_printf(arena, "an objection (%s)", objection) : NULL;
+}
+
 bool policy_permit_skip(struct apply *apply, const struct plan *plan, const char *reason)
 {
-    const char *stage_id = plan->stages[plan->current].spec.stage_id;
-    return policy_permit_override(apply, plan, arena_printf(apply->arena, "the gates of stage %s", stage_id),
-                                  reason);
+    return policy_permit_override(apply, plan, describe_skip(plan, apply->arena), reason);
 }
 
 bool policy_permit_progress(struct apply *apply, const struct plan *plan, const char *reason)
 {
-    const char *objection =
-        plan_phase_terminal(plan->phase) ? NULL : policy_find_objection(apply_reader(apply), plan);
-    return objection == NULL ||
-           policy_permit_override(apply, plan, arena_printf(apply->arena, "an objection (%s)", objection),
-                                  reason);
+    const char *what = describe_progress(apply_reader(apply), plan, apply->arena);
+    return what == NULL || policy_permit_override(apply, plan, what, reason);
+}
+
+const char *policy_foresee_denial(struct reader reader, const struct plan *plan, bool skips,
+                                  const char *principal, const char *credential)
+{
+    struct arena *arena = plan->arena;
+    struct policy_rules rules;
+    policy_rules_init(&rules, reader, plan);
+    struct override self = {.policy = take_required(&rules, arena)};
+    if (self.policy == NULL || may_override(reader, arena, principal, credential))
+        return NULL;
+    self.what = skips ? describe_skip(plan, arena) : describe_progress(reader, plan, arena);
+    return self.what != NULL ? say_denial(&self, principal, arena) : NULL;
 }
 
 const char *policy_find_account(struct apply *apply, struct reader reader)

@@ -3,6 +3,7 @@
 #include "fsm/access/roles.h"
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/storage/storage.h"
@@ -133,6 +134,21 @@ struct safeguard_verdict safeguards_check(struct reader reader, struct arena *ar
     if (action.event == PLAN_EVENT_ROLLBACK || action.event == PLAN_EVENT_CANCEL)
         return check_way_back(reader, arena, &plan);
     return skips ? check_approval(reader, arena, command, &plan) : (struct safeguard_verdict){0};
+}
+
+struct safeguard_verdict safeguards_foresee(struct reader reader, struct arena *arena,
+                                            const struct command *command)
+{
+    const struct safeguard_verdict verdict = safeguards_check(reader, arena, command);
+    const struct plan_action action = find_action(command, arena);
+    const bool skips = action.event == PLAN_EVENT_SKIP_FAILED;
+    struct plan plan;
+    if (verdict.refusal != NULL || action.plan_id == NULL || !(skips || action.event == PLAN_EVENT_RETRY) ||
+        !plan_read(reader, action.plan_id, arena, &plan))
+        return verdict;
+    return (struct safeguard_verdict){
+        .code = RESULT_FORBIDDEN,
+        .refusal = policy_foresee_denial(reader, &plan, skips, command->principal, command->credential)};
 }
 
 /* --- the record --- */

@@ -24,6 +24,9 @@ bool safeguards_need_current_state(const struct command *command, struct arena *
 /** A command that its handler refuses anyway passes. The texts are in the arena. */
 struct safeguard_verdict safeguards_check(struct reader reader, struct arena *arena,
                                           const struct command *command);
+/** The same for a preview of `rollback execute`, with a policy's denial, which comes from the handler. */
+struct safeguard_verdict safeguards_foresee(struct reader reader, struct arena *arena,
+                                            const struct command *command);
 /** The overrides that the command asks for: "withdrawn,year-end". @return NULL: none */
 const char *safeguards_list_overrides(const struct command *command, struct arena *arena);
 /** Checks an entry, and has its records name its overrides. @return false after apply_refuse() */

@@ -109,7 +109,8 @@ static void add_safeguards(struct request *request, struct view *view, json_t *p
                                     .credential = request->credential};
     if (!json_is_true(json_object_get(preview, "allowed")))
         return;
-    const struct safeguard_verdict verdict = safeguards_check(view_reader(view), &request->decoded, &command);
+    const struct safeguard_verdict verdict =
+        safeguards_foresee(view_reader(view), &request->decoded, &command);
     if (verdict.refusal == NULL)
         return;
     mark_refused(preview, verdict.code, verdict.refusal);

@@ -102,6 +102,17 @@ def list_attempts(two, three, other):
     ]
 
 
+def check_previews(node, job):
+    for target, resource, strategy, is_allowed in (("rollout_stage", "p2/canary", "skip_failed", False), ("rollout_plan", "paused", "retry", False),
+                                                   ("rollout_plan", "p2", "retry", True), ("rollout_plan", "p2", "rollback", True)):
+        choice = {"target": target, "resource": resource, "strategy": strategy}
+        preview = node.ask("POST", "/v1/rollback/preview", choice, job).json()
+        assert preview["allowed"] == is_allowed and node.ask("POST", "/v1/rollback/preview", choice).json()["allowed"], preview
+        if not is_allowed:
+            refusal = node.ask("POST", "/v1/rollback/execute", {**choice, "reason": "test"}, job).json()
+            assert (preview["code"], preview["refusal"]) == (refusal["code"], refusal["detail"]), (preview, refusal)
+
+
 def test_no_route_takes_a_second_host_past_the_canary():
     with fleet_of("prod", "prod", "prod") as (cluster, hosts):
         node = cluster.nodes[0]
@@ -133,6 +144,7 @@ def test_no_route_takes_a_second_host_past_the_canary():
         assert plan["guard"]["quotas"]["early"] == 0 and plan["stages"][0]["max_parallel"] == 1 and sorted(before) == ["1", "1", "2"], plan
         usual["host_id"] = usual["node_id"] = plan["guard"]["canary"]
 
+        check_previews(node, job)
         attempts = [(name, {}, {}, 403) for name in DENIED] + [(name, {}, {}, None) for name in HARMLESS]
         attempts += list_attempts(two, three, f"web-{before.index('1')}")
         unclassified = set(routes) ^ {attempt[0] for attempt in attempts}

@@ -18,6 +18,8 @@ void policy_shape_plan(struct reader reader, struct plan *plan);
 const char *policy_find_shortfall(struct reader reader, const struct plan *plan);
 /** The same, or what the artifact's other plans say against it. */
 const char *policy_find_objection(struct reader reader, const struct plan *plan);
+/** Was the plan withdrawn during its trial, and does this host of a required policy stay on its version? */
+bool policy_is_stranded(struct reader reader, const struct plan *plan, const struct host *host);
 
 /* --- policy_permit.c --- */
 

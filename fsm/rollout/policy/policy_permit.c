@@ -232,9 +232,10 @@ static bool permit_leaving(struct apply *apply, const struct host *host, const s
     struct arena arena;
     struct plan plan;
     arena_init(&arena, PLAN_ARENA_BYTES);
-    const bool is_on_trial = apply->level >= LEVEL_5 && row->pin == NULL && row->plan_id != NULL &&
-                             plan_read_alone(apply_reader(apply), row->plan_id, &arena, &plan) &&
-                             !plan_phase_terminal(plan.phase);
+    const bool is_on_trial =
+        apply->level >= LEVEL_5 && row->pin == NULL && row->plan_id != NULL &&
+        plan_read_alone(apply_reader(apply), row->plan_id, &arena, &plan) &&
+        (!plan_phase_terminal(plan.phase) || policy_is_stranded(apply_reader(apply), &plan, host));
     const bool is_permitted =
         !is_on_trial ||
         policy_permit_override(apply, &plan, arena_printf(&arena, "the trial on %s", host->host_id), reason);

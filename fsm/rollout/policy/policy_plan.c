@@ -1,11 +1,13 @@
 /* Shapes a new plan by its policies, and finds their objections to any plan. */
 #include <string.h>
 
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
 
 static bool ignores_policies(const struct plan_guard_spec *spec)
 {
@@ -135,13 +137,10 @@ static const struct plan *read_siblings(struct reader reader, const struct plan 
     return all;
 }
 
-/* A withdrawn plan never holds its fix up. One that was rolled back with policy keep counts while hosts run it.
- * @return what it has yet to pass; NULL: nothing */
+/* @return what it has yet to pass; NULL: nothing */
 static const char *find_open_trial(const struct plan *plan, const struct policy *policy)
 {
-    if (!plan_is_guarded(plan) || plan->guard.has_completed || plan->superseded_by != NULL ||
-        plan_is_withdrawn(plan) ||
-        (plan->phase != PLAN_ACTIVE && plan_exposed(plan) + plan_sum(plan, NODE_OFFERED) == 0))
+    if (!plan_is_guarded(plan) || plan->guard.has_completed || plan->superseded_by != NULL)
         return NULL;
     if (plan->current == 0)
         return "its canary stage";
@@ -149,6 +148,67 @@ static const char *find_open_trial(const struct plan *plan, const struct policy 
         if (policy_setting_is_given(&policy->settings, POLICY_APPROVAL + i) && !plan->stages[i].approved)
             return "its approvals";
     return NULL;
+}
+
+/* One that was rolled back with policy keep counts while hosts run it. */
+static bool is_under_way(const struct plan *plan)
+{
+    return !plan_is_withdrawn(plan) &&
+           (plan->phase == PLAN_ACTIVE || plan_exposed(plan) + plan_sum(plan, NODE_OFFERED) > 0);
+}
+
+static bool has_left_hosts(const struct policy *policy, const struct plan *plan)
+{
+    return policy->required && plan_is_withdrawn(plan) && plan_revert_stay(plan) > 0 &&
+           find_open_trial(plan, policy) != NULL;
+}
+
+/* No fix can reach a silent or pinned host, so it must not hold one up. */
+static bool awaits_fix(const struct policy *policy, const struct plan *plan, const struct host *host)
+{
+    const struct host_artifact *row = host_artifact(host, plan->artifact.name);
+    const struct candidate who = candidate_host(plan, host);
+    return row != NULL && row->pin == NULL && host->silent_ms == 0 &&
+           version_same(host_version_on(row), plan->artifact.version) &&
+           candidate_has_labels(&who, policy->labels, policy->label_count);
+}
+
+bool policy_is_stranded(struct reader reader, const struct plan *plan, const struct host *host)
+{
+    struct policy_rules rules;
+    bool is_stranded = false;
+    policy_rules_init(&rules, reader, plan);
+    for (const struct policy *one = rules.first; one != NULL; one = one->next)
+        is_stranded |= has_left_hosts(one, plan) && awaits_fix(one, plan, host);
+    policy_rules_done(&rules);
+    return is_stranded;
+}
+
+/* A release that includes a stranded host takes it as its canary (guard_hosts.c). Any other would risk a second host.
+ * Of several, one is enough: no single release may be able to reach them all. */
+static const char *find_stranded_canary(struct reader reader, const struct policy *policy,
+                                        const struct plan *plan, const struct plan *siblings, size_t count)
+{
+    const char *objection = NULL;
+    bool has_canary = guard_count_reached(plan) > 0;
+    for (const struct plan *other = siblings; other < siblings + count && !has_canary; other++) {
+        struct arena arena;
+        struct host host;
+        if (!has_left_hosts(policy, other) || other->guard.canary == NULL)
+            continue;
+        arena_init(&arena, APPLY_PART_BYTES);
+        if (host_read(reader, other->guard.canary, &arena, &host) && awaits_fix(policy, other, &host)) {
+            const struct candidate who = candidate_host(plan, &host);
+            has_canary = stage_may_have(plan, 0, &who);
+            if (!has_canary && objection == NULL)
+                objection = arena_printf(plan->arena,
+                                         "policy %s allows one canary at a time: %s stays on the withdrawn "
+                                         "version %s, so the next release must include it",
+                                         policy->name, host.host_id, other->artifact.version);
+        }
+        arena_done(&arena);
+    }
+    return has_canary ? NULL : objection;
 }
 
 /* Each plan has a canary of its own, so a plan for each host would change them all at once. */
@@ -159,7 +219,7 @@ static const char *find_other_canary(const struct policy *policy, const struct p
         return NULL;
     for (const struct plan *other = siblings; other < siblings + count; other++) {
         const char *trial = find_open_trial(other, policy);
-        if (trial != NULL && policy_reaches_plan(policy, other))
+        if (trial != NULL && is_under_way(other) && policy_reaches_plan(policy, other))
             return arena_printf(
                 plan->arena,
                 "policy %s allows one canary at a time: plan %s must first pass %s, or be rolled back",
@@ -225,6 +285,8 @@ static const char *compare_with_siblings(struct reader reader, const struct poli
         objection = find_unmet_after(one, plan, siblings, count, &arena);
         if (objection == NULL)
             objection = find_other_canary(one, plan, siblings, count);
+        if (objection == NULL)
+            objection = find_stranded_canary(reader, one, plan, siblings, count);
     }
     arena_done(&arena);
     return objection;

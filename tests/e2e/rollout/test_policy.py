@@ -3,7 +3,7 @@ import contextlib
 import json
 import re
 
-from edge import Host, steady
+from edge import Archive, Host, steady
 from harness import LEAD, Cluster, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import enrol
 from rollout.test_release import describe, pack_rules, release, run, versions
@@ -162,6 +162,37 @@ def test_no_route_takes_a_second_host_past_the_canary():
         run(cluster, "kill-switch", "activate", "DISABLE_NEW")
         run_as(cluster, CI, "rollout", "undo", "rules", "--version", "2", "--pace", "immediate", "--wait")
         assert versions(hosts) == ["1", "1", "1"]
+
+
+def test_a_canary_that_cannot_go_back_stays_the_only_one():
+    with fleet_of("prod", "prod", "prod") as (cluster, hosts):
+        def pack(version, script="exec sleep 3600", **more):
+            return Archive(hosts[0].folder, {"name": "rules", "version": version, "worker": {"command": ["sh", "-c", script]}, **more})
+
+        def check_stranded(version):
+            cluster.wait_settled()
+            assert versions(hosts) == ["1", "1", version]
+            said = run_as(cluster, CI, "release", fix.path, "--labels", "id=web-0", code=1)
+            assert f"web-2 stays on the withdrawn version {version}" in said, said
+            assert "may not override the trial" in run_as(cluster, CI, "fleet", "pin", "web-2", "rules", code=4)
+
+        fix = pack("4")
+        release(cluster, pack("1"))
+        set_policy(cluster, "rules", "--required", "--prove", "1s")
+        plan = plan_of(pack("2", no_rollback=True), "2", {"labels": {"id": "web-2"}}, plan_id="p2", guard={"prove_seconds": 3600})
+        plan["artifact"]["no_rollback"] = True
+        assert cluster.nodes[0].ask("POST", "/v1/rollouts", plan).status == 201
+        wait_for("the canary", lambda: describe(cluster, "p2")["guard"]["running"] == 1)
+        run_as(cluster, CI, "rollout", "recover", "p2", "rollback")
+        check_stranded("2")
+        run_as(cluster, CI, "release", pack("3", "exit 1", no_rollback=True).path, "--all-hosts", code=9)
+        check_stranded("3")
+
+        run(cluster, "fleet", "pin", "web-2", "rules")
+        run_as(cluster, CI, "release", fix.path, "--labels", "id=web-0", "--dry-run")
+        run(cluster, "fleet", "unpin", "web-2", "rules")
+        run_as(cluster, CI, "release", fix.path, "--all-hosts")
+        assert versions(hosts) == ["4", "4", "4"] and describe(cluster, "rules-4")["guard"]["canary"] == "web-2"
 
 
 def test_the_strictest_value_counts():

@@ -5,6 +5,7 @@ import re
 
 from edge import Archive, Host, steady
 from harness import LEAD, Cluster, cli, cli_env, main, wait_for
+from issuer import Signer
 from agent.test_edge_fleet import enrol
 from rollout.test_release import describe, pack_rules, release, run, versions
 from rollout.test_release_guards import write_plan
@@ -257,6 +258,33 @@ def test_production_comes_after_staging_and_a_second_person():
         run_as(cluster, CI, "rollout", "recover", "rules-1-2", "rollback")
         cluster.wait_settled()
         assert steady(lambda: versions(hosts) == ["3", "1"], 2)
+
+
+def test_an_approval_follows_the_account():
+    with fleet_of("prod") as (cluster, hosts):
+        node, signer, url = cluster.nodes[0], Signer(), "http://127.0.0.1:1/nobody-asks"
+        issuer = {"url": url, "audience": "cli", "domain": "example.org", "keys": signer.keys, "reason": "test"}
+        assert node.ask("PUT", "/v1/issuers/org", issuer).status == 201
+        run(cluster, "access", "assign", "org:sre", "--role", "admin")
+
+        def log_in(name, account):
+            jwt = signer.sign(iss=url, aud="cli", sub=account, email=f"{name}@example.org", groups="sre")
+            return cli_env(cluster, AUTONOMY_OPERATOR="", AUTONOMY_TOKEN=node.ask("POST", "/v1/login", {"jwt": jwt}).json()["token"])
+
+        def approve(stage, name, account):
+            wait_for(stage, lambda: describe(cluster, "rules-1")["current_stage_id"] == stage)
+            return cli(log_in(name, account), "rollout", "approve", "rules-1", stage, "--reason", "test", check=False)
+
+        set_policy(cluster, "rules", "--required", *write_plan(cluster, "guard: {prove_seconds: 1, approve_after: [canary, early, quarter]}"))
+        assert cli(log_in("ann", "1"), "release", str(pack_rules(hosts[0], "1").path), check=False, timeout_s=180).returncode == 11
+        run(cluster, "access", "rebind", "ann.lee@example.org", "--account", "1")
+        assert "another person" in approve("canary", "ann.lee", "1").stderr
+        assert approve("canary", "bob", "2").returncode == 0
+        run(cluster, "access", "rebind", "robert@example.org", "--account", "2")
+        assert approve("early", "robert", "2").returncode == approve("quarter", "kim", "3").returncode == 0
+        accounts = {record["fields"]["stage_id"]: record["fields"]["account"]
+                    for record in read_trail(cluster, "rollout.gate.approved") if record["outcome"] != "denied"}
+        assert accounts["canary"] == accounts["early"] != accounts["quarter"], accounts
 
 
 def test_an_override_needs_a_right_and_raises_an_alert():

@@ -219,11 +219,18 @@ static const char *find_other_canary(const struct policy *policy, const struct p
         return NULL;
     for (const struct plan *other = siblings; other < siblings + count; other++) {
         const char *trial = find_open_trial(other, policy);
-        if (trial != NULL && is_under_way(other) && policy_reaches_plan(policy, other))
+        if (trial == NULL || !is_under_way(other) || !policy_reaches_plan(policy, other))
+            continue;
+        if (other->phase == PLAN_ROLLED_BACK)
             return arena_printf(
                 plan->arena,
-                "policy %s allows one canary at a time: plan %s must first pass %s, or be rolled back",
-                policy->name, other->plan_id, trial);
+                "policy %s allows one canary at a time, and hosts have kept the unproven version %s. "
+                "Withdraw it first: `autonomy rollout recover %s rollback`",
+                policy->name, other->artifact.version, other->plan_id);
+        return arena_printf(
+            plan->arena,
+            "policy %s allows one canary at a time: plan %s must first pass %s, or be rolled back",
+            policy->name, other->plan_id, trial);
     }
     return NULL;
 }

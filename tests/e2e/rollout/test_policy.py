@@ -184,6 +184,8 @@ def test_a_canary_that_cannot_go_back_stays_the_only_one():
         plan["artifact"]["no_rollback"] = True
         assert cluster.nodes[0].ask("POST", "/v1/rollouts", plan).status == 201
         wait_for("the canary", lambda: describe(cluster, "p2")["guard"]["running"] == 1)
+        run_as(cluster, CI, "rollout", "recover", "p2", "rollback", "--policy", "keep")
+        assert "`autonomy rollout recover p2 rollback`" in run_as(cluster, CI, "release", fix.path, "--all-hosts", code=1)
         run_as(cluster, CI, "rollout", "recover", "p2", "rollback")
         check_stranded("2")
         run_as(cluster, CI, "release", pack("3", "exit 1", no_rollback=True).path, "--all-hosts", code=9)

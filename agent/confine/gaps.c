@@ -1,6 +1,8 @@
 #include "agent/confine/gaps.h"
 
+#include <errno.h>
 #include <jansson.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -60,6 +62,15 @@ static void check_flag_file(json_t *gaps, const char *state_dir)
                 json_string("make room on the disk, then restart edged and the workers"));
 }
 
+/** The agent may lack the right to the folder itself, and still have it for what is inside. */
+static void check_writable(json_t *gaps, const char *path)
+{
+    if (access(path, W_OK) != 0 && errno != EACCES)
+        add_gap(gaps, "writable", true, json_sprintf("workers can't write to %s (%s)", path, strerror(errno)),
+                json_string("create it, or correct `writable` and the unit's ReadWritePaths=; then restart "
+                            "edged and the workers"));
+}
+
 static void check_worker(void *gaps, const struct unit_report *report)
 {
     if (confine_read_mark(report->worker.worker) == CONFINE_UNMARKED &&
@@ -81,6 +92,8 @@ json_t *gaps_list(struct agent *agent)
                 json_string("run edged as its own user"));
     secrets_each(settings, check_secret, gaps);
     check_flag_file(gaps, settings->state_dir);
+    for (size_t i = 0; i < settings->writable_count; i++)
+        check_writable(gaps, settings->writable[i]);
     (void)agent_each(agent, check_worker, gaps);
     return gaps;
 }

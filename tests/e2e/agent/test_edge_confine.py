@@ -226,6 +226,12 @@ def test_what_a_worker_may_write():
         edgectl(site, "activate", site.pack("long" * 15))  # too long for the path of its NOTIFY_SOCKET
 
 
+def test_a_missing_writable_folder_is_reported():
+    with confined() as site:
+        site.restart(writable=[str(site.folder / "uplaods")])
+        assert f"workers can't write to {site.folder}/uplaods" in edgectl(site, "doctor", code=1)
+
+
 def test_a_secret_in_etc_is_reported():
     with confined() as site:
         site.restart(token_file="/etc/autonomy-test/missing.token")

@@ -17,6 +17,7 @@
 #include "agent/worker/temporary.h"
 #include "base/check.h"
 #include "base/disk/disk.h"
+#include "base/disk/file.h"
 #include "base/logger.h"
 
 /* Not fuzzed. Input: what the agent has put into the environment, and a line of /proc */
@@ -27,6 +28,8 @@
 #define RUN_VARIABLE   "EDGED_CONFINE_RUN"
 #define SECRET_LIST    "EDGED_CONFINE_SECRET_" /* followed by 0, 1 and so on */
 #define WRITABLE_LIST  "EDGED_CONFINE_WRITABLE_"
+
+#define ENVIRONMENT_BYTES_MAX (1024u * 1024u)
 
 /* The mark is a hard limit of 0. Linux doesn't enforce this limit, children inherit it, and only root can raise it. */
 #define MARK_LIMIT RLIMIT_LOCKS
@@ -129,6 +132,33 @@ uint32_t confine_landlock_abi(void)
 bool confine_forwards_signals(void)
 {
     return confine_landlock_abi() >= LANDLOCK_ABI_SIGNALS && read_answer(PROXY_VARIABLE);
+}
+
+static void append_setting(struct bytes *settings, const char *variable)
+{
+    if (strncmp(variable, ABI_VARIABLE, strlen(ABI_VARIABLE)) == 0) /* all their names begin so */
+        bytes_append(settings, variable, strlen(variable) + 1);
+}
+
+bool confine_is_outdated(pid_t keeper)
+{
+    char path[64];
+    struct bytes text, theirs, ours;
+    bytes_init(&text, 0);
+    bytes_init(&theirs, 0);
+    bytes_init(&ours, 0);
+    snprintf(path, sizeof path, "/proc/%d/environ", (int)keeper);
+    (void)!file_read_up_to(path, ENVIRONMENT_BYTES_MAX, &text, NULL);
+    bytes_append(&text, "", 1);
+    for (size_t at = 0; at < text.length; at += strlen((const char *)text.data + at) + 1)
+        append_setting(&theirs, (const char *)text.data + at);
+    for (char **variable = environ; *variable; variable++)
+        append_setting(&ours, *variable);
+    const bool is_outdated = theirs.length > 0 && !span_equal(bytes_span(&theirs), bytes_span(&ours));
+    bytes_done(&text);
+    bytes_done(&theirs);
+    bytes_done(&ours);
+    return is_outdated;
 }
 
 /* --- the rules --- */

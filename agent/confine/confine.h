@@ -19,6 +19,8 @@ bool confine_is_on(void);
 uint32_t confine_landlock_abi(void);
 /** Whether hooks and probes get a signal proxy. */
 bool confine_forwards_signals(void);
+/** Whether that keeper confines, by other settings than this process has. */
+bool confine_is_outdated(pid_t keeper);
 
 /** Between fork and exec, before any file that a manifest names is read. Does nothing without `confine`.
  * @param folder     of the artifact

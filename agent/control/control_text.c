@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/confine/confine.h"
 #include "agent/confine/gaps.h"
 #include "agent/control/control.h"
 #include "agent/flags/flags.h"
@@ -332,6 +333,13 @@ static void check_metrics(struct doctor *self, const struct unit_report *report)
               "unmeasured: %s", sample->unmeasured);
 }
 
+static bool has_outdated_confinement(const struct doctor *self, const struct unit_report *report)
+{
+    char run[PATH_TEXT_BYTES];
+    (void)text_print(run, sizeof run, "%s/artifacts/%s/worker", self->settings->state_dir, report->name);
+    return !report->is_external && confine_is_outdated(keeper_pid(run));
+}
+
 static void check_artifact(void *context, const struct unit_report *report)
 {
     struct doctor *self = context;
@@ -346,6 +354,9 @@ static void check_artifact(void *context, const struct unit_report *report)
         if (report->unreadable)
             snprintf(fix, sizeof fix,
                      "fix the file that it names, or put its files back: edgectl doctor --repair");
+        else if (has_outdated_confinement(self, report))
+            snprintf(fix, sizeof fix, "it is still confined by earlier settings: edgectl restart %s",
+                     report->name);
         else
             snprintf(fix, sizeof fix, "edgectl revert %s, or read worker/log in its folder", report->name);
         if (report->well && report->worker.restarts > 0)

@@ -3,8 +3,9 @@ import contextlib
 import json
 import re
 
-from edge import Host, steady
+from edge import Archive, Host, steady
 from harness import LEAD, Cluster, cli, cli_env, main, wait_for
+from issuer import Signer
 from agent.test_edge_fleet import enrol
 from rollout.test_release import describe, pack_rules, release, run, versions
 from rollout.test_release_guards import write_plan
@@ -103,6 +104,17 @@ def list_attempts(two, three, other):
     ]
 
 
+def check_previews(node, job):
+    for target, resource, strategy, is_allowed in (("rollout_stage", "p2/canary", "skip_failed", False), ("rollout_plan", "paused", "retry", False),
+                                                   ("rollout_plan", "p2", "retry", True), ("rollout_plan", "p2", "rollback", True)):
+        choice = {"target": target, "resource": resource, "strategy": strategy}
+        preview = node.ask("POST", "/v1/rollback/preview", choice, job).json()
+        assert preview["allowed"] == is_allowed and node.ask("POST", "/v1/rollback/preview", choice).json()["allowed"], preview
+        if not is_allowed:
+            refusal = node.ask("POST", "/v1/rollback/execute", {**choice, "reason": "test"}, job).json()
+            assert (preview["code"], preview["refusal"]) == (refusal["code"], refusal["detail"]), (preview, refusal)
+
+
 def test_no_route_takes_a_second_host_past_the_canary():
     with fleet_of("prod", "prod", "prod") as (cluster, hosts):
         node = cluster.nodes[0]
@@ -134,6 +146,7 @@ def test_no_route_takes_a_second_host_past_the_canary():
         assert plan["guard"]["quotas"]["early"] == 0 and plan["stages"][0]["max_parallel"] == 1 and sorted(before) == ["1", "1", "2"], plan
         usual["host_id"] = usual["node_id"] = plan["guard"]["canary"]
 
+        check_previews(node, job)
         attempts = [(name, {}, {}, 403) for name in DENIED] + [(name, {}, {}, None) for name in HARMLESS]
         attempts += list_attempts(two, three, f"web-{before.index('1')}")
         unclassified = set(routes) ^ {attempt[0] for attempt in attempts}
@@ -151,6 +164,39 @@ def test_no_route_takes_a_second_host_past_the_canary():
         run(cluster, "kill-switch", "activate", "DISABLE_NEW")
         run_as(cluster, CI, "rollout", "undo", "rules", "--version", "2", "--pace", "immediate", "--wait")
         assert versions(hosts) == ["1", "1", "1"]
+
+
+def test_a_canary_that_cannot_go_back_stays_the_only_one():
+    with fleet_of("prod", "prod", "prod") as (cluster, hosts):
+        def pack(version, script="exec sleep 3600", **more):
+            return Archive(hosts[0].folder, {"name": "rules", "version": version, "worker": {"command": ["sh", "-c", script]}, **more})
+
+        def check_stranded(version):
+            cluster.wait_settled()
+            assert versions(hosts) == ["1", "1", version]
+            said = run_as(cluster, CI, "release", fix.path, "--labels", "id=web-0", code=1)
+            assert f"web-2 stays on the withdrawn version {version}" in said, said
+            assert "may not override the trial" in run_as(cluster, CI, "fleet", "pin", "web-2", "rules", code=4)
+
+        fix = pack("4")
+        release(cluster, pack("1"))
+        set_policy(cluster, "rules", "--required", "--prove", "1s")
+        plan = plan_of(pack("2", no_rollback=True), "2", {"labels": {"id": "web-2"}}, plan_id="p2", guard={"prove_seconds": 3600})
+        plan["artifact"]["no_rollback"] = True
+        assert cluster.nodes[0].ask("POST", "/v1/rollouts", plan).status == 201
+        wait_for("the canary", lambda: describe(cluster, "p2")["guard"]["running"] == 1)
+        run_as(cluster, CI, "rollout", "recover", "p2", "rollback", "--policy", "keep")
+        assert "`autonomy rollout recover p2 rollback`" in run_as(cluster, CI, "release", fix.path, "--all-hosts", code=1)
+        run_as(cluster, CI, "rollout", "recover", "p2", "rollback")
+        check_stranded("2")
+        run_as(cluster, CI, "release", pack("3", "exit 1", no_rollback=True).path, "--all-hosts", code=9)
+        check_stranded("3")
+
+        run(cluster, "fleet", "pin", "web-2", "rules")
+        run_as(cluster, CI, "release", fix.path, "--labels", "id=web-0", "--dry-run")
+        run(cluster, "fleet", "unpin", "web-2", "rules")
+        run_as(cluster, CI, "release", fix.path, "--all-hosts")
+        assert versions(hosts) == ["4", "4", "4"] and describe(cluster, "rules-4")["guard"]["canary"] == "web-2"
 
 
 def test_the_strictest_value_counts():
@@ -215,6 +261,33 @@ def test_production_comes_after_staging_and_a_second_person():
         run_as(cluster, CI, "rollout", "recover", "rules-1-2", "rollback")
         cluster.wait_settled()
         assert steady(lambda: versions(hosts) == ["3", "1"], 2)
+
+
+def test_an_approval_follows_the_account():
+    with fleet_of("prod") as (cluster, hosts):
+        node, signer, url = cluster.nodes[0], Signer(), "http://127.0.0.1:1/nobody-asks"
+        issuer = {"url": url, "audience": "cli", "domain": "example.org", "keys": signer.keys, "reason": "test"}
+        assert node.ask("PUT", "/v1/issuers/org", issuer).status == 201
+        run(cluster, "access", "assign", "org:sre", "--role", "admin")
+
+        def log_in(name, account):
+            jwt = signer.sign(iss=url, aud="cli", sub=account, email=f"{name}@example.org", groups="sre")
+            return cli_env(cluster, AUTONOMY_OPERATOR="", AUTONOMY_TOKEN=node.ask("POST", "/v1/login", {"jwt": jwt}).json()["token"])
+
+        def approve(stage, name, account):
+            wait_for(stage, lambda: describe(cluster, "rules-1")["current_stage_id"] == stage)
+            return cli(log_in(name, account), "rollout", "approve", "rules-1", stage, "--reason", "test", check=False)
+
+        set_policy(cluster, "rules", "--required", *write_plan(cluster, "guard: {prove_seconds: 1, approve_after: [canary, early, quarter]}"))
+        assert cli(log_in("ann", "1"), "release", str(pack_rules(hosts[0], "1").path), check=False, timeout_s=180).returncode == 11
+        run(cluster, "access", "rebind", "ann.lee@example.org", "--account", "1")
+        assert "another person" in approve("canary", "ann.lee", "1").stderr
+        assert approve("canary", "bob", "2").returncode == 0
+        run(cluster, "access", "rebind", "robert@example.org", "--account", "2")
+        assert approve("early", "robert", "2").returncode == approve("quarter", "kim", "3").returncode == 0
+        accounts = {record["fields"]["stage_id"]: record["fields"]["account"]
+                    for record in read_trail(cluster, "rollout.gate.approved") if record["outcome"] != "denied"}
+        assert accounts["canary"] == accounts["early"] != accounts["quarter"], accounts
 
 
 def test_an_override_needs_a_right_and_raises_an_alert():

@@ -1,10 +1,11 @@
-# cmake -DOUTPUT=files.c -DFOLDER=node/console -P embed.cmake: the console's files as the table that node/api/console.h declares.
-file(GLOB names RELATIVE ${FOLDER} ${FOLDER}/*.html ${FOLDER}/*.css ${FOLDER}/*.js ${FOLDER}/*.svg)
+# cmake -DOUTPUT=files.c -DFOLDER=node/console -DRUNBOOK=FILE -P embed.cmake: the console's files as the table that node/api/console.h declares.
+file(GLOB paths ${FOLDER}/*.html ${FOLDER}/*.css ${FOLDER}/*.js ${FOLDER}/*.svg)
 set(text "#include \"node/api/console.h\"\n\nconst struct console_file console_files[] = {\n")
-foreach(name IN LISTS names)
-  file(READ ${FOLDER}/${name} digits HEX)
-  file(SIZE ${FOLDER}/${name} bytes)
-  file(SHA256 ${FOLDER}/${name} digest)
+foreach(path IN LISTS paths RUNBOOK)
+  get_filename_component(name ${path} NAME)
+  file(READ ${path} digits HEX)
+  file(SIZE ${path} bytes)
+  file(SHA256 ${path} digest)
   string(SUBSTRING ${digest} 0 20 tag)
   string(REGEX REPLACE "(..)" "0x\\1," numbers ${digits})
   string(APPEND text "    {\"${name}\", \"\\\"${tag}\\\"\", (const uint8_t[]){${numbers}}, ${bytes}},\n")

@@ -486,6 +486,7 @@ static void operations_start(struct node *self)
         [SERVICE_REACH] = {hosts_reach_run, .here = true, .room = self->hosts},
         [SERVICE_TEST_REACH] = {hosts_test_reach_run, .here = true, .room = self->hosts},
         [SERVICE_DRILL] = {drill_start_run, "POST", "/v1/ha/drills", .room = self->drills},
+        [SERVICE_DRILL_LIVE] = {drill_live_run, .here = true, .room = self->drills},
         [SERVICE_ROLL_CALL] = {drill_roll_call_run, .here = true, .room = self->drills},
         [SERVICE_HEARD] = {silence_heard_run, .here = true, .room = self->silence},
         [SERVICE_SCRUB_REPORT] = {scrub_report_run, .here = true, .room = self->scrub},

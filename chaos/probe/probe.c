@@ -216,12 +216,14 @@ static struct measured_node measure_node(struct probe *self, uint32_t node, stru
     return out;
 }
 
-struct measurement probe_measure(struct probe *self, uint64_t now_ms, struct arena *arena)
+struct measurement probe_peek(struct probe *self, uint64_t now_ms, struct arena *arena)
 {
     pass_time(self, now_ms);
     struct measurement out = {
         .duration_ms = now_ms - self->began_ms,
         .step_ms = self->step_ms,
+        .changes = self->ledger.changes,
+        .lost = self->ledger.lost,
         .gap_ms = self->gap_ms,
         .hosts = self->test.hosts,
         .programs = self->test.programs,
@@ -232,9 +234,15 @@ struct measurement probe_measure(struct probe *self, uint64_t now_ms, struct are
         .missed = self->test.missed[0] != '\0' ? arena_printf(arena, "%s", self->test.missed) : NULL,
         .nodes = arena_new(arena, NODES_MAX * sizeof *out.nodes),
         .node_count = self->options.node_count};
-    ledger_report(&self->ledger, arena, &out);
     for (uint32_t node = 0; node < out.node_count; node++)
         out.nodes[node] = measure_node(self, node, arena);
+    return out;
+}
+
+struct measurement probe_measure(struct probe *self, uint64_t now_ms, struct arena *arena)
+{
+    struct measurement out = probe_peek(self, now_ms, arena);
+    ledger_report(&self->ledger, arena, &out);
     return out;
 }
 

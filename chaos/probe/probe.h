@@ -64,5 +64,7 @@ void probe_hurry_switch(struct probe *self);
 bool probe_is_testing_switch(const struct probe *self);
 /** When this node last acknowledged a write; 0: it never has. */
 uint64_t probe_written_ms(const struct probe *self, uint32_t node);
+/** Only the waits and the numbers of changes. It doesn't run the checker, so it can't affect the result. */
+struct measurement probe_peek(struct probe *self, uint64_t now_ms, struct arena *arena);
 /** The results so far, in the arena. A wait that hasn't ended counts with its length so far. */
 struct measurement probe_measure(struct probe *self, uint64_t now_ms, struct arena *arena);

@@ -6,6 +6,7 @@
 #include "fsm/attention/charts.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/health/monitor_signal.h"
 #include "fsm/rollout/storage/series.h"
 #include "fsm/rollout/view/plan_view.h"
 
@@ -73,6 +74,37 @@ static json_t *gates_json(const struct plan *plan, uint64_t now_ms)
     return gates;
 }
 
+static const char *const cross_check_names[] = {"not_begun", "back",      "forward",
+                                                "confirmed", "abandoned", "cured"};
+_Static_assert(SIGNAL_REFUSED_RATE + SIGN_KINDS == SIGNAL_MEMORY,
+               "each sign has a signal, in the same order");
+
+static json_t *sign_json(const struct signs *signs, size_t kind)
+{
+    const struct sign *sign = &signs->all[kind];
+    const bool has_returned =
+        signs->cross_check == CROSS_CONFIRMED || (signs->cross_check == CROSS_FORWARD && signs->steps > 0);
+    return json_pack(
+        "{s:s, s:I, s:o?, s:o?}", "name", signal_kind_names[SIGNAL_REFUSED_RATE + kind], "first",
+        (json_int_t)sign->first, "back",
+        sign->back_steps > 0
+            ? json_integer((json_int_t)((sign->back_sum + sign->back_steps / 2) / sign->back_steps))
+            : NULL,
+        "again", has_returned && sign->is_measured ? json_integer((json_int_t)sign->value) : NULL);
+}
+
+static json_t *cross_check_json(const struct signs *signs, struct arena *arena)
+{
+    if (signs->cross_check == CROSS_NOT_BEGUN || signs->host == NULL)
+        return json_null();
+    json_t *list = json_array();
+    for (size_t kind = 0; kind < SIGN_KINDS; kind++)
+        if (signs->all[kind].has_caused_check)
+            json_array_append_new(list, sign_json(signs, kind));
+    return json_pack("{s:s, s:s, s:s?, s:o}", "host_id", signs->host, "state",
+                     cross_check_names[signs->cross_check], "text", signs_say(signs, arena), "signs", list);
+}
+
 static json_t *progress_json(struct view *view, const struct plan *plan, struct attention_time *time,
                              struct arena *arena)
 {
@@ -86,9 +118,10 @@ static json_t *progress_json(struct view *view, const struct plan *plan, struct 
     }
     for (size_t i = 0; i < series.worst_count; i++)
         json_array_append_new(worst, json_string(series.worst[i]));
-    return json_pack("{s:o, s:o, s:o, s:o, s:o}", "summary", release_summary_json(view, plan, time, arena),
-                     "gates", gates_json(plan, time->now_ms), "groups", groups_json(view, plan), "points",
-                     points, "worst", worst);
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "summary",
+                     release_summary_json(view, plan, time, arena), "gates", gates_json(plan, time->now_ms),
+                     "groups", groups_json(view, plan), "points", points, "worst", worst, "cross_check",
+                     cross_check_json(&plan->guard.score.detail.signs, arena));
 }
 
 enum error_code view_progress(struct view *view, const char *plan_id, struct attention_time *time,
@@ -111,6 +144,21 @@ static const struct field gate_fields[] = {
 };
 static const struct schema gate_shape = SHAPE("gate progress", gate_fields);
 
+static const struct field sign_fields[] = {
+    SHAPE_WORD("name", signal_kind_names),
+    SHAPE_COUNT("first", .help = "with the change"),
+    SHAPE_COUNT("back", .help = "without it again", OR_NULL),
+    SHAPE_COUNT("again", .help = "with it again", OR_NULL),
+};
+static const struct schema sign_shape = SHAPE("cross-checked sign", sign_fields);
+static const struct field cross_check_fields[] = {
+    SHAPE_TEXT("host_id"),
+    SHAPE_WORD("state", cross_check_names),
+    SHAPE_TEXT("text", .help = "what holds the stage or has rolled it back", OR_NULL),
+    SHAPE_LIST("signs", sign_shape, .help = "that have caused it"),
+};
+static const struct schema cross_check_shape = SHAPE("cross-check", cross_check_fields);
+
 static const struct field progress_fields[] = {
     SHAPE_STRUCT("summary", release_summary_shape),
     SHAPE_LIST("gates", gate_shape, .help = "of the open stage"),
@@ -118,5 +166,6 @@ static const struct field progress_fields[] = {
                .help = "its hosts by stage; those that are `trying` run its version"),
     SHAPE_LIST("points", series_point_schema, .help = "its monitor's checks, the oldest first; at most 240"),
     SHAPE_TEXTS("worst", .help = "up to five hosts of the last check, each with its problem"),
+    SHAPE_STRUCT("cross_check", cross_check_shape, OR_NULL),
 };
 const struct schema progress_shape = SHAPE("release progress", progress_fields);

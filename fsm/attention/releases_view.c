@@ -6,6 +6,7 @@
 #include "base/schema/shape.h"
 #include "fsm/attention/charts.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/flags/staging.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -103,6 +104,16 @@ static uint64_t find_time_left_ms(const struct forecast *forecast, size_t place,
                   larger(monitor_awaited(plan) ? plan->monitor.until_ms : 0, now_ms) - now_ms);
 }
 
+/* A stage without hosts still matters if it has an approval, or the plan stands at it. */
+static bool is_omitted(const struct forecast *forecast, size_t place)
+{
+    const struct plan *plan = forecast->plan;
+    return plan_is_guarded(plan) && place > 0 && (place != plan->current || plan->ended_ms != 0) &&
+           (plan->guard.spec.skip_promote ||
+            (forecast->hosts[place] == forecast->hosts[place - 1] && forecast->hosts[place] > 0 &&
+             stage_gate(&plan->stages[place], GATE_MANUAL) == NULL));
+}
+
 static json_t *steps_json(struct reader reader, const struct forecast *forecast, uint64_t now_ms,
                           struct arena *arena)
 {
@@ -114,13 +125,14 @@ static json_t *steps_json(struct reader reader, const struct forecast *forecast,
                                   : plan->monitor.settings.watch_ms;
     for (size_t i = 0; i < plan->stage_count; i++) {
         const struct plan_stage *stage = &plan->stages[i];
-        json_array_append_new(
-            steps,
-            json_pack("{s:s, s:I, s:o, s:I, s:b}", "stage_id", stage->spec.stage_id, "hosts",
-                      (json_int_t)forecast->hosts[i], "opened_at", json_of_time(stage->opened_ms), "left_ms",
-                      (json_int_t)find_time_left_ms(forecast, i, watch_ms, now_ms), "needs_approval",
-                      stage->phase <= STAGE_OPEN && stage_gate(stage, GATE_MANUAL) != NULL &&
-                          !stage->approved));
+        json_array_append_new(steps, json_pack("{s:s, s:I, s:o, s:I, s:b, s:b}", "stage_id",
+                                               stage->spec.stage_id, "hosts", (json_int_t)forecast->hosts[i],
+                                               "opened_at", json_of_time(stage->opened_ms), "left_ms",
+                                               (json_int_t)find_time_left_ms(forecast, i, watch_ms, now_ms),
+                                               "needs_approval",
+                                               stage->phase <= STAGE_OPEN &&
+                                                   stage_gate(stage, GATE_MANUAL) != NULL && !stage->approved,
+                                               "is_omitted", is_omitted(forecast, i)));
     }
     return steps;
 }
@@ -130,6 +142,19 @@ static uint64_t count_reached_hosts(const struct plan *plan)
 {
     const uint64_t spared = plan->phase == PLAN_ROLLED_BACK ? plan_sum(plan, NODE_SUPERSEDED) : 0;
     return plan->node_count - plan_sum(plan, NODE_PENDING) - spared;
+}
+
+static json_t *staged_json(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    const struct staged_flags staged = staging_read_flags(reader, plan->plan_id, arena);
+    json_t *values = json_object();
+    for (size_t i = 0; i < staged.count; i++) {
+        const struct flag *flag = &staged.flags[i];
+        json_t *value;
+        if (value_to_json(flag->value.bytes > 0 ? flag->value : flag->fallback, &value, NULL) == ERROR_OK)
+            json_object_set_new(values, flag->key, value);
+    }
+    return values;
 }
 
 json_t *release_summary_json(struct view *view, const struct plan *plan, struct attention_time *time,
@@ -151,6 +176,8 @@ json_t *release_summary_json(struct view *view, const struct plan *plan, struct 
                              (json_int_t)reached, "running", (json_int_t)plan_exposed(plan), "errors",
                              (json_int_t)sum.errors, "requests", (json_int_t)sum.requests, "steps",
                              steps_json(view_reader(view), &forecast, time->now_ms, arena));
+    if (plan_stages_flags(plan) && plan->ended_ms == 0)
+        json_object_set_new(json, "staged", staged_json(view_reader(view), plan, arena));
     json_object_update_new(json, release_verdict_json(view, plan, &finding, arena));
     return view_shown(view, json, "plan", plan->plan_id);
 }
@@ -263,6 +290,7 @@ static const struct field step_fields[] = {
     SHAPE_TIME("opened_at", OR_NULL),
     SHAPE_COUNT("left_ms", .help = "that its soak, its hosts' proof and its monitor still need at least"),
     SHAPE_YES_NO("needs_approval"),
+    SHAPE_YES_NO("is_omitted", .help = "it adds no host, and holds nothing up"),
 };
 static const struct schema step_shape = SHAPE("release step", step_fields);
 
@@ -289,6 +317,8 @@ static const struct field summary_fields[] = {
     SHAPE_TIME("since", OR_NULL),
     SHAPE_YES_NO("undo"),
     SHAPE_TEXTS("actions"),
+    SHAPE_ANY("staged", .help = "of a running flag change: each flag's new value, or else its default",
+              OR_LEFT_OUT),
     SHAPE_ANY("go_back",
               .help = "with a reason, the body for POST /v1/rollouts that releases this version again",
               OR_LEFT_OUT),

@@ -4,6 +4,7 @@
 
 #include "fsm/preview/preview_internal.h"
 #include "fsm/rollout/commands/plan_share.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/storage/storage.h"
@@ -205,12 +206,44 @@ static const char *stage_name(const struct plan *plan, size_t stage)
     return plan->stages[stage].spec.stage_id;
 }
 
+/* A guarded plan's hosts all wait in its last stage, and those that answer first fill a quota. So they have no names yet. */
+static void say_quota(struct telling *self, const struct plan *plan, size_t stage, const char *lead)
+{
+    const size_t last = plan->stage_count - 1;
+    struct preview_hosts scope = {.total = guard_count_live(plan)};
+    if (guard_count_scope(plan) == 0)
+        (void)foresee_hosts(self, plan, last, last, &scope);
+    uint64_t reached = 0, quota;
+    for (size_t i = 0; i < stage; i++)
+        reached += hosts_of(&plan->stages[i].counts);
+    if (stage > plan->current && reached < guard_quota(&plan->guard.spec, scope.total, plan->current))
+        reached =
+            guard_quota(&plan->guard.spec, scope.total, plan->current); /* the open stage is filled first */
+    while ((quota = guard_quota(&plan->guard.spec, scope.total, stage)) <= reached && stage < last &&
+           stage_gate(&plan->stages[stage], GATE_MANUAL) == NULL)
+        stage++;
+    self->out->hosts.counted = true;
+    if (plan->guard.spec.skip_promote && stage > 0) {
+        preview_say(self, "The rehearsal then ends, and its canary goes back.");
+    } else if (quota <= reached || scope.total == 0) {
+        preview_say(self, "%s %s opens, which adds no host.", lead, stage_name(plan, stage));
+    } else {
+        self->out->hosts.total = quota - reached;
+        preview_say(self, "%s %s opens, and %s will be offered %s.", lead, stage_name(plan, stage),
+                    preview_host_count(self->arena, quota - reached), plan->artifact.version);
+    }
+}
+
 /* @param lead  ends where the stage's name is to follow: "Stage" */
 static void say_opening(struct telling *self, const struct plan *plan, size_t first, size_t last,
                         const char *lead)
 {
     struct preview_hosts *hosts = &self->out->hosts;
     *hosts = (struct preview_hosts){0};
+    if (plan_is_guarded(plan)) {
+        say_quota(self, plan, first, lead);
+        return;
+    }
     const bool whole = foresee_hosts(self, plan, first, last, hosts);
     const char *stages = first == last
                              ? arena_printf(self->arena, "%s %s opens", lead, stage_name(plan, first))

@@ -158,6 +158,9 @@ void preview_tell_rollback(struct telling *self, const struct plan *before, cons
         .leaving = hosts};
     if (plan_stages_flags(after)) {
         preview_say(self, "With the rollback, %s.", plan_flags_say_rollback(after));
+        hosts->total = before->ended_ms == 0 ? plan_exposed(before) : 0;
+        if (hosts->total > 0)
+            preview_say(self, "The change has reached %s.", preview_host_count(self->arena, hosts->total));
         return;
     }
     if (after->level >= LEVEL_3)

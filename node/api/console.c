@@ -19,11 +19,9 @@
 static const struct {
     const char *suffix, *content_type;
 } kinds[] = {
-    {".html", "text/html; charset=utf-8"},
-    {".js", "text/javascript; charset=utf-8"},
-    {".css", "text/css; charset=utf-8"},
-    {".svg", "image/svg+xml"},
-    {NULL, NULL},
+    {".html", "text/html; charset=utf-8"}, {".js", "text/javascript; charset=utf-8"},
+    {".css", "text/css; charset=utf-8"},   {".svg", "image/svg+xml"},
+    {".md", "text/plain; charset=utf-8"},  {NULL, NULL},
 };
 
 /** The media types of its files; NULL past the last. */

@@ -1,8 +1,9 @@
-// One artifact: what runs where, its releases and their outcomes, and the ways back.
+// One artifact: its present health, what runs where, its releases and their outcomes, and the ways back.
 import { now, query, read } from "./api.js";
 import { box, chart, meter, scale, staircase } from "./chart.js";
-import { body, button, card, link, linkTo, markOf, soft, table, time, verdict } from "./parts.js";
-import { rollBack } from "./release.js";
+import { body, button, card, link, linkTo, mark, markOf, table, time, verdict } from "./parts.js";
+import { rollBack } from "./remedies.js";
+import { evidence, failingHosts, isSick, readService, remedy, serviceCause, serviceMark, serviceSentence } from "./service.js";
 import { sheet } from "./sheet.js";
 import { openedSteps, sentence } from "./stairs.js";
 import { siteName, size } from "./tiles.js";
@@ -14,7 +15,7 @@ const FILLS = ["f-new", "f-older", "f-grey", "f-runs"];
 
 const took = plan => (plan.ended_at ? ms(plan.ended_at) : now()) - ms(plan.start_at);
 const canRollBack = plan => plan.running > 0 && plan.actions.includes("rollback") && (plan.phase !== "rolled_back" || plan.condition === "kept");
-const rollBackButton = plan => button(`Roll back ${plan.version}…`, () => rollBack(plan.plan_id, plan.rank && sentence(plan)), "safer");
+const rollBackButton = (plan, kind) => button(`Roll back ${plan.version}…`, () => rollBack(plan.plan_id, plan.rank && sentence(plan)), kind);
 
 function goBack({ subject, go_back: plan }) {
   sheet({ path: "/v1/rollouts", draft: subject, body: plan, exposes: true, done: answer => linkTo(`rollout/${answer.plan_id}`),
@@ -22,10 +23,11 @@ function goBack({ subject, go_back: plan }) {
       text: `This is a new rollout, which starts with one host. Each stage must stay healthy for ${duration(plan.guard.prove_seconds * 1000)}.` } });
 }
 
-function planRow(plan, most) {
+function planRow(plan, most, failing) {
   const isBack = plan.phase === "rolled_back";
   return h("tr", { "data-id": plan.plan_id },
-    h("th", { scope: "row" }, h("div", { class: "say" }, markOf(plan), h("div", null, link(`rollout/${plan.plan_id}`, plan.version), h("small", null, time(plan.start_at))))),
+    h("th", { scope: "row" }, h("div", { class: "say" }, plan.running > 0 && failing.some(host => host.version === plan.version) ? mark("harm") : markOf(plan),
+      h("div", null, link(`rollout/${plan.plan_id}`, plan.version), h("small", null, time(plan.start_at))))),
     h("td", null, h("span", { class: plan.rank }, plan.condition === "completed" && plan.running === 0 ? "Completed; no host runs it now" : capital(plan.text)),
       h("small", null, plan.reason && `${plan.reason} · `, who(plan.created_by))),
     h("td", { class: "reach" }, count(plan.reached, "host"), meter([[plan.reached, isBack ? "f-harm" : plan.ended_at ? "f-grey" : "f-new"]], most)),
@@ -57,22 +59,23 @@ function figures(plans) {
 }
 
 export async function artifact({ all }, name) {
-  const [{ items, total }, { groups }] = await Promise.all([read("/v1/releases", { artifact: name, limit: all ? 128 : SHOWN }), read("/v1/fleet", { artifact: name, limit: 1 })]);
+  const [{ items, total }, { groups }, service] = await Promise.all([read("/v1/releases", { artifact: name, limit: all ? 128 : SHOWN }), read("/v1/fleet", { artifact: name, limit: 1 }),
+    readService(name)]);
   if (total + groups.length === 0) throw Object.assign(new Error(`No rollout of ${name} has started, and no host runs it.`), { status: 404 });
   const hostsOn = version => sum(groups.map(group => group.versions[version] ?? 0)), silent = sum(groups.map(group => group.counts.silent ?? 0));
   const versions = [...new Set([...items.map(plan => plan.version), ...groups.flatMap(group => Object.keys(group.versions))])].filter(hostsOn);
   const urgent = items.find(plan => plan.rank === "harm") ?? items.find(plan => plan.rank), current = items.find(canRollBack), most = Math.max(...items.map(plan => plan.hosts));
-  const calm = versions.length === 0 ? `No host reports that it runs ${name}` : `${name} runs ${versions.length > 1 ? count(versions.length, "version") : `version ${versions[0]}`}`;
+  const state = serviceMark(service), spread = [versions.map(version => `${version} is on ${count(hostsOn(version), "host")}. `), silent > 0 && `The version is not known on ${count(silent, "silent host")}.`];
   return [
-    verdict({ text: urgent ? sentence(urgent) : calm, mark: urgent?.rank ?? (silent > 0 && "unknown"), crumbs: [h("a", { href: "#/releases" }, "Releases"), ` / ${name}`],
-      detail: [versions.map(version => `${version} is on ${count(hostsOn(version), "host")}. `), silent > 0 && `The version is not known on ${count(silent, "silent host")}.`],
-      buttons: current && rollBackButton(current) }),
+    h("div", { class: state === "harm" ? "card lead alarm" : "card lead", "data-id": "lead" },
+      verdict({ text: serviceSentence(service), mark: state, crumbs: [h("a", { href: "#/releases" }, "Releases"), ` / ${name}`],
+        detail: [serviceCause(service), urgent && [" ", link(`rollout/${urgent.plan_id}`, sentence(urgent)), "."]],
+        buttons: isSick(service) && remedy(service) || current && rollBackButton(current, !isSick(service) && "safer") }), evidence(service)),
     h("div", { class: "split" },
-      card("How far each release got", { about: "The time between releases is left out." },
-        body(total > 0 ? h("ol", { class: "lanes" }, items.slice(0, DRAWN).reverse().map(plan => lane(plan, most))) : soft("It came without a release."))),
-      card("What runs where", {}, body(groups.length > 0 ? h("ul", { class: "groups" }, groups.map(group => siteRow(group, groups, versions, name))) : soft("No host with an agent runs it.")))),
+      total > 0 && card("How far each release got", { about: "The time between releases is left out." }, body(h("ol", { class: "lanes" }, items.slice(0, DRAWN).reverse().map(plan => lane(plan, most))))),
+      groups.length > 0 && card("What runs where", { about: spread }, body(h("ul", { class: "groups" }, groups.map(group => siteRow(group, groups, versions, name)))))),
     total > 0 && [figures(items), card("Its releases", { about: "newest first" },
-      table("stacks", [["Version"], ["Outcome"], ["Reached"], ["Errors", "r"], ["Took", "r"], ["Going back", "r"]], items.map(plan => planRow(plan, most))),
+      table("stacks", [["Version"], ["Outcome"], ["Reached"], ["Errors", "r"], ["Took", "r"], ["Going back", "r"]], items.map(plan => planRow(plan, most, failingHosts(service)))),
       total > items.length && h("p", { class: "foot" }, h("a", { href: `${linkTo(`artifact/${name}`)}?all=1` }, count(total - items.length, "older release"))))],
   ];
 }

@@ -1,8 +1,10 @@
-// Cluster: its nodes by zone, what it survives, who led when, and its backups.
+// Cluster: its nodes and their links, what it survives, who led when, and its backups.
 import { ask, now, optional, read } from "./api.js";
-import { across, box, chart, label, scale, timeAxis, upright } from "./chart.js";
+import { across, box, chart, curve, label, scale, timeAxis, upright } from "./chart.js";
 import { drillButton, drillCard, readDrills } from "./drills.js";
 import { attentionRow, body, card, command, facts, row, rows, section, soft, time, unread, verdict } from "./parts.js";
+import { quorumCards } from "./quorum.js";
+import { readServices, sickCard } from "./service.js";
 import { sentence } from "./stairs.js";
 import { h } from "./view.js";
 import { clock, count, hour, ms, number, when } from "./words.js";
@@ -27,18 +29,34 @@ const role = member => !member.reachable ? "doesn't answer" : member.stale ? "is
 const byName = members => members.toSorted((a, b) => a.name.localeCompare(b.name));
 const chip = member => h("li", { class: nodeClass(member) }, member.name, h("span", { class: "unseen" }, ` ${role(member)}`));
 
-function zones({ members }, kind, draw) {
+function zones({ members }) {
   const all = [...new Set(members.map(member => member.place))].sort();
-  return h("div", { class: `zones ${kind}` }, all.map(zone =>
-    h("div", { class: "zone" }, h("small", null, zone), h("ul", null, byName(members).filter(member => member.place === zone).map(draw)))));
+  return h("div", { class: "zones mini" }, all.map(zone =>
+    h("div", { class: "zone" }, h("small", null, zone), h("ul", null, byName(members).filter(member => member.place === zone).map(chip)))));
 }
 
 function nodeBox(member, ha) {
   const behind = member.applied_index === null ? 0 : ha.commit_index - member.applied_index;
-  return h("li", { class: nodeClass(member), "data-id": member.name }, h("p", null, h("b", null, member.name), " ", h("span", null, role(member))),
+  return h("div", { class: nodeClass(member) }, h("p", null, h("b", null, member.name), " ", h("span", null, role(member))),
     member.reachable && facts([["Round trip", member.name === ha.node_id ? "this node" : millis(member.round_trip_ms)],
       ["Lag", millis(member.lag_ms) + (behind > 0 ? `, ${count(behind, "entry", "entries")}` : "")], ["Disk sync", millis(member.sync_ms)], ["Version", member.version]], "right"),
     h("small", null, member.url));
+}
+
+/** Curves from the middle of one edge to each of the nodes at the other. @param from  0 is the left edge, 100 the right one */
+function links(members, from) {
+  const bend = Array.from({ length: 21 }, (_, i) => [Math.abs(from - 5 * i), (1 - Math.cos(Math.PI * i / 20)) / 2]), rise = i => (i + .5) * 100 / members.length - 50;
+  return h("div", { class: "links" }, chart("", null, members.map((member, i) => curve(bend.map(([x, part]) => [x, 50 + rise(i) * part]), isAway(member) ? "l-away" : "l-new")),
+    members.map((member, i) => label(50, 50 + rise(i) / 2, member.reachable ? millis(member.round_trip_ms) : "silent", `mid halo ${isAway(member) ? "waits" : "ink"}`, 0, -6))));
+}
+
+/** The node that answers is in the middle, because it knows only its own links. */
+function nodeMap(ha) {
+  const own = ha.members.filter(member => member.name === ha.node_id);
+  const right = byName(ha.members).filter(member => !own.includes(member)).sort((a, b) => a.place.localeCompare(b.place)), left = right.splice(0, right.length >> 1);
+  const side = (members, kind) => h("ul", { class: kind }, members.map(member =>
+    h("li", { class: isAway(member) ? "zone away" : "zone", "data-id": member.name }, h("small", null, member.place), nodeBox(member, ha))));
+  return h("div", { class: "zones map" }, left.length > 0 && [side(left, "peers"), links(left, 100)], side(own, "own"), right.length > 0 && [links(right, 0), side(right, "peers")]);
 }
 
 function survives({ voters, zones: spare, critical_zones: critical }) {
@@ -57,7 +75,7 @@ function marginCard({ members, can_lose: margin, node_id: here }) {
 }
 
 function leaderCard({ error, items }, ha) {
-  if (error || items.length === 0) return section("Who led", error ? unread(error) : soft("No leader is on record."));
+  if (error || items.length === 0) return error && section("Who led", unread(error));
   const nodes = [...new Set([...ha.members, ...items].map(one => one.name))].sort(), from = ms(items.at(-1).acquired_at), x = scale(from, now());
   const y = name => (nodes.indexOf(name) + .5) * 100 / nodes.length;
   function term({ name, acquired_at: began, ended_at: ended, cause }, i) {
@@ -85,7 +103,7 @@ function backupCard({ error, items }) {
 /** For Now. */
 export function clusterCard({ error, ha, backups }) {
   return card("Cluster", { about: ha && `${ha.members.filter(member => member.reachable).length} of ${ha.members.length} answer`, end: h("a", { href: "#/cluster" }, "Nodes →") },
-    body(error ? unread(error) : [zones(ha, "mini", chip), facts([["Survives", survives(ha.can_lose)],
+    body(error ? unread(error) : [zones(ha), facts([["Survives", survives(ha.can_lose)],
       ["Leader", ha.leader.holder_id ? [ha.leader.holder_id, ha.leader.acquired_at && `, since ${hour(ha.leader.acquired_at)}`] : "none"], ["Last backup", lastBackup(backups)]], "right")]));
 }
 
@@ -94,12 +112,14 @@ export async function cluster({ drill }, _, withHosts) {
   const [{ ha, backups }, attention, epochs, drills] = await Promise.all([readCluster(28), read("/v1/attention"), optional(ask("GET", "/v1/ha/epochs?limit=50")), optional(readDrills(drill))]);
   const items = attention.items.filter(({ id }) => !/^(rollout|switch)\//.test(id) && (withHosts || !id.startsWith("hosts/"))), worst = items[0]?.rank === "harm" && items.shift();
   const isSure = ha.quorum.write_ready && ha.can_lose.voters !== null, ends = ha.certificate_ends_at;
+  const quorum = await quorumCards(attention), services = quorum || withHosts ? (await readServices(attention)).items : [];
   return [
-    verdict({ buttons: drillButton(drills, ha), ...worst ? { text: sentence(worst), mark: "harm", detail: [`${worst.detail} `, time(worst.since)] } : {
+    verdict({ buttons: !quorum && drillButton(drills, ha), ...worst ? { text: sentence(worst), mark: "harm", detail: [`${worst.detail} `, time(worst.since)] } : {
       text: isSure ? `The cluster takes changes, and survives ${survives(ha.can_lose)}` : `${ha.node_id} sees no healthy majority`,
       mark: !isSure ? "unknown" : ha.can_lose.voters > 0 && !ha.members.some(isAway) ? "done" : "risk", detail: attention.basis } }),
+    services.map(service => sickCard(service)), quorum,
     items.length > 0 && card("Needs attention", {}, rows(items.map(item => attentionRow(item)))),
-    h("div", { class: "split", "data-id": "nodes" }, card("Nodes", { about: `Round trips are measured from ${ha.node_id}.` }, body(zones(ha, "", member => nodeBox(member, ha))),
+    h("div", { class: "split", "data-id": "nodes" }, card("Nodes", { about: `Round trips are measured from ${ha.node_id}.` }, body(nodeMap(ha)),
       ends && h("p", { class: "foot" }, `The certificate of ${ha.node_id} expires at ${clock(ends)}.`)), marginCard(ha)),
     drillCard(drills), h("div", { class: "split", "data-id": "past" }, leaderCard(epochs, ha), backupCard(backups)),
   ];

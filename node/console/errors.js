@@ -1,6 +1,6 @@
 // A rollout's error rate, beside the old version's and the limit.
 import { across, box, chart, curve, dot, label, scale, staircase, timeAxis, upright } from "./chart.js";
-import { body, card, soft, table, unread } from "./parts.js";
+import { body, card, table, unread } from "./parts.js";
 import { h } from "./view.js";
 import { clock, hour, ms, number, percent, sum } from "./words.js";
 
@@ -56,19 +56,18 @@ function errorChart({ points, summary }, events) {
     unknown, staircase(points.map(point => [x(ms(point.to)), hosts(point.hosts)]), 100, 100), across(100, "rule"),
     label(0, 96, "Hosts", "last", -6), label(100, 96, `${number(points.at(-1).hosts)} of ${number(summary.hosts)}`, "new", 8),
     events.map(({ timestamp }, i) => [upright(x(ms(timestamp)), "rule dotted"), dot(pin = Math.max(x(ms(timestamp)), pin + 3), -6, 8.5, "pin"), label(pin, -6, i + 1, "mid ink")]),
-    rateLines(points, x, y, "new", 5.5), timeAxis(from, to));
+    rateLines(points, x, y, summary.rank === "harm" ? "harm" : "new", 5.5), timeAxis(from, to));
 }
 
 const pointRow = point => h("tr", null, h("th", { scope: "row" }, clock(point.to)), [newRate, oldRate, limit].map(rate => h("td", { class: "r" }, percent(rate(point)))));
 
 /** @param trail  a page of the records to mark, newest first */
-export function errorCard(progress, trail, isWatched) {
+export function errorCard(progress, trail) {
   const { points = [], error } = progress, requests = sum(points.map(point => point.requests)), events = trail.items?.toReversed() ?? [];
-  const none = isWatched ? "No requests have been counted, so its error rate is not known." : "This rollout has no monitor, so its error rate is not known.";
-  return card("Requests that fail", { about: requests > 0 && describe(points) },
-    body(requests > 0 ? h("div", { class: "axes" }, errorChart(progress, events)) : error ? unread(error) : soft(none)),
+  if (requests === 0) return error && card("Requests that fail", {}, body(unread(error)));
+  return card("Requests that fail", { about: describe(points) }, body(h("div", { class: "axes" }, errorChart(progress, events))),
     trail.error && h("p", { class: "foot" }, `Events are not known: ${trail.error.message}`),
     events.length > 0 && h("ol", { class: "foot events" }, events.map(event => h("li", null, `${hour(event.timestamp)} ${event.text}`))),
-    requests > 0 && h("details", { "data-id": "table" }, h("summary", null, "The last checks as a table"),
+    h("details", { "data-id": "table" }, h("summary", null, "The last checks as a table"),
       table("", [["Time"], ["New", "r"], ["Old", "r"], ["Limit", "r"]], points.slice(-TABLE_ROWS).reverse().map(pointRow))));
 }

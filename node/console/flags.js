@@ -1,37 +1,40 @@
 // Flags: what programs get now and why, and a page for each flag, where it can be changed.
 import { optional, path, read } from "./api.js";
-import { ROWS_MAX, body, button, card, command, facts, filter, filters, link, linkTo, next, row, rows, section, soft, verdict } from "./parts.js";
+import { ROWS_MAX, attentionRow, body, button, card, command, facts, filter, filters, link, linkTo, next, row, rows, section, soft, verdict } from "./parts.js";
 import { history, readHistory } from "./record.js";
+import { undoButton, undoFlag } from "./remedies.js";
 import { sheet } from "./sheet.js";
 import { stairs } from "./stairs.js";
 import { isOn, switchRow } from "./switches.js";
 import { h } from "./view.js";
-import { duration, who } from "./words.js";
+import { brief, duration, who } from "./words.js";
 
-const VALUE_LETTERS_MAX = 80;
+const EXTRAS_MS = 1500; // the kill switches wait no longer for them
 const PROVE_SECONDS = [300, 60, 1800]; // the first is the default, as on the command line
 
-function brief(value) {
-  const text = JSON.stringify(value ?? null);
-  return text.length > VALUE_LETTERS_MAX ? `${text.slice(0, VALUE_LETTERS_MAX)}…` : text;
-}
-
-function because(flag) {
+/** @param plan  the summary of its staged change, if that is known */
+function because(flag, plan) {
   const cause = flag.switch ? ["held by ", link(`switch/${flag.switch}`, `kill switch ${flag.switch}`)] : flag.reason === "STATIC" ? `set by ${who(flag.changed_by)}`
     : flag.reason === "DISABLED" ? "disabled" : flag.definition?.targeting ? "its default, unless its targeting says otherwise" : "its default";
-  return [cause, flag.staged_by && ["; ", link(`rollout/${flag.staged_by}`, "a change is under way")]];
+  const staged = plan?.staged?.[flag.key], isNew = staged !== undefined && JSON.stringify(staged) !== JSON.stringify(flag.value);
+  return [cause, flag.staged_by && ["; ", link(`rollout/${flag.staged_by}`, `a change ${isNew ? `to ${brief(staged)} ` : ""}is under way`)]];
 }
 
-export const flagRow = flag => row({ id: flag.key, at: flag.changed_at, detail: flag.description,
-  text: [link(`flag/${flag.key}`), " is ", h("code", null, brief(flag.value)), h("span", { class: "soft" }, ": ", because(flag))] });
+const readAttention = () => optional(read("/v1/attention", {}, EXTRAS_MS));
+const findBlame = (key, attention) => attention?.items?.find(item => item.undo_flag === key);
+
+export const flagRow = (flag, plan, blame) => row({ id: flag.key, mark: blame && "harm", action: blame && undoButton(blame), at: flag.changed_at, detail: blame?.suspects ?? flag.description,
+  text: [link(`flag/${flag.key}`), " is ", h("code", null, brief(flag.value)), h("span", { class: "soft" }, ": ", because(flag, plan))] });
 
 export async function flags({ find, cursor }) {
-  const [all, page] = await Promise.all([read("/v1/kill-switches", { find, limit: ROWS_MAX }), read("/v1/flags", { find, cursor, limit: ROWS_MAX })]);
+  const [all, page, attention] = await Promise.all([read("/v1/kill-switches", { find, limit: ROWS_MAX }), read("/v1/flags", { find, cursor, limit: ROWS_MAX }), readAttention()]);
+  const running = page.items.some(one => one.staged_by) && await optional(read("/v1/releases", { limit: 128 }, EXTRAS_MS));
+  const flagRows = page.items.map(one => flagRow(one, running.items?.find(plan => plan.plan_id === one.staged_by), findBlame(one.key, attention)));
   const onFirst = all.items.toSorted((a, b) => isOn(b) - isOn(a)), none = kind => body(soft(`No ${kind} has "${find}" in its name.`));
   return [
     verdict({ text: "Flags and kill switches" }), filters(filter("find", "Find by name")),
     card("Kill switches", { about: all.next_cursor && "There are more: search for them. Now lists all that are on." }, rows(onFirst.map(switchRow)) || none("kill switch")),
-    card("What programs get now", {}, rows(page.items.map(flagRow)) || none("flag"), next(page)),
+    card("What programs get now", {}, rows(flagRows) || none("flag"), next(page)),
   ];
 }
 
@@ -70,13 +73,13 @@ async function readChanges(key) {
 }
 
 export async function flag(_, key) {
-  const [one, trail] = await Promise.all([read(path`/v1/flags/${key}`), optional(readChanges(key))]);
+  const [one, trail, attention] = await Promise.all([read(path`/v1/flags/${key}`), optional(readChanges(key)), readAttention()]);
   const staged = one.staged_by && await optional(read(path`/v1/releases/${one.staged_by}`)), whole = value => value != null && h("pre", null, JSON.stringify(value, null, 1));
-  const plain = { path: path`/v1/flags/${key}/undo`, done: "The change is undone" };
-  const undo = { ...plain, instead: { code: "needs_override", label: "Undo it anyway…", deed: { ...plain, body: { despite_safe_value: true }, exposes: true, guard: key } } };
+  const blame = findBlame(key, attention);
   return [
-    verdict({ text: `${key} is ${brief(one.value)}`, mark: one.switch ? "held" : staged && "going", crumbs: [h("a", { href: "#/flags" }, "Flags"), ` / ${key}`], detail: ["That is ", because(one), "."],
-      buttons: [(staged || one.version > 1) && button("Undo the last change…", () => sheet(undo), staged && "safer"), button("Change…", () => change(one), "exposes")] }),
+    verdict({ text: `${key} is ${brief(one.value)}`, mark: blame ? "harm" : one.switch ? "held" : staged && "going", crumbs: [h("a", { href: "#/flags" }, "Flags"), ` / ${key}`], detail: ["That is ", because(one, staged?.summary), "."],
+      buttons: [(staged || one.version > 1) && button("Undo the last change…", () => undoFlag(key, blame?.suspects), (staged || blame) && "safer"), button("Change…", () => change(one), "exposes")] }),
+    blame && card("Its last change is a suspect", {}, rows([attentionRow(blame)])),
     staged && card("Under way", {}, stairs({ error: staged.error, items: [staged.summary], total: 1 })),
     h("div", { class: "split", "data-id": "flag" }, history(trail, { find: key }), section("About it",
       facts([["What for", one.description], ["Type", one.type], ["Set to", whole(one.stored)], ["Default", whole(one.default)], ["Safe value", whole(one.safe)],

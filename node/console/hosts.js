@@ -2,11 +2,13 @@
 import { optional, path, query, read } from "./api.js";
 import { attentionRow, body, card, command, facts, filter, filters, link, mark, next, row, rows, section, soft, table, time, verdict } from "./parts.js";
 import { history, readHistory } from "./record.js";
+import { undoButton } from "./remedies.js";
+import { failingHosts, isSick, readService, readServices, serviceSentence, sickCard, sickRows } from "./service.js";
 import { STATES } from "./tiles.js";
 import { h } from "./view.js";
 import { capital, count, number, when } from "./words.js";
 
-const PAGE_ROWS = 50, CELL_ITEMS = 4;
+const PAGE_ROWS = 50, CELL_ITEMS = 4, WORKERS_MAX = 8;
 const TROUBLES = { failed: "it failed", unwell: "it is unhealthy" };
 
 const troubles = ({ state, detail, files_changed_at: changed }) => [TROUBLES[state], detail, changed && `its files were changed ${when(changed)}`].filter(Boolean).join(": ");
@@ -25,9 +27,9 @@ function hostRow({ state, host: { host_id: name, silent_since: silent, artifacts
 
 export const hostTable = ({ items }, artifact) => table("hosts", [["Host"], ["State"], ["Runs"], ["Labels", "wide"], ["Since", "r wide"]], items.map(item => hostRow(item, artifact)));
 
-function fleetVerdict({ total, counts }, { hosts: { known }, basis }, conditions) {
+function fleetVerdict({ total, counts }, { hosts: { known }, basis }, conditions, [sick]) {
   const bad = ["failing", "silent"].filter(state => counts[state]).map(state => `${count(counts[state], "host is", "hosts are")} ${state}`).join(", and ")
-    || (conditions[0]?.rank === "harm" && "Some hosts run a release that has a problem");
+    || (sick && serviceSentence(sick)) || (conditions[0]?.rank === "harm" && "Some hosts run a release that has a problem");
   if (total === 0) return verdict({ text: "No host has joined yet", detail: "A host appears here when its agent, edged, first reaches a node." });
   return verdict({ text: bad || (known ? `${count(total, "host is", "hosts are")} healthy` : "No host is known to be in trouble"), mark: bad ? "harm" : known ? "done" : "unknown", detail: basis });
 }
@@ -42,8 +44,11 @@ export async function hosts({ find, runs: chosen = "", label, state, cursor }) {
   const [artifact, ...version] = chosen.split(" ");
   const [fleet, attention] = await Promise.all([read("/v1/fleet", { find, artifact, version: version.join(" "), label, state, cursor, limit: PAGE_ROWS }), read("/v1/attention")]);
   const conditions = attention.items.filter(item => item.id.startsWith("hosts/") || (item.id.startsWith("rollout/") && item.rank === "harm"));
+  const sick = (await readServices(attention)).items.filter(isSick), failing = new Set(sick.flatMap(failingHosts).map(one => one.host_id));
+  for (const item of fleet.items.filter(one => failing.has(one.host.host_id))) item.state = "failing";
   return [
-    fleetVerdict(fleet, attention, conditions), conditions.length > 0 && card("Needs attention", {}, rows(conditions.map(item => attentionRow(item)))),
+    fleetVerdict(fleet, attention, conditions, sick), sick.map(service => sickCard(service)),
+    conditions.length > 0 && card("Needs attention", {}, rows(conditions.map(item => attentionRow(item, sick.length === 0 && undoButton(item))))),
     fleet.total > 0 && [
       soft("Agents: ", agentLinks(fleet)),
       filters(filter("find", "Name, label or version"), filter("runs", "Version", choices(fleet.versions, " ")), filter("label", "Label", choices(fleet.labels, "=")),
@@ -52,19 +57,22 @@ export async function hosts({ find, runs: chosen = "", label, state, cursor }) {
   ];
 }
 
-const artifactRow = (one, silent) => row({
-  id: one.name, mark: silent ? "unknown" : troubles(one) ? "harm" : isChanging(one) ? "going" : one.version ? "done" : "later", text: runs(one), at: one.since,
+const artifactRow = (one, silent, fails) => row({
+  id: one.name, mark: silent ? "unknown" : fails || troubles(one) ? "harm" : isChanging(one) ? "going" : one.version ? "done" : "later", text: runs(one), at: one.since,
   detail: [one.why, one.waits, one.pinned_by && `pinned by ${one.pinned_by}`].filter(Boolean).map(capital).join(". "),
   more: [troubles(one) && h("pre", null, capital(troubles(one))), one.plan_id && soft("Rollout: ", link(`rollout/${one.plan_id}`))],
 });
 
 export async function host(_, name) {
   const [one, trail] = await Promise.all([read(path`/v1/hosts/${name}`), optional(readHistory({ resource: name }))]);
-  const { silent_since: silent, artifacts, relay } = one, troubled = artifacts.find(troubles), running = count(artifacts.filter(row => row.version).length, "artifact");
+  const services = await Promise.all(one.artifacts.slice(0, WORKERS_MAX).map(row => readService(row.name, name)));
+  const sickHere = row => services.filter(service => service.artifact === row.name).flatMap(failingHosts).filter(sick => sick.host_id === name), fails = row => sickHere(row).length > 0;
+  const { silent_since: silent, artifacts, relay } = one, troubled = artifacts.find(row => fails(row) || troubles(row)), running = count(artifacts.filter(row => row.version).length, "artifact");
   return [
     verdict({ text: `${name} ${silent ? "is silent" : troubled ? `has a problem with ${troubled.name}` : `reports ${running}`}`, mark: silent ? "unknown" : troubled && "harm",
       crumbs: [h("a", { href: "#/hosts" }, "Hosts"), ` / ${name}`], detail: silent && `It fell silent ${when(silent)}. What it runs now is not known.` }),
-    h("div", { class: "split" }, card(silent ? "What it last ran" : "What it runs", {}, rows(artifacts.map(row => artifactRow(row, silent))) || body(soft("Nothing."))),
+    artifacts.filter(fails).map(row => card(`Why ${row.name} is unhealthy here`, {}, sickRows(sickHere(row)))),
+    h("div", { class: "split" }, card(silent ? "What it last ran" : "What it runs", {}, rows(artifacts.map(row => artifactRow(row, silent, fails(row)))) || body(soft("Nothing."))),
       section("The machine", facts([["Labels", Object.keys(one.labels).length > 0 && tags(one.labels)], ["Agent", one.agent_version], ["Enrolled", time(one.enrolled_at)],
         ["Follows", one.follows_cluster && `another cluster, ${one.follows_cluster}`], ["Relay", relay && `${count(relay.deadletters, "dead letter")}${relay.behind ? "; a peer takes nothing" : ""}`]]),
       command(`autonomy fleet describe ${name}`))),

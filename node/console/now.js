@@ -1,22 +1,18 @@
-// Now: the verdict, what is under way, the fleet, the cluster, and recent changes.
+// Now: the services' health, what is under way, the fleet, the cluster, and recent changes.
 import { optional, path, read } from "./api.js";
 import { clusterCard, readCluster } from "./cluster.js";
 import { glance } from "./errors.js";
 import { incidentRow, openIncident } from "./incident.js";
-import { attentionRow, body, button, card, line, lines, link, rows, soft, unread, verdict } from "./parts.js";
-import { rollBack } from "./release.js";
+import { attentionRow, body, button, card, column, line, lines, link, rows, soft, unread, verdict } from "./parts.js";
+import { quorumCards } from "./quorum.js";
+import { planOf, undoButton } from "./remedies.js";
+import { evidence, failingHosts, isSick, readServices, remedy, serviceCause, serviceMark, serviceRow, serviceSentence } from "./service.js";
 import { sentence, stairs } from "./stairs.js";
-import { tiles } from "./tiles.js";
+import { markFailing, tiles } from "./tiles.js";
 import { h } from "./view.js";
 import { count, number, when } from "./words.js";
 
 const UNFOLDED = 3;
-
-const planOf = id => id.slice("rollout/".length);
-
-// A list offers only what makes things safer. Risky actions appear only on detail pages.
-const undoButton = item => item.undo && button("Roll back…", () => rollBack(planOf(item.id), sentence(item)), "safer");
-const column = (name, ...children) => h("section", { "data-id": name }, h("h2", null, name), children);
 
 /** Problems are never folded. `total` also counts those that the node has left out. */
 function group(name, all, rank, total) {
@@ -26,14 +22,33 @@ function group(name, all, rank, total) {
     leftOut > 0 && body(soft(`${number(leftOut)} more don't fit here: look under Releases, Flags and Hosts.`)));
 }
 
-async function verdictCard({ verdict: words, basis, counts, items, hosts }, open) {
-  const worst = counts.harm > 0 && items[0], others = items.filter(item => item !== worst);
-  const progress = worst.undo ? await optional(read(path`/v1/releases/${planOf(worst.id)}`, {}, 1500)) : {};
-  return h("div", { class: worst ? "card lead alarm" : "card lead", "data-id": "lead" },
-    worst ? verdict({ text: link(worst.id, sentence(worst)), mark: "harm", crumbs: `${words}. ${basis}`, aside: glance(progress), buttons: undoButton(worst),
-      detail: [worst.detail, worst.suspects, worst.since && `It began ${when(worst.since)}.`].filter(Boolean).join(" ") })
-      : verdict({ text: words, mark: hosts.known ? "done" : "unknown", detail: basis }),
-    h("div", { class: "also" }, group("Other problems", others, "harm", counts.harm - 1), group("Waiting for a person", others, "waits", counts.waits),
+/** No row says that users are harmed. A missing node, or a service of unknown health, is still no reason for a tick. */
+function calmVerdict({ verdict: words, basis, nodes, hosts }, services) {
+  const away = nodes.total - nodes.reachable;
+  if (away > 0) return verdict({ text: link("cluster/", `${away} of ${count(nodes.total, "node")} ${away === 1 ? "doesn't" : "don't"} answer`), mark: "risk", detail: basis });
+  const isSure = services.every(service => service.health === "healthy");
+  return verdict({ text: isSure ? words : "No known problems", mark: isSure && hosts.known ? "done" : "unknown", detail: basis });
+}
+
+async function rowVerdict(worst, { verdict: words, basis }) {
+  const progress = worst.undo ? await optional(read(path`/v1/releases/${planOf(worst)}`, {}, 1500)) : {};
+  return verdict({ text: link(worst.id, sentence(worst)), mark: "harm", crumbs: `${words}. ${basis}`, aside: glance(progress), buttons: undoButton(worst),
+    detail: [worst.detail, worst.suspects, worst.since && `It began ${when(worst.since)}.`].filter(Boolean).join(" ") });
+}
+
+const serviceVerdict = (service, { basis }) => [
+  verdict({ text: link(`artifact/${service.artifact}`, serviceSentence(service)), mark: "harm", crumbs: basis, detail: serviceCause(service), buttons: remedy(service) }), evidence(service)];
+
+async function verdictCard(attention, services, open) {
+  const { counts, items } = attention, sick = services.items.find(service => counts.harm > 0 ? isSick(service) : serviceMark(service) === "harm");
+  const worst = !sick && counts.harm > 0 && items[0], rest = services.items.filter(service => service !== sick);
+  // One service has one remedy, which is in the heading.
+  const others = items.filter(item => item !== worst).map(item => sick && item.artifact === sick.artifact ? { ...item, undo: false, undo_flag: null, suspects: null } : item);
+  return h("div", { class: sick || worst ? "card lead alarm" : "card lead", "data-id": "lead" },
+    sick ? serviceVerdict(sick, attention) : worst ? await rowVerdict(worst, attention) : calmVerdict(attention, services.items),
+    h("div", { class: "also" },
+      rest.length > 0 && column(sick ? "Other services" : "Services", rows(rest.map(serviceRow)), services.isCut && body(soft("More are under Releases."))),
+      group(sick ? "Needs attention" : "Other problems", others, "harm", counts.harm - (worst ? 1 : 0)), group("Waiting for a person", others, "waits", counts.waits),
       group("On purpose", others, "held", counts.held),
       (open.error || open.items.length > 0) && column("Open incidents", open.error ? body(unread(open.error)) : rows(open.items.map(incidentRow)))));
 }
@@ -46,22 +61,24 @@ function changeLine({ seq, timestamp, actor, text, subject, automatic }, mayOpen
 
 function changes({ error, items, searched_to: searchedTo }, mayOpen) {
   if (error) return body(unread(error));
-  return lines(items.map(change => changeLine(change, mayOpen))) || body(soft(searchedTo ? `None since ${when(searchedTo)}. Record has older ones.` : "None yet."));
+  return lines(items.map(change => changeLine(change, mayOpen))) || body(soft(`None since ${when(searchedTo)}. Record has older ones.`));
 }
 
 function fleetCard(fleet, { total, silent, known }) {
-  const about = total > 0 && (known ? `${number(total - silent)} of ${count(total, "host")} answer` : `${count(total, "host")}, status unconfirmed`);
-  return card("Fleet", { about, end: h("a", { href: "#/hosts" }, "Hosts →") },
-    body(fleet.error ? unread(fleet.error) : fleet.total > 0 ? tiles(fleet.groups) : soft("No host has joined yet.")));
+  const about = known ? `${number(total - silent)} of ${count(total, "host")} answer` : `${count(total, "host")}, status unconfirmed`;
+  return total > 0 && card("Fleet", { about, end: h("a", { href: "#/hosts" }, "Hosts →") },
+    body(fleet.error ? unread(fleet.error) : tiles(fleet.groups)));
 }
 
 export async function overview() {
   const [attention, changed, open, running, fleet, cluster] = await Promise.all([read("/v1/attention"), ...[read("/v1/changes", { limit: 5 }),
     read("/v1/incidents", { state: "open" }), read("/v1/releases", { limit: 6 }), read("/v1/fleet", { limit: 1 }), readCluster(1)].map(optional)]);
+  const [services, quorum] = await Promise.all([readServices(attention), quorumCards(attention)]);
+  markFailing(fleet.groups, services.items.flatMap(failingHosts));
   return [
-    await verdictCard(attention, open),
-    card("Under way", { about: running.total > 0 && "A step is as high as its share of the hosts. Dotted steps are planned.", end: h("a", { href: "#/releases" }, "All releases →") }, stairs(running)),
+    await verdictCard(attention, services, open), quorum,
+    running.total !== 0 && card("Under way", { about: running.total > 0 && "A step is as high as its share of the hosts. Dotted steps are planned.", end: h("a", { href: "#/releases" }, "All releases →") }, stairs(running)),
     h("div", { class: "trio" }, fleetCard(fleet, attention.hosts), clusterCard(cluster),
-      card("Recent changes", { end: h("a", { href: "#/record" }, "Record →") }, changes(changed, open.items?.length === 0))),
+      (changed.items?.length !== 0 || changed.searched_to) && card("Recent changes", { end: h("a", { href: "#/record" }, "Record →") }, changes(changed, open.items?.length === 0))),
   ];
 }

@@ -48,9 +48,10 @@ export const unread = error => soft(`Not known: ${error.message}`);
 export const verdict = ({ text, mark: state, crumbs, detail, aside, buttons }) => h("div", { class: "verdict", "data-id": "verdict" },
   h("div", null, h("p", { class: "crumbs" }, crumbs), title(text, state), detail && h("p", null, detail)), aside, actions(buttons));
 
-export const card = (name, { about, end }, ...children) => h("section", { class: "card", "data-id": name },
+export const card = (name, { about, end, kind = "" }, ...children) => h("section", { class: `card ${kind}`, "data-id": name },
   h("div", { class: "head" }, h("h2", null, name), about && h("p", null, about), end && h("span", { class: "end" }, end)), children);
 export const body = (...children) => h("div", { class: "body" }, children);
+export const column = (name, ...children) => h("section", { "data-id": name }, h("h2", null, name), children);
 export const section = (name, ...children) => card(name, {}, body(children));
 
 /** @param columns  each [heading, class] */

@@ -3,36 +3,22 @@ import { optional, path, query, read } from "./api.js";
 import { meter } from "./chart.js";
 import { errorCard } from "./errors.js";
 import { openIncident } from "./incident.js";
-import { body, button, card, command, facts, link, mark, names, person, row, rows, section, soft, stateOf, unread, verdict } from "./parts.js";
+import { body, button, card, command, facts, link, mark, names, person, row, rows, section, stateOf, unread, verdict } from "./parts.js";
 import { readHistory } from "./record.js";
+import { readPlan, recover, rollBack, rollback } from "./remedies.js";
+import { failingHosts, isSick, readService, sickCard } from "./service.js";
 import { sheet } from "./sheet.js";
-import { earliestEnd, isWaiting, sentence } from "./stairs.js";
-import { size, stateMeter, tiles } from "./tiles.js";
+import { comparisonCard, crossCheckCard, signalCard } from "./signals.js";
+import { earliestEnd, isWaiting, sentence, stagedValues } from "./stairs.js";
+import { markFailing, size, stateMeter, tiles } from "./tiles.js";
 import { h } from "./view.js";
 import { PENDING, capital, count, hour, number, some, sum, when } from "./words.js";
 
 const CHART_MS = 3000; // the buttons wait no longer for the charts
 const MARKED = "rollout.stage.opened,rollout.stage.halted,rollout.plan.paused,rollout.plan.resumed,rollout.gate.approved,rollout.recovered,rollout.node.failed";
 
-const readPlan = id => read(path`/v1/rollouts/${id}`, { nodes: "false" });
-const recover = (id, strategy, more) => ({ path: path`/v1/rollouts/${id}/recover`, draft: `${strategy} ${id}`, body: { strategy, ...more } });
-
-async function wayBack(id, pace) {
-  const plan = await readPlan(id), { nodes = 0, reverted = 0, version, state } = plan.revert ?? {};
-  if (plan.phase !== "rolled_back" || state === "kept" || (pace === "immediate" && plan.actions.includes("rollback"))) return null;
-  const back = `${number(reverted)} of ${count(nodes, "host")} ${reverted === 1 ? "is" : "are"} back${version ? ` on ${version}` : ""}`;
-  const moves = nodes > 0 && state !== "no_target", isHeld = plan.rank && plan.condition !== "rolling_back";
-  return { by: plan.last_actor, title: moves && !isHeld ? back : sentence(plan), value: isHeld ? Math.min(reverted, nodes - 1) : reverted, max: moves ? nodes : 0 };
-}
-
-const rollback = (id, why, pace, more) =>
-  ({ ...recover(id, "rollback", { pace, ...more }), why, exposes: pace === "immediate", done: "It is being rolled back", follow: () => wayBack(id, pace) });
-
-/** @param why  the sentence that alarmed, so that there is nothing to type at night */
-export const rollBack = (id, why) => sheet({ ...rollback(id, why, "staged"), second: { label: "All hosts at once…", deed: rollback(id, why, "immediate") } });
-
-/** The node says which actions there are. */
-function deeds(plan) {
+/** The node says which actions there are. @param isCleared  it sees the cause of the trouble elsewhere */
+function deeds(plan, isCleared) {
   const { plan_id: id, subject, current_stage_id: stage } = plan, why = plan.rank && sentence(plan), route = path`/v1/rollouts/${id}`;
   const offer = (label, deed) => button(label, () => sheet(deed), deed.exposes && "exposes");
   const isBack = plan.phase === "rolled_back", group = { with_plans: plan.with_plans }, what = isBack ? "The rollback" : subject;
@@ -41,7 +27,7 @@ function deeds(plan) {
   const buttons = {
     repeat: offer("Try the rollback again…", { ...again(), why }),
     give_up: offer("Give up…", { ...again({ policy: "keep" }), exposes: true }),
-    rollback: plan.revert?.state === "running" ? offer("Roll back the rest at once…", rollback(id, why, "immediate", group)) : button(plan.rollback_to && !plan.flags ? `Roll back to ${plan.rollback_to}…` : "Roll back…", () => rollBack(id, why ?? `${subject} is taken back`), "safer"),
+    rollback: plan.revert?.state === "running" ? offer("Roll back the rest at once…", rollback(id, why, "immediate", group)) : button(plan.rollback_to && !plan.flags ? `Roll back to ${plan.rollback_to}…` : "Roll back…", () => rollBack(id, why ?? `${subject} is taken back`), !isCleared && "safer"),
     pause: offer("Pause…", { path: `${route}/pause`, why, done: `${what} is paused` }),
     halt: offer("Halt…", { path: `${route}/halt`, why, done: `${subject} is halted` }),
     cancel: offer("Cancel the release…", { path: `${route}/cancel`, done: `${subject} is cancelled` }),
@@ -74,8 +60,8 @@ function hostCounts(n) {
 function rung(plan, { summary, groups }, place) {
   const stage = plan.stages[place], step = summary?.steps[place], [state, word] = STAGES[stage.stage_phase], isOpen = stage.stage_phase === "open";
   const times = stage.opened_at && (stage.closed_at ? ` · ${hour(stage.opened_at)} to ${hour(stage.closed_at)}` : ` since ${hour(stage.opened_at)}`);
-  return h("li", { "data-id": stage.stage_id, "aria-current": isOpen && "step" },
-    h("h2", null, mark(isOpen && plan.rank || state), stage.stage_id, h("span", null, plan.guard && step ? `up to ${count(step.hosts, "host")}` : whom(stage.target ?? {}))),
+  return !step?.is_omitted && h("li", { "data-id": stage.stage_id, "aria-current": isOpen && "step" },
+    h("h2", null, mark(groups?.[place].counts.failing > 0 ? "harm" : isOpen && plan.rank || state), stage.stage_id, h("span", null, plan.guard && step ? `up to ${count(step.hosts, "host")}` : whom(stage.target ?? {}))),
     groups && stateMeter(groups[place], size(groups[place])), h("p", null, stage.forced ? "Skipped" : !stage.opened_at && plan.ended_at ? "Never opened" : word, times),
     h("small", null, stage.no_host || (stage.opened_at && hostCounts(stage.nodes))), stage.approved_by && h("small", null, "Approved by ", person(stage.approved_by)),
     step?.left_ms > 0 && plan.published_at && !isWaiting(plan) && h("small", null, `Ends at ${hour(earliestEnd(summary, place))} at the earliest`));
@@ -83,7 +69,7 @@ function rung(plan, { summary, groups }, place) {
 
 function gateCard(plan, { gates: measured = [] }) {
   const { monitor, guard } = plan, stage = plan.stages.find(one => one.stage_phase === "open");
-  if (!stage) return section("Gates", soft("No stage is open."), plan.revert && h("p", null, `${capital(plan.revert.message)}.`));
+  if (!stage) return plan.revert && section("The rollback", h("p", null, `${capital(plan.revert.message)}.`));
   const gates = stage.gates.map(({ kind, passed, detail }) => {
     const { have, need } = measured.find(one => one.kind === kind) ?? {};
     return { text: GATES[kind], passed, detail, state: kind === "manual" ? "waits" : "going", more: kind !== "manual" && !passed && need > 0 && meter([[have, "f-new"]], need) };
@@ -91,18 +77,17 @@ function gateCard(plan, { gates: measured = [] }) {
   if (monitor && monitor.gate !== "none") {
     gates.unshift({ text: "Its monitor must pass it", passed: monitor.gate === "open", detail: guard?.requests ?? monitor.reason, state: (monitor.decision ?? "healthy") === "healthy" ? "going" : "harm" });
   }
-  return card("Before it continues", { end: gates.length > 0 && `${gates.filter(gate => gate.passed).length} of ${gates.length} met` },
-    rows(gates.map(({ text, passed, detail, state, more }) => row({ id: text, mark: passed ? "done" : state, markName: passed ? "Met" : "Not yet", text, detail: detail && capital(detail), more })))
-      || body(soft("This stage has no gates.")),
+  return (gates.length > 0 || guard?.waits) && card("Before it continues", { end: gates.length > 0 && `${gates.filter(gate => gate.passed).length} of ${gates.length} met` },
+    rows(gates.map(({ text, passed, detail, state, more }) => row({ id: text, mark: passed ? "done" : state, markName: passed ? "Met" : "Not yet", text, detail: detail && capital(detail), more }))),
     guard?.waits && h("p", { class: "foot" }, `It waits because ${guard.waits}.`));
 }
 
 function hostCard({ artifact, flags, ended_at: ended }, { error, summary, groups, worst }) {
   if (error) return section("Hosts", unread(error));
   const quote = text => h("small", null, link(`host/${text.split(":")[0]}`), text.slice(text.indexOf(":")));
-  return card("Hosts", { about: `${number(summary.running)} of ${number(summary.hosts)} have it`,
+  return summary.hosts > 0 && card("Hosts", { about: `${number(summary.running)} of ${number(summary.hosts)} have it`,
     end: h("a", { href: `#/hosts${query(flags ? { state: "trying" } : { runs: `${artifact.name} ${artifact.version}` })}` }, "As a table") },
-  body(summary.hosts > 0 ? tiles([...groups, { name: "later", hosts: {}, counts: { settled: summary.hosts - sum(groups.map(size)) } }], { trying: "with the change", settled: "without it" }) : soft("It has no hosts.")),
+  body(tiles([...groups, { name: "later", hosts: {}, counts: { settled: summary.hosts - sum(groups.map(size)) } }], { trying: "with the change", settled: "without it" })),
   worst.length > 0 && h("div", { class: "foot" }, h("b", null, `The worst hosts at the ${ended ? "final" : "last"} check`), worst.map(quote)));
 }
 
@@ -112,15 +97,23 @@ const failureRow = ({ detail, output, hosts, names: first }, place) =>
 export async function release(_, id) {
   const [plan, progress, trail] = await Promise.all([readPlan(id), optional(read(path`/v1/releases/${id}`, {}, CHART_MS)),
     optional(readHistory({ resource: id, event_type: MARKED, outcome: "success", limit: 9 }, CHART_MS))]);
-  const { artifact, flags } = plan;
+  const { artifact, flags } = plan, staged = stagedValues(progress.summary);
+  const [service, monitor] = await Promise.all([!flags && plan.may_run > 0 && readService(artifact.name), plan.monitor?.state ? optional(read(path`/v1/monitors/${id}`, {}, CHART_MS)) : {}]);
+  const failing = service && isSick(service) ? failingHosts(service).filter(host => host.version === artifact.version) : [];
+  const unmeasured = progress.summary?.requests === 0 && `Not known: ${plan.monitor ? "no requests have been counted" : "it has no monitor"}`;
+  markFailing(progress.groups, failing);
   return [
-    verdict({ text: sentence(plan), mark: stateOf(plan), detail: [plan.detail, plan.pending && ` ${PENDING}`], buttons: deeds(plan),
+    verdict({ text: sentence(plan), mark: failing.length > 0 ? "harm" : stateOf(plan), buttons: deeds(plan, service.shared_cause || service.suspect?.flag),
+      detail: [staged && `It sets ${staged}. `, plan.detail, plan.pending && ` ${PENDING}`],
       crumbs: flags ? [names("flag", flags), ` / ${id}`] : [link(`artifact/${artifact.name}`), ` / ${artifact.version}`] }),
+    service && sickCard(service, service.next?.target !== id),
     h("ol", { class: "card ladder", "aria-label": "Stages" }, plan.stages.map((_, place) => rung(plan, progress, place))),
     plan.failures.length > 0 && card("Why hosts failed", {}, rows(plan.failures.map(failureRow))),
-    h("div", { class: "split", "data-id": "cards" }, errorCard(progress, trail, plan.monitor), gateCard(plan, progress), hostCard(plan, progress),
+    comparisonCard(plan.guard), crossCheckCard(progress, monitor),
+    h("div", { class: "split", "data-id": "checks" }, errorCard(progress, trail), gateCard(plan, progress)), signalCard(progress, monitor),
+    h("div", { class: "split", "data-id": "cards" }, hostCard(plan, progress),
       section("About it", facts([["Why", plan.reason || "No reason was given"], ["Who", person(plan.created_by)], ["When", when(plan.published_at ?? plan.created_at)],
-        ["Way back", !flags && plan.actions.includes("rollback") && plan.rollback_to], ["Record", h("a", { href: `#/record${query({ resource: id })}` }, id)], ["SHA-256", artifact.sha256 && h("code", null, artifact.sha256)]]),
+        ["Error rate", unmeasured], ["Way back", !flags && plan.actions.includes("rollback") && plan.rollback_to], ["Record", h("a", { href: `#/record${query({ resource: id })}` }, id)], ["SHA-256", artifact.sha256 && h("code", null, artifact.sha256)]]),
       command(`autonomy rollout plan describe ${id}`))),
   ];
 }

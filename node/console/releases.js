@@ -24,6 +24,6 @@ export const artifactTable = ({ items }) => table("stacks", [["Artifact"], ["Wha
 export async function releases({ find, cursor }) {
   const [page, running] = await Promise.all([read("/v1/artifacts", { find, cursor, limit: PAGE_ROWS }), !find && !cursor && optional(read("/v1/releases", { limit: 12 }))]);
   const none = find ? soft(`No artifact has "${find}" in its name.`) : [soft("Nothing has been released yet. This says how:"), command("autonomy release --help")];
-  return [verdict({ text: "Releases" }), filters(filter("find", "Find an artifact")), running && card("Under way", {}, stairs(running)),
+  return [verdict({ text: "Releases" }), filters(filter("find", "Find an artifact")), running && running.total !== 0 && card("Under way", {}, stairs(running)),
     card("Artifacts", {}, artifactTable(page) || body(none), next(page))];
 }

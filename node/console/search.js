@@ -6,7 +6,7 @@ import { body, card, rows, soft, unread, verdict } from "./parts.js";
 import { artifactTable } from "./releases.js";
 import { h } from "./view.js";
 
-const KINDS = [["Artifacts", "artifacts", "releases", artifactTable], ["Flags", "flags", "flags", page => rows(page.items.map(flagRow))], ["Hosts", "fleet", "hosts", hostTable]];
+const KINDS = [["Artifacts", "artifacts", "releases", artifactTable], ["Flags", "flags", "flags", page => rows(page.items.map(flag => flagRow(flag)))], ["Hosts", "fleet", "hosts", hostTable]];
 
 export async function search({ find = "" }) {
   return [verdict({ text: `Results for "${find}"` }), await Promise.all(KINDS.map(async ([name, route, screen, draw]) => {

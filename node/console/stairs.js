@@ -1,14 +1,18 @@
 // The rollouts that are under way, each as a staircase: time across, share of hosts up, dotted where it is only planned.
 import { now } from "./api.js";
 import { box, chart, corners, curve, label, scale, staircase, ticks, upright } from "./chart.js";
-import { body, link, markOf, soft, table, unread } from "./parts.js";
+import { body, link, markOf, table, unread } from "./parts.js";
 import { h } from "./view.js";
-import { capital, duration, hour, ms, number, sum } from "./words.js";
+import { brief, capital, duration, hour, ms, number, some, sum } from "./words.js";
 
 const FLOOR = 86, TOP = 14;
 const WINDOW_MS = 6 * 3600000; // to either side: one forgotten rollout must not flatten the others
 
 export const sentence = ({ subject, text }) => `${subject} ${text}`;
+export function stagedValues({ staged = {} } = {}) {
+  const all = Object.entries(staged).map(([key, value]) => `${key} = ${brief(value)}`);
+  return some(all.slice(0, 3), all.length);
+}
 export const isWaiting = plan => plan.phase === "paused" || ["waits", "held"].includes(plan.rank);
 export const openedSteps = (plan, x, y) => plan.steps.filter(step => step.opened_at).map(step => [x(ms(step.opened_at)), y(step.hosts)]);
 
@@ -36,16 +40,16 @@ function picture(plan, x, grid) {
 }
 
 function stairsRow(plan, x, grid) {
-  const [ends, how] = end(plan), opened = plan.steps.filter(step => step.opened_at).length;
+  const [ends, how] = end(plan), steps = plan.steps.filter(step => !step.is_omitted), opened = steps.filter(step => step.opened_at).length;
   return h("tr", { "data-id": plan.plan_id },
-    h("th", { scope: "row" }, h("div", { class: "say" }, markOf(plan), h("div", null, link(`rollout/${plan.plan_id}`, plan.is_flag ? capital(plan.version) : plan.subject),
-      h("small", null, opened > 0 && `Stage ${opened} of ${plan.steps.length} · `, plan.text)))),
+    h("th", { scope: "row" }, h("div", { class: "say" }, markOf(plan), h("div", null, link(`rollout/${plan.plan_id}`, plan.is_flag ? stagedValues(plan) || capital(plan.version) : plan.subject),
+      h("small", null, opened > 0 && `Stage ${opened} of ${steps.length} · `, plan.text)))),
     h("td", { class: "when" }, picture(plan, x, grid)),
     h("td", { class: "r" }, h("b", null, number(plan.running)), ` of ${number(plan.hosts)}`), h("td", { class: "r" }, ends, h("small", null, how)));
 }
 
 export function stairs({ error, items, total }) {
-  if (error || total === 0) return body(error ? unread(error) : soft("No release is under way."));
+  if (error) return body(unread(error));
   const past = Math.min(WINDOW_MS, Math.max(30000, ...items.map(plan => now() - ms(plan.start_at))));
   const future = Math.min(WINDOW_MS, Math.max(past / 3, ...items.filter(plan => !isWaiting(plan)).map(plan => earliestEnd(plan) - now())));
   const from = now() - Math.max(past, future / 8) * 1.1, to = now() + future * 1.1, x = scale(from, to), grid = ticks(from, to);

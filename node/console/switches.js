@@ -30,7 +30,7 @@ function reachText({ node, clients, behind, hosts, hosts_behind: hostsBehind }) 
   return `Of those that ask ${node}, it has reached ${[share(clients, behind, "program"), share(hosts, hostsBehind, "host")].filter(Boolean).join(" and ")}`;
 }
 
-function turnOn(name) {
+export function turnOn(name, reason) {
   const route = path`/v1/kill-switches/${name}`, done = `Kill switch ${name} is on`;
   async function follow() {
     const [one, reach] = await Promise.all([read(route), readReach(name)]), max = reach.clients + reach.hosts;
@@ -40,7 +40,7 @@ function turnOn(name) {
   const told = { title: `Turn kill switch ${name} on?`, deed: "Turn it on without a majority",
     text: `No leader answers. ${status.node} turns it on by itself and tells the nodes that it reaches. It goes on record when a majority is back.` };
   const repeats = "Each try turns it on, even after a reset in between";
-  sheet({ path: `${route}/activate`, done, follow, alone: { path: `${route}/activate-here`, draft: `${route}/activate`, done, follow, told, repeats } });
+  sheet({ path: `${route}/activate`, why: reason, done, follow, alone: { path: `${route}/activate-here`, draft: `${route}/activate`, why: reason, done, follow, told, repeats } });
 }
 
 function reset({ name }) {

@@ -13,7 +13,7 @@ export const STATES = {
   settled: { word: "settled", mark: "done", fill: "f-old" },
 };
 const ORDER = Object.keys(STATES);
-const TILES_MAX = 600;
+const TILES_MAX = 600, NAMED_MAX = 24;
 
 export const size = group => sum(Object.values(group.counts));
 export const siteName = (group, groups) => group.name || (groups.length > 1 ? "other" : "all");
@@ -26,6 +26,22 @@ function stateTiles(group, state) {
   return Array.from({ length: group.counts[state] }, (_, i) => h("a", { class: `tile ${state}`, href: hosts[i] && linkTo(`host/${hosts[i]}`), title: hosts[i], tabindex: -1 }));
 }
 
+function namedTiles(group, state) {
+  const hosts = hostsIn(group, state), nameless = group.counts[state] - hosts.length;
+  return [hosts.map(host => h("a", { class: `tile named ${state}`, href: linkTo(`host/${host}`), tabindex: -1 }, host)), nameless > 0 && h("span", { class: "soft" }, `${nameless} not chosen yet`)];
+}
+
+/** A worker that answers with errors is healthy on record. Only its service's `sick` hosts say otherwise. */
+export function markFailing(groups, sick) {
+  for (const { hosts, counts } of groups ?? []) {
+    for (const { host_id: name } of sick.filter(host => Object.hasOwn(hosts, host.host_id))) {
+      counts[hosts[name]]--;
+      counts.failing = (counts.failing ?? 0) + 1;
+      hosts[name] = "failing";
+    }
+  }
+}
+
 function trouble(groups, state) {
   const hosts = groups.flatMap(group => hostsIn(group, state));
   return hosts.length > 0 && h("p", { class: "trouble" }, h("b", null, state === "silent" ? "Silent: " : "Failing: "), names("host", hosts.slice(0, 8), hosts.length));
@@ -33,8 +49,9 @@ function trouble(groups, state) {
 
 /** @param words  for states that mean something else here */
 export function tiles(groups, words = {}) {
-  const picture = group => sum(groups.map(size)) <= TILES_MAX
-    ? h("div", { class: "tiles", "aria-hidden": "true" }, ORDER.map(state => stateTiles(group, state)))
+  const total = sum(groups.map(size)), draw = total <= NAMED_MAX ? namedTiles : stateTiles;
+  const picture = group => total <= TILES_MAX
+    ? h("div", { class: "tiles", "aria-hidden": "true" }, ORDER.map(state => draw(group, state)))
     : stateMeter(group, size(group), "thick");
   const key = ORDER.map(state => [state, sum(groups.map(group => group.counts[state] ?? 0))]).filter(([, many]) => many > 0);
   return [

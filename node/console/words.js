@@ -1,6 +1,8 @@
 // Times and plurals. Sentences about the state come from the node, which tells the command line the same.
 import { now } from "./api.js";
 
+const VALUE_LETTERS_MAX = 80;
+
 export const number = many => many.toLocaleString("en-US");
 export const count = (many, one, others = `${one}s`) => `${number(many)} ${many === 1 ? one : others}`;
 export const capital = text => text.charAt(0).toUpperCase() + text.slice(1);
@@ -8,6 +10,11 @@ export const PENDING = "The cluster is still working out which hosts a change af
 
 /** "a, b and 3 more" */
 export const some = (names, total = names.length) => names.join(", ") + (total > names.length ? ` and ${number(total - names.length)} more` : "");
+
+export function brief(value) {
+  const text = JSON.stringify(value ?? null);
+  return text.length > VALUE_LETTERS_MAX ? `${text.slice(0, VALUE_LETTERS_MAX)}…` : text;
+}
 
 export const sum = numbers => numbers.reduce((all, one) => all + one, 0);
 export const ms = time => new Date(time).getTime();

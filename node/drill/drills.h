@@ -26,3 +26,4 @@ void drills_close(struct drills *self);
 
 void drill_start_run(struct operation *operation);     /* SERVICE_DRILL */
 void drill_roll_call_run(struct operation *operation); /* SERVICE_ROLL_CALL */
+void drill_live_run(struct operation *operation);      /* SERVICE_DRILL_LIVE */

@@ -53,4 +53,6 @@ void fault_end(struct drills *self);
 
 /** For the witness of the running round. */
 void witness_turn(struct drills *self, const struct drill_round *round, uint64_t now_ms, struct arena *arena);
+/** The measurement so far. Its fault may still lie ahead. */
+struct json_t *witness_show_progress(const struct drills *self, const struct drill_round *round);
 void witness_free(struct witness *self);

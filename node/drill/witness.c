@@ -1,4 +1,5 @@
 /* The witness measures one round, as an HTTP client of every node, until the cluster has recovered. */
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -149,21 +150,39 @@ static bool is_outage(const struct witness *self, uint64_t now_ms)
     return now_ms >= self->began_ms + OUTAGE_MS;
 }
 
-static struct measurement measure_round(const struct drills *drills, const struct drill_round *round,
-                                        uint64_t now_ms, struct arena *arena)
+static struct measurement add_fault(const struct drills *drills, const struct drill_round *round,
+                                    struct measurement out)
 {
     const struct witness *self = drills->step.witness;
-    struct measurement out = probe_measure(self->probe, now_ms, arena);
     out.fault_began_ms = self->fault_began_ms - self->began_ms;
     out.fault_ended_ms = self->fault_ended_ms - self->began_ms;
-    out.catch_up_ms = (self->recovered_ms != 0 ? self->recovered_ms : now_ms) - self->fault_ended_ms;
     out.gap_ms = 0;
     for (const struct measured_node *node = out.nodes; node < out.nodes + drills->roll.count; node++)
         if (node->longest_wait_ms > out.gap_ms &&
             (round->fault == DRILL_HANDOVER || drill_find_target(round, node->name) == NULL))
             out.gap_ms = node->longest_wait_ms;
+    return out;
+}
+
+static struct measurement measure_round(const struct drills *drills, const struct drill_round *round,
+                                        uint64_t now_ms, struct arena *arena)
+{
+    const struct witness *self = drills->step.witness;
+    struct measurement out = add_fault(drills, round, probe_measure(self->probe, now_ms, arena));
+    out.catch_up_ms = (self->recovered_ms != 0 ? self->recovered_ms : now_ms) - self->fault_ended_ms;
     measurement_limit(&out, drills->service->level, arena);
     return out;
+}
+
+json_t *witness_show_progress(const struct drills *self, const struct drill_round *round)
+{
+    struct arena arena;
+    arena_init(&arena, DRILL_ARENA_BYTES);
+    const struct measurement so_far = add_fault(
+        self, round, probe_peek(self->step.witness->probe, clock_now_ms(&self->service->clock), &arena));
+    json_t *json = schema_to_json(&measurement_schema, &so_far);
+    arena_done(&arena);
+    return json;
 }
 
 void witness_turn(struct drills *self, const struct drill_round *round, uint64_t now_ms, struct arena *arena)

@@ -159,6 +159,7 @@ enum service_act {
     SERVICE_RENEW,           /* POST /v1/authority {reason} */
     SERVICE_OFFER,           /* POST /v1/internal/authority {authority}: on this node */
     SERVICE_DRILL,           /* POST /v1/ha/drills */
+    SERVICE_DRILL_LIVE,      /* {drill_id, asks_witness}; on this node */
     SERVICE_ROLL_CALL,       /* {}; on this node */
     SERVICE_TEST_REACH,      /* {test_switch, hosts}; on this node */
     SERVICE_SAMPLE,          /* POST /v1/rollouts/{plan_id}/samples: on this node */

@@ -155,6 +155,7 @@ NAMED_ROUTES = {
     "hosts-3-undo": ("GET /v1/artifacts/app/undo?version=2", "", ""),
     "hosts-3-attention": ("GET /v1/attention", "", ""), "hosts-3-artifacts": ("GET /v1/artifacts?find=A&limit=1&cursor=after.a", "", ""),
     "drills-start": ("POST /v1/ha/drills", OPERATOR, '{"fault":"freeze","zone":"a","for_ms":2000,"bounds":{"gap_ms":5},"reason":"r"}'),
+    "drills-live": ("GET /v1/ha/drills/1/live", "", ""), "drills-witnessed": ("GET /v1/internal/drills/1/live", "", ""),
     "drills-list": ("GET /v1/ha/drills", "", ""), "drills-roll-call": ("GET /v1/internal/roll-call", "", ""),
     # These sort first: a probe's id is its index, and no rollback may be under way.
     "0-drill-1": ("POST /v1/ha/probes", OPERATOR, '{"reason":"r"}'), "0-drill-2": ("POST /v1/ha/probes/2/count", OPERATOR, '{"counter":1}'),

@@ -1,8 +1,16 @@
 #include "fsm/rollout/storage/series.h"
 
+#include "fsm/rollout/health/monitor_signal.h"
 #include "fsm/rollout/record/record.h"
 
 #define HALVINGS_MAX 48u
+
+static const struct field signal_fields[] = {
+    ROW_AS(series_signal, kind, "name", FIELD_ENUM, .names = signal_kind_names,
+           .names_count = SIGNAL_KINDS_STORED),
+    ROW(series_signal, value, FIELD_U64, .max = MONITOR_COUNT_MAX),
+};
+static const struct schema signal_schema = SCHEMA("series signal", struct series_signal, signal_fields);
 
 #define COUNTER(member, name) ROW_AS(series_point, member, name, FIELD_U64, .max = MONITOR_COUNT_MAX)
 static const struct field point_fields[] = {
@@ -17,6 +25,11 @@ static const struct field point_fields[] = {
         .help = "over the monitor's window; meaningless without requests"),
     ROW(series_point, limit_bps, FIELD_U64, .help = "the error rate that its last check allowed"),
     ROW(series_point, has_gap, FIELD_BOOL, .help = "some of this time had no checks"),
+    ROW(series_point, signals, FIELD_LIST, .schema = &signal_schema,
+        .count_offset = offsetof(struct series_point, signal_count), .max = SIGNALS_MAX, .level = LEVEL_5,
+        .omit_empty = true, .help = "that its last check measured, other than the error rate"),
+    ROW(series_point, is_back, FIELD_BOOL, .level = LEVEL_5, .omit_empty = true,
+        .help = "the canary was sent back for a cross-check"),
 };
 const struct schema series_point_schema = SCHEMA("series point", struct series_point, point_fields);
 
@@ -128,6 +141,25 @@ static uint64_t find_limit_bps(const struct plan *plan, const struct monitor_wat
     return ceiling != 0 && ceiling < limit ? ceiling : limit;
 }
 
+/* The canary's signs keep their last values while it isn't measured. A chart must show a gap there. */
+static void note_signals(struct series_point *point, const struct plan *plan,
+                         const struct monitor_watch *watch, struct arena *arena)
+{
+    const struct signs *signs = &plan->guard.score.detail.signs;
+    const struct monitor_signals signals = plan_is_guarded(plan)
+                                               ? release_score_signals(&plan->guard.score, watch)
+                                               : monitor_watch_signals(watch);
+    point->is_back = signs->cross_check == CROSS_BACK;
+    const bool are_signs_old = signs->is_over || signs->is_stalled || point->is_back ||
+                               (signs->cross_check == CROSS_FORWARD && signs->steps == 0);
+    point->signals = arena_new(arena, SIGNALS_MAX * sizeof *point->signals);
+    for (const struct monitor_signal *one = signals.all; one < signals.all + signals.count; one++)
+        if (one->kind > SIGNAL_ERROR_CEILING &&
+            one->kind < (are_signs_old ? SIGNAL_REFUSED_RATE : SIGNAL_KINDS_STORED) &&
+            one->value <= MONITOR_COUNT_MAX)
+            point->signals[point->signal_count++] = (struct series_signal){one->kind, one->value};
+}
+
 void series_add(struct apply *apply, const struct plan *plan, const struct monitor_watch *watch,
                 const struct monitor_check *check)
 {
@@ -145,6 +177,8 @@ void series_add(struct apply *apply, const struct plan *plan, const struct monit
         point.rate_bps = watch->error_rate_bps;
     else if (point.now.requests > 0)
         point.rate_bps = point.now.errors * MONITOR_BPS / point.now.requests;
+    if (apply->level >= LEVEL_5)
+        note_signals(&point, plan, watch, apply->arena);
     if (self.count == 0)
         make_room_for_plan(apply, plan);
     append_point(&self, point, apply->arena);

@@ -9,12 +9,21 @@
 #define SERIES_POINTS_MAX 240u /* then neighbours are added up */
 #define SERIES_PLANS_MAX  20u  /* of an artifact; an older one keeps a single point */
 
+struct series_signal {
+    uint32_t kind; /* enum signal_kind */
+    uint64_t value;
+};
+
 struct series_point { /* times are the state's */
     uint64_t from_ms, to_ms;
     uint64_t hosts; /* that ran the version at its end */
     struct monitor_counts now, old;
     uint64_t rate_bps, limit_bps; /* as the monitor has judged them */
     bool has_gap;                 /* some of its time had no checks */
+    /* Since level 5, as of its last check: */
+    struct series_signal *signals; /* other than the error rate */
+    size_t signal_count;
+    bool is_back; /* the canary was sent back for a cross-check */
 };
 
 struct series {

@@ -40,6 +40,23 @@ static void answer_roll_call(struct request *request)
     json_decref(body);
 }
 
+static const struct field live_fields[] = {
+    SHAPE_COUNT("round", .help = "its place, from 0", OR_NULL),
+    SHAPE_STRUCT("measurement", measurement_schema,
+                 .help = "null: no round of this drill is running, or its witness doesn't answer", OR_NULL)};
+static const struct schema live_shape = SHAPE("live round", live_fields);
+
+static void get_live_round(struct request *request)
+{
+    uint64_t id;
+    if (!parse_u64(request_parameter(request, "drill_id"), INT64_MAX, &id))
+        id = 0;
+    json_t *body =
+        json_pack("{s:I, s:b}", "drill_id", (json_int_t)id, "asks_witness", !request->route->by_node);
+    request_act(request, SERVICE_DRILL_LIVE, body, flow_act_answer);
+    json_decref(body);
+}
+
 struct reach_question {
     uint64_t test_switch;
     const char **hosts;
@@ -99,6 +116,12 @@ const struct route drills_routes[] = {
      .id = "get_drill",
      .about = "One drill, with what it has measured.",
      ANSWERS(&drill_result_schema)},
+    ACT("GET", "/v1/ha/drills/{drill_id}/live", get_live_round, .id = "get_live_round",
+        .about = "The waits and changes of a drill's running round so far. Reads are checked at its end.",
+        ANSWERS(&live_shape)),
+    ACT("GET", "/v1/internal/drills/{drill_id}/live", get_live_round, .id = "get_witnessed_round",
+        .about = "Between nodes: what this one has measured of the running round.", ANSWERS(&live_shape),
+        .by_node = true),
     CHANGE("POST", "/v1/ha/probes", &probe_start_command, .id = "start_probe",
            .about = "Creates the counters that `autonomy ha probe` writes and reads. The answer's index is "
                     "the probe's id.",

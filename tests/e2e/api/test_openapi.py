@@ -650,6 +650,8 @@ def use_drills(judge):
     judge.until("POST", "/v1/ha/drills", {"reason": "r", "bounds": patient}, 200)
     wait_for("the drill's result", lambda: ask("GET", "/v1/ha/drills/1", status=None).json().get("measurements"))
     judge.until("POST", "/v1/ha/drills", {"reason": "r", "fault": "slow-disk", "node": "follower", "for_ms": 300000}, 200)
+    wait_for("the running round", lambda: ask("GET", "/v1/ha/drills/2/live", status=200).json()["measurement"])
+    assert ask("GET", "/v1/internal/drills/1/live", status=200).json()["measurement"] is None
     judge.until("POST", "/v1/ha/drills/stop", {}, 200)
     judge.until("GET", "/v1/ha/drills", None, 200)
     ask("GET", "/v1/internal/roll-call", status=200)

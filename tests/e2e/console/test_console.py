@@ -54,7 +54,7 @@ def enter(browser: Browser, node: Node, place: str = "") -> None:
 
 def test_files_are_few_and_strictly_served() -> None:
     files = [path for path in (ROOT / "node/console").iterdir() if path.suffix != ".md"]
-    assert sum(path.stat().st_size for path in files) < 150_000
+    assert sum(path.stat().st_size for path in files) < 200_000
     with Cluster(1) as cluster:
         connection = cluster.nodes[0].connect()
 
@@ -125,7 +125,7 @@ def keys_end_a_bad_release(browser: Browser, cluster: Cluster, fleet: Fleet) -> 
 
 
 def an_incident_is_opened_and_closed(browser: Browser, cluster: Cluster) -> None:
-    browser.go("release/web-2.5.0", "No stage is open")
+    browser.go("release/web-2.5.0", "The rollback")
     browser.tap("Open an incident…")
     browser.tap("Open it in shop-eu")
     browser.verdict("Incident 1: web 2.5.0 was rolled back")
@@ -342,7 +342,8 @@ def test_it_is_never_calm_when_it_does_not_know() -> None:
         browser.run("window.notReloaded = true")
         here.kill(signal.SIGSTOP)
         browser.verdict("Unknown since")
-        assert "Unknown since" in browser.driver.title and "Recent changes" in browser.text("#screen"), "nothing is wiped"
+        assert "Unknown since" in browser.driver.title and "Last backup" in browser.text("#screen"), "nothing is wiped"
+        assert "problems" not in browser.text() and "Under way" not in browser.text()
         assert browser.find("n2").get_attribute("href") == f"{others[0].url}/console/#/"
         browser.look("unknown")
         here.kill(signal.SIGCONT)

@@ -57,7 +57,8 @@ def an_artifact_goes_back(browser: Browser, cluster: Cluster, fleet: Fleet) -> N
     browser.tap("Roll back 2 hosts")
     browser.sheet("2 of 2 hosts are back on 2.6.0")
     browser.tap("Close")
-    browser.verdict("web runs version 2.6.0")
+    browser.sees("Version 2.6.0 serves on 4 of 4 hosts")
+    browser.verdict("web serves on 4 of 4 hosts")
     assert browser.find("Roll back 2.6.0…") and not browser.find("Go back to 2.7.0")
     browser.look("artifact")
     browser.press("Go back to 2.5.0…")
@@ -171,6 +172,7 @@ def test_the_cluster_is_drilled_and_loses_a_node() -> None:
         browser.press("Show what would happen")
         browser.sheet("Hand over leadership: ")
         browser.type("reason", "the monthly drill\n")
+        browser.sees("; the kill switch ")
         browser.sees("acknowledged changes lost")
         browser.sees(f"waited up to {get(cluster, '/v1/ha/drills/1')['measurements'][0]['gap_ms']:,} ms")
         browser.press("As a list")
@@ -179,6 +181,13 @@ def test_the_cluster_is_drilled_and_loses_a_node() -> None:
 
         change(cluster, "POST", "/v1/ha/drills", fault="isolate", node="n3", for_ms=300000, reason="a long one")
         browser.go("cluster", "Drill 2 is running")
+        for node in cluster.nodes[:2]:  # only one of them is the witness
+            wait_for("the running round", lambda node=node: node.ask("GET", "/v1/ha/drills/2/live").json()["measurement"])
+        browser.sees("Running; changes waited up to")
+        so_far = browser.text("[data-id^=Drill] .end")
+        wait_for("more changes", lambda: browser.text("[data-id^=Drill] .end") not in ("", so_far))
+        assert not get(cluster, "/v1/ha/drills/2")["measurements"]
+        browser.look("live-drill")
         browser.tap("Stop the drill…")
         browser.tap("Stop it")
         browser.sees("Drill 2 was stopped")
@@ -186,9 +195,11 @@ def test_the_cluster_is_drilled_and_loses_a_node() -> None:
         cluster.nodes[2].kill()
         browser.sees("n3 doesn't answer", ".zones")
         browser.verdict("survives no node failure")
+        assert browser.count(".links .l-away") == browser.count(".links .l-new") == 1
         browser.look("node-away")
         browser.press("Wall mode")
         browser.sees("2 of 3 answer")
+        browser.verdict("1 of 3 nodes doesn't answer")
         assert not browser.find("Releases")
         browser.look("wall")
         assert not (faults := browser.faults()), faults

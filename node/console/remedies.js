@@ -1,0 +1,36 @@
+// The ways back that several screens offer: rolling back a release, and undoing a flag.
+import { path, read } from "./api.js";
+import { button } from "./parts.js";
+import { sheet } from "./sheet.js";
+import { sentence } from "./stairs.js";
+import { count, number } from "./words.js";
+
+export const readPlan = id => read(path`/v1/rollouts/${id}`, { nodes: "false" });
+export const recover = (id, strategy, more) => ({ path: path`/v1/rollouts/${id}/recover`, draft: `${strategy} ${id}`, body: { strategy, ...more } });
+
+async function wayBack(id, pace) {
+  const plan = await readPlan(id), { nodes = 0, reverted = 0, version, state } = plan.revert ?? {};
+  if (plan.phase !== "rolled_back" || state === "kept" || (pace === "immediate" && plan.actions.includes("rollback"))) return null;
+  const back = `${number(reverted)} of ${count(nodes, "host")} ${reverted === 1 ? "is" : "are"} back${version ? ` on ${version}` : ""}`;
+  const moves = nodes > 0 && state !== "no_target", isHeld = plan.rank && plan.condition !== "rolling_back";
+  return { by: plan.last_actor, title: moves && !isHeld ? back : sentence(plan), value: isHeld ? Math.min(reverted, nodes - 1) : reverted, max: moves ? nodes : 0 };
+}
+
+export const rollback = (id, why, pace, more) =>
+  ({ ...recover(id, "rollback", { pace, ...more }), why, exposes: pace === "immediate", done: "It is being rolled back", follow: () => wayBack(id, pace) });
+
+/** @param why  the sentence that alarmed, so that there is nothing to type at night */
+export const rollBack = (id, why) => sheet({ ...rollback(id, why, "staged"), second: { label: "All hosts at once…", deed: rollback(id, why, "immediate") } });
+
+export function undoFlag(key, why) {
+  const plain = { path: path`/v1/flags/${key}/undo`, why, done: "The change is undone" };
+  sheet({ ...plain, instead: { code: "needs_override", label: "Undo it anyway…", deed: { ...plain, body: { despite_safe_value: true }, exposes: true, guard: key } } });
+}
+
+export const undoFlagButton = (key, why) => button(`Undo ${key}…`, () => undoFlag(key, why), "safer");
+
+export const planOf = item => item.id.slice("rollout/".length);
+
+/** For a row of /v1/attention. */
+export const undoButton = item => item.undo_flag ? undoFlagButton(item.undo_flag, sentence(item))
+  : item.undo && button("Roll back…", () => rollBack(planOf(item), sentence(item)), "safer");

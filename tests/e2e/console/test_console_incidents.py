@@ -1,0 +1,99 @@
+"""In each incident of outages.py the console shows the cause, and its one filled button does the right thing."""
+import outages
+from browser import Browser
+from console.test_console import enter
+from harness import ROOT, main, wait_for
+from rollout.test_release import versions
+
+
+def texts(browser, selector):
+    return browser.run("return [...document.querySelectorAll(arguments[0])].map(one => one.textContent)", selector)
+
+
+def shows(browser, place, picture, *causes):
+    browser.go(place, "shop")
+    for cause in causes:
+        browser.sees(cause)
+    assert browser.count("h1[data-state=harm]") == 1
+    if picture:
+        browser.look(picture)
+
+
+def cure(browser, shop, remedy, deed):
+    """Two taps, and nothing to type."""
+    assert not shop.serves()
+    browser.tap(remedy)
+    browser.tap(deed)
+    wait_for("good answers from all workers", shop.serves)
+    browser.tap("Close")
+    assert not (faults := browser.faults()), faults
+
+
+def test_errors_after_completion():
+    with outages.shop() as shop, Browser() as browser:
+        enter(browser, shop.node)
+        browser.sees("shop serves on 3 of 3 hosts", ".lead")
+        browser.look("healthy-now")
+        outages.errors_after_completion(shop)
+        for place, picture in ("release/shop-2", "errors-release"), ("artifact/shop", "errors-artifact"), ("hosts", None), ("", "errors-now"):
+            shows(browser, place, picture, "version 2 fails", "(baseline 0 %, limit ", "after plan shop-2 changed shop")
+        assert texts(browser, ".tiles .failing") == ["web-0", "web-1", "web-2"]
+        cure(browser, shop, "Roll back…", "Roll back 3 hosts")
+        assert versions(shop.hosts, "shop") == ["1"] * 3
+        browser.verdict("No ")
+
+
+def test_failing_canary():
+    with outages.shop() as shop, Browser() as browser:
+        enter(browser, shop.node)
+        outages.failing_canary(shop)
+        canary = f"web-{versions(shop.hosts, 'shop').index('2')}"
+        shows(browser, "release/shop-2", "canary-release", "version 2 fails", "Version 1 serves on 2 of 2 hosts")
+        assert texts(browser, ".tiles .failing") == [canary] and browser.count(".ladder li") == 2
+        shows(browser, "", "canary-now", "after plan shop-2 changed shop", "Stage 1 of 2")
+        cure(browser, shop, "Roll back…", "Roll back 1 host")
+        assert versions(shop.hosts, "shop") == ["1"] * 3
+
+
+def test_flag_that_crashes_workers():
+    with outages.shop() as shop, Browser() as browser:
+        enter(browser, shop.node)
+        outages.flag_crashes_workers(shop)
+        browser.go("flags", "Undo NEW_CART…")
+        shows(browser, "host/web-1", "flag-host", outages.CRASH_LINE)
+        for place, picture in ("release/shop-1", None), ("artifact/shop", None), ("hosts", "flag-hosts"), ("", "flag-now"):
+            shows(browser, place, picture, "serves on 0 of 3 hosts", "set NEW_CART", outages.CRASH_LINE)
+            assert texts(browser, "#screen .safer") == ["Undo NEW_CART…"]
+        cure(browser, shop, "Undo NEW_CART…", "Undo")
+        browser.verdict("No ")
+
+
+def test_database_outage():
+    with outages.shop() as shop, Browser() as browser:
+        enter(browser, shop.node)
+        outages.database_outage(shop)
+        for place, picture in ("release/shop-2", None), ("", "database-now"), ("artifact/shop", "database-artifact"):
+            shows(browser, place, picture, "serves on 0 of 3 hosts", "hosts without it fail too", outages.DATABASE_LINE)
+            assert not texts(browser, "#screen .safer")
+        shop.set_fault("database", False)
+        wait_for("good answers from all workers", shop.serves)
+        browser.verdict("shop serves on 3 of 3 hosts")
+        assert sorted(versions(shop.hosts, "shop")) == ["1", "1", "2"]
+        assert not (faults := browser.faults()), faults
+
+
+def test_bad_flag_without_a_quorum():
+    with outages.shop(nodes=3) as shop, Browser() as browser:
+        outages.bad_flag_without_quorum(shop)
+        enter(browser, shop.node)
+        for place, picture in ("", "quorum-now"), ("cluster", "quorum-cluster"):
+            shows(browser, place, picture, "serves on 0 of 3 hosts", "no majority", "set NEW_CART", outages.CRASH_LINE, "Open the runbook")
+        assert not browser.find("Start a drill")
+        runbook = browser.run("return fetch(arguments[0].href).then(answer => answer.text())", browser.find("Open the runbook"))
+        assert runbook == (ROOT / "docs/runbooks/quorum-loss.md").read_text()
+        cure(browser, shop, "Turn on kill switch cart…", "Turn it on without a majority")
+        browser.go("", "shop serves on 3 of 3 hosts")
+
+
+if __name__ == "__main__":
+    main(globals())

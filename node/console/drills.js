@@ -51,7 +51,7 @@ function roundBars(round, measured, x, y) {
   const peak = waits.indexOf(Math.max(...waits)), step = measured.step_ms;
   return [box(x(measured.fault_began_ms ?? 0), x(measured.fault_ended_ms ?? 0), 0, 100, "f-well"), upright(x(0), "rule dotted"),
     waits.map((wait, i) => box(x(i * step), x((i + .7) * step), y(wait), 100, wait > round.bounds.gap_ms ? "f-harm" : i === peak ? "f-new" : "f-older")),
-    peak >= 0 && label(x((peak + .35) * step), y(waits[peak]), `${number(waits[peak])} ms`, "mid ink bold halo", 0, -5)];
+    peak >= 0 && label(x((peak + .35) * step), Math.max(16, y(waits[peak])), `${number(waits[peak])} ms`, "mid ink bold halo", 0, -5)];
 }
 
 function waitChart({ rounds }, measurements, isLive) {

@@ -56,16 +56,18 @@ function errorChart({ points, summary }, events) {
     unknown, staircase(points.map(point => [x(ms(point.to)), hosts(point.hosts)]), 100, 100), across(100, "rule"),
     label(0, 96, "Hosts", "last", -6), label(100, 96, `${number(points.at(-1).hosts)} of ${number(summary.hosts)}`, "new", 8),
     events.map(({ timestamp }, i) => [upright(x(ms(timestamp)), "rule dotted"), dot(pin = Math.max(x(ms(timestamp)), pin + 3), -6, 8.5, "pin"), label(pin, -6, i + 1, "mid ink")]),
-    rateLines(points, x, y, summary.rank === "harm" ? "harm" : "new", 5.5), timeAxis(from, to));
+    rateLines(points, x, y, latest(points, newRate) > latest(points, limit) ? "harm" : "new", 5.5), timeAxis(from, to));
 }
 
 const pointRow = point => h("tr", null, h("th", { scope: "row" }, clock(point.to)), [newRate, oldRate, limit].map(rate => h("td", { class: "r" }, percent(rate(point)))));
 
 /** @param trail  a page of the records to mark, newest first */
 export function errorCard(progress, trail) {
-  const { points = [], error } = progress, requests = sum(points.map(point => point.requests)), events = trail.items?.toReversed() ?? [];
+  const { points = [], error, summary } = progress, requests = sum(points.map(point => point.requests));
   if (requests === 0) return error && card("Requests that fail", {}, body(unread(error)));
-  return card("Requests that fail", { about: describe(points) }, body(h("div", { class: "axes" }, errorChart(progress, events))),
+  const events = trail.items?.filter(event => !summary.steps.some(step => step.is_omitted && event.resource === `${summary.plan_id}/${step.stage_id}`)).reverse() ?? [];
+  return card(summary.ended_at ? "Requests that failed during the rollout" : "Requests that fail", { about: summary.ended_at ? `It ended at ${clock(summary.ended_at)}.` : describe(points) },
+    body(h("div", { class: "axes" }, errorChart(progress, events))),
     trail.error && h("p", { class: "foot" }, `Events are not known: ${trail.error.message}`),
     events.length > 0 && h("ol", { class: "foot events" }, events.map(event => h("li", null, `${hour(event.timestamp)} ${event.text}`))),
     h("details", { "data-id": "table" }, h("summary", null, "The last checks as a table"),

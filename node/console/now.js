@@ -36,8 +36,8 @@ async function rowVerdict(worst, { verdict: words, basis }) {
     detail: [worst.detail, worst.suspects, worst.since && `It began ${when(worst.since)}.`].filter(Boolean).join(" ") });
 }
 
-const serviceVerdict = (service, { basis }) => [
-  verdict({ text: link(`artifact/${service.artifact}`, serviceSentence(service)), mark: "harm", crumbs: basis, detail: serviceCause(service), buttons: remedy(service) }), evidence(service)];
+const serviceVerdict = service => [
+  verdict({ text: link(`artifact/${service.artifact}`, serviceSentence(service)), mark: "harm", detail: serviceCause(service), buttons: remedy(service) }), evidence(service)];
 
 async function verdictCard(attention, services, open) {
   const { counts, items } = attention, sick = services.items.find(service => counts.harm > 0 ? isSick(service) : serviceMark(service) === "harm");
@@ -45,7 +45,7 @@ async function verdictCard(attention, services, open) {
   // One service has one remedy, which is in the heading.
   const others = items.filter(item => item !== worst).map(item => sick && item.artifact === sick.artifact ? { ...item, undo: false, undo_flag: null, suspects: null } : item);
   return h("div", { class: sick || worst ? "card lead alarm" : "card lead", "data-id": "lead" },
-    sick ? serviceVerdict(sick, attention) : worst ? await rowVerdict(worst, attention) : calmVerdict(attention, services.items),
+    sick ? serviceVerdict(sick) : worst ? await rowVerdict(worst, attention) : calmVerdict(attention, services.items),
     h("div", { class: "also" },
       rest.length > 0 && column(sick ? "Other services" : "Services", rows(rest.map(serviceRow)), services.isCut && body(soft("More are under Releases."))),
       group(sick ? "Needs attention" : "Other problems", others, "harm", counts.harm - (worst ? 1 : 0)), group("Waiting for a person", others, "waits", counts.waits),

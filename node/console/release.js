@@ -69,7 +69,7 @@ function rung(plan, { summary, groups }, place) {
 
 function gateCard(plan, { gates: measured = [] }) {
   const { monitor, guard } = plan, stage = plan.stages.find(one => one.stage_phase === "open");
-  if (!stage) return plan.revert && section("The rollback", h("p", null, `${capital(plan.revert.message)}.`));
+  if (!stage) return null;
   const gates = stage.gates.map(({ kind, passed, detail }) => {
     const { have, need } = measured.find(one => one.kind === kind) ?? {};
     return { text: GATES[kind], passed, detail, state: kind === "manual" ? "waits" : "going", more: kind !== "manual" && !passed && need > 0 && meter([[have, "f-new"]], need) };
@@ -113,7 +113,8 @@ export async function release(_, id) {
     h("div", { class: "split", "data-id": "checks" }, errorCard(progress, trail), gateCard(plan, progress)), signalCard(progress, monitor),
     h("div", { class: "split", "data-id": "cards" }, hostCard(plan, progress),
       section("About it", facts([["Why", plan.reason || "No reason was given"], ["Who", person(plan.created_by)], ["When", when(plan.published_at ?? plan.created_at)],
-        ["Error rate", unmeasured], ["Way back", !flags && plan.actions.includes("rollback") && plan.rollback_to], ["Record", h("a", { href: `#/record${query({ resource: id })}` }, id)], ["SHA-256", artifact.sha256 && h("code", null, artifact.sha256)]]),
+        ["The rollback", plan.revert && capital(plan.revert.message)], ["Error rate", unmeasured],
+        ["Way back", !flags && plan.actions.includes("rollback") && plan.rollback_to], ["Record", h("a", { href: `#/record${query({ resource: id })}` }, id)], ["SHA-256", artifact.sha256 && h("code", null, artifact.sha256)]]),
       command(`autonomy rollout plan describe ${id}`))),
   ];
 }

@@ -51,7 +51,7 @@ function versionRow(one, service) {
   const fails = hasExceeded(one) || failingHosts(service).some(host => host.version === version);
   return row({ id: version, mark: fails ? "harm" : serving < hosts || service.doubt ? "unknown" : "done",
     text: [id ? link(`rollout/${id}`, `Version ${version}`) : `Version ${version}`, ` serves on ${number(serving)} of ${count(hosts, "host")}`],
-    more: [meter([[serving, fails ? "f-harm" : "f-new"]], hosts), unmeasured && h("small", null, `Errors aren't measured: ${unmeasured}`),
+    more: [meter([[serving, fails ? "f-harm" : "f-new"]], hosts), serving > 0 && unmeasured && h("small", null, `Errors aren't measured: ${unmeasured}`),
       shown.map(signal => h("small", { class: isBad(signal) && "harm" }, signalText(signal)))] });
 }
 

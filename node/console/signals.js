@@ -9,7 +9,7 @@ const SIGNALS = {
   error_rate_bps: ["Errors", " %", 100], slow_rate_bps: ["Slow requests", " %", 100], refused_rate_bps: ["4xx answers", " %", 100],
   good_answers_per_minute: ["Good answers", "/min"], latency_us: ["Latency", " ms", 1000], cpu_per_request_us: ["CPU per request", " ms", 1000], memory_mb: ["Memory", " MB"],
 };
-const VERDICTS = { unknown: "unknown", fine: "done", suspect: "risk", exceeded: "harm" };
+const VERDICTS = { suspect: "risk", exceeded: "harm" }; // no tick: the last check may be long ago
 const CROSS_CHECKS = { back: "goes without the change for now", forward: "was given the change again", confirmed: "showed the harm again with the change",
   abandoned: "couldn't go back", cured: "recovered without the change, once its readers were restarted" };
 const COMPARISONS = { pending: ["later", "The answers haven't been compared yet"], same: ["done", "The answers are the same"], different: ["harm", "The answers differ"],
@@ -28,7 +28,7 @@ const bounds = ({ name, baseline, limit }) => (baseline == null ? "no baseline" 
 export const signalText = signal => `${signalName(signal.name)} ${amount(signal.name, signal.value)} (${bounds(signal)})`;
 
 function signalChart(signal, points) {
-  const { name, baseline, limit, verdict = "unknown" } = signal, values = points.map(point => point.signals?.find(one => one.name === name)?.value ?? null);
+  const { name, baseline, limit, verdict } = signal, values = points.map(point => point.signals?.find(one => one.name === name)?.value ?? null);
   const x = scale(ms(points[0].from), ms(points.at(-1).to)), y = scale(0, 1.1 * Math.max(...values, baseline ?? 0, limit ?? 0), 100, 0), kind = isBad(signal) ? "harm" : "new";
   const spots = points.flatMap((point, i) => [...point.has_gap || point.from !== points[i - 1]?.to ? [null] : [], values[i] !== null && [x(ms(point.to)), y(values[i])]]);
   return h("li", { "data-id": name }, h("p", { class: "say" }, mark(VERDICTS[verdict], verdict), signalName(name), h("b", null, amount(name, values.findLast(value => value !== null)))),
@@ -40,7 +40,7 @@ function signalChart(signal, points) {
 
 export function signalCard({ points = [] }, { signals = [] }) {
   const measured = [...new Set(points.flatMap(point => point.signals ?? []).map(signal => signal.name))];
-  return measured.length > 0 && card("Signals", { about: "Grey is the baseline, and the dashed line is the limit." },
+  return measured.length > 0 && card("Signals", { about: "As measured during the rollout. Grey is the baseline, and the dashed line is the limit." },
     h("ul", { class: "signals" }, measured.map(name => signalChart(signals.find(signal => signal.name === name) ?? { name }, points))));
 }
 

@@ -3,7 +3,7 @@ import outages
 from browser import Browser
 from console.test_console import enter
 from harness import ROOT, main, wait_for
-from rollout.test_release import versions
+from rollout.test_release import run, versions
 
 
 def texts(browser, selector):
@@ -37,6 +37,7 @@ def test_errors_after_completion():
         outages.errors_after_completion(shop)
         for place, picture in ("release/shop-2", "errors-release"), ("artifact/shop", "errors-artifact"), ("hosts", None), ("", "errors-now"):
             shows(browser, place, picture, "version 2 fails", "(baseline 0 %, limit ", "after plan shop-2 changed shop")
+            assert "Stage early" not in browser.text(".events"), "it was omitted"
         assert texts(browser, ".tiles .failing") == ["web-0", "web-1", "web-2"]
         cure(browser, shop, "Roll back…", "Roll back 3 hosts")
         assert versions(shop.hosts, "shop") == ["1"] * 3
@@ -47,6 +48,7 @@ def test_failing_canary():
     with outages.shop() as shop, Browser() as browser:
         enter(browser, shop.node)
         outages.failing_canary(shop)
+        run(shop.cluster, "rollout", "pause", "shop-2")  # or its monitor may be faster than the browser
         canary = f"web-{versions(shop.hosts, 'shop').index('2')}"
         shows(browser, "release/shop-2", "canary-release", "version 2 fails", "Version 1 serves on 2 of 2 hosts")
         assert texts(browser, ".tiles .failing") == [canary] and browser.count(".ladder li") == 2

@@ -566,7 +566,7 @@ static enum error_code scrubbing_open(struct node *self, struct error *error)
          (void)!compressor_open(&self->loop, service->clock, service->config, &self->compressor, error))     \
     PART(leader, leader, self->leader = leader_open(service))                                                \
     PART(files, files, self->files = open_files(service->config))                                            \
-    PART(alerts, alerts, self->alerts = alerts_open(service))                                                \
+    PART(alerts, alerts, self->alerts = alerts_open(service, monitors_readings(self->monitors)))             \
     PART(issuers, issuers, self->issuers = issuers_open(service))                                            \
     PART(hosts, hosts, self->hosts = hosts_open(service, self->monitors, self->local_switches))              \
     PART(silence, silence, self->silence = silence_open(service, self->hosts))                               \

@@ -245,3 +245,68 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize }} descriptors open, near its limit"
           action: "Raise LimitNOFILE, or find the client that keeps connections."
+
+      - alert: AutonomyServiceDown
+        expr: >-
+          max by (job, artifact) (
+            sum by (job, instance, artifact) (autonomy_service_hosts{state=~"down|crashing"})
+            / sum by (job, instance, artifact) (autonomy_service_hosts{state!="silent"})) >= 0.5
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.artifact }} is down or crashing on at least half of its hosts"
+          action: "autonomy status {{ $labels.artifact }} shows the suspect and the next command."
+
+      - alert: AutonomyServiceDegraded
+        expr: max by (job, artifact) (sum by (job, instance, artifact) (autonomy_service_hosts{state=~"down|crashing|errors"})) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.artifact }} has had sick hosts for 15 minutes"
+          action: "autonomy status {{ $labels.artifact }} shows the suspect and the next command."
+
+      - alert: AutonomySignalExceeded
+        expr: max by (job, artifact, version, signal) (autonomy_service_signal_exceeded) == 1
+        for: 3m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.signal }} of {{ $labels.artifact }} {{ $labels.version }} is beyond its limit"
+          action: "autonomy status {{ $labels.artifact }} shows the suspect and the next command."
+
+      - alert: AutonomyRolledBack
+        expr: time() - max by (job, plan) (autonomy_automatic_rollback_time_seconds) < 1800
+        labels: {severity: ticket}
+        annotations:
+          summary: "Plan {{ $labels.plan }} was rolled back automatically"
+          action: "autonomy rollout status {{ $labels.plan }} says why."
+
+      - alert: AutonomyRollbackStalled
+        expr: max by (job, subject) (autonomy_condition{condition=~"rollback_stalled|rollback_failed|no_way_back"})
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "The rollback of {{ $labels.subject }} can't finish"
+          action: "autonomy status lists the commands that help."
+
+      - alert: AutonomyNodeStale
+        expr: autonomy_stale == 1 unless on (job) autonomy_drill_running == 1
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} lacks recent changes, so its hosts move to other nodes"
+          action: "autonomy ha status shows its lag. Check its disk and its network."
+
+      - alert: AutonomyDrillFailed
+        expr: max by (job) (autonomy_condition{condition="drill_failed"})
+        labels: {severity: ticket}
+        annotations:
+          summary: "The last failover drill has failed"
+          action: "autonomy status says why. Fix the cause, and run it again."
+
+      - alert: AutonomyDrillDue
+        expr: max by (job) (autonomy_condition{condition="drill_due"})
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "No failover drill has passed within drills.every"
+          action: "Run autonomy ha drill --all."

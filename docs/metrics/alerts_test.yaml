@@ -817,3 +817,208 @@ tests:
       - eval_time: 10m
         alertname: AutonomyDescriptorsScarce
         exp_alerts: []
+  # AutonomyServiceDown: three of four hosts are sick
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="down"}'
+        values: '2x60'
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="crashing"}'
+        values: '1x60'
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="healthy"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: AutonomyServiceDown
+        exp_alerts:
+          - exp_labels: {severity: "page", job: "autonomy", artifact: "shop"}
+            exp_annotations:
+              summary: "shop is down or crashing on at least half of its hosts"
+              action: "autonomy status shop shows the suspect and the next command."
+  # AutonomyServiceDown: one of eight is down
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="down"}'
+        values: '1x60'
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="healthy"}'
+        values: '7x60'
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: AutonomyServiceDown
+        exp_alerts: []
+  # AutonomyServiceDown: silent hosts may serve
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="down"}'
+        values: '0x60'
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="silent"}'
+        values: '8x60'
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: AutonomyServiceDown
+        exp_alerts: []
+  # AutonomyServiceDegraded: one of eight is down
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="down"}'
+        values: '1x60'
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="healthy"}'
+        values: '7x60'
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: AutonomyServiceDegraded
+        exp_alerts:
+          - exp_labels: {severity: "ticket", job: "autonomy", artifact: "shop"}
+            exp_annotations:
+              summary: "shop has had sick hosts for 15 minutes"
+              action: "autonomy status shop shows the suspect and the next command."
+  # AutonomyServiceDegraded: one is switching
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="down"}'
+        values: '0x60'
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="changing"}'
+        values: '1x60'
+      - series: 'autonomy_service_hosts{job="autonomy", instance="n1", artifact="shop", state="healthy"}'
+        values: '7x60'
+    alert_rule_test:
+      - eval_time: 20m
+        alertname: AutonomyServiceDegraded
+        exp_alerts: []
+  # AutonomySignalExceeded: errors last through a failover
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_service_signal_exceeded{job="autonomy", instance="n1", artifact="shop", version="2", signal="error_rate_bps"}'
+        values: '1 1 stale'
+      - series: 'autonomy_service_signal_exceeded{job="autonomy", instance="n2", artifact="shop", version="2", signal="error_rate_bps"}'
+        values: '_ _ 1x60'
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: AutonomySignalExceeded
+        exp_alerts:
+          - exp_labels: {severity: "page", job: "autonomy", artifact: "shop", version: "2", signal: "error_rate_bps"}
+            exp_annotations:
+              summary: "error_rate_bps of shop 2 is beyond its limit"
+              action: "autonomy status shop shows the suspect and the next command."
+  # AutonomySignalExceeded: they have just begun
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_service_signal_exceeded{job="autonomy", instance="n1", artifact="shop", version="2", signal="error_rate_bps"}'
+        values: '0 0 0 1 1'
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: AutonomySignalExceeded
+        exp_alerts: []
+  # AutonomyRolledBack: ten minutes ago
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_automatic_rollback_time_seconds{job="autonomy", instance="n1", plan="shop-2"}'
+        values: '2400x60'
+    alert_rule_test:
+      - eval_time: 50m
+        alertname: AutonomyRolledBack
+        exp_alerts:
+          - exp_labels: {severity: "ticket", job: "autonomy", plan: "shop-2"}
+            exp_annotations:
+              summary: "Plan shop-2 was rolled back automatically"
+              action: "autonomy rollout status shop-2 says why."
+  # AutonomyRolledBack: 49 minutes ago
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_automatic_rollback_time_seconds{job="autonomy", instance="n1", plan="shop-2"}'
+        values: '60x60'
+    alert_rule_test:
+      - eval_time: 50m
+        alertname: AutonomyRolledBack
+        exp_alerts: []
+  # AutonomyRollbackStalled: it is stalled
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_condition{job="autonomy", instance="n1", condition="rollback_stalled", subject="rollout/shop-2"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: AutonomyRollbackStalled
+        exp_alerts:
+          - exp_labels: {severity: "page", job: "autonomy", subject: "rollout/shop-2"}
+            exp_annotations:
+              summary: "The rollback of rollout/shop-2 can't finish"
+              action: "autonomy status lists the commands that help."
+  # AutonomyRollbackStalled: it is under way
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_condition{job="autonomy", instance="n1", condition="rolling_back", subject="rollout/shop-2"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: AutonomyRollbackStalled
+        exp_alerts: []
+  # AutonomyNodeStale: it is behind
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_stale{job="autonomy", instance="n1"}'
+        values: '1x60'
+      - series: 'autonomy_drill_running{job="autonomy", instance="n1"}'
+        values: '0x60'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: AutonomyNodeStale
+        exp_alerts:
+          - exp_labels: {severity: "ticket", job: "autonomy", instance: "n1"}
+            exp_annotations:
+              summary: "n1 lacks recent changes, so its hosts move to other nodes"
+              action: "autonomy ha status shows its lag. Check its disk and its network."
+  # AutonomyNodeStale: a drill has cut it off
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_stale{job="autonomy", instance="n1"}'
+        values: '1x60'
+      - series: 'autonomy_drill_running{job="autonomy", instance="n1"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: AutonomyNodeStale
+        exp_alerts: []
+  # AutonomyDrillFailed: it has failed
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_condition{job="autonomy", instance="n1", condition="drill_failed", subject="cluster/drill"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: AutonomyDrillFailed
+        exp_alerts:
+          - exp_labels: {severity: "ticket", job: "autonomy"}
+            exp_annotations:
+              summary: "The last failover drill has failed"
+              action: "autonomy status says why. Fix the cause, and run it again."
+  # AutonomyDrillFailed: one is only due
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_condition{job="autonomy", instance="n1", condition="drill_due", subject="cluster/drill-due"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: AutonomyDrillFailed
+        exp_alerts: []
+  # AutonomyDrillDue: one is due
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_condition{job="autonomy", instance="n1", condition="drill_due", subject="cluster/drill-due"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: AutonomyDrillDue
+        exp_alerts:
+          - exp_labels: {severity: "ticket", job: "autonomy"}
+            exp_annotations:
+              summary: "No failover drill has passed within drills.every"
+              action: "Run autonomy ha drill --all."
+  # AutonomyDrillDue: something else waits
+  - interval: 1m
+    input_series:
+      - series: 'autonomy_condition{job="autonomy", instance="n1", condition="approval", subject="rollout/shop-2"}'
+        values: '1x60'
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: AutonomyDrillDue
+        exp_alerts: []

@@ -18,12 +18,16 @@ static const struct field notice_fields[] = {
     ROW(notice, detail, FIELD_TEXT, .max = PART_BYTES),
     ROW(notice, hosts, FIELD_U64, .max = UINT32_MAX),
     ROW(notice, drill, FIELD_U64),
+    ROW(notice, is_covered, FIELD_BOOL, .level = LEVEL_5),
 };
 static const struct schema notice_schema = SCHEMA("notice", struct notice, notice_fields);
 
 static const struct field report_fields[] = {
     ROW(notice_changes, items, FIELD_LIST, .schema = &notice_schema,
         .count_offset = offsetof(struct notice_changes, count), .max = NOTICE_RANKS * NOTICE_CHANGES_MAX),
+    ROW(notice_changes, outages, FIELD_LIST, .schema = &outage_schema,
+        .count_offset = offsetof(struct notice_changes, outage_count), .max = 2 * OUTAGE_CHANGES_MAX,
+        .level = LEVEL_5),
 };
 static const struct schema report_schema = SCHEMA("attention.report", struct notice_changes, report_fields);
 
@@ -51,24 +55,33 @@ static uint64_t find_drill(struct apply *apply, const char *id)
                             apply->arena);
 }
 
+void notice_record(struct apply *apply, struct audit_record record)
+{
+    struct field_pair *given = arena_new(apply->arena, record.field_count * sizeof *given);
+    size_t count = 0;
+    for (size_t i = 0; i < record.field_count; i++)
+        if (text_given(record.fields[i].value))
+            given[count++] = record.fields[i];
+    record.fields = given;
+    record.field_count = count;
+    record.category = AUDIT_SYSTEM;
+    record.action = "notice";
+    apply_record(apply, &record);
+}
+
 static void record_notice(struct apply *apply, const struct notice *self, const char *event_name)
 {
-    const struct field_pair all[] = {{"condition", self->condition},
-                                     {"detail", event_name == EVENT_ATTENTION_BEGAN ? self->detail : NULL},
-                                     {"drill", self->drill != 0 ? apply_number(apply, self->drill) : NULL},
-                                     {"rank", attention_rank_names[self->rank]},
-                                     {"text", self->text}};
-    struct field_pair given[sizeof all / sizeof all[0]];
-    struct audit_record record = {.category = AUDIT_SYSTEM,
-                                  .event_name = event_name,
-                                  .action = "notice",
-                                  .resource_type = "attention",
-                                  .resource = self->id,
-                                  .fields = given};
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
-        if (text_given(all[i].value))
-            given[record.field_count++] = all[i];
-    apply_record(apply, &record);
+    struct field_pair all[] = {{"condition", self->condition},
+                               {"covered", self->is_covered ? "true" : NULL},
+                               {"detail", event_name == EVENT_ATTENTION_BEGAN ? self->detail : NULL},
+                               {"drill", self->drill != 0 ? apply_number(apply, self->drill) : NULL},
+                               {"rank", attention_rank_names[self->rank]},
+                               {"text", self->text}};
+    notice_record(apply, (struct audit_record){.event_name = event_name,
+                                               .resource_type = "attention",
+                                               .resource = self->id,
+                                               .fields = all,
+                                               .field_count = sizeof all / sizeof all[0]});
 }
 
 /* Harmless twice. */
@@ -79,8 +92,11 @@ static void change_notice(struct apply *apply, struct notice now)
     const bool is_known = store_get_record(apply->store, &key, &notice_schema, apply->arena, &before);
     if (text_given(now.condition)) {
         now.drill = find_drill(apply, now.id);
-        store_put_record(apply->store, &key, &notice_schema, &now);
-        if (!has_condition(&before, now.condition) || now.hosts > before.hosts)
+        struct notice kept = now;
+        kept.is_covered &= !is_known || before.is_covered; /* whoever was paged must hear of the end */
+        store_put_record(apply->store, &key, &notice_schema, &kept);
+        if (!has_condition(&before, now.condition) || now.hosts > before.hosts ||
+            (before.is_covered && !now.is_covered))
             record_notice(apply, &now, EVENT_ATTENTION_BEGAN);
     } else if (is_known) {
         store_delete(apply->store, &key);
@@ -93,6 +109,8 @@ static void report_changes(struct apply *apply, const void *body)
     const struct notice_changes *changes = body;
     for (size_t i = 0; i < changes->count; i++)
         change_notice(apply, changes->items[i]);
+    for (size_t i = 0; i < changes->outage_count; i++)
+        outage_apply(apply, &changes->outages[i]);
     value_map(apply_answer(apply), 0);
 }
 
@@ -116,6 +134,7 @@ struct comparison {
         uint32_t count, changes;
     } ranks[NOTICE_RANKS];
     struct notice_changes changes;
+    struct outage_search *outages; /* NULL below level 5 */
 };
 
 static bool read_notice(void *context, struct span key, struct span value)
@@ -132,9 +151,11 @@ static bool read_notice(void *context, struct span key, struct span value)
 }
 
 /* One host that has been silent for a week must not hide that half of the fleet has followed it. */
-static bool is_news(const struct notice *before, const struct finding *finding, uint64_t hosts)
+static bool is_news(const struct notice *before, const struct finding *finding, uint64_t hosts,
+                    bool is_covered)
 {
-    if (!has_condition(before, condition_rule(finding->condition)->name))
+    if (!has_condition(before, condition_rule(finding->condition)->name) ||
+        (before->is_covered && !is_covered))
         return finding->condition != RELEASE_WAS_BAD; /* the tail of what is on record */
     return hosts > 0 && (hosts >= 2 * before->hosts || 2 * hosts <= before->hosts);
 }
@@ -148,6 +169,8 @@ static const char *shorten_text(const char *text, struct arena *arena)
 static const char *add_remedy(const char *detail, const struct finding *finding, struct arena *arena)
 {
     const char *next = finding->remedy_count > 0 ? arena_printf(arena, " To %s", finding->remedies[0]) : "";
+    if (finding->suspicion.text != NULL)
+        detail = arena_printf(arena, "%s %s", finding->suspicion.text, detail);
     if (strlen(next) > PART_BYTES / 2)
         next = " `autonomy status` has the commands that help.";
     return arena_printf(arena, "%.*s%s", (int)utf8_fit(detail, PART_BYTES - strlen(next)), detail, next);
@@ -160,6 +183,7 @@ static void compare_finding(void *context, const struct finding *finding)
     const uint64_t hosts = strncmp(finding->id, HOSTS_HEAD, strlen(HOSTS_HEAD)) == 0 ? finding->count : 0;
     if (rule->rank >= NOTICE_RANKS)
         return;
+    const bool is_covered = self->outages != NULL && outage_search_add(self->outages, finding);
     struct ledger *ledger = &self->ranks[rule->rank];
     uint32_t at = 0;
     while (at < ledger->count && strcmp(ledger->notices[at].id, finding->id) != 0)
@@ -168,7 +192,8 @@ static void compare_finding(void *context, const struct finding *finding)
         return;
     const bool is_known = at < ledger->count;
     ledger->holds[at] = is_known;
-    if (ledger->changes == NOTICE_CHANGES_MAX || (is_known && !is_news(&ledger->notices[at], finding, hosts)))
+    if (ledger->changes == NOTICE_CHANGES_MAX ||
+        (is_known && !is_news(&ledger->notices[at], finding, hosts, is_covered)))
         return;
     const struct attention_row row = finding_row(finding, self->arena);
     ledger->notices[at] = (struct notice){
@@ -177,7 +202,8 @@ static void compare_finding(void *context, const struct finding *finding)
         .condition = rule->name,
         .text = shorten_text(arena_printf(self->arena, "%s %s", row.subject, row.text), self->arena),
         .detail = add_remedy(row.detail, finding, self->arena),
-        .hosts = hosts};
+        .hosts = hosts,
+        .is_covered = is_covered};
     ledger->holds[at] = true;
     ledger->count += !is_known;
     ledger->changes++;
@@ -199,7 +225,8 @@ static void hash_finding(void *hash, const struct finding *finding)
 }
 
 struct notice_changes notices_compare(struct view *view, const struct attention_cluster *cluster,
-                                      uint64_t now_ms, struct notice_memo *memo, struct arena *arena)
+                                      const struct pulses *pulses, uint64_t now_ms, struct notice_memo *memo,
+                                      struct arena *arena)
 {
     const struct store_key all = store_key1('M', span_text("notice"));
     struct attention_time time = {now_ms, UINT64_MAX};
@@ -216,6 +243,8 @@ struct notice_changes notices_compare(struct view *view, const struct attention_
     self->arena = arena;
     self->changes.items = arena_new(arena, sizeof(struct notice) * NOTICE_RANKS * NOTICE_CHANGES_MAX);
     view_scan(view, &all, false, read_notice, self);
+    if (reader_meta(view_reader(view))->level >= LEVEL_5)
+        self->outages = outage_search_new(view, &time, arena);
     cluster_find_seen(cluster, compare_finding, self);
     if (is_due)
         compare_finding(self, &due);
@@ -224,6 +253,13 @@ struct notice_changes notices_compare(struct view *view, const struct attention_
     (void)releases_find(view, &time, compare_finding, self);
     for (uint32_t rank = 0; rank < NOTICE_RANKS; rank++)
         add_ends(self, rank);
-    *memo = (struct notice_memo){view_index(view), hash, self->changes.count == 0 ? time.holds_until_ms : 0};
+    if (self->outages != NULL) {
+        const struct outage_changes outages = outage_search_finish(self->outages, cluster, pulses);
+        self->changes.outages = outages.items;
+        self->changes.outage_count = outages.count;
+    }
+    *memo =
+        (struct notice_memo){view_index(view), hash,
+                             self->changes.count + self->changes.outage_count == 0 ? time.holds_until_ms : 0};
     return self->changes;
 }

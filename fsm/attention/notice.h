@@ -6,7 +6,8 @@
  *   'M' "notice" rank(1) id    struct notice */
 #pragma once
 
-#include "fsm/attention/attention.h"
+#include "fsm/attention/outage.h"
+#include "fsm/trail/audit.h"
 
 #define NOTICE_RANKS          2u    /* harm and waits */
 #define NOTICES_MAX           1000u /* of one rank; further rows wait for a free place */
@@ -19,14 +20,20 @@ struct notice {
     uint32_t rank;
     const char *condition; /* NULL in a command: the row has gone */
     const char *text, *detail;
-    uint64_t hosts; /* of a row about hosts; else 0 */
-    uint64_t drill; /* that has caused it; set when it is applied */
+    uint64_t hosts;  /* of a row about hosts; else 0 */
+    uint64_t drill;  /* that has caused it; set when it is applied */
+    bool is_covered; /* by an outage's alert; on record: ever since it began */
 };
 
 struct notice_changes { /* the body of attention.report */
     struct notice *items;
     size_t count;
+    struct outage *outages;
+    size_t outage_count;
 };
+
+/** Records what the leader has noticed, without the fields that are empty. */
+void notice_record(struct apply *apply, struct audit_record record);
 
 /** What a comparison without differences has looked at. While that stays the same, the next one reads nothing. */
 struct notice_memo {
@@ -35,4 +42,5 @@ struct notice_memo {
 
 /** The differences between the conditions and the notices, in the arena. Errors latch. */
 struct notice_changes notices_compare(struct view *view, const struct attention_cluster *cluster,
-                                      uint64_t now_ms, struct notice_memo *memo, struct arena *arena);
+                                      const struct pulses *pulses, uint64_t now_ms, struct notice_memo *memo,
+                                      struct arena *arena);

@@ -56,6 +56,7 @@ enum serving {
     SERVING_YES,
     SERVING_COUNT
 };
+extern const char *const serving_names[SERVING_COUNT];
 
 struct service_version {
     const char *name, *plan_id;
@@ -88,6 +89,11 @@ struct service_survey {
 /** Reads all hosts. Errors latch. */
 struct service_survey *service_survey(struct view *view, const struct service_question *question,
                                       struct arena *arena);
+/** Only its hosts and versions, for a caller that walks the fleet. */
+struct service_survey *service_count_begin(struct view *view, const struct service_question *question,
+                                           struct arena *arena);
+fleet_host_fn service_count_host;
+void service_count_end(struct service_survey *self);
 /** Can hosts' reports reach this node's state? */
 bool service_state_is_current(const struct attention_cluster *cluster);
 
@@ -112,6 +118,8 @@ struct advice service_advise(const struct service_survey *survey);
 
 /* --- service_view.c --- */
 
+/** "serves on 2 of 3 hosts; 1 is down" */
+const char *service_say_health(const struct service_survey *self);
 /** @return ERROR_NOT_FOUND if neither a host nor a plan has the artifact */
 enum error_code view_service(struct view *view, const struct service_question *question, struct json_t **out,
                              struct error *error) MUST_USE;

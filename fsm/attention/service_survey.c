@@ -207,7 +207,7 @@ static void keep_sick(struct service_survey *self, struct sick_host sick)
     self->sick[at] = sick;
 }
 
-static void survey_host(void *context, const struct host *host, struct arena *arena)
+void service_count_host(void *context, const struct host *host, struct arena *arena)
 {
     struct service_survey *self = context;
     const struct host_artifact *row = host_artifact(host, self->question->artifact);
@@ -235,7 +235,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
         sick.since_ms = store_wall_ms(reader_meta(view_reader(self->view)), host->silent_ms);
     } else if (sick.state < SERVING_SILENT) {
         explain_sickness(self, row, &worker, &sick, arena);
-        suspects_add_host(self->suspects, host, row, sick.since_ms);
+        if (self->suspects != NULL)
+            suspects_add_host(self->suspects, host, row, sick.since_ms);
     }
     const char *only = self->question->host_id;
     if (sick.state < SERVING_CHANGING && (only == NULL || strcmp(only, host->host_id) == 0))
@@ -268,18 +269,30 @@ static void survey_plans(struct service_survey *self)
     }
 }
 
-struct service_survey *service_survey(struct view *view, const struct service_question *question,
-                                      struct arena *arena)
+struct service_survey *service_count_begin(struct view *view, const struct service_question *question,
+                                           struct arena *arena)
 {
     struct service_survey *self = arena_new(arena, sizeof *self);
     self->view = view;
     self->question = question;
     self->arena = arena;
     self->time = (struct attention_time){question->now_ms, UINT64_MAX};
-    self->suspects = suspects_new(view, arena);
-    fleet_each_with_flags(view, survey_host, self);
+    return self;
+}
+
+void service_count_end(struct service_survey *self)
+{
     for (uint32_t i = 0; i < self->version_count; i++)
         drop_outdated_signals(&self->versions[i]);
+}
+
+struct service_survey *service_survey(struct view *view, const struct service_question *question,
+                                      struct arena *arena)
+{
+    struct service_survey *self = service_count_begin(view, question, arena);
+    self->suspects = suspects_new(view, arena);
+    fleet_each_with_flags(view, service_count_host, self);
+    service_count_end(self);
     survey_plans(self);
     self->suspicion = suspects_name(self->suspects, self->total - self->hosts[SERVING_SILENT]);
     return self;

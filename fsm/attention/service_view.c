@@ -10,8 +10,8 @@
 
 enum service_health { SERVICE_HEALTHY, SERVICE_DEGRADED, SERVICE_DOWN, SERVICE_UNKNOWN, SERVICE_ABSENT };
 static const char *const health_names[] = {"healthy", "degraded", "down", "unknown", "absent"};
-static const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors",
-                                                         "silent", "changing", "healthy"};
+const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors",
+                                                  "silent", "changing", "healthy"};
 static const char *const action_names[ADVICE_COUNT] = {"kill_switch", "undo_flag",   "undo_release",
                                                        "see_cluster", "see_release", "see_host"};
 
@@ -64,7 +64,7 @@ static enum service_health judge_health(const struct service_survey *self)
                                                                                             : SERVICE_HEALTHY;
 }
 
-static const char *say_health(const struct service_survey *self)
+const char *service_say_health(const struct service_survey *self)
 {
     static const char *const clauses[SERVING_YES][2] = {{"is down", "are down"},
                                                         {"has crashed lately", "have crashed lately"},
@@ -175,13 +175,13 @@ static json_t *service_json(const struct service_survey *self)
         json_array_append_new(versions, version_json(&self->versions[i]));
     for (uint32_t i = 0; i < self->sick_count; i++)
         json_array_append_new(sick, sick_json(&self->sick[i], question->shows_output));
-    json_t *json =
-        json_pack("{s:s, s:s, s:s, s:s?, s:o, s:o, s:o, s:b, s:o, s:o, s:o, s:b, s:o}", "artifact",
-                  question->artifact, "health", health_names[judge_health(self)], "text", say_health(self),
-                  "doubt", say_doubt(self), "hosts", hosts_json(self), "versions", versions, "sick", sick,
-                  "output_hidden", !question->shows_output, "release", release_json(self), "changes",
-                  changes_json(self), "suspect", suspect_json(&self->suspicion), "shared_cause",
-                  self->suspicion.is_shared, "next", advice_json(service_advise(self)));
+    json_t *json = json_pack("{s:s, s:s, s:s, s:s?, s:o, s:o, s:o, s:b, s:o, s:o, s:o, s:b, s:o}", "artifact",
+                             question->artifact, "health", health_names[judge_health(self)], "text",
+                             service_say_health(self), "doubt", say_doubt(self), "hosts", hosts_json(self),
+                             "versions", versions, "sick", sick, "output_hidden", !question->shows_output,
+                             "release", release_json(self), "changes", changes_json(self), "suspect",
+                             suspect_json(&self->suspicion), "shared_cause", self->suspicion.is_shared,
+                             "next", advice_json(service_advise(self)));
     return view_shown(self->view, json, "artifact", question->artifact);
 }
 

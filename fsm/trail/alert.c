@@ -174,8 +174,16 @@ bool alert_wants(const struct alert_target *target, const struct alert_kind *kin
            !(about_target && record->resource && strcmp(record->resource, target->name) == 0);
 }
 
+/* Then it gets no alerts about their symptoms. */
+static bool takes_outages(const struct alert_target *target, uint32_t level)
+{
+    return level >= LEVEL_5 && wants_topic(target, ALERT_TOPIC_OUTAGE);
+}
+
 static bool wants_event(const struct alert_target *target, const struct event_type *event, uint32_t level)
 {
+    if (event->name == EVENT_HOST_WORKER_ENDING && takes_outages(target, level))
+        return false;
     for (size_t i = 0; i < EVENT_ALERTS_MAX && event->alerts[i].topic != NULL; i++)
         if (wants_topic(target, event->alerts[i].topic) && event->alerts[i].level <= level)
             return true;
@@ -207,6 +215,12 @@ static uint64_t next_candidate(struct reader reader, const struct alert_target *
     return found;
 }
 
+/* Does the target get an outage's alert in its place? */
+static bool is_covered(const struct alert_target *target, const struct audit_record *record, uint32_t level)
+{
+    return takes_outages(target, level) && audit_field(record, "covered") != NULL;
+}
+
 /** Looks at one record. @param out  in the arena, if it is what the target wants */
 static const struct alert_kind *look_at_record(struct reader reader, const struct alert_target *target,
                                                uint64_t seq, struct arena *arena, struct audit_record *out)
@@ -218,7 +232,8 @@ static const struct alert_kind *look_at_record(struct reader reader, const struc
     arena_init(&one, RECORD_ARENA_BYTES);
     if (reader_get_record(reader, &key, &audit_schema, &one, &record))
         kind = alert_kind_of(&record);
-    if (kind && !alert_wants(target, kind, &record))
+    if (kind &&
+        (!alert_wants(target, kind, &record) || is_covered(target, &record, reader_meta(reader)->level)))
         kind = NULL;
     arena_done(&one);
     return kind && reader_get_record(reader, &key, &audit_schema, arena, out) ? kind : NULL;
@@ -273,7 +288,9 @@ static bool check_set(struct apply *apply, const struct target_set *body, bool i
                               "topics[%zu]: there are no alerts about \"%.64s\"; there are: rollback, "
                               "escalation, kill-switch, quorum, split-brain, break-glass, host, delivery%s",
                               i, body->topics[i],
-                              apply->level >= LEVEL_4   ? ", token, incident, problem, waiting, progress"
+                              apply->level >= LEVEL_5
+                                  ? ", token, incident, outage, problem, waiting, progress"
+                              : apply->level >= LEVEL_4 ? ", token, incident, problem, waiting, progress"
                               : apply->level >= LEVEL_3 ? ", token, incident"
                                                         : "");
     if (!apply_refused(apply) && is_new &&

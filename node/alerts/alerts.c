@@ -14,6 +14,7 @@
 #include "node/alerts/lookout.h"
 #include "node/alerts/lost.h"
 #include "node/client/outside.h"
+#include "node/monitor/readings.h"
 #include "node/requests/change.h"
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
@@ -41,6 +42,7 @@ struct test {
 
 struct alerts {
     struct service *service;
+    struct readings *readings;
     struct outside *outside;
     struct lost *lost;
     struct lookout *lookout;
@@ -82,6 +84,13 @@ static void forget(void *context, uint32_t courier)
     struct alerts *self = context;
     outside_forget(self->errands[courier].post);
     self->errands[courier].post = NULL;
+}
+
+static const char *find_output(void *context, const char *host, const char *artifact)
+{
+    const struct alerts *self = context;
+    const struct kept_reading *kept = readings_find(self->readings, host, artifact);
+    return kept != NULL && kept->output[0] != '\0' ? kept->output : NULL;
 }
 
 struct proposal { /* it may outlive the time in which this node leads */
@@ -260,7 +269,8 @@ static void look(struct alerts *self)
 
 static void lead(struct alerts *self, bool leads_now)
 {
-    const struct delivery_ports ports = {.post = post, .forget = forget, .commit = commit, .context = self};
+    const struct delivery_ports ports = {
+        .post = post, .forget = forget, .commit = commit, .find_output = find_output, .context = self};
     if (self->delivery && (!leads_now || self->term != self->service->now.term)) {
         delivery_close(self->delivery);
         self->delivery = NULL;
@@ -289,13 +299,14 @@ uint32_t alerts_failing(const struct alerts *self)
     return self && self->delivery ? delivery_failing(self->delivery) : 0;
 }
 
-struct alerts *alerts_open(struct service *service)
+struct alerts *alerts_open(struct service *service, struct readings *readings)
 {
     struct alerts *self = memory_zero(1, sizeof *self);
     self->service = service;
+    self->readings = readings;
     self->outside = outside_open(service->loop);
     self->lost = lost_open(service, self->outside);
-    self->lookout = lookout_open(service);
+    self->lookout = lookout_open(service, readings);
     return self;
 }
 

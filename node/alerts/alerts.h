@@ -10,9 +10,10 @@
 
 struct alerts;
 struct operation;
+struct readings;
 struct service;
 
-struct alerts *alerts_open(struct service *service);
+struct alerts *alerts_open(struct service *service, struct readings *readings);
 /** Call it in each background pass. */
 void alerts_turn(struct alerts *self);
 /** Targets that don't take what this node sends them, while it leads. @param self  may be NULL */

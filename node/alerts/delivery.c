@@ -194,6 +194,15 @@ static uint64_t find_drill(struct view *view, const struct audit_record *record,
                : drill_find_cause(view_reader(view), record, arena);
 }
 
+/* The trail must not have it, so it comes from memory. */
+static const char *find_output(const struct delivery *self, const struct audit_record *record)
+{
+    const char *host = audit_field(record, "host");
+    return host != NULL && strcmp(record->event_name, EVENT_OUTAGE_BEGAN) == 0
+               ? self->ports.find_output(self->ports.context, host, record->resource)
+               : NULL;
+}
+
 static void hand_over(struct delivery *self, struct courier *courier, const struct alert_target *target,
                       const struct alert_kind *kind, const struct audit_record *record, struct view *view,
                       const char *cluster_id, struct arena *arena)
@@ -207,6 +216,7 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
                                 .subject = record->resource,
                                 .text = text_of(self, record, arena),
                                 .now = attention_sentence(view, record, self->wall_ms, arena),
+                                .output = find_output(self, record),
                                 .link = event_link(view, record, arena),
                                 .drill = find_drill(view, record, arena),
                                 .time_ms = record->timestamp,
@@ -333,9 +343,10 @@ bool delivery_is_due(const struct delivery *self, uint64_t index, uint64_t now_m
 /** Mostly nothing that is new is an alert, and one look tells it for all targets. */
 static void search(struct delivery *self, struct view *view, struct arena *arena)
 {
-    const char *progress = ALERT_TOPIC_PROGRESS;
-    const struct alert_target all_topics[] = {{.name = ""},
-                                              {.name = "", .topics = &progress, .topic_count = 1}};
+    const char *named[] = {ALERT_TOPIC_PROGRESS, "problem",
+                           "host"}; /* these have more for a target that names them */
+    const struct alert_target all_topics[] = {
+        {.name = ""}, {.name = "", .topics = named, .topic_count = sizeof named / sizeof named[0]}};
     struct audit_record record;
     self->found = false;
     for (size_t i = 0; i < sizeof all_topics / sizeof all_topics[0] && !self->found; i++) {

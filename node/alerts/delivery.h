@@ -47,6 +47,8 @@ struct delivery_ports {
     void (*forget)(void *context, uint32_t courier);
     /** Proposes alert.progress; delivery_committed() says how that ended. */
     void (*commit)(void *context, const struct alert_progresses *body);
+    /** A sick worker's last lines, borrowed. @return NULL: none are known */
+    const char *(*find_output)(void *context, const char *host, const char *artifact);
     void *context;
 };
 

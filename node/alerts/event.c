@@ -42,6 +42,7 @@ static const struct screen {
     {"rollout.", "", "release/", true, 0},
     {"killswitch.", "", "switch/", true, 0},
     {"incident.", "", "incident/", true, 0},
+    {"outage.", "", "artifact/", true, 0},
     {"attention.", "rollout/", "release/", true, 0},
     {"attention.", "switch/", "switch/", true, 0},
     {"attention.", "hosts/", "hosts", false, 0},
@@ -99,6 +100,8 @@ static json_t *cloud_event(const struct event *event, const char *cluster, const
                              printable_sentence(event->text));
     if (event->now)
         json_object_set_new(data, "now", printable_sentence(event->now));
+    if (event->output)
+        json_object_set_new(data, "output", printable_sentence(event->output));
     if (event->link)
         json_object_set_new(data, "link", json_string(event->link));
     if (event->drill != 0)
@@ -140,6 +143,10 @@ static json_t *text_only(const struct event *event, const char *cluster)
     append_for_chat(&text, event->text);
     if (event->drill != 0)
         bytes_printf(&text, " (part of drill %" PRIu64 ")", event->drill);
+    if (event->output) {
+        bytes_append_text(&text, " Last output: ");
+        append_for_chat(&text, event->output);
+    }
     if (event->link) {
         bytes_append_text(&text, "\n");
         append_for_chat(&text, event->link);

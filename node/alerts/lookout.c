@@ -5,9 +5,12 @@
 
 #include "base/check.h"
 #include "base/process/worker.h"
+#include "fsm/attention/census.h"
 #include "fsm/attention/notice.h"
 #include "fsm/trail/alert.h"
 #include "node/api/attention/routes_attention.h"
+#include "node/monitor/pulse.h"
+#include "node/requests/bulletin.h"
 #include "node/requests/change.h"
 #include "node/requests/internal.h"
 
@@ -20,27 +23,51 @@ struct look {
 };
 
 struct lookout {
-    struct worker_job job; /* while it runs, `now`, `cluster`, `wall_ms` and `memo` are the worker's */
+    struct worker_job
+        job; /* while it runs, `now`, `cluster`, `pulses`, `wall_ms` and `memo` are the worker's */
     struct service *service;
+    struct readings *readings;
     struct look looks[2], *now, *before;
     struct attention_cluster cluster;
+    const struct pulses *pulses;
+    struct arena pulse_arena;
     struct notice_memo memo;
     uint64_t wall_ms, next_ms;
     bool is_looking, has_looked;
+    bool compares, counts; /* what this look is for: alerts, metrics */
 };
 
-static void compare_state(struct worker_job *job)
+static void compare_state(struct lookout *self, struct view *view)
+{
+    self->now->changes =
+        notices_compare(view, &self->cluster, self->pulses, self->wall_ms, &self->memo, &self->now->arena);
+    if (view_result(view, NULL) != ERROR_OK) { /* a row that can't be read hasn't ended */
+        self->now->changes = (struct notice_changes){0};
+        self->memo.holds_until_ms = 0;
+    }
+}
+
+static void post_census(struct lookout *self, struct view *view)
+{
+    struct bytes census;
+    bytes_init(&census, 0);
+    census_take(view, &self->cluster, self->pulses, self->wall_ms, &census);
+    if (view_result(view, NULL) == ERROR_OK)
+        bulletin_post(self->service, bytes_span(&census));
+    bytes_done(&census);
+}
+
+static void read_state(struct worker_job *job)
 {
     struct lookout *self = (struct lookout *)job;
     struct error error = {0};
     struct view *view;
     if (service_view(self->service, &view, &error) != ERROR_OK)
         return;
-    self->now->changes = notices_compare(view, &self->cluster, self->wall_ms, &self->memo, &self->now->arena);
-    if (view_result(view, &error) != ERROR_OK) { /* a row that can't be read hasn't ended */
-        self->now->changes.count = 0;
-        self->memo.holds_until_ms = 0;
-    }
+    if (self->compares)
+        compare_state(self, view);
+    if (self->counts)
+        post_census(self, view);
     service_view_close(self->service, view);
 }
 
@@ -59,18 +86,25 @@ static void begin_look(struct lookout *self)
     self->before = self->now;
     self->now = look;
     arena_clear(&look->arena);
-    look->changes.count = 0;
+    look->changes = (struct notice_changes){0};
     look->term = service->now.term;
     self->next_ms = clock_now_ms(&service->clock) + LOOK_EVERY_MS;
 
     struct view *view = state_view(service->state);
-    self->is_looking = alert_event_is_wanted(view_reader(view), EVENT_ATTENTION_BEGAN, &look->arena);
+    self->compares = alert_event_is_wanted(view_reader(view), EVENT_OUTAGE_BEGAN, &look->arena) ||
+                     alert_event_is_wanted(view_reader(view), EVENT_ATTENTION_BEGAN, &look->arena);
     state_view_close(service->state, view);
+    self->counts = bulletin_is_due(service);
+    self->is_looking = self->compares || self->counts;
     if (!self->is_looking)
         return;
+    arena_clear(&self->pulse_arena);
+    self->pulses = self->counts || self->before->changes.outage_count > 0 /* a first look sends nothing */
+                       ? pulse_take_all(self->readings, clock_now_ms(&service->clock), &self->pulse_arena)
+                       : NULL;
     self->cluster = attention_see_cluster(service, &look->arena);
     self->wall_ms = service_wall_ms(service);
-    self->job = (struct worker_job){.work = compare_state, .done = end_look};
+    self->job = (struct worker_job){.work = read_state, .done = end_look};
     worker_submit(service->store_worker, &self->job);
 }
 
@@ -90,14 +124,21 @@ static void ignore_outcome(void *context, const struct outcome *outcome)
     (void)context, (void)outcome;
 }
 
+static struct outage_changes outages_of(const struct look *look)
+{
+    return (struct outage_changes){look->changes.outages, look->changes.outage_count};
+}
+
 static void commit_lasting(struct lookout *self)
 {
     struct notice items[NOTICE_RANKS * NOTICE_CHANGES_MAX];
-    struct notice_changes lasting = {.items = items};
+    const struct outage_changes due =
+        outages_select(outages_of(self->before), outages_of(self->now), &self->now->arena);
+    struct notice_changes lasting = {.items = items, .outages = due.items, .outage_count = due.count};
     for (size_t i = 0; i < self->now->changes.count; i++)
         if (has_change(self->before, &self->now->changes.items[i]))
             items[lasting.count++] = self->now->changes.items[i];
-    if (lasting.count > 0 && self->before->term == self->service->now.term)
+    if (lasting.count + due.count > 0 && self->before->term == self->service->now.term)
         change_by_node(self->service, OWN_COMMAND(attention_report_command, lasting), "", ignore_outcome,
                        NULL);
 }
@@ -111,14 +152,16 @@ void lookout_turn(struct lookout *self)
         begin_look(self);
 }
 
-struct lookout *lookout_open(struct service *service)
+struct lookout *lookout_open(struct service *service, struct readings *readings)
 {
     struct lookout *self = memory_zero(1, sizeof *self);
     self->service = service;
+    self->readings = readings;
     self->now = &self->looks[0];
     self->before = &self->looks[1];
     arena_init(&self->now->arena, NOTICE_ARENA_BYTES);
     arena_init(&self->before->arena, NOTICE_ARENA_BYTES);
+    arena_init(&self->pulse_arena, NOTICE_ARENA_BYTES);
     return self;
 }
 
@@ -126,5 +169,6 @@ void lookout_close(struct lookout *self)
 {
     arena_done(&self->now->arena);
     arena_done(&self->before->arena);
+    arena_done(&self->pulse_arena);
     free(self);
 }

@@ -61,14 +61,18 @@ static void tell(struct lost *self, struct told *told, const struct alert_target
     const struct alert_kind *kind = alert_kind_of(&seen);
     CHECK(kind != NULL, "%s is an alert", EVENT_HA_QUORUM_LOST);
     event_id(&seen, id);
-    const struct event event = {.id = id,
-                                .type = kind->type,
-                                .severity = kind->severity,
-                                .subject = seen.resource,
-                                .text = record_text(&seen, arena),
-                                .link = event_link(view, &seen, arena),
-                                .drill = drill_find_cause(view_reader(view), &seen, arena),
-                                .time_ms = self->service->quorum.last_lost_ms};
+    const struct event event = {
+        .id = id,
+        .type = kind->type,
+        .severity = kind->severity,
+        .subject = seen.resource,
+        .text = arena_printf(
+            arena,
+            "%s. Until it is back, no outage can alert: check services with `autonomy status ARTIFACT`.",
+            record_text(&seen, arena)),
+        .link = event_link(view, &seen, arena),
+        .drill = drill_find_cause(view_reader(view), &seen, arena),
+        .time_ms = self->service->quorum.last_lost_ms};
     struct bytes body;
     bytes_init(&body, 0);
     event_write(&event, target->form, view, self->service->now.cluster_id, &body);

@@ -1,9 +1,11 @@
 #include "node/http/metrics.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/log_queue.h"
+#include "fsm/attention/census.h"
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
@@ -249,6 +251,27 @@ static void write_tokens_ending(struct metric_writer *writer, const struct metri
     sample_with(writer, "of", "others", metrics->tokens_ending.of_others, 1);
 }
 
+/* The row's `offset` is the kind of its samples. */
+static void write_census(struct metric_writer *writer, const struct metrics *metrics)
+{
+    struct census_sample each;
+    char name[32];
+    for (size_t at = 0; at < metrics->census.bytes; at += sizeof each) {
+        memcpy(&each, (const char *)metrics->census.data + at, sizeof each);
+        if (each.kind != writer->metric->offset)
+            continue;
+        const char *names = writer->metric->labels;
+        bytes_append_text(writer->out, writer->metric->name);
+        for (uint32_t i = 0; *names != '\0'; i++) {
+            const size_t length = strcspn(names, " ");
+            snprintf(name, sizeof name, "%c%.*s", i == 0 ? '{' : ',', (int)length, names);
+            append_label(writer->out, name, each.labels[i]);
+            names += length + (names[length] == ' ');
+        }
+        bytes_printf(writer->out, "%s %" PRIu64 "\n", names == writer->metric->labels ? "" : "}", each.value);
+    }
+}
+
 static void write_comparisons(struct metric_writer *writer, const struct metrics *metrics)
 {
     const struct scrub_comparisons *counts = &metrics->node.scrub.comparisons;
@@ -391,6 +414,7 @@ static void write_zone_margin(struct metric_writer *writer, const struct metrics
 /* --- the table --- */
 
 #define FIELD(how, field) .read = (how), .offset = offsetof(struct metrics, field)
+#define CENSUS(kind)      .write = write_census, .offset = (kind)
 #define BY(function)      .read = READ_WRITE, .write = (function)
 #define COUNTER(metric_name, metric_unit, metric_labels, text, ...)                                          \
     {                                                                                                        \
@@ -557,6 +581,29 @@ static const struct metric table[] = {
           "count as other; unknown: the agent reports no release number.",
           BY(write_agents)),
 
+    GAUGE("service_hosts", "", "artifact state",
+          "On the leader: an artifact's hosts that are healthy, down, crashing, silent or changing, or "
+          "answer with errors.",
+          CENSUS(CENSUS_HOSTS)),
+    GAUGE("service_serving_hosts", "", "artifact version",
+          "On the leader: hosts whose worker of this version is up.", CENSUS(CENSUS_SERVING)),
+    GAUGE("service_signal", "", "artifact version signal",
+          "On the leader: a signal's present value; absent: not measured.", CENSUS(CENSUS_SIGNAL)),
+    GAUGE("service_signal_baseline", "", "artifact version signal",
+          "On the leader: its value before this version.", CENSUS(CENSUS_BASELINE)),
+    GAUGE("service_signal_limit", "", "artifact version signal",
+          "On the leader: its limit; absent: it isn't judged.", CENSUS(CENSUS_LIMIT)),
+    GAUGE("service_signal_exceeded", "", "artifact version signal",
+          "On the leader: 1 while it is beyond its limit; absent: unknown.", CENSUS(CENSUS_EXCEEDED)),
+    GAUGE("condition", "", "condition subject",
+          "On the leader: 1 for each problem or wait of a rollout, a drill or the cluster's records, such as "
+          "rollback_stalled.",
+          CENSUS(CENSUS_CONDITION)),
+    GAUGE("automatic_rollback_time_seconds", "seconds", "plan",
+          "On the leader: when this plan was rolled back automatically, if in the last day.",
+          CENSUS(CENSUS_ROLLBACK)),
+    GAUGE("drill_passed_time_seconds", "seconds", "", "On the leader: when a drill last passed; 0: never.",
+          CENSUS(CENSUS_DRILL_PASSED)),
     GAUGE("drill_running", "", "", "1 while a drill is running.", FIELD(READ_BOOL, node.is_in_drill)),
     GAUGE("alert_targets_failing", "", "", "Alert targets that don't accept their alerts. 0 on followers.",
           FIELD(READ_U32, node.alert_targets_failing)),

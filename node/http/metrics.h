@@ -1,7 +1,8 @@
 /* What /metrics shows: one table of metrics, which the text format and docs/reference/metrics.md come from.
  *
  * Every label has a bound: routes and their kinds are those of route_all(), codes are the list below, peers
- * are the members of the cluster, outcomes and states are enums. A counter begins at 0 with the process.
+ * are the members of the cluster, outcomes and states are enums, and census.c limits its own.
+ * A counter begins at 0 with the process.
  *
  * Threads: the functions here only read what they are given. */
 #pragma once
@@ -70,6 +71,7 @@ struct metrics {
         bool known; /* the state could be read */
         uint64_t of_hosts, of_others;
     } tokens_ending;
+    struct span census; /* struct census_sample; only the leader has any */
 };
 
 const struct metric *metric_all(uint32_t *count);

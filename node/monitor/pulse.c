@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "fsm/attention/service.h"
+#include "fsm/attention/pulses.h"
 #include "node/client/client.h"
 #include "node/monitor/readings.h"
 #include "node/requests/operation.h"
@@ -73,6 +73,61 @@ static bool add_reading(void *context, struct kept_reading *kept)
                 .down_ago_ms = kept->trouble.down_ms != 0 ? self->now_ms - kept->trouble.down_ms + 1 : 0});
     return true;
 }
+
+/* --- all artifacts --- */
+
+struct collections {
+    struct arena *arena;
+    uint64_t now_ms;
+    struct pulses pulses;
+    struct collection all[NAME_SLOTS];
+};
+
+static bool sort_reading(void *context, struct kept_reading *kept)
+{
+    struct collections *self = context;
+    const uint32_t slot = name_table_add(&self->pulses.artifacts, kept->artifact, self->arena);
+    if (slot == NAME_SLOTS)
+        return true;
+    if (self->all[slot].artifact == NULL)
+        self->all[slot] = (struct collection){
+            .artifact = kept->artifact,
+            .now_ms = self->now_ms,
+            .pulse = {.is_from_leader = true,
+                      .versions = arena_new(self->arena, SERVICE_VERSIONS_MAX * sizeof(struct pulse_version)),
+                      .workers = arena_new(self->arena, PULSE_WORKERS_MAX * sizeof(struct pulse_worker))}};
+    return add_reading(&self->all[slot], kept);
+}
+
+static void own_text(const char **text, struct arena *arena)
+{
+    if (*text != NULL)
+        *text = arena_text(arena, *text, strlen(*text));
+}
+
+const struct pulses *pulse_take_all(struct readings *readings, uint64_t now_ms, struct arena *arena)
+{
+    struct collections *self = arena_new(arena, sizeof *self);
+    self->arena = arena;
+    self->now_ms = now_ms;
+    readings_each(readings, sort_reading, self);
+    for (uint32_t slot = 0; slot < NAME_SLOTS; slot++) {
+        const struct pulse pulse = self->pulses.all[slot] = self->all[slot].pulse;
+        for (size_t i = 0; i < pulse.version_count; i++) {
+            own_text(&pulse.versions[i].version, arena);
+            own_text(&pulse.versions[i].unmeasured, arena);
+        }
+        for (size_t i = 0; i < pulse.worker_count; i++) {
+            own_text(&pulse.workers[i].host, arena);
+            own_text(&pulse.workers[i].version, arena);
+            own_text(&pulse.workers[i].reason, arena);
+            own_text(&pulse.workers[i].output, arena);
+        }
+    }
+    return &self->pulses;
+}
+
+/* --- one artifact --- */
 
 static const char *artifact_of(const struct operation *operation)
 {

@@ -4,7 +4,14 @@
  * Threads: the loop thread. */
 #pragma once
 
+#include <stdint.h>
+
+struct arena;
 struct operation;
+struct pulses;
+struct readings;
 
 /** Its room is the struct readings. */
 void pulse_run(struct operation *operation);
+/** Those of all artifacts at the leader, as a copy that another thread may read. */
+const struct pulses *pulse_take_all(struct readings *readings, uint64_t now_ms, struct arena *arena);

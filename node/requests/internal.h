@@ -24,6 +24,7 @@
 #include "node/state/members.h"
 #include "node/state/state.h"
 
+struct bulletin;
 struct changes;
 struct checkpoints;
 struct client;
@@ -83,7 +84,8 @@ struct service {
     struct transfer *transfer;
 
     /* What is under way. */
-    struct mailbox *mailbox; /* any thread */
+    struct mailbox *mailbox;   /* any thread */
+    struct bulletin *bulletin; /* likewise */
     struct changes *changes;
     struct forwards *forwards;
     struct reads *reads;

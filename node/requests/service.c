@@ -11,6 +11,7 @@
 #include "base/net/refusal.h"
 #include "base/version.h"
 #include "node/audit/mirror_feed.h"
+#include "node/requests/bulletin.h"
 #include "node/requests/change.h"
 #include "node/requests/forward.h"
 #include "node/requests/mailbox.h"
@@ -425,6 +426,7 @@ void service_open(struct service *self, void (*wake)(void *context), void *conte
 {
     self->configuration = config_to_json(self->config);
     self->mailbox = mailbox_new(MAILBOX_ITEMS, wake, context);
+    self->bulletin = bulletin_new();
     self->changes = changes_open(&self->clock);
     self->forwards = forwards_open(self);
     self->reads = reads_open(&self->clock);
@@ -450,6 +452,7 @@ bool service_is_idle(const struct service *self)
 void service_close(struct service *self)
 {
     mailbox_free(self->mailbox);
+    bulletin_free(self->bulletin);
     forwards_close(self->forwards);
     changes_close(self->changes);
     reads_close(self->reads);

@@ -74,7 +74,7 @@ class Shop:
             raise
 
     def wait_down(self):
-        self.wait_until("all workers to be down", lambda now: [host["state"] for host in now["sick"] if host["output"]] == ["down"] * 3)
+        self.wait_until("all workers to be down", lambda now: [host["state"] for host in now["sick"] if host["output"]] == ["down"] * len(self.hosts))
 
     def serves(self):
         """By the workers' own answers."""
@@ -97,10 +97,10 @@ def has_flag(host):
 
 
 @contextlib.contextmanager
-def shop(nodes=1, **more):
+def shop(nodes=1, host_count=3, **more):
     with Cluster(nodes=nodes, **more) as cluster, contextlib.ExitStack() as stack:
         cluster.make_people_admins()
-        urls, ports = [node.url for node in cluster.nodes], [free_port() for _ in range(3)]
+        urls, ports = [node.url for node in cluster.nodes], [free_port() for _ in range(host_count)]
         hosts = [stack.enter_context(Host(urls[i:] + urls[:i], name=f"web-{i}", values={"PORT": str(port)}, limits={"crash_seconds": 1},
                                           **enrol(cluster, f"web-{i}"))) for i, port in enumerate(ports)]
         wait_for("the hosts on record", lambda: len(cluster.wait_leader().ask("GET", "/v1/hosts").json().get("items", [])) == len(hosts))

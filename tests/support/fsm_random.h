@@ -398,6 +398,12 @@ FIXTURE_FN const char *random_monitor(struct fsm_random *r, char *json, size_t b
 FIXTURE_FN const char *random_alert(struct fsm_random *r, char *json, size_t bytes)
 {
     const struct draws a = random_draws(r);
+    if (r->level >= 5 && a.d[1] % 16 == 7) {
+        snprintf(json, bytes,
+                 "{\"outages\": [{\"artifact\": \"web\", \"text\": \"It is down\", \"hosts\": %u}]}",
+                 a.d[4] % 3);
+        return "attention.report";
+    }
     if (r->level >= 4 && a.d[1] % 8 == 7) {
         snprintf(
             json, bytes,

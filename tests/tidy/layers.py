@@ -14,7 +14,7 @@ CONSENSUS = ["consensus/consensus.h", "consensus/detect.h", "consensus/machine.h
 SERVICE = ["node/requests/service.h", "node/requests/outcome.h", "node/requests/voters.h", "node/requests/margin.h"]
 
 # The folders of node/, from the top. Each may include those after it.
-NODE_ORDER = [f"node/{name}/" for name in ("offline drill backup split_brain membership fleet monitor alerts login scrub copier "
+NODE_ORDER = [f"node/{name}/" for name in ("offline drill backup split_brain membership fleet alerts monitor login scrub copier "
                                             "api http files flags requests audit state client security").split()]
 
 # The layers of fsm/rollout, from the bottom. Each may use those before it; fsm/rollout/README.md describes them.

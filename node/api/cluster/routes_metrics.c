@@ -7,6 +7,7 @@
 #include "node/http/count.h"
 #include "node/http/metrics.h"
 #include "node/http/router.h"
+#include "node/requests/bulletin.h"
 
 static void count_tokens(struct service *service, struct metrics *metrics)
 {
@@ -24,16 +25,21 @@ static void count_tokens(struct service *service, struct metrics *metrics)
 static void metrics_show(struct request *request)
 {
     struct metrics *metrics = memory_zero(1, sizeof(*metrics));
-    struct bytes text;
+    struct bytes text, census;
     service_status(request->service, &metrics->node);
     server_count(request->server, &metrics->http);
     usage_read(metrics->node.data_dir, &metrics->usage);
     count_tokens(request->service, metrics);
+    bytes_init(&census, 0);
+    bulletin_read(request->service, &census); /* also on a follower, so that it counts as soon as it leads */
+    if (metrics->node.consensus.ready)
+        metrics->census = bytes_span(&census);
     bytes_init(&text, 0);
     metrics_write(metrics, &text);
     request->answer.index = metrics->node.consensus.applied_index;
     request->answer.term = metrics->node.consensus.term;
     free(metrics);
+    bytes_done(&census);
     answer_raw(request, 200, METRICS_CONTENT_TYPE, &text);
 }
 

@@ -35,6 +35,8 @@ PLAYED = {"AutonomySplitBrain", "AutonomyLeadershipUnsteady", "AutonomyTwoLeader
           "AutonomyLogSyncSlow", "AutonomyLoopStalls", "AutonomyFollowerBehind", "AutonomyStateLost", "AutonomyDiskFull", "AutonomyFenced",
           "AutonomyBreakGlass", "AutonomyAlertsTruncated", "AutonomyAuditMirrorBehind", "AutonomyDescriptorsScarce", "AutonomyTokensEnding",
           "AutonomyDataBeyondRepair", "AutonomyStatesDisputed", "AutonomyDataRepairing", "AutonomyScrubOverdue",
+          "AutonomyServiceDown", "AutonomyServiceDegraded",
+          "AutonomySignalExceeded", "AutonomyRolledBack", "AutonomyRollbackStalled", "AutonomyNodeStale", "AutonomyDrillFailed", "AutonomyDrillDue",
           "EdgedRelayDeadLetters", "EdgedRelayBehind", "EdgedRelayStoreNearlyFull", "EdgedRelaySuspended", "EdgedRelayDenied",
           "EdgedRelayInboxNearlyFull", "EdgedRelayDropsFiles"}
 

@@ -72,7 +72,7 @@ static const struct flag with_alert_target[] = {
      .type = FLAG_WORD,
      .value = "TOPIC,TOPIC",
      .help = "only these: rollback, escalation, kill-switch, quorum, split-brain, break-glass, token, host, "
-             "delivery, incident, problem, waiting, progress; when absent, all but progress"},
+             "delivery, incident, outage, problem, waiting, progress; when absent, all but progress"},
     {.name = "secret-file",
      .type = FLAG_PATH,
      .value = "FILE",

@@ -1,0 +1,236 @@
+/* Finds the outages that have begun, grown or ended, and words them as `status ARTIFACT` does.
+ *
+ * A finding is covered only if an outage is open or due because of it. In doubt it alerts by itself. */
+#include <string.h>
+
+#include "fsm/attention/notice.h"
+#include "fsm/attention/pulses.h"
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+struct artifact_state {
+    struct outage recorded;
+    uint64_t heard, silent, sick, up; /* hosts */
+    uint64_t harmed;                  /* by a release */
+    const char *plan_id, *harm;       /* that release, and its sentence */
+    bool is_unsettled;                /* its plan still has a problem */
+};
+
+struct outage_search {
+    struct view *view;
+    struct attention_time *time;
+    struct arena *arena;
+    struct name_table artifacts;
+    struct artifact_state states[NAME_SLOTS];
+    bool has_counted, has_missed; /* the hosts; a sick one, for lack of room */
+};
+
+static struct artifact_state *find_state(struct outage_search *self, const char *artifact)
+{
+    const uint32_t slot = name_table_add(&self->artifacts, artifact, self->arena);
+    return slot == NAME_SLOTS ? NULL : &self->states[slot];
+}
+
+static void count_host(void *context, const struct host *host, struct arena *arena)
+{
+    struct outage_search *self = context;
+    (void)arena;
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_artifact *row = &host->artifacts[i];
+        const bool is_sick =
+            host->silent_ms == 0 && fleet_row_is_sick(view_reader(self->view), row, self->time);
+        struct artifact_state *state = find_state(self, row->told.name);
+        self->has_missed |= is_sick && state == NULL;
+        if (state == NULL || (!is_sick && !host_version_is_known(host_last_status(row).version)))
+            continue;
+        state->silent += host->silent_ms != 0;
+        state->heard += host->silent_ms == 0;
+        state->sick += is_sick;
+        state->up += host->silent_ms == 0 && text_given(row->told.version);
+    }
+}
+
+/* A healthy fleet isn't read. */
+static void count_hosts(struct outage_search *self)
+{
+    if (!self->has_counted)
+        fleet_each(self->view, count_host, self);
+    self->has_counted = true;
+}
+
+static bool read_outage(void *context, struct span key, struct span value)
+{
+    struct outage_search *self = context;
+    struct outage outage;
+    (void)key;
+    struct artifact_state *state = view_unpack(self->view, &outage_schema, value, self->arena, &outage)
+                                       ? find_state(self, outage.artifact)
+                                       : NULL;
+    if (state != NULL)
+        state->recorded = outage;
+    return state != NULL;
+}
+
+struct outage_search *outage_search_new(struct view *view, struct attention_time *time, struct arena *arena)
+{
+    const struct store_key all = outage_key("");
+    struct outage_search *self = arena_new(arena, sizeof *self);
+    self->view = view;
+    self->time = time;
+    self->arena = arena;
+    view_scan(view, &all, false, read_outage, self);
+    return self;
+}
+
+/* --- findings --- */
+
+static bool is_symptom(enum condition condition)
+{
+    return condition == RELEASE_ERRORS || condition == RELEASE_UNHEALTHY || condition == RELEASE_SUSPECT ||
+           condition == RELEASE_FAILS || condition == RELEASE_REGRESSED;
+}
+
+static const char *say_harm(const struct finding *finding, struct arena *arena)
+{
+    const struct attention_row row = finding_row(finding, arena);
+    const bool may_quote_worker = finding->condition == RELEASE_FAILS;
+    return arena_printf(arena, "%s %s.%s%s", row.subject, row.text, may_quote_worker ? "" : " ",
+                        may_quote_worker ? "" : row.detail);
+}
+
+/* A release that the open outage hasn't named is news, unless everything is down anyway. */
+static bool add_release(struct outage_search *self, struct artifact_state *state,
+                        const struct finding *finding, const char *plan_id)
+{
+    const struct outage *open = state->recorded.hosts > 0 ? &state->recorded : NULL;
+    if (open != NULL && !open->is_total && !version_same(open->plan_id, plan_id))
+        return false;
+    if (!is_symptom(finding->condition)) {
+        state->is_unsettled |= open != NULL && version_same(open->plan_id, plan_id);
+        return open != NULL &&
+               (finding->condition == RELEASE_REVERTING || finding->condition == RELEASE_WAS_BAD);
+    }
+    if (state->plan_id != NULL || finding->count == 0)
+        return false;
+    state->harmed = finding->count;
+    state->plan_id = arena_printf(self->arena, "%s", plan_id);
+    state->harm = say_harm(finding, self->arena);
+    return true;
+}
+
+bool outage_search_add(struct outage_search *self, const struct finding *finding)
+{
+    static const char release_head[] = "rollout/";
+    if (finding->artifact == NULL || condition_rule(finding->condition)->rank != RANK_HARM)
+        return false;
+    struct artifact_state *state = find_state(self, finding->artifact);
+    if (state == NULL)
+        return false;
+    if (strncmp(finding->id, release_head, strlen(release_head)) == 0)
+        return add_release(self, state, finding, finding->id + strlen(release_head));
+    count_hosts(self);
+    return (finding->condition == HOSTS_CRASHING || finding->condition == HOSTS_UNWELL) && state->sick > 0 &&
+           !self->has_missed;
+}
+
+/* --- in words --- */
+
+static const char *join_sentences(const char *first, const char *second, struct arena *arena)
+{
+    return first == NULL ? second : second == NULL ? first : arena_printf(arena, "%s %s", first, second);
+}
+
+static const char *say_cause(const struct service_survey *survey, const char *harm)
+{
+    const struct sick_host *sick = &survey->sick[0];
+    struct arena *arena = survey->arena;
+    const char *suspect = survey->suspicion.is_shared
+                              ? "No change is suspect, because hosts without it fail too."
+                              : survey->suspicion.text;
+    const char *host = survey->sick_count == 0
+                           ? NULL
+                           : words_line(arena_printf(arena, "%s: %s", sick->host_id, sick->reason), arena);
+    return join_sentences(suspect, join_sentences(harm, host, arena), arena);
+}
+
+/* A command is useless in part, so one that is too long is left to `status`. */
+static const char *say_remedy(const struct service_survey *survey)
+{
+    const struct advice advice = service_advise(survey);
+    const char *look = arena_printf(survey->arena, "See `autonomy status %s`.", survey->question->artifact);
+    const char *both = advice.command == NULL ? look
+                                              : arena_printf(survey->arena, "%s To %s: `%s`.", look,
+                                                             advice.purpose, advice.command);
+    return strlen(both) <= NOTICE_TEXT_BYTES_MAX ? both : look;
+}
+
+static const char *keep_text(const struct outage_search *self, const char *text)
+{
+    return text == NULL ? NULL : arena_text(self->arena, text, utf8_fit(text, NOTICE_TEXT_BYTES_MAX));
+}
+
+static void describe_outage(const struct outage_search *self, const struct artifact_state *state,
+                            const struct service_question *question, struct outage *outage)
+{
+    struct arena arena;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    const struct service_survey *survey = service_survey(self->view, question, &arena);
+    outage->text =
+        keep_text(self, arena_printf(&arena, "%s %s", outage->artifact, service_say_health(survey)));
+    if (outage->is_worse) {
+        outage->detail = keep_text(self, say_cause(survey, state->harm));
+        outage->remedy = keep_text(self, say_remedy(survey));
+        outage->host_id = keep_text(self, survey->sick[0].host_id);
+        outage->plan_id =
+            state->plan_id != NULL ? state->plan_id : keep_text(self, survey->suspicion.plan_id);
+        if (survey->hosts[SERVING_ERRORS] > outage->hosts) /* the records are about to follow */
+            outage->hosts = survey->hosts[SERVING_ERRORS];
+    }
+    arena_done(&arena);
+}
+
+/* --- differences --- */
+
+/* An improvement is recorded without an alert, so that a relapse is news again. Silence is no recovery. */
+static bool find_change(const struct artifact_state *state, const char *artifact, struct outage *out)
+{
+    const struct outage *before = &state->recorded;
+    *out = (struct outage){.artifact = artifact,
+                           .hosts = state->sick > state->harmed ? state->sick : state->harmed,
+                           .is_total = state->sick > 0 && state->sick == state->heard,
+                           .plan_id = before->plan_id};
+    out->is_worse = outage_is_worse(before, out);
+    if (out->is_worse || before->hosts == 0)
+        return out->is_worse;
+    if (out->hosts == 0 && state->up == 0 && state->heard + state->silent > 0)
+        return false;
+    if (out->hosts == 0 && state->is_unsettled)
+        out->hosts = 1;
+    return 2 * out->hosts <= before->hosts || (before->is_total && !out->is_total);
+}
+
+struct outage_changes outage_search_finish(struct outage_search *self,
+                                           const struct attention_cluster *cluster,
+                                           const struct pulses *pulses)
+{
+    struct outage_changes changes = {.items =
+                                         arena_new(self->arena, OUTAGE_CHANGES_MAX * sizeof *changes.items)};
+    if (self->artifacts.count > 0)
+        count_hosts(self);
+    for (uint32_t i = 0; i < 2 * NAME_SLOTS && changes.count < OUTAGE_CHANGES_MAX; i++) { /* bad news first */
+        const struct artifact_state *state = &self->states[i % NAME_SLOTS];
+        const char *artifact = self->artifacts.names[i % NAME_SLOTS];
+        struct outage change;
+        if (!find_change(state, artifact, &change) || change.is_worse != (i < NAME_SLOTS))
+            continue;
+        const struct service_question question = {.artifact = artifact,
+                                                  .now_ms = self->time->now_ms,
+                                                  .cluster = cluster,
+                                                  .pulse = pulses_find(pulses, artifact)};
+        if (change.is_worse || change.hosts == 0)
+            describe_outage(self, state, &question, &change);
+        changes.items[changes.count++] = change;
+    }
+    return changes;
+}

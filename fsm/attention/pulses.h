@@ -1,0 +1,21 @@
+/* The pulses of all artifacts, and the table that lets one pass over hosts or readings sort them by artifact. */
+#pragma once
+
+#include "fsm/attention/service.h"
+
+#define NAME_TABLE_MAX 500u
+#define NAME_SLOTS     1024u
+
+struct name_table {
+    const char *names[NAME_SLOTS]; /* NULL: free */
+    uint32_t count;
+};
+/** Copies a new name. @return its slot; NAME_SLOTS: the table is full */
+uint32_t name_table_add(struct name_table *self, const char *name, struct arena *arena);
+
+struct pulses {
+    struct name_table artifacts;
+    struct pulse all[NAME_SLOTS];
+};
+/** @param self  may be NULL  @return an empty one if nothing was heard */
+struct pulse pulses_find(const struct pulses *self, const char *artifact);

@@ -14,7 +14,7 @@ struct artifact_state {
     uint64_t heard, silent, sick, up; /* hosts */
     uint64_t harmed;                  /* by a release */
     const char *plan_id, *harm;       /* that release, and its sentence */
-    bool is_unsettled;                /* its plan still has a problem */
+    bool is_unsettled;                /* a plan has yet to get over it */
 };
 
 struct outage_search {
@@ -104,6 +104,7 @@ static bool add_release(struct outage_search *self, struct artifact_state *state
                         const struct finding *finding, const char *plan_id)
 {
     const struct outage *open = state->recorded.hosts > 0 ? &state->recorded : NULL;
+    state->is_unsettled |= finding->condition == RELEASE_WAS_BAD;
     if (open != NULL && !open->is_total && !version_same(open->plan_id, plan_id))
         return false;
     if (!is_symptom(finding->condition)) {

@@ -135,6 +135,24 @@ static void append_for_chat(struct bytes *out, const char *text)
     }
 }
 
+/* A worker that keeps crashing repeats itself, so a line is left out if its text comes again. */
+static void append_output(struct bytes *out, const char *output)
+{
+    const char *separator = " Last output: ";
+    while (*output != '\0') {
+        const size_t length = strcspn(output, "\n");
+        char *line = strndup(output, length);
+        CHECK(line != NULL, "out of memory");
+        output += length + (output[length] == '\n');
+        if (strstr(output, line) == NULL) {
+            bytes_append_text(out, separator);
+            append_for_chat(out, line);
+            separator = " | ";
+        }
+        free(line);
+    }
+}
+
 static json_t *text_only(const struct event *event, const char *cluster)
 {
     struct bytes text;
@@ -143,10 +161,8 @@ static json_t *text_only(const struct event *event, const char *cluster)
     append_for_chat(&text, event->text);
     if (event->drill != 0)
         bytes_printf(&text, " (part of drill %" PRIu64 ")", event->drill);
-    if (event->output) {
-        bytes_append_text(&text, " Last output: ");
-        append_for_chat(&text, event->output);
-    }
+    if (event->output)
+ append_output(&text, event->output);
     if (event->link) {
         bytes_append_text(&text, "\n");
         append_for_chat(&text, event->link);

@@ -68,7 +68,7 @@ static void tell(struct lost *self, struct told *told, const struct alert_target
         .subject = seen.resource,
         .text = arena_printf(
             arena,
-            "%s. Until it is back, no outage can alert: check services with `autonomy status ARTIFACT`.",
+            "%s. Without a majority, no outage can alert: check services with `autonomy status ARTIFACT`.",
             record_text(&seen, arena)),
         .link = event_link(view, &seen, arena),
         .drill = drill_find_cause(view_reader(view), &seen, arena),

@@ -43,7 +43,7 @@ class Chat:
     def wait_end(self):
         """Returns all kinds that came."""
         count = len(self.shop.hosts)
-        assert f"shop serves on {count} of {count} hosts\n" in self.wait_text("The outage is over") and self.shop.serves()
+        assert f"shop serves on {count} of {count} hosts\n" in self.wait_text("The outage is over") and self.shop.serves(), self.texts()
         wait_for("the end as an event", lambda: ENDED in self.kinds())
         print(*self.texts()[1:], f"({len(self.texts())} alerts; {len(self.kinds('named'))} with --topics problem,host)", sep="\n")
         return self.kinds()
@@ -86,6 +86,7 @@ def test_flag_that_crashes_eight_hosts_and_a_failover():
         chat = Chat(shop)
         outages.flag_crashes_workers(shop)
         remedy = chat.read_page("of 8 hosts", "set NEW_CART", outages.CRASH_LINE)
+        assert chat.texts()[0].count(outages.CRASH_LINE) == 1
         leader, down = shop.cluster.wait_leader(), 'service_hosts{artifact="shop",state="down"} 8'
         wait_metrics(leader, down)
         run(shop.cluster, "ha", "failover", "trigger")

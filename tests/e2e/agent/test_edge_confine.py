@@ -235,16 +235,18 @@ def test_a_missing_writable_folder_is_reported():
 def test_doctor_names_the_restart_that_lifts_confinement():
     for change in "confine", "writable":
         with confined() as site:
-            script = "systemd-notify --ready; while [ ! -e $EDGED_DATA/upload ] || echo >$TOP/upload; do sleep 0.1; done; exit 1"
+            (common := site.folder / "common").mkdir()
+            common.chmod(0o777)
+            script = "systemd-notify --ready; while [ ! -e $EDGED_DATA/upload ] || echo >$TOP/common/upload; do sleep 0.1; done; exit 1"
             edgectl(site, "activate", site.pack("shop", "1", {"command": ["sh", "-c", script]}))
             (site.artifact("shop") / "data/upload").touch()
             site.restart()
             wait_for("its crashes", lambda: "keeps ending" in edgectl(site, "status"))
             assert "edgectl restart" not in edgectl(site, "doctor", code=1)
-            site.restart(**{change: [str(site.folder)] if change == "writable" else False})
+            site.restart(**{change: [str(common)] if change == "writable" else False})
             assert "edgectl restart shop" in edgectl(site, "doctor", code=1)
             edgectl(site, "restart", "shop")
-            wait_for("its file", (site.folder / "upload").exists)
+            wait_for("its file", (common / "upload").exists)
 
 
 def test_a_secret_in_etc_is_reported():

@@ -104,8 +104,9 @@ def list_attempts(two, three, other):
 
 
 def check_previews(node, job):
-    for target, resource, strategy, is_allowed in (("rollout_stage", "p2/canary", "skip_failed", False), ("rollout_plan", "paused", "retry", False),
-                                                   ("rollout_plan", "p2", "retry", True), ("rollout_plan", "p2", "rollback", True)):
+    for target, resource, strategy, is_allowed in (
+            ("rollout_stage", "p2/canary", "skip_failed", False), ("rollout_plan", "paused", "retry", False),
+            ("rollout_plan", "p2", "retry", True), ("rollout_plan", "p2", "rollback", True)):
         choice = {"target": target, "resource": resource, "strategy": strategy}
         preview = node.ask("POST", "/v1/rollback/preview", choice, job).json()
         assert preview["allowed"] == is_allowed and node.ask("POST", "/v1/rollback/preview", choice).json()["allowed"], preview

@@ -226,16 +226,30 @@ static bool permit_unpinning(struct apply *apply, const struct host *host, const
     return is_permitted;
 }
 
+/* After a fix that failed, the host's newest offer is no longer from the plan that has stranded it. */
+static bool read_trial(struct reader reader, const struct host *host, const struct host_artifact *row,
+                       struct arena *arena, struct plan *out)
+{
+    if (row->plan_id != NULL && plan_read_alone(reader, row->plan_id, arena, out) &&
+        !plan_phase_terminal(out->phase))
+        return true;
+    const struct candidate who = {
+        .node_id = host->host_id, .labels = host->labels, .label_count = host->label_count};
+    const char *version = host_version_on(row);
+    const char *plan_id =
+        version != NULL ? plan_of_version_for(reader, &who, row->told.name, version, arena) : NULL;
+    return plan_id != NULL && plan_read_alone(reader, plan_id, arena, out) &&
+           policy_is_stranded(reader, out, host);
+}
+
 static bool permit_leaving(struct apply *apply, const struct host *host, const struct host_artifact *row,
                            const char *reason)
 {
     struct arena arena;
     struct plan plan;
-    arena_init(&arena, PLAN_ARENA_BYTES);
-    const bool is_on_trial =
-        apply->level >= LEVEL_5 && row->pin == NULL && row->plan_id != NULL &&
-        plan_read_alone(apply_reader(apply), row->plan_id, &arena, &plan) &&
-        (!plan_phase_terminal(plan.phase) || policy_is_stranded(apply_reader(apply), &plan, host));
+    arena_init(&arena, 2 * PLAN_ARENA_BYTES);
+    const bool is_on_trial = apply->level >= LEVEL_5 && row->pin == NULL &&
+                             read_trial(apply_reader(apply), host, row, &arena, &plan);
     const bool is_permitted =
         !is_on_trial ||
         policy_permit_override(apply, &plan, arena_printf(&arena, "the trial on %s", host->host_id), reason);

@@ -189,6 +189,8 @@ def test_a_canary_that_cannot_go_back_stays_the_only_one():
         assert "`autonomy rollout recover p2 rollback`" in run_as(cluster, CI, "release", fix.path, "--all-hosts", code=1)
         run_as(cluster, CI, "rollout", "recover", "p2", "rollback")
         check_stranded("2")
+        run_as(cluster, CI, "release", pack("2.1", check=["false"]).path, "--all-hosts", code=8)
+        check_stranded("2")
         run_as(cluster, CI, "release", pack("3", "exit 1", no_rollback=True).path, "--all-hosts", code=9)
         check_stranded("3")
 

@@ -105,8 +105,9 @@ def list_attempts(two, three, other):
 
 
 def check_previews(node, job):
-    for target, resource, strategy, is_allowed in (("rollout_stage", "p2/canary", "skip_failed", False), ("rollout_plan", "paused", "retry", False),
-                                                   ("rollout_plan", "p2", "retry", True), ("rollout_plan", "p2", "rollback", True)):
+    for target, resource, strategy, is_allowed in (
+            ("rollout_stage", "p2/canary", "skip_failed", False), ("rollout_plan", "paused", "retry", False),
+            ("rollout_plan", "p2", "retry", True), ("rollout_plan", "p2", "rollback", True)):
         choice = {"target": target, "resource": resource, "strategy": strategy}
         preview = node.ask("POST", "/v1/rollback/preview", choice, job).json()
         assert preview["allowed"] == is_allowed and node.ask("POST", "/v1/rollback/preview", choice).json()["allowed"], preview
@@ -188,6 +189,8 @@ def test_a_canary_that_cannot_go_back_stays_the_only_one():
         run_as(cluster, CI, "rollout", "recover", "p2", "rollback", "--policy", "keep")
         assert "`autonomy rollout recover p2 rollback`" in run_as(cluster, CI, "release", fix.path, "--all-hosts", code=1)
         run_as(cluster, CI, "rollout", "recover", "p2", "rollback")
+        check_stranded("2")
+        run_as(cluster, CI, "release", pack("2.1", check=["false"]).path, "--all-hosts", code=8)
         check_stranded("2")
         run_as(cluster, CI, "release", pack("3", "exit 1", no_rollback=True).path, "--all-hosts", code=9)
         check_stranded("3")

@@ -12,6 +12,7 @@
 #include "base/schema/schema.h"
 #include "fsm/fleet/host.h"
 #include "fsm/result.h"
+#include "node/requests/bulletin.h"
 
 #define FAKE_JOBS_MAX 256u
 #define FAKE_TERM     7u
@@ -594,6 +595,11 @@ uint64_t service_now_ms(struct service *self)
 }
 
 /* Commands are stamped with it here. */
+void bulletin_read(struct service *service, struct bytes *out)
+{
+    (void)service, (void)out;
+}
+
 uint64_t service_state_time_ms(struct service *self)
 {
     return service_wall_ms(self);

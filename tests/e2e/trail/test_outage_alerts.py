@@ -104,6 +104,7 @@ def test_database_outage():
         assert chat.read_page("serves on 0 of 3 hosts", "hosts without it fail too", outages.DATABASE_LINE) in (None, ["rollout", "status", "shop-2"])
         trail = json.dumps(shop.node.ask("GET", "/v1/audit?limit=1000").json())
         assert BEGAN in trail and outages.DATABASE_LINE not in trail
+        shop.wait_until("the canary to be held", lambda now: now["release"]["condition"] == "suspect")
         shop.set_fault("database", False)
         assert chat.wait_end() == [BEGAN, ENDED]
 

@@ -42,6 +42,7 @@
  *   'M' "account" sha256                 a person's account by name, and the name by account: access/account.c
  *   'M' "keys" issuer                    what the nodes found when they fetched its keys
  *   'M' "notice" rank(1) id              a row of `attention` that is on record: attention/notice.h
+ *   'M' "outage" artifact                an outage that is on record: attention/outage.h
  *   'm' "series/" plan_id                its monitor's checks over time: rollout/storage/series.h
  *   'm' "charted/" artifact              the plans that keep those
  *   'O' name                             issuer

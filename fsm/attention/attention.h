@@ -1,6 +1,6 @@
 /* What needs someone, in sentences: the console, `autonomy top` and alerts all take them from here.
  *
- * Apart from notice.c, this room only reads. conditions.c is the one table of conditions, ranks and sentences; what only a node knows comes in
+ * Apart from notice.c and outage.c, this room only reads. conditions.c is the one table of conditions, ranks and sentences; what only a node knows comes in
  * as struct attention_cluster. All times are by the wall clock. */
 #pragma once
 

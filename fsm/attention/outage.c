@@ -57,10 +57,10 @@ void outage_apply(struct apply *apply, const struct outage *now)
 
 /* --- patience --- */
 
-static const struct outage *find_alike(struct outage_changes changes, const struct outage *change)
+static const struct outage *find_alike(const struct outage_changes *changes, const struct outage *change)
 {
-    for (size_t i = 0; i < changes.count; i++) {
-        const struct outage *other = &changes.items[i];
+    for (size_t i = 0; i < changes->count; i++) {
+        const struct outage *other = &changes->items[i];
         if (strcmp(other->artifact, change->artifact) == 0 && other->is_worse == change->is_worse &&
             (other->hosts == 0) == (change->hosts == 0))
             return other;
@@ -74,11 +74,11 @@ struct outage_changes outages_select(struct outage_changes before, struct outage
     struct outage_changes due = {.items = arena_new(arena, (before.count + now.count) * sizeof *due.items)};
     for (size_t i = 0; i < before.count;
          i++) /* it has gone while it waited, and its symptoms have paged no one */
-        if (before.items[i].is_delayed && find_alike(now, &before.items[i]) == NULL)
+        if (before.items[i].is_delayed && find_alike(&now, &before.items[i]) == NULL)
             due.items[due.count++] = before.items[i];
     for (size_t i = 0; i < now.count; i++) {
         struct outage *change = &now.items[i];
-        const struct outage *last = find_alike(before, change);
+        const struct outage *last = find_alike(&before, change);
         change->looks = last == NULL ? 1 : last->looks + 1;
         if (last == NULL)
             continue;

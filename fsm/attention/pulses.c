@@ -24,5 +24,7 @@ uint32_t name_table_add(struct name_table *self, const char *name, struct arena 
 
 struct pulse pulses_find(const struct pulses *self, const char *artifact)
 {
-    return self == NULL ? (struct pulse){0} : self->all[find_slot(&self->artifacts, artifact)];
+    if (self == NULL)
+        return (struct pulse){0};
+    return self->all[find_slot(&self->artifacts, artifact)];
 }

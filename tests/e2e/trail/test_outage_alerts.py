@@ -1,4 +1,4 @@
-"""One outage is one alert, and one more at its end. In each incident of outages.py, the commands in the chat's text show the cause and cure it."""
+"""One outage is one alert, and one more at its end. In each incident of outages.py, the alert's commands show the cause and cure it."""
 import json
 import re
 
@@ -65,8 +65,8 @@ def test_errors_after_completion():
         outages.errors_after_completion(shop)
         remedy = chat.read_page("version 2 fails", "after plan shop-2 changed shop")
         signal = '{artifact="shop",version="2",signal="error_rate_bps"}'
-        wait_metrics(shop.node, f"service_signal_exceeded{signal} 1", f"service_signal_limit{signal} 100\n", f"service_signal_baseline{signal} 0",
-                     'condition{condition="release_regressed",subject="rollout/shop-2"} 1')
+        wait_metrics(shop.node, f"service_signal_exceeded{signal} 1", f"service_signal_limit{signal} 100\n",
+                     f"service_signal_baseline{signal} 0", 'condition{condition="release_regressed",subject="rollout/shop-2"} 1')
         cure(shop, remedy)
         assert chat.wait_end() == [BEGAN, ENDED]
         assert "automatic_rollback_time_seconds{" not in wait_metrics(shop.node, 'service_serving_hosts{artifact="shop",version="1"} 3')
@@ -101,7 +101,8 @@ def test_database_outage():
     with outages.shop(secure=True) as shop:
         chat = Chat(shop)
         outages.database_outage(shop)
-        assert chat.read_page("serves on 0 of 3 hosts", "hosts without it fail too", outages.DATABASE_LINE) in (None, ["rollout", "status", "shop-2"])
+        remedy = chat.read_page("serves on 0 of 3 hosts", "hosts without it fail too", outages.DATABASE_LINE)
+        assert remedy in (None, ["rollout", "status", "shop-2"])
         trail = json.dumps(shop.node.ask("GET", "/v1/audit?limit=1000").json())
         assert BEGAN in trail and outages.DATABASE_LINE not in trail
         shop.wait_until("the canary to be held", lambda now: now["release"]["condition"] == "suspect")

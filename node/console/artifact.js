@@ -69,7 +69,7 @@ export async function artifact({ all }, name) {
   return [
     h("div", { class: state === "harm" ? "card lead alarm" : "card lead", "data-id": "lead" },
       verdict({ text: serviceSentence(service), mark: state, crumbs: [h("a", { href: "#/releases" }, "Releases"), ` / ${name}`],
-        detail: [serviceCause(service), urgent && [" ", link(`rollout/${urgent.plan_id}`, sentence(urgent)), "."]],
+        detail: [serviceCause(service), urgent && !isSick(service) && [" ", link(`rollout/${urgent.plan_id}`, sentence(urgent)), "."]],
         buttons: isSick(service) && remedy(service) || current && rollBackButton(current, !isSick(service) && "safer") }), evidence(service)),
     h("div", { class: "split" },
       total > 0 && card("How far each release got", { about: "The time between releases is left out." }, body(h("ol", { class: "lanes" }, items.slice(0, DRAWN).reverse().map(plan => lane(plan, most))))),

@@ -10,7 +10,7 @@ export async function quorumCards({ items }) {
   if (!items.some(item => item.condition === "no_majority")) return null;
   const switches = await optional(read("/v1/kill-switches", { limit: SWITCHES_MAX }));
   return h("div", { class: "split", "data-id": "quorum" },
-    card("Kill switches work without a quorum", { end: h("a", { href: "#/flags" }, "All switches →") }, switches.error ? body(unread(switches.error)) : rows(switches.items.map(switchRow))),
+    card("Kill switches still work", { end: h("a", { href: "#/flags" }, "All switches →") }, switches.error ? body(unread(switches.error)) : rows(switches.items.map(switchRow))),
     card("Get the quorum back", {}, body(h("p", null, "Start the missing nodes, and the cluster recovers automatically. Force a quorum only if their disks are gone."),
       command("autonomy ha status"), h("p", null, h("a", { href: "quorum-loss.md", target: "_blank" }, "Open the runbook")))));
 }

@@ -12,7 +12,7 @@ import { comparisonCard, crossCheckCard, signalCard } from "./signals.js";
 import { earliestEnd, isWaiting, sentence, stagedValues } from "./stairs.js";
 import { markFailing, size, stateMeter, tiles } from "./tiles.js";
 import { h } from "./view.js";
-import { PENDING, capital, count, hour, number, some, sum, when } from "./words.js";
+import { PENDING, capital, count, duration, hour, number, some, sum, when } from "./words.js";
 
 const CHART_MS = 3000; // the buttons wait no longer for the charts
 const MARKED = "rollout.stage.opened,rollout.stage.halted,rollout.plan.paused,rollout.plan.resumed,rollout.gate.approved,rollout.recovered,rollout.node.failed";
@@ -72,7 +72,8 @@ function gateCard(plan, { gates: measured = [] }) {
   if (!stage) return null;
   const gates = stage.gates.map(({ kind, passed, detail }) => {
     const { have, need } = measured.find(one => one.kind === kind) ?? {};
-    return { text: GATES[kind], passed, detail, state: kind === "manual" ? "waits" : "going", more: kind !== "manual" && !passed && need > 0 && meter([[have, "f-new"]], need) };
+    const proof = guard && kind === "success_ratio" && need > 0 && `${number(have)} proven, ${number(need)} needed. Each must stay healthy for ${duration(guard.prove_seconds * 1000)}.`;
+    return { text: GATES[kind], passed, detail: proof || detail, state: kind === "manual" ? "waits" : "going", more: kind !== "manual" && !passed && need > 0 && meter([[have, "f-new"]], need) };
   });
   if (monitor && monitor.gate !== "none") {
     gates.unshift({ text: "Its monitor must pass it", passed: monitor.gate === "open", detail: guard?.requests ?? monitor.reason, state: (monitor.decision ?? "healthy") === "healthy" ? "going" : "harm" });

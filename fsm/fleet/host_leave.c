@@ -114,11 +114,6 @@ void host_schedule_leaving(struct apply *apply, const struct host *host)
         set_timer(apply, host, UNDATED);
 }
 
-void host_await_first_report(struct apply *apply, const char *host_id)
-{
-    host_schedule_leaving(apply, &(struct host){.host_id = host_id, .silent_ms = apply->time_ms + 1});
-}
-
 /* --- leaving and returning --- */
 
 static struct store_key forgotten_key(const char *host_id)
@@ -192,6 +187,25 @@ bool host_take_back(struct apply *apply, const char *host_id, struct host *out)
     return true;
 }
 
+static void drop_pins(struct host *host)
+{
+    for (size_t i = 0; i < host->artifact_count; i++)
+        host->artifacts[i].pin = NULL;
+}
+
+/* Under its predecessor's pin, an empty machine would install nothing. Its first report replaces the versions and the way back. */
+void host_await_first_report(struct apply *apply, const char *host_id)
+{
+    const struct store_key key = forgotten_key(host_id);
+    struct host host;
+    if (read_forgotten(apply, host_id, &host)) {
+        drop_pins(&host);
+        host.enrolled_ms = host_moment(apply);
+        store_put_record(apply->store, &key, &host_schema, &host);
+    }
+    host_schedule_leaving(apply, &(struct host){.host_id = host_id, .silent_ms = apply->time_ms + 1});
+}
+
 /* A token that was issued since the host left is that of its successor. */
 static void erase_host(struct apply *apply, const struct host *host, uint32_t *budget)
 {
@@ -230,8 +244,7 @@ static void remove_host(struct apply *apply, const void *body)
     }
     if (!policy_permit_removal(apply, &host, request->reason))
         return;
-    for (size_t i = 0; i < host.artifact_count; i++)
-        host.artifacts[i].pin = NULL; /* only silence keeps them */
+    drop_pins(&host); /* only silence keeps them */
     leave_fleet(apply, &host, true);
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 1);

@@ -21,7 +21,7 @@ struct host_forget { /* host.forget */
 
 /** Call it when the host's `silent_ms` was set. */
 void host_schedule_leaving(struct apply *apply, const struct host *host);
-/** Call it when a host has got its first token, which is erased too if the host never reports. */
+/** Call it when a host has got its first token, which is erased too if the host never reports. A forgotten namesake's pins end. */
 void host_await_first_report(struct apply *apply, const char *host_id);
 /** Puts a forgotten host back into the fleet, as a silent one. @return false: there is none of this name */
 bool host_take_back(struct apply *apply, const char *host_id, struct host *out);

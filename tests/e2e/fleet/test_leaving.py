@@ -101,5 +101,20 @@ def test_invited_host_is_forgotten_and_returns_or_is_erased():
         wait_for("the host that has joined again", lambda: versions([gone]) == ["1"])
 
 
+def test_new_machine_does_not_inherit_a_pin():
+    with (fleet(1, nodes=1, secure=True, extra=QUICK) as (cluster, hosts),
+          invited_host(cluster, "vm-back", "3s") as back, invited_host(cluster, "vm-reused", "3s") as old):
+        wait_for("the invited hosts", lambda: len(names(cluster)) == 3)
+        release(cluster, pack_rules(hosts[0], "1"))
+        for name, host in ("vm-back", back), ("vm-reused", old):
+            run(cluster, "fleet", "pin", name, "rules")
+            host.kill()
+        wait_for("forgetting", lambda: names(cluster) == ["web-0"], 120)
+        back.start()
+        with invited_host(cluster, "vm-reused", "1h") as new:
+            wait_for("the new machine's version", lambda: versions([new]) == ["1"] and len(names(cluster)) == 3)
+            assert [host["host_id"] for host in items(cluster, "/v1/hosts") if "pinned_by" in host["artifacts"][0]] == ["vm-back"]
+
+
 if __name__ == "__main__":
     main(globals())

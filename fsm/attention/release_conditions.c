@@ -4,7 +4,7 @@
 
 #include "base/limits.h"
 #include "fsm/attention/conditions.h"
-#include "fsm/fleet/host.h"
+#include "fsm/fleet/host_leave.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -457,6 +457,37 @@ static void find_unconfirmed(struct release *self)
     found->names = words_names(switchers.names, switchers.count, self->arena);
 }
 
+static bool add_forgotten(void *context, const struct plan_node *node)
+{
+    struct switchers *self = context;
+    const struct release *release = self->release;
+    struct host host;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read_forgotten(view_reader(release->view), node->node_id, &one, &host)
+            ? host_artifact(&host, release->plan->artifact.name)
+            : NULL;
+    if (row != NULL && version_same(row->on, release->plan->artifact.version) && self->count++ < NAMES_SHOWN)
+        self->names[self->count - 1] = arena_printf(release->arena, "%s", node->node_id);
+    arena_done(&one);
+    return ++self->looks < LOOKS_MAX;
+}
+
+/* No rollback waits for them, but they may only be cut off. */
+static void name_forgotten(struct release *self)
+{
+    struct finding *found = &self->found;
+    struct switchers forgotten = {.release = self};
+    if (self->names_destination &&
+        (found->condition == RELEASE_REVERTED || found->condition == RELEASE_WITHDRAWN) &&
+        host_any_forgotten(view_reader(self->view)))
+        release_hosts(self->view, self->plan, NODE_SUPERSEDED, add_forgotten, &forgotten);
+    if (forgotten.count > 0)
+        found->why = arena_printf(self->arena, "%s It may still run on forgotten hosts: %s.", found->why,
+                                  words_names(forgotten.names, forgotten.count, self->arena));
+}
+
 struct stranded {
     struct release *release;
     uint32_t count, looks;
@@ -514,6 +545,7 @@ static void find_taken_back(struct release *self)
         if (self->names_destination && plan_is_withdrawn(plan) && found->condition != RELEASE_UNCONFIRMED &&
             found->condition != RELEASE_REPEATED)
             stall_find_unserved(self->view, plan, self->time, self->arena, found);
+        name_forgotten(self);
     } else if (stall_find_in_rollback(self->view, plan, self->time, self->arena, found)) {
         found->count = failed + leaving + staying;
     } else if (failed + stranded > 0) {

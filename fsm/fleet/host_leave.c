@@ -123,10 +123,16 @@ static struct store_key forgotten_key(const char *host_id)
     return key;
 }
 
-static bool read_forgotten(struct apply *apply, const char *host_id, struct host *out)
+bool host_read_forgotten(struct reader reader, const char *host_id, struct arena *arena, struct host *out)
 {
     const struct store_key key = forgotten_key(host_id);
-    return reader_get_record(apply_reader(apply), &key, &host_schema, apply->arena, out);
+    return reader_get_record(reader, &key, &host_schema, arena, out);
+}
+
+bool host_any_forgotten(struct reader reader)
+{
+    const struct store_key all = forgotten_key("");
+    return reader_has_prefix(reader, &all);
 }
 
 /* Its open offers have lost their slots, so a host that returns must wait for new ones. */
@@ -179,7 +185,7 @@ static void leave_fleet(struct apply *apply, struct host *host, bool is_by_perso
 bool host_take_back(struct apply *apply, const char *host_id, struct host *out)
 {
     const struct store_key key = forgotten_key(host_id);
-    if (!read_forgotten(apply, host_id, out))
+    if (!host_read_forgotten(apply_reader(apply), host_id, apply->arena, out))
         return false;
     store_delete(apply->store, &key);
     host_write(apply, out);
@@ -198,7 +204,7 @@ void host_await_first_report(struct apply *apply, const char *host_id)
 {
     const struct store_key key = forgotten_key(host_id);
     struct host host;
-    if (read_forgotten(apply, host_id, &host)) {
+    if (host_read_forgotten(apply_reader(apply), host_id, apply->arena, &host)) {
         drop_pins(&host);
         host.enrolled_ms = host_moment(apply);
         store_put_record(apply->store, &key, &host_schema, &host);
@@ -271,7 +277,8 @@ static void run_timer(struct apply *apply, const struct timer *timer, uint64_t c
     struct host host;
     store_delete(apply->store, &key);
     const bool is_in_fleet = host_read(apply_reader(apply), timer->host_id, apply->arena, &host);
-    const bool has_record = is_in_fleet || read_forgotten(apply, timer->host_id, &host);
+    const bool has_record =
+        is_in_fleet || host_read_forgotten(apply_reader(apply), timer->host_id, apply->arena, &host);
     if (!has_record) /* it has joined, and never reported */
         host = (struct host){.host_id = timer->host_id, .silent_ms = timer->silent_ms};
     const uint64_t after_ms = find_forget_after_ms(apply, &host); /* 0: its token was revoked since */

@@ -3,7 +3,7 @@
  *   in the fleet --silent for forget_after--> forgotten --FORGOTTEN_KEPT_TIMES as long--> erased
  *        ^----------------- any report ------------'
  *
- * Silence may be a partition, so forgetting destroys nothing: the record moves to a key that no plan or view reads. Erasing
+ * Silence may be a partition, so forgetting destroys nothing: the record moves to a key that no plan reads. Erasing
  * deletes it, with the host's tokens and its rows in plans.
  *
  * Both periods pass on the *listening clock*, which only the leader advances, by the time in which it could have heard a host.
@@ -23,6 +23,9 @@ struct host_forget { /* host.forget */
 void host_schedule_leaving(struct apply *apply, const struct host *host);
 /** Call it when a host has got its first token, which is erased too if the host never reports. A forgotten namesake's pins end. */
 void host_await_first_report(struct apply *apply, const char *host_id);
+/** @return false: there is none of this name */
+bool host_read_forgotten(struct reader reader, const char *host_id, struct arena *arena, struct host *out);
+bool host_any_forgotten(struct reader reader);
 /** Puts a forgotten host back into the fleet, as a silent one. @return false: there is none of this name */
 bool host_take_back(struct apply *apply, const char *host_id, struct host *out);
 /** How long the leader must listen until host.forget has work. UINT64_MAX: the clock is stopped */

@@ -6,6 +6,7 @@
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/fleet/host_leave.h"
 #include "node/api/routes.h"
 #include "node/flags/active_switches.h"
 #include "node/flags/local_switches.h"
@@ -59,6 +60,7 @@ static const struct field reach_fields[] = {
     SHAPE_COUNT("hosts_behind", .help = "of them: lack the latest flags"),
     SHAPE_TEXTS("lagging", .help = "up to ten of those"),
     SHAPE_TEXTS("heard", .help = "with names=true: all hosts that ask this node"),
+    SHAPE_YES_NO("has_forgotten_hosts", .help = "they aren't counted, and may still run", OR_LEFT_OUT),
     SHAPE_TEXT("stale", .help = "why this node may lack changes", OR_LEFT_OUT),
     SHAPE_COUNT("index"),
 };
@@ -82,6 +84,7 @@ static bool holds_here(struct request *request, struct view *view, const char *n
 
 struct seen {
     bool active; /* also when it is only here */
+    bool has_forgotten_hosts;
     uint32_t level;
     uint64_t reset_asked_ms;
 };
@@ -105,6 +108,7 @@ static bool read_switch(struct request *request, const char *name, bool needs_re
                         (is_adopted && !needs_record);
     seen->active = found.active || is_adopted || (exists && holds_here(request, view, name));
     seen->reset_asked_ms = found.reset_asked_ms;
+    seen->has_forgotten_hosts = !needs_record && host_any_forgotten(view_reader(view));
     seen->level = reader_meta(view_reader(view))->level;
     arena_done(&arena);
     request->answer.index = view_index(view);
@@ -330,6 +334,8 @@ static void switch_reach(struct request *request)
     const struct service_status *node = status_take(request);
     if (node->freshness != NODE_CURRENT)
         json_object_set_new(request->json, "stale", json_string(node->stale_reason));
+    if (seen.has_forgotten_hosts)
+        json_object_set_new(request->json, "has_forgotten_hosts", json_true());
     ask_hosts(request);
 }
 

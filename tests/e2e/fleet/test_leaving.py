@@ -88,12 +88,16 @@ def test_invited_host_is_forgotten_and_returns_or_is_erased():
         wait_for("forgetting", lambda: names(cluster) == ["web-0", "web-1"] and names(cluster, silent=True) == ["web-1"], 120)
         wait_for("erasing", lambda: token_owners(cluster) == ["host:vm-back", "host:web-0", "host:web-1"], 120)
         run(cluster, "fleet", "remove", "web-1", "--yes")
-        run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
+        assert "may still run on forgotten hosts: vm-back." in run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
+        run(cluster, "flags", "define", "cart", "--type", "bool", "--default", "true", "--safe", "false")
+        run(cluster, "kill-switch", "define", "STOP", "--flags", "cart")
+        assert "forgotten hosts" in cli(cli_env(cluster), "kill-switch", "status", "STOP").stdout
         back.start()
         gone.start()
         wait_for("the rollback that it has missed", lambda: versions([back]) == ["1"])
         wait_for("the refusal", lambda: "answered 401" in gone.log())
         assert names(cluster) == ["vm-back", "web-0"] and versions([gone]) == ["2"]
+        assert "forgotten hosts" not in cli(cli_env(cluster), "kill-switch", "status", "STOP").stdout
         gone.stop()
         (gone.folder / "edged.token").unlink()
         join(cluster, "vm-gone", "1h", gone.config)

@@ -130,8 +130,11 @@ static void print(struct cli *cli, const struct answers *answers)
         fputc('\n', cli->out);
     }
     sentences_print(cli, answers->rows, names, members, "no members");
+    bool has_forgotten_hosts = false;
     for (size_t i = 0; i < json_array_size(answers->rows); i++) {
-        const char *stale = json_string_value(json_object_get(json_array_get(answers->rows, i), "stale"));
+        const json_t *row = json_array_get(answers->rows, i);
+        const char *stale = json_string_value(json_object_get(row, "stale"));
+        has_forgotten_hosts |= json_is_true(json_object_get(row, "has_forgotten_hosts"));
         if (stale != NULL)
             fprintf(cli->out, "stale: %s\n", printable(cli, stale));
     }
@@ -143,6 +146,10 @@ static void print(struct cli *cli, const struct answers *answers)
                 "%" JSON_INTEGER_FORMAT
                 " silent hosts may lack it: see `autonomy fleet list`; `autonomy fleet remove` forgets one\n",
                 answers->silent);
+    if (has_forgotten_hosts)
+        fputs("forgotten hosts aren't counted, and may lack it: see "
+              "`autonomy audit query --event-type host.forgotten,host.removed`\n",
+              cli->out);
 }
 
 /* One node's refusal may be that node's fault. */

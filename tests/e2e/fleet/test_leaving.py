@@ -39,7 +39,7 @@ def test_parked_poll_does_not_enrol_a_removed_host():
 
 def test_remove_selects_previews_and_revokes():
     def remove(*words):
-        return json.loads(run(cluster, "fleet", "remove", *words, "--yes", "--output", "json"))["removed"]
+        return json.loads(cli(cli_env(cluster), "fleet", "remove", *words, "--reason", "test", "--output", "json").stdout)["removed"]
     with fleet(4, nodes=1, secure=True, extra=QUICK) as (cluster, hosts):
         for host in hosts[2:]:
             host.kill()
@@ -49,6 +49,8 @@ def test_remove_selects_previews_and_revokes():
         preview = cli(cli_env(cluster), "fleet", "remove", "--silent-for", "1ms", "--revoke", "--dry-run").stdout
         print(preview)
         assert "web-3" in preview and "web-1" not in preview and "removes 2 hosts and revokes their tokens" in preview
+        assert "2 hosts still in touch" in run(cluster, "fleet", "remove", "--labels", "region=eu", "--dry-run")
+        assert "still in touch" not in run(cluster, "fleet", "remove", "--silent-for", "1ms", "--dry-run")
         assert remove("--silent-for", "1h") == remove("--labels", "region=eu,rack=7") == remove("web-0", "--silent-for", "1ms") == []
         assert len(names(cluster)) == len(token_owners(cluster)) == 4
 

@@ -154,6 +154,19 @@ static void print_outcome(const struct removal *self, const char *effect)
         fprintf(cli->out, "Removed %s.\n", voice_count(cli, json_array_size(self->removed), "host"));
 }
 
+static void warn_of_living(const struct removal *self)
+{
+    struct cli *cli = self->cli;
+    size_t count = 0;
+    for (size_t i = 0; i < json_array_size(self->hosts); i++)
+        count += !json_is_string(json_object_get(json_array_get(self->hosts, i), "silent_since"));
+    if (count > 0)
+        fprintf(cli->err, "warning: this includes %s still in touch. %s. To spare them, add --silent-for\n",
+                voice_count(cli, count, "host"),
+                cli_on(cli, "revoke") ? "Such hosts keep running, and get no rollback or kill switch"
+                                      : "Such hosts return without their pins, and may change version");
+}
+
 static enum cli_exit remove_selected(struct removal *self)
 {
     static const char *const names[] = {"HOST", "SILENT SINCE", "LABELS", NULL};
@@ -171,6 +184,7 @@ static enum cli_exit remove_selected(struct removal *self)
                                                              : " and revokes their tokens");
     if (!cli->json)
         rows_print(cli, self->hosts, names, members, "no host matches");
+    warn_of_living(self);
     if (count > 0 && !cli_on(cli, "dry-run")) {
         exit = confirm(cli, effect, cli->positional_count > 0 ? cli->positional[0] : "remove");
         if (exit != CLI_DONE)

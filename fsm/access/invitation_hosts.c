@@ -340,12 +340,18 @@ static bool holds_name(const struct joining *self, const struct credential *toke
             self->wall_ms < token->added_ms + token->terms.forget_after_ms);
 }
 
+/** A restore replays joins, but not the leaving of hosts. So it can find a record that was gone by then. */
+static bool has_left(const struct host *host, const struct host_join *join)
+{
+    return host->enrolled_ms < join->free_ms && host->returned_ms < join->free_ms;
+}
+
 /** @return NULL: the name is free */
 static const char *find_namesake(const struct joining *self)
 {
     const char *name = self->join->host_id;
     struct host host;
-    if (host_read(self->reader, name, self->arena, &host))
+    if (host_read(self->reader, name, self->arena, &host) && !has_left(&host, self->join))
         return arena_printf(self->arena,
                             "the fleet has a host %s already. Choose another name with --name, or if that "
                             "machine is gone: autonomy fleet remove %s",
@@ -449,6 +455,7 @@ static const struct field join_fields[] = {
     DIGEST_ROW(host_join, invitation, .help = "SHA-256 of its secret"),
     DIGEST_ROW(host_join, token, .help = "SHA-256 of the host's"),
     ROW(host_join, host_id, FIELD_NAME, .required = true),
+    ROW(host_join, free_ms, FIELD_U64),
 };
 static const struct schema join_schema = SCHEMA("host.join", struct host_join, join_fields);
 

@@ -11,6 +11,7 @@
 struct host_join {                 /* host.join */
     struct span invitation, token; /* SHA-256 of each secret */
     const char *host_id;
+    uint64_t free_ms; /* the time of the state in which the node found the name free; 0: it didn't */
 };
 
 enum join_verdict {

@@ -203,9 +203,13 @@ static void judge_host(struct request *request)
         problem_error(request, &error);
         return;
     }
+    const uint64_t applied_ms = reader_meta(view_reader(view))->time_ms;
+    struct host_join *join = arena_new(&request->arena, sizeof *join);
+    *join = *(const struct host_join *)request->parsed;
+    request->parsed = join;
     view_pass_time(view, service_state_time_ms(request->service));
-    const enum join_verdict verdict =
-        host_join_judge(view_reader(view), &request->arena, request->parsed, &why);
+    const enum join_verdict verdict = host_join_judge(view_reader(view), &request->arena, join, &why);
+    join->free_ms = verdict == JOIN_NEW ? applied_ms : 0;
     const enum error_code code = view_result(view, &error);
     service_view_close(request->service, view);
     if (code != ERROR_OK)

@@ -1,11 +1,13 @@
 """Hosts that leave the fleet: by `fleet remove`, or because they were invited with --forget-after."""
 import json
+import shutil
 import signal
 import subprocess
 
 from edge import Host
 from harness import BIN, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
+from fleet.test_adoption import offline
 from rollout.test_release import pack_rules, release, run, versions
 
 QUICK = "fleet: {stale_after: 1s}\n"
@@ -107,11 +109,13 @@ def test_invited_host_is_forgotten_and_returns_or_is_erased():
         wait_for("the host that has joined again", lambda: versions([gone]) == ["1"])
 
 
-def test_new_machine_does_not_inherit_a_pin():
+def test_new_machine_inherits_no_pin_and_keeps_its_token_in_a_restore():
     with (fleet(1, nodes=1, secure=True, extra=QUICK) as (cluster, hosts),
           invited_host(cluster, "vm-back", "3s") as back, invited_host(cluster, "vm-reused", "3s") as old):
         wait_for("the invited hosts", lambda: len(names(cluster)) == 3)
         release(cluster, pack_rules(hosts[0], "1"))
+        backup = json.loads(cli(cli_env(cluster), "backup", "create", "--output", "json").stdout)
+        copy = shutil.copytree(backup["path"], cluster.folder / backup["backup_id"])
         for name, host in ("vm-back", back), ("vm-reused", old):
             run(cluster, "fleet", "pin", name, "rules")
             host.kill()
@@ -120,6 +124,11 @@ def test_new_machine_does_not_inherit_a_pin():
         with invited_host(cluster, "vm-reused", "1h") as new:
             wait_for("the new machine's version", lambda: versions([new]) == ["1"] and len(names(cluster)) == 3)
             assert [host["host_id"] for host in items(cluster, "/v1/hosts") if "pinned_by" in host["artifacts"][0]] == ["vm-back"]
+        tokens, node = items(cluster, "/v1/credentials"), cluster.nodes[0]
+        node.kill()  # so that the join is only in its log
+        offline(node, "backup", "restore", copy, "--confirm")
+        node.start()
+        assert items(cluster, "/v1/credentials") == tokens
 
 
 if __name__ == "__main__":

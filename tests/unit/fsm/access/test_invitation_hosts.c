@@ -57,6 +57,21 @@ static void name_is_reused_only_when_it_is_free(void **state)
     assert_int_equal(fixture_rows(fixture, 'g'), 0);
 }
 
+/* Goal: a host that reports after the node has found its name free keeps that name. */
+static void late_report_keeps_the_name(void **state)
+{
+    struct fixture *fixture = *state;
+    assert_result(invite(fixture, 1, "*", 0), RESULT_CREATED);
+    const unsigned long long free_ms = fixture->log->wall_ms;
+    assert_result(run(fixture, "system", "host.report", "{\"hosts\": [{\"host_id\": \"a\"}]}"), RESULT_OK);
+    assert_refused(fixture,
+                   run(fixture, "system", "host.join",
+                       "{\"invitation\": " DIGEST ", \"host_id\": \"a\", \"token\": " DIGEST
+                       ", \"free_ms\": %llu}",
+                       1u, 1u, free_ms),
+                   "has a host a");
+}
+
 /* Goal: a machine gets no role by choosing a name that has one. */
 static void name_with_a_role_is_refused(void **state)
 {
@@ -113,9 +128,8 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(name_is_reused_only_when_it_is_free),
-        TEST(name_with_a_role_is_refused),
-        TEST(ended_invitation_answers_only_repeats),
+        TEST(name_is_reused_only_when_it_is_free), TEST(late_report_keeps_the_name),
+        TEST(name_with_a_role_is_refused),         TEST(ended_invitation_answers_only_repeats),
         TEST(expired_invitations_make_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

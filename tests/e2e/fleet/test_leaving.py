@@ -1,11 +1,13 @@
 """Hosts that leave the fleet: by `fleet remove`, or because they were invited with --forget-after."""
 import json
+import shutil
 import signal
 import subprocess
 
 from edge import Host
 from harness import BIN, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
+from fleet.test_adoption import offline
 from rollout.test_release import pack_rules, release, run, versions
 
 QUICK = "fleet: {stale_after: 1s}\n"
@@ -39,7 +41,7 @@ def test_parked_poll_does_not_enrol_a_removed_host():
 
 def test_remove_selects_previews_and_revokes():
     def remove(*words):
-        return json.loads(run(cluster, "fleet", "remove", *words, "--yes", "--output", "json"))["removed"]
+        return json.loads(cli(cli_env(cluster), "fleet", "remove", *words, "--reason", "test", "--output", "json").stdout)["removed"]
     with fleet(4, nodes=1, secure=True, extra=QUICK) as (cluster, hosts):
         for host in hosts[2:]:
             host.kill()
@@ -49,6 +51,8 @@ def test_remove_selects_previews_and_revokes():
         preview = cli(cli_env(cluster), "fleet", "remove", "--silent-for", "1ms", "--revoke", "--dry-run").stdout
         print(preview)
         assert "web-3" in preview and "web-1" not in preview and "removes 2 hosts and revokes their tokens" in preview
+        assert "2 hosts still in touch" in run(cluster, "fleet", "remove", "--labels", "region=eu", "--dry-run")
+        assert "still in touch" not in run(cluster, "fleet", "remove", "--silent-for", "1ms", "--dry-run")
         assert remove("--silent-for", "1h") == remove("--labels", "region=eu,rack=7") == remove("web-0", "--silent-for", "1ms") == []
         assert len(names(cluster)) == len(token_owners(cluster)) == 4
 
@@ -88,17 +92,43 @@ def test_invited_host_is_forgotten_and_returns_or_is_erased():
         wait_for("forgetting", lambda: names(cluster) == ["web-0", "web-1"] and names(cluster, silent=True) == ["web-1"], 120)
         wait_for("erasing", lambda: token_owners(cluster) == ["host:vm-back", "host:web-0", "host:web-1"], 120)
         run(cluster, "fleet", "remove", "web-1", "--yes")
-        run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
+        assert "may still run on forgotten hosts: vm-back." in run(cluster, "rollout", "undo", "rules", "--yes", "--wait")
+        run(cluster, "flags", "define", "cart", "--type", "bool", "--default", "true", "--safe", "false")
+        run(cluster, "kill-switch", "define", "STOP", "--flags", "cart")
+        assert "forgotten hosts" in cli(cli_env(cluster), "kill-switch", "status", "STOP").stdout
         back.start()
         gone.start()
         wait_for("the rollback that it has missed", lambda: versions([back]) == ["1"])
         wait_for("the refusal", lambda: "answered 401" in gone.log())
         assert names(cluster) == ["vm-back", "web-0"] and versions([gone]) == ["2"]
+        assert "forgotten hosts" not in cli(cli_env(cluster), "kill-switch", "status", "STOP").stdout
         gone.stop()
         (gone.folder / "edged.token").unlink()
         join(cluster, "vm-gone", "1h", gone.config)
         gone.start()
         wait_for("the host that has joined again", lambda: versions([gone]) == ["1"])
+
+
+def test_new_machine_inherits_no_pin_and_keeps_its_token_in_a_restore():
+    with (fleet(1, nodes=1, secure=True, extra=QUICK) as (cluster, hosts),
+          invited_host(cluster, "vm-back", "3s") as back, invited_host(cluster, "vm-reused", "3s") as old):
+        wait_for("the invited hosts", lambda: len(names(cluster)) == 3)
+        release(cluster, pack_rules(hosts[0], "1"))
+        backup = json.loads(cli(cli_env(cluster), "backup", "create", "--output", "json").stdout)
+        copy = shutil.copytree(backup["path"], cluster.folder / backup["backup_id"])
+        for name, host in ("vm-back", back), ("vm-reused", old):
+            run(cluster, "fleet", "pin", name, "rules")
+            host.kill()
+        wait_for("forgetting", lambda: names(cluster) == ["web-0"], 120)
+        back.start()
+        with invited_host(cluster, "vm-reused", "1h") as new:
+            wait_for("the new machine's version", lambda: versions([new]) == ["1"] and len(names(cluster)) == 3)
+            assert [host["host_id"] for host in items(cluster, "/v1/hosts") if "pinned_by" in host["artifacts"][0]] == ["vm-back"]
+        tokens, node = items(cluster, "/v1/credentials"), cluster.nodes[0]
+        node.kill()  # so that the join is only in its log
+        offline(node, "backup", "restore", copy, "--confirm")
+        node.start()
+        assert items(cluster, "/v1/credentials") == tokens
 
 
 if __name__ == "__main__":

@@ -210,6 +210,14 @@ static uint64_t count_periods(const struct release_score *self, bool is_unmeasur
     return is_unmeasured || (self->counts && self->seen.requests < REQUESTS_MIN) ? QUIET_PERIODS : 1;
 }
 
+/* Rare or late samples may use up the period before the signs have taken one step. */
+static bool awaits_first_step(const struct release_score *self)
+{
+    const struct signs *signs = &self->detail.signs;
+    return self->counts && signs->baseline.is_from_prometheus && signs->steps == 0 && !signs->is_over &&
+           !signs->is_stalled;
+}
+
 static enum release_doubt find_doubt(const struct release_score *self, bool is_unmeasured, bool is_over,
                                      uint64_t now_ms)
 {
@@ -421,7 +429,8 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
     if (self->detail.old_sick_ms != 0 && watch->decision == MONITOR_HEALTHY)
         watch->decision = MONITOR_DEGRADE;
     const bool is_harmful = watch->decision == MONITOR_ROLLBACK;
-    const bool is_over = now_ms >= end_ms && signs_judge(&self->detail.signs) == SIGNS_CLEAR;
+    const bool is_over = now_ms >= end_ms && signs_judge(&self->detail.signs) == SIGNS_CLEAR &&
+                         (is_unmeasured || !awaits_first_step(self));
     self->doubt = is_harmful ? DOUBT_NONE : find_doubt(self, is_unmeasured, is_over, now_ms);
     if (self->doubt == DOUBT_NONE && is_over && !is_harmful && is_hopeless(self, watch))
         self->doubt = DOUBT_UNDECIDED;

@@ -19,6 +19,8 @@ struct canary_check signs_add_window(struct signs *self, const struct canary_che
         baseline->fewest_good = window->fewest_good;
         baseline->is_from_prometheus = true;
         self->process = 0;
+        if (self->cross_check == CROSS_NOT_BEGUN)
+            self->steps = 0; /* those so far saw no requests */
     }
     if (!baseline->is_from_prometheus)
         return check;

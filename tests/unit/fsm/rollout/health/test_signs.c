@@ -123,6 +123,34 @@ static void plain_release_takes_one_period(void **state)
     assert_int_equal(self->watch.checks, 5);
 }
 
+static void pass_minute_without_samples(struct stage *self)
+{
+    self->score.detail.signs.baseline.is_from_prometheus = true;
+    self->check.canary.host = NULL;
+    pass_minute(self, USUAL);
+    self->check.canary.host = "a1";
+}
+
+static void late_samples_are_awaited(void **state)
+{
+    struct stage *self = *state;
+    struct signs *signs = &self->score.detail.signs;
+    const struct canary_window first = {.before = signs->baseline.usage, .fewest_good = 90};
+    signs->baseline.usage.requests = 0;
+    for (int i = 0; i < 4; i++)
+        pass_minute(self, IDLE);
+    (void)signs_add_window(signs, &self->check.canary, &first);
+    play(self, REFUSING, USUAL);
+    assert_int_equal(self->watch.phase, MONITOR_ROLLED_BACK);
+}
+
+static void first_step_is_not_awaited_forever(void **state)
+{
+    while (is_open(*state))
+        pass_minute_without_samples(*state);
+    expect_pass(*state, 0);
+}
+
 static void hanging_version_is_confirmed(void **state)
 {
     play(*state, IDLE, USUAL);
@@ -346,6 +374,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(plain_release_takes_one_period),
+        TEST(late_samples_are_awaited),
+        TEST(first_step_is_not_awaited_forever),
         TEST(hanging_version_is_confirmed),
         TEST(harm_that_a_restart_of_readers_cures_rolls_back),
         TEST(sign_that_outlasts_a_restart_of_readers_is_excused),

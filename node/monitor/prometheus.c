@@ -436,6 +436,21 @@ static void visit_as_host(void *context, const struct prometheus_host *found)
         self->visit(self->context, &renamed);
 }
 
+/* The time up to which all fresh series have samples; 0: there is none. */
+static uint64_t find_survey_end_ms(const struct query *query)
+{
+    const char *label;
+    json_t *newest;
+    uint64_t end_ms = 0;
+    json_object_foreach(query->newest.by_label, label, newest)
+    {
+        const uint64_t newest_ms = (uint64_t)json_integer_value(newest);
+        if (newest_ms != PROMETHEUS_ERRORS_LATE && (end_ms == 0 || newest_ms < end_ms))
+            end_ms = newest_ms;
+    }
+    return end_ms;
+}
+
 enum prometheus_progress prometheus_survey(struct prometheus *self, struct view *view,
                                            const struct plan *plan, uint64_t window_ms,
                                            prometheus_host_fn *visit, void *context)
@@ -444,12 +459,19 @@ enum prometheus_progress prometheus_survey(struct prometheus *self, struct view 
     struct query *query = &self->survey;
     if (!query->is_under_way &&
         (query->until_ms <= service_now_ms(self->service) || strcmp(query->plan_id, plan->plan_id) != 0))
-        begin_query(self, query, plan->plan_id, counters,
-                    &(struct prometheus_times){.window_ms = window_ms, .is_survey = true});
+        begin_query(self, query, plan->plan_id, counters, NULL);
+    if (!query->is_under_way && query->error.code == ERROR_OK && !query->times.is_survey &&
+        prometheus_newest_read(bytes_span(&query->answer), counters->host_label, &query->newest,
+                               &query->error) == ERROR_OK) {
+        query->times = (struct prometheus_times){
+            .end_ms = find_survey_end_ms(query), .window_ms = window_ms, .is_survey = true};
+        ask(self, query, counters, &query->times);
+    }
     if (query->is_under_way)
         return PROMETHEUS_ASKED;
     query->until_ms = 0;
-    if (query->error.code == ERROR_UNAVAILABLE)
+    if (query->error.code == ERROR_UNAVAILABLE &&
+        bytes_span(&query->answer).bytes == 0) /* else it was partial */
         return PROMETHEUS_UNREACHABLE;
     const struct span answer = bytes_span(&query->answer);
     struct renaming renaming = {view, find_ambiguous(view, answer, counters->host_label, &query->error),

@@ -21,6 +21,7 @@ from agent.test_edge_fleet import fleet
 from api.test_prometheus import program
 from rollout.test_release import describe, pack_rules, release, run, versions
 from rollout.test_release_guards import write_plan
+from rollout.test_signs import read_status
 
 PLAN = example_files("plan.yaml")["plan.yaml"]
 SECRET_HASH = "$2b$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW"  # bcrypt of "secret"
@@ -131,6 +132,19 @@ def test_late_samples_count_for_the_version_that_made_them():
         release(cluster, pack_rules(host, "broken"))
         assert "it fails 0.0% of its requests" in judge(cluster, host, "fixed"), "the old version's errors were still arriving"
         expect_unmeasured(cluster, host, "frozen", PLAN, "no new sample")
+
+
+def test_late_samples_show_errors_after_completion():
+    def export():
+        counts.update({200: 100, 500: 100 * is_failing})
+        return "".join(f'late_total{{code="{code}"}} {count} {int(time.time() * 1000) - 45000}\n' for code, count in counts.items())
+
+    counts, is_failing, plan = collections.Counter(), False, PLAN.replace("http_requests_total", "late_total")
+    with judged_host() as (cluster, host, start), start(more=export):
+        await_baseline(cluster, host, plan)
+        judge(cluster, host, "good", plan)
+        is_failing = True
+        wait_for("the problem", lambda: "rules good began to fail" in read_status(cluster), 180)
 
 
 def test_late_errors_never_pass_and_ended_ones_do():

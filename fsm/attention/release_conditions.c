@@ -349,7 +349,7 @@ static void find_at_rest(struct release *self)
         found->condition = RELEASE_CANCELLED;
         return;
     }
-    if (plan->guard.is_cause_uncertain && find_regression(self))
+    if (!plan->guard.has_completed && find_regression(self))
         return;
     if (plan->guard.is_cause_uncertain)
         found->why = arena_printf(

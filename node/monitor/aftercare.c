@@ -28,7 +28,8 @@ struct survey {
     size_t artifact_count;
     uint64_t looks, hosts;
     json_t *measured, *failing; /* sets of hosts, since one may have several readers or ports */
-    struct monitor_counts all, on_failing;
+    struct monitor_counts all, on_failing, on_canaries;
+    bool awaits_canary; /* its history at this node is too short */
 };
 
 /* --- counting --- */
@@ -42,6 +43,15 @@ static void add_counts(struct survey *self, const char *host, struct monitor_cou
         json_object_set_new(self->failing, host, json_true());
         monitor_counts_add(&self->on_failing, counts);
     }
+}
+
+/* A flag change is surveyed on the whole fleet, where the damage that it left on its canaries would go unnoticed. */
+static bool is_withdrawn_canary(const struct plan *plan, const char *host)
+{
+    for (size_t i = 0; i < plan->flags.canary_count; i++)
+        if (strcmp(plan->flags.canaries[i].host_id, host) == 0)
+            return !plan->guard.has_completed && !plan->guard.is_cause_uncertain;
+    return false;
 }
 
 static bool add_host(void *context, const char *host)
@@ -58,8 +68,12 @@ static bool add_host(void *context, const char *host)
             (!takes_any_version && strcmp(kept->version, plan->artifact.version) != 0))
             continue;
         const struct usage lately = past_sum(&kept->past, self->window_ms);
-        add_counts(self, host, (struct monitor_counts){lately.errors, lately.requests},
-                   past_is_failing(&kept->past, self->window_ms, self->limit_bps));
+        const struct monitor_counts counts = {lately.errors, lately.requests};
+        if (is_withdrawn_canary(plan, host)) {
+            monitor_counts_add(&self->on_canaries, counts);
+            self->awaits_canary |= kept->reading.errors > 0 && lately.requests == 0 && lately.ms == 0;
+        }
+        add_counts(self, host, counts, past_is_failing(&kept->past, self->window_ms, self->limit_bps));
     }
     self->hosts += is_affected;
     self->looks++;
@@ -168,8 +182,11 @@ static bool find_news(const struct survey *self, struct regression_report *out)
     const struct plan_regression *known = &self->plan->guard.regression;
     const uint64_t found = json_object_size(self->failing),
                    failing = found < self->hosts ? found : self->hosts;
-    const bool is_above = monitor_above(self->all.errors, self->all.requests, self->limit_bps),
-               is_measured = 2 * json_object_size(self->measured) >= self->hosts;
+    const bool canaries_fail =
+                   monitor_above(self->on_canaries.errors, self->on_canaries.requests, self->limit_bps),
+               is_above =
+                   canaries_fail || monitor_above(self->all.errors, self->all.requests, self->limit_bps),
+               is_measured = 2 * json_object_size(self->measured) >= self->hosts && !self->awaits_canary;
     *out = (struct regression_report){self->plan->plan_id, is_above ? failing : 0, self->hosts,
                                       self->on_failing};
     if (known->failing > 0 && !is_above)
@@ -180,7 +197,9 @@ static bool find_news(const struct survey *self, struct regression_report *out)
                 differs_twofold(release_rate_bps(self->on_failing), known->error_rate_bps));
     if (!self->plan->guard.has_completed) /* once the errors have ended, later ones excuse nothing */
         return self->hosts > 0 &&
-               (is_above ? 2 * failing > self->hosts && !is_left_to_successor(self) : is_measured);
+               (is_above ? (2 * failing > self->hosts || (canaries_fail && failing > 0 && is_measured)) &&
+                               !is_left_to_successor(self)
+                         : is_measured);
     return is_above && failing >= (self->hosts > 1 ? 2 : 1) &&
            100 * failing >= (100 - GUARD_PROVEN_PERCENT) * self->hosts && !is_left_to_successor(self);
 }

@@ -28,7 +28,8 @@
 #define SEND_MS        1000u        /* between two messages to the leader */
 #define SEND_WAIT_MS   2000u        /* for its answer */
 #define SETTLE_MS      3000u        /* by then a new leader has heard what the others keep */
-#define WAIT_MS_MAX    2000u        /* the same while hosts are waited for */
+#define RECONNECT_MS   15000u       /* and the hosts of its predecessor */
+#define WAIT_MS_MAX    2000u        /* between two looks while hosts are waited for */
 #define TASK_ARENA     (512u << 20) /* as many plans as there may be tasks; none comes near its bound */
 #define READINGS_ARENA (8u << 20)
 
@@ -204,6 +205,7 @@ static void lead(struct monitors *self, uint64_t now_ms)
         self->led_ms = now_ms;
         readings_each(self->readings, rebase, NULL);
         self->look_ms = 0;
+        self->aftercare.next_ms = now_ms + RECONNECT_MS;
     }
     const bool has_news = self->idle_index != 0 && self->idle_index < service->applied_index;
     if (self->proposing || (!has_news && now_ms < self->look_ms))

@@ -80,13 +80,11 @@ static bool switch_on(struct apply *apply, const char *name, const char *reason,
     return true;
 }
 
-/* Errors with no old host left to compare with. */
-static bool may_be_outage(const struct plan *plan, const struct monitor_check *sums)
+static bool has_excess_errors(const struct plan *plan, const struct monitor_check *sums)
 {
     const struct release_score *score = &plan->guard.score;
     return score->detail.applies &&
-           monitor_above(sums->errors, sums->requests, release_limit_bps(score->before)) &&
-           (sums->old_hosts == 0 || plan->current + 1 == plan->stage_count);
+           monitor_above(sums->errors, sums->requests, release_limit_bps(score->before));
 }
 
 static bool roll_back(struct apply *apply, struct plan *plan, const struct monitor_check *sums,
@@ -101,7 +99,7 @@ static bool roll_back(struct apply *apply, struct plan *plan, const struct monit
     plan->guard.harm = plan_is_guarded(plan) ? reason : NULL;
     if (!plan_recover_with(apply, plan, &request, &verdict))
         return false;
-    if (may_be_outage(plan, sums))
+    if (has_excess_errors(plan, sums))
         aftercare_file(apply, plan);
     return true;
 }

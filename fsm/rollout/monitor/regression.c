@@ -16,6 +16,13 @@ static const struct field report_fields[] = {
 static const struct schema report_schema =
     SCHEMA("regression report", struct regression_report, report_fields);
 
+/* Most hosts fail, and no old host had requests to compare with. */
+static bool may_be_outage(const struct plan *plan, const struct regression_report *report)
+{
+    return 2 * report->failing > report->hosts &&
+           (plan->guard.score.expected == 0 || plan->current + 1 == plan->stage_count);
+}
+
 static void excuse_version(struct apply *apply, struct plan *plan)
 {
     plan->guard.is_cause_uncertain = true;
@@ -35,12 +42,13 @@ static void note_regression(struct apply *apply, const void *data)
     const bool was_rolled_back =
         !plan.guard.has_completed && plan.phase == PLAN_ROLLED_BACK && plan.guard.harm != NULL;
     if (plan.guard.has_completed || was_rolled_back) {
-        const uint64_t since_ms = regression->failing > 0 ? regression->wall_ms : apply_wall_ms(apply);
+        const bool is_first = regression->failing == 0;
+        const uint64_t since_ms = is_first ? apply_wall_ms(apply) : regression->wall_ms;
         *regression = report->failing > 0
                           ? (struct plan_regression){report->failing, report->hosts,
                                                      release_rate_bps(report->counts), since_ms}
                           : (struct plan_regression){0};
-        if (was_rolled_back && report->failing > 0 && !plan.guard.is_cause_uncertain)
+        if (was_rolled_back && is_first && may_be_outage(&plan, report) && !plan.guard.is_cause_uncertain)
             excuse_version(apply, &plan);
         aftercare_file_regression(apply, &plan);
         plan_save(apply, &plan);

@@ -16,7 +16,7 @@ from rollout.test_signs import give_port
 # Its mode is the content of the files, or else the flag. It logs each start, and each change of mode.
 SHOP = rb'''
 import http.server, json, os, pathlib, sys, time
-data, codes, modes, leaked = pathlib.Path(os.environ["EDGED_DATA"]), {200: 0, 401: 0}, [], []
+data, codes, modes, leaked = pathlib.Path(os.environ["EDGED_DATA"]), {200: 0, 401: 0, 500: 0}, [], []
 def note(mode):
     if modes[-1:] != [mode]:
         modes.append(mode)
@@ -30,6 +30,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         code = 503 if "freezes" in modes or (data / "sick").exists() else 200
         if self.path == "/":
             code = 401 if modes[-1] == "refuses" or "poisons" in modes or (data / "refuses").exists() else 200
+            code = 500 if "wrecks" in modes else code
             codes[code] += 1
         if modes[-1] == "leaks" and sum(codes.values()) % 3 == 0:
             leaked.append(os.dup(0))
@@ -171,6 +172,24 @@ def test_lasting_harm_of_a_flag_is_cured_by_a_restart():
 
 def test_lasting_harm_of_files_is_cured_by_a_restart():
     check_cross_check(by_files, "poisons", "poisons old start old", "only after a restart")
+
+
+def check_lasting_errors(change):
+    with shops() as (cluster, hosts):
+        plan = begin(change, cluster, "wrecks")
+        wait_for("the problem", lambda: "still fail on 1 of" in " ".join(status(cluster).split()), 240)
+        assert "is_cause_uncertain" not in describe(cluster, plan)["guard"]
+        assert sorted(map(story, hosts)) == ["", "wrecks old"]
+        run(cluster, "fleet", "restart", "shop")
+        wait_for("its end", lambda: status(cluster).startswith("No "), 240)
+
+
+def test_errors_that_a_flag_leaves_on_its_canary_are_named():
+    check_lasting_errors(by_flag)
+
+
+def test_errors_that_files_leave_on_their_canary_are_named():
+    check_lasting_errors(by_files)
 
 
 def test_good_flag_passes_its_cross_check_through_a_pause_and_crashes():

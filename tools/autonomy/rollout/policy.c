@@ -129,11 +129,12 @@ static const struct command policy_set_row = {
     .positional = "PATTERN",
     .positional_min = 1,
     .positional_max = 1,
-    .detail = "PATTERN is an artifact's name, or the beginning of one and *. The command replaces the whole "
-              "policy with this pattern "
-              "and these labels. Under --required, authors can't approve their own releases, and every "
-              "override needs the "
-              "permission policy:override and raises an alert. No policy delays a rollback or a kill switch.",
+    .detail =
+        "PATTERN is an artifact's name, or the beginning of one and *. The command replaces the whole "
+        "policy with this pattern "
+        "and these labels. Under --required, authors can't approve their own releases, and every "
+        "override needs the "
+        "permission policy:override and raises an alert. No policy refuses a rollback or a kill switch.",
     .example = "autonomy artifact policy set checkout --labels env=prod --required --prove 10m --reason "
                "\"prove every change\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it sets the rules that an assistant must follow"},

@@ -16,11 +16,12 @@ static const struct field report_fields[] = {
 static const struct schema report_schema =
     SCHEMA("regression report", struct regression_report, report_fields);
 
-/* Most hosts fail, and no old host had requests to compare with. */
+/* Most hosts fail, and no old host was left to compare with. A flag change is compared with none. */
 static bool may_be_outage(const struct plan *plan, const struct regression_report *report)
 {
     return 2 * report->failing > report->hosts &&
-           (plan->guard.score.expected == 0 || plan->current + 1 == plan->stage_count);
+           (plan_stages_flags(plan) || report->hosts >= plan->node_count ||
+            plan->current + 1 == plan->stage_count);
 }
 
 static void excuse_version(struct apply *apply, struct plan *plan)

@@ -336,7 +336,7 @@ def test_a_stream_ends_with_its_token():
 
 ROLES = ("viewer", "operator", "approver", "auditor", "agent", "admin", "client", "alertmanager", "scraper", "backup", "blocked",
          "limited", None, "responder")
-OPEN = {"get_health", "get_health_alias", "get_live", "get_joined", "get_read_ready", "get_write_ready", "get_current",
+OPEN = {"join_host", "get_health", "get_health_alias", "get_live", "get_joined", "get_read_ready", "get_write_ready", "get_current",
         "get_login", "log_in", "start_login", "log_in_by_code", "get_console", "get_console_file", "find_console"}
 
 

@@ -61,7 +61,7 @@ def shops():
 def test_version_that_refuses_everyone_is_cross_checked_and_rolled_back():
     with shops() as (cluster, hosts):
         refusing = pack_shop(hosts[0], "2", 401)
-        signals = json.loads(release(cluster, refusing, "--dry-run", "--output", "json"))["signals"]
+        signals = json.loads(release(cluster, refusing, "--dry-run", "--output", "json", prove="15s"))["signals"]
         assert [signal["name"] for signal in signals if signal["needs"]] == ["latency"], signals
         said = release(cluster, refusing, code=8, prove="15s")
         assert "answered 0% of its requests with 4xx on 1, 100% on 2, 0% on 1 again, and 100% on 2 again" in said, said

@@ -34,14 +34,22 @@ static struct advice advise_without_quorum(const struct service_survey *self)
         arena_printf(self->arena, "autonomy kill-switch activate %s --local --reason REASON", name)};
 }
 
+/* A plan's condition lasts for some checks after its errors have ended. */
+static bool has_calmed_down(const struct service_survey *self)
+{
+    bool is_calm = self->release.condition == RELEASE_REGRESSED && self->sick_count == 0;
+    for (uint32_t i = 0; i < self->version_count; i++)
+        is_calm &= self->versions[i].signals.all[0].verdict == SIGNAL_FINE;
+    return is_calm || self->release.condition == RELEASE_WAS_BAD;
+}
+
 /* @return NULL: no release is suspect, or it can't be taken back */
 static const struct plan *find_plan_to_undo(const struct service_survey *self)
 {
     const struct reader reader = view_reader(self->view);
     struct plan *plan = arena_new(self->arena, sizeof *plan);
     if (self->suspicion.text == NULL)
-        return self->release.undo && !self->suspicion.is_shared &&
-                       self->release.condition != RELEASE_WAS_BAD &&
+        return self->release.undo && !self->suspicion.is_shared && !has_calmed_down(self) &&
                        self->plan->guard.score.detail.old_sick_ms == 0
                    ? self->plan
                    : NULL;

@@ -63,8 +63,23 @@ struct usage readings_sum_lately(const struct kept_reading *kept)
     return kept->unmeasured[0] == '\0' ? past_sum(&kept->past, LATELY_MS) : (struct usage){0};
 }
 
+/* A changed flag makes agents report, so errors that were dated by their report would make a suspect of the flag that ended them.
+ * With steady traffic they have taken their share of the time since the last reading. Half of that allows for uneven traffic. */
+static uint64_t date_errors(const struct kept_reading *last, const struct monitor_reading *reading,
+                            uint64_t now_ms)
+{
+    const struct usage before = monitor_reading_usage(&last->reading), total = monitor_reading_usage(reading);
+    if (strcmp(last->process, reading->process) != 0 || usage_was_reset(&total, &before) ||
+        now_ms < last->heard_ms)
+        return now_ms;
+    const struct usage news = usage_since(&total, &before);
+    return now_ms - (now_ms - last->heard_ms) *
+                        release_rate_bps((struct monitor_counts){news.errors, news.requests}) / MONITOR_BPS /
+                        2;
+}
+
 /* Some services always fail a few requests, so trouble begins again when it turns severe. */
-static void note_trouble(struct kept_reading *kept, uint64_t now_ms)
+static void note_trouble(struct kept_reading *kept, uint64_t errors_ms, uint64_t now_ms)
 {
     struct worker_trouble *trouble = &kept->trouble;
     const struct usage lately = readings_sum_lately(kept);
@@ -77,7 +92,7 @@ static void note_trouble(struct kept_reading *kept, uint64_t now_ms)
     if (!is_severe && (trouble->is_severe || !release_is_excess(counts, lowest_limit_bps)))
         return;
     if (trouble->began_ms == 0 || is_severe != trouble->is_severe)
-        trouble->began_ms = now_ms;
+        trouble->began_ms = is_down ? now_ms : errors_ms;
     trouble->is_severe = is_severe;
     trouble->seen_ms = now_ms;
     trouble->down_ms = is_down ? now_ms : trouble->down_ms;
@@ -85,6 +100,7 @@ static void note_trouble(struct kept_reading *kept, uint64_t now_ms)
 
 static void keep(struct kept_reading *kept, const struct monitor_reading *reading, uint64_t now_ms)
 {
+    const uint64_t errors_ms = date_errors(kept, reading, now_ms);
     if (reading->version != NULL && strcmp(kept->version, reading->version) != 0)
         kept->trouble = (struct worker_trouble){0};
     kept->reading = *reading;
@@ -100,7 +116,7 @@ static void keep(struct kept_reading *kept, const struct monitor_reading *readin
     kept->heard_ms = now_ms;
     kept->news = true;
     past_add(&kept->past, reading, now_ms);
-    note_trouble(kept, now_ms);
+    note_trouble(kept, errors_ms, now_ms);
 }
 
 bool readings_overflow(const struct readings *self, uint64_t now_ms)

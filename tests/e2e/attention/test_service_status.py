@@ -1,10 +1,11 @@
 """In each incident of outages.py, `status shop` shows the cause, and the command that it prints does the right thing."""
 import signal
+import time
 
 import outages
 from harness import Cluster, cli, cli_env, hinted_commands, main, wait_for
 from terminal import Terminal
-from rollout.test_release import run, versions
+from rollout.test_release import release, run, versions
 
 
 def type_in(cluster, *words, code=0, **env):
@@ -34,6 +35,11 @@ def conditions(shop):
     return [row["condition"] for row in shop.node.ask("GET", "/v1/attention").json()["items"]]
 
 
+def offers_no_undo(service):
+    assert not service["next"] or "undo" not in service["next"]["command"], service
+    return True
+
+
 def test_errors_after_completion():
     with outages.shop(nodes=3) as shop:
         outages.errors_after_completion(shop)
@@ -49,6 +55,18 @@ def test_errors_after_completion():
             assert shop.service(next(node for node in shop.cluster.nodes if node is not leader))["hosts"]["serving"] == 3
         finally:
             leader.process.send_signal(signal.SIGCONT)
+
+
+def test_flag_that_ends_errors_is_no_suspect():
+    with outages.shop() as shop:
+        release(shop.cluster, shop.pack("2"), "--wait", prove="2s")
+        shop.set_flag()
+        shop.set_fault("errors-2")
+        time.sleep(15)  # less than an idle agent takes to report
+        run(shop.cluster, "flags", "set", f"{outages.FLAG}=false")
+        shop.set_fault("errors-2", False)
+        offers_no_undo(shop.wait_until("the errors", lambda now: now["hosts"]["errors"] == 3))
+        shop.wait_until("health", lambda now: offers_no_undo(now) and now["health"] == "healthy")
 
 
 def test_failing_canary():

@@ -23,6 +23,7 @@ struct pulse_version {
 struct pulse_worker {
     const char *host, *version, *reason, *output;
     bool is_down;
+    bool is_undated; /* its errors may be much older than `began_ago_ms` */
     uint64_t errors, requests;
     uint64_t began_ago_ms, down_ago_ms; /* of this trouble; since it was last down, or 0 if it never was */
 };

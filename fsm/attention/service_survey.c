@@ -235,7 +235,7 @@ void service_count_host(void *context, const struct host *host, struct arena *ar
         sick.since_ms = store_wall_ms(reader_meta(view_reader(self->view)), host->silent_ms);
     } else if (sick.state < SERVING_SILENT) {
         explain_sickness(self, row, &worker, &sick, arena);
-        if (self->suspects != NULL)
+        if (self->suspects != NULL && !(sick.state == SERVING_ERRORS && worker.is_undated))
             suspects_add_host(self->suspects, host, row, sick.since_ms);
     }
     const char *only = self->question->host_id;

@@ -291,6 +291,7 @@ static const struct field pulse_worker_fields[] = {
     ROW(pulse_worker, reason, FIELD_TEXT),
     ROW(pulse_worker, output, FIELD_TEXT),
     ROW(pulse_worker, is_down, FIELD_BOOL),
+    ROW(pulse_worker, is_undated, FIELD_BOOL),
     ROW(pulse_worker, errors, FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW(pulse_worker, requests, FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW(pulse_worker, began_ago_ms, FIELD_U64),

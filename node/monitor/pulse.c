@@ -67,6 +67,7 @@ static bool add_reading(void *context, struct kept_reading *kept)
                 .reason = kept->probe_reason,
                 .output = kept->output,
                 .is_down = !kept->reading.probe_ok,
+                .is_undated = kept->trouble.is_undated,
                 .errors = lately.errors,
                 .requests = lately.requests,
                 .began_ago_ms = kept->trouble.began_ms != 0 ? self->now_ms - kept->trouble.began_ms : 0,

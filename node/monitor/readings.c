@@ -91,8 +91,10 @@ static void note_trouble(struct kept_reading *kept, uint64_t errors_ms, uint64_t
         *trouble = (struct worker_trouble){0};
     if (!is_severe && (trouble->is_severe || !release_is_excess(counts, lowest_limit_bps)))
         return;
-    if (trouble->began_ms == 0 || is_severe != trouble->is_severe)
+    if (trouble->began_ms == 0 || is_severe != trouble->is_severe) {
         trouble->began_ms = is_down ? now_ms : errors_ms;
+        trouble->is_undated = !kept->was_measured;
+    }
     trouble->is_severe = is_severe;
     trouble->seen_ms = now_ms;
     trouble->down_ms = is_down ? now_ms : trouble->down_ms;
@@ -117,6 +119,7 @@ static void keep(struct kept_reading *kept, const struct monitor_reading *readin
     kept->news = true;
     past_add(&kept->past, reading, now_ms);
     note_trouble(kept, errors_ms, now_ms);
+    kept->was_measured |= reading->errors == 0 || reading->seq <= 1 || readings_sum_lately(kept).requests > 0;
 }
 
 bool readings_overflow(const struct readings *self, uint64_t now_ms)

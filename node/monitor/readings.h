@@ -29,7 +29,9 @@ struct kept_reading {
     struct worker_trouble { /* it is down, or answers with errors; zeros after a quiet minute */
         uint64_t began_ms, seen_ms, down_ms;
         bool is_severe;
+        bool is_undated; /* it may have begun before this node met the worker */
     } trouble;
+    bool was_measured; /* so this node would see errors begin */
     uint64_t heard_ms;
     bool news;               /* the leader hasn't heard it */
     struct counted own;      /* in the watch of the version that it runs, */

@@ -69,6 +69,17 @@ def test_flag_that_ends_errors_is_no_suspect():
         shop.wait_until("health", lambda now: offers_no_undo(now) and now["health"] == "healthy")
 
 
+def test_new_leader_does_not_suspect_a_mitigation():
+    with outages.shop(nodes=3) as shop:
+        shop.set_fault("errors-1")
+        shop.wait_until("the errors", lambda now: now["hosts"]["errors"] == 3 and now["versions"][0]["signals"][0]["value"] > 3000)
+        shop.set_flag()
+        leader = shop.cluster.wait_leader()
+        run(shop.cluster, "ha", "failover", "trigger")
+        wait_for("another leader", lambda: shop.cluster.wait_leader() is not leader)
+        offers_no_undo(shop.wait_until("the errors again", lambda now: now["hosts"]["errors"] == 3 and not now["doubt"]))
+
+
 def test_failing_canary():
     with outages.shop() as shop:
         outages.failing_canary(shop)

@@ -34,6 +34,7 @@ struct suspect {
     uint64_t last_for;                 /* hosts on which no other change came later */
     uint64_t worker;                   /* the hash of the first one that it explains */
     uint64_t holders;                  /* unhealthy hosts that had it by then, for however long */
+    uint64_t returned;                 /* of `hosts`: a rollback has sent them to this plan */
     bool is_release;
 };
 
@@ -214,9 +215,13 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
     for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
          row++) {
         const uint64_t at_ms = store_wall_ms(reader_meta(view_reader(self->view)), row->offered_ms);
-        if (row->plan_id != NULL &&
-            (row == worker || host_name_is_staged(row->told.name) || is_shortly_before(at_ms, since_ms)))
-            blame(self, find_mover(self, host, row), at_ms, since_ms);
+        const bool is_recent = is_shortly_before(at_ms, since_ms);
+        if (row->plan_id == NULL || !(row == worker || host_name_is_staged(row->told.name) || is_recent))
+            continue;
+        struct suspect *mover = find_mover(self, host, row);
+        blame(self, mover, at_ms, since_ms);
+        if (mover != NULL && mover->is_release && mover->back_host == NULL)
+            mover->returned += is_recent && row->action == HOST_REVERT;
     }
     if (self->last != NULL)
         self->last->last_for++;
@@ -277,6 +282,8 @@ struct suspicion suspects_name(struct suspects *self, uint64_t hosts)
     struct suspect *next;
     char gap[DURATION_TEXT_BYTES];
     for (uint32_t i = 0; i < NAMED_MAX && (next = find_likeliest(self, hosts)) != NULL; i++) {
+        if (next->returned == next->hosts) /* an undo would go back yet another version */
+            *next = (struct suspect){.deed = "a rollback", .gap_ms = next->gap_ms};
         duration_format(next->gap_ms / 1000 + 1, gap);
         out.text = arena_printf(self->arena, "%s%s %s after %s", i == 0 ? "It began" : out.text,
                                 i == 0 ? "" : ", and", gap, next->deed);

@@ -80,6 +80,17 @@ def test_new_leader_does_not_suspect_a_mitigation():
         offers_no_undo(shop.wait_until("the errors again", lambda now: now["hosts"]["errors"] == 3 and not now["doubt"]))
 
 
+def test_errors_that_outlast_an_undo():
+    with outages.shop() as shop:
+        for version in "23":
+            release(shop.cluster, shop.pack(version), "--wait", prove="2s")
+        for version in "234":
+            shop.set_fault(f"errors-{version}")
+        run(shop.cluster, "rollout", "undo", "shop", "--wait")
+        now = shop.wait_until("the errors", lambda now: now["hosts"]["errors"] == 3)
+        assert offers_no_undo(now) and "after a rollback" in now["suspect"]["text"], now
+
+
 def test_failing_canary():
     with outages.shop() as shop:
         outages.failing_canary(shop)

@@ -16,6 +16,7 @@ struct pulse_version {
     const char *version;
     const char *unmeasured; /* why one worker's counters can't be read */
     bool counts;
+    bool has_rate; /* some worker's reports span enough time for one */
     struct usage usage;
 };
 
@@ -63,6 +64,8 @@ struct service_version {
     const char *name, *plan_id;
     const char *unmeasured; /* NULL: its error rate is known */
     uint64_t hosts, serving;
+    uint64_t excused_bps;           /* the error rate that its release accepts */
+    bool awaits_rate;               /* its next reports will give the first one */
     struct monitor_signals signals; /* the error rate first; a limit may be SIGNAL_NO_VALUE */
 };
 
@@ -121,6 +124,8 @@ struct advice service_advise(const struct service_survey *self);
 
 /** "serves on 2 of 3 hosts; 1 is down" */
 const char *service_say_health(const struct service_survey *self);
+/** Are its errors above their limit, or about to be counted for the first time? */
+bool service_may_have_errors(const struct service_survey *self);
 /** @return ERROR_NOT_FOUND if neither a host nor a plan has the artifact */
 enum error_code view_service(struct view *view, const struct service_question *question, struct json_t **out,
                              struct error *error) MUST_USE;

@@ -7,7 +7,8 @@
 #include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/wanted/wanted.h"
 
-#define PLANS_MAX 8u /* the newest of the artifact */
+#define PLANS_MAX      8u    /* the newest of the artifact */
+#define ERRORS_MAX_BPS 2000u /* whatever the baseline, which may date from an outage */
 
 bool service_state_is_current(const struct attention_cluster *cluster)
 {
@@ -27,7 +28,8 @@ static uint64_t divide(uint64_t count, uint64_t times, uint64_t requests)
 }
 
 /* Until a version is accepted, its own errors mustn't raise its limit. A first release is its own baseline. */
-static struct monitor_signal measure_errors(const struct plan *plan, const struct usage *now)
+static struct monitor_signal measure_errors(const struct plan *plan, const struct usage *now,
+                                            uint64_t *excused_bps)
 {
     struct release_score score = plan->guard.score;
     if (!plan->guard.has_completed)
@@ -36,10 +38,11 @@ static struct monitor_signal measure_errors(const struct plan *plan, const struc
                                 before = recent.requests > 0         ? recent
                                          : score.before.requests > 0 ? score.before
                                                                      : score.seen;
+    *excused_bps = release_score_final_limit_bps(&score);
     struct monitor_signal signal = {.kind = SIGNAL_ERROR_RATE,
                                     .value = divide(now->errors, MONITOR_BPS, now->requests),
                                     .baseline = divide(before.errors, MONITOR_BPS, before.requests),
-                                    .limit = release_score_final_limit_bps(&score)};
+                                    .limit = *excused_bps < ERRORS_MAX_BPS ? *excused_bps : ERRORS_MAX_BPS};
     if (signal.value != SIGNAL_NO_VALUE)
         signal.verdict = release_is_excess((struct monitor_counts){now->errors, now->requests}, signal.limit)
                              ? SIGNAL_EXCEEDED
@@ -100,14 +103,17 @@ static void measure_version(const struct service_survey *self, struct service_ve
     if (version->plan_id == NULL || !plan_read(reader, version->plan_id, self->arena, &plan))
         plan = (struct plan){.phase = PLAN_DRAFT};
     const struct usage *now = &heard.usage, *before = &plan.guard.score.detail.recent;
-    signals_add(&version->signals, measure_errors(&plan, now));
+    signals_add(&version->signals, measure_errors(&plan, now, &version->excused_bps));
     add_watched(self, &plan, &version->signals);
     add_unjudged(&version->signals, SIGNAL_SLOW_RATE, divide(now->slow, MONITOR_BPS, now->requests),
                  divide(before->slow, MONITOR_BPS, before->requests));
     add_unjudged(&version->signals, SIGNAL_LATENCY, divide(now->latency_ms, 1000, now->timed),
                  divide(before->latency_ms, 1000, before->timed));
-    if (version->signals.all[0].value == SIGNAL_NO_VALUE)
-        version->unmeasured = say_unmeasured(&plan, &heard);
+    if (version->signals.all[0].value != SIGNAL_NO_VALUE)
+        return;
+    version->awaits_rate = heard.counts && !heard.has_rate && !text_given(heard.unmeasured);
+    version->unmeasured =
+        version->awaits_rate ? "the first counts are due within a minute" : say_unmeasured(&plan, &heard);
 }
 
 /* @return NULL: it is unknown, or there is no room for another */
@@ -186,6 +192,14 @@ static void explain_sickness(const struct service_survey *self, const struct hos
         sick->reason = "its worker is down, or fails its probe";
 }
 
+/* Errors that began out of this node's sight, or under the previous version, point to no change. */
+static bool may_be_older(const struct pulse_worker *worker, const struct service_version *version)
+{
+    return worker->is_undated ||
+           (version != NULL && !release_is_excess((struct monitor_counts){worker->errors, worker->requests},
+                                                  version->excused_bps));
+}
+
 static bool is_sicker(const struct sick_host *a, const struct sick_host *b)
 {
     return a->state != b->state ? a->state < b->state : text_given(a->output) && !text_given(b->output);
@@ -235,7 +249,7 @@ void service_count_host(void *context, const struct host *host, struct arena *ar
         sick.since_ms = store_wall_ms(reader_meta(view_reader(self->view)), host->silent_ms);
     } else if (sick.state < SERVING_SILENT) {
         explain_sickness(self, row, &worker, &sick, arena);
-        if (self->suspects != NULL && !(sick.state == SERVING_ERRORS && worker.is_undated))
+        if (self->suspects != NULL && !(sick.state == SERVING_ERRORS && may_be_older(&worker, version)))
             suspects_add_host(self->suspects, host, row, sick.since_ms);
     }
     const char *only = self->question->host_id;

@@ -30,6 +30,14 @@ static const struct service_version *find_failing_version(const struct service_s
     return NULL;
 }
 
+bool service_may_have_errors(const struct service_survey *self)
+{
+    for (uint32_t i = 0; i < self->version_count; i++)
+        if (self->versions[i].awaits_rate)
+            return true;
+    return self->hosts[SERVING_ERRORS] > 0 || find_failing_version(self) != NULL;
+}
+
 /* @return NULL: nothing speaks against what this node knows */
 static const char *say_doubt(const struct service_survey *self)
 {
@@ -60,8 +68,10 @@ static enum service_health judge_health(const struct service_survey *self)
         return SERVICE_DEGRADED;
     if (self->total == 0)
         return SERVICE_ABSENT;
-    return hosts[SERVING_SILENT] > 0 || count_serving(self) == 0 || say_doubt(self) != NULL ? SERVICE_UNKNOWN
-                                                                                            : SERVICE_HEALTHY;
+    return hosts[SERVING_SILENT] > 0 || count_serving(self) == 0 || say_doubt(self) != NULL ||
+                   service_may_have_errors(self)
+               ? SERVICE_UNKNOWN
+               : SERVICE_HEALTHY;
 }
 
 const char *service_say_health(const struct service_survey *self)
@@ -281,6 +291,7 @@ static const struct field pulse_version_fields[] = {
     ROW(pulse_version, version, FIELD_TEXT),
     ROW(pulse_version, unmeasured, FIELD_TEXT),
     ROW(pulse_version, counts, FIELD_BOOL),
+    ROW(pulse_version, has_rate, FIELD_BOOL),
     ROW(pulse_version, usage, FIELD_STRUCT, .schema = &usage_schema),
 };
 static const struct schema pulse_version_schema =

@@ -13,6 +13,7 @@
 /* Not fuzzed. Input: the leader's answer, which the route takes by pulse_schema */
 
 #define FRESH_MS     90000u /* three reports of an idle agent */
+#define RATE_MS      20000u
 #define LEADER_MS    1000u
 #define ANSWER_BYTES (1u << 20)
 
@@ -34,6 +35,8 @@ static void add_usage(struct pulse *pulse, const struct kept_reading *kept, cons
     if (at == pulse->version_count)
         pulse->versions[pulse->version_count++] = (struct pulse_version){.version = kept->version};
     version->counts |= kept->reading.counts;
+    version->has_rate |=
+        kept->past.count > 1 || kept->past.slices[0].to_ms >= kept->past.slices[0].from_ms + RATE_MS;
     if (kept->unmeasured[0] != '\0')
         version->unmeasured = kept->unmeasured;
     usage_extend(&version->usage, lately);

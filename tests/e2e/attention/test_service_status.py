@@ -87,8 +87,11 @@ def test_errors_that_outlast_an_undo():
         for version in "234":
             shop.set_fault(f"errors-{version}")
         run(shop.cluster, "rollout", "undo", "shop", "--wait")
-        now = shop.wait_until("the errors", lambda now: now["hosts"]["errors"] == 3)
-        assert offers_no_undo(now) and "after a rollback" in now["suspect"]["text"], now
+        now = shop.wait_until("a verdict", lambda now: now["hosts"]["errors"] == 3 or now["health"] == "healthy")
+        assert now["health"] == "degraded" and offers_no_undo(now) and "after a rollback" in now["suspect"]["text"], now
+        release(shop.cluster, shop.pack("4"), "--wait", prove="2s")  # its baseline has these errors
+        now = shop.wait_until("a verdict", lambda now: now["health"] != "unknown")
+        assert now["health"] == "degraded" and offers_no_undo(now), now
 
 
 def test_failing_canary():

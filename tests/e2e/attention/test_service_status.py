@@ -94,6 +94,14 @@ def test_errors_that_outlast_an_undo():
         assert now["health"] == "degraded" and offers_no_undo(now), now
 
 
+def test_repeated_rollback_leaves_a_completed_environment_alone():
+    with outages.shop(host_count=1) as shop:
+        release(shop.cluster, shop.pack("2"), "--labels", "region=eu", "--wait", prove="2s")
+        (command,) = hinted_commands(run(shop.cluster, "rollout", "recover", "shop", "--strategy", "rollback", code=1))
+        assert "shop-2" in type_in(shop.cluster, *command).stdout and "web-0" in type_in(shop.cluster, "rollout", "hosts", "shop").stdout
+        assert shop.node.ask("GET", "/v1/rollouts/shop-2").json()["phase"] == "completed"
+
+
 def test_failing_canary():
     with outages.shop() as shop:
         outages.failing_canary(shop)

@@ -83,6 +83,15 @@ static enum cli_exit list_candidates(struct cli *cli, const char *artifact, json
     return exit;
 }
 
+/* When production's plan ends, the same command mustn't move on to staging's. */
+static bool may_be_elsewhere(struct cli *cli, const json_t *plan)
+{
+    const json_t *target = json_object_get(json_array_get(json_object_get(plan, "stages"), 0), "target");
+    return command_flag(cli->command, "request-id", 0) != NULL &&
+           member_is(cli, plan, "phase", "completed") &&
+           json_object_size(json_object_get(target, "labels")) > 0;
+}
+
 enum cli_exit plan_name_resolve(struct cli *cli)
 {
     const char **value = find_value(cli), **word = value != NULL ? find_word(cli, *value) : NULL;
@@ -96,6 +105,13 @@ enum cli_exit plan_name_resolve(struct cli *cli)
     if (count > 1)
         exit = cli_fail(cli, CLI_FAILED, "%s has %zu unfinished plans, so name one. Nothing was changed",
                         *value, count);
+    if (count == 1 && may_be_elsewhere(cli, json_array_get(plans, 0))) {
+        exit = cli_fail(cli, CLI_FAILED,
+                        "%s has no unfinished plan, and its newest is for only some hosts, so name one. "
+                        "Nothing was changed",
+                        *value);
+        hint_say(cli, "see its plans: autonomy rollout list --find %s", cli_quoted(cli, *value));
+    }
     for (size_t i = 0; i < count; i++) {
         *word = *value = printable(cli, voice_fill(cli, "{plan_id}", json_array_get(plans, i)));
         if (count > 1)

@@ -14,6 +14,7 @@ struct artifact_state {
     uint64_t heard, silent, sick, up; /* hosts */
     uint64_t harmed;                  /* by a release */
     const char *plan_id, *harm;       /* that release, and its sentence */
+    bool is_held;                     /* its monitor still finds the old version failing */
     bool is_unsettled;                /* a plan has yet to get over it */
 };
 
@@ -99,6 +100,17 @@ static const char *say_harm(const struct finding *finding, struct arena *arena)
                         may_quote_worker ? "" : row.detail);
 }
 
+static bool is_held_by_old_hosts(struct view *view, const char *plan_id)
+{
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    const bool is_held = plan_read_alone(view_reader(view), plan_id, &arena, &plan) &&
+                         plan.guard.score.detail.old_sick_ms != 0;
+    arena_done(&arena);
+    return is_held;
+}
+
 /* A release that the open outage hasn't named is news, unless everything is down anyway. */
 static bool add_release(struct outage_search *self, struct artifact_state *state,
                         const struct finding *finding, const char *plan_id)
@@ -114,6 +126,7 @@ static bool add_release(struct outage_search *self, struct artifact_state *state
     }
     if (state->plan_id != NULL || finding->count == 0)
         return false;
+    state->is_held = finding->condition == RELEASE_SUSPECT && is_held_by_old_hosts(self->view, plan_id);
     state->harmed = finding->count;
     state->plan_id = arena_printf(self->arena, "%s", plan_id);
     state->harm = say_harm(finding, self->arena);
@@ -202,7 +215,7 @@ static bool find_change(const struct artifact_state *state, const char *artifact
                            .is_total = state->sick > 0 && state->sick == state->heard,
                            .plan_id = before->plan_id};
     out->is_worse = outage_is_worse(before, out);
-    if (out->is_worse || before->hosts == 0)
+    if (out->is_worse || before->hosts == 0 || state->is_held)
         return out->is_worse;
     if (out->hosts == 0 && state->up == 0 && state->heard + state->silent > 0)
         return false;

@@ -15,7 +15,7 @@ struct artifact_state {
     uint64_t harmed;                  /* by a release */
     const char *plan_id, *harm;       /* that release, and its sentence */
     bool is_held;                     /* its monitor still finds the old version failing */
-    bool is_unsettled;                /* a plan has yet to get over it */
+    bool is_unsettled;                /* a plan or the workers' counters have yet to get over it */
 };
 
 struct outage_search {
@@ -184,12 +184,13 @@ static const char *keep_text(const struct outage_search *self, const char *text)
     return text == NULL ? NULL : arena_text(self->arena, text, utf8_fit(text, NOTICE_TEXT_BYTES_MAX));
 }
 
-static void describe_outage(const struct outage_search *self, const struct artifact_state *state,
+static void describe_outage(const struct outage_search *self, struct artifact_state *state,
                             const struct service_question *question, struct outage *outage)
 {
     struct arena arena;
     arena_init(&arena, PLAN_LINEUP_BYTES);
     const struct service_survey *survey = service_survey(self->view, question, &arena);
+    state->is_unsettled |= service_may_have_errors(survey);
     outage->text =
         keep_text(self, arena_printf(&arena, "%s %s", outage->artifact, service_say_health(survey)));
     if (outage->is_worse) {
@@ -233,7 +234,7 @@ struct outage_changes outage_search_finish(struct outage_search *self,
     if (self->artifacts.count > 0)
         count_hosts(self);
     for (uint32_t i = 0; i < 2 * NAME_SLOTS && changes.count < OUTAGE_CHANGES_MAX; i++) { /* bad news first */
-        const struct artifact_state *state = &self->states[i % NAME_SLOTS];
+        struct artifact_state *state = &self->states[i % NAME_SLOTS];
         const char *artifact = self->artifacts.names[i % NAME_SLOTS];
         struct outage change;
         if (!find_change(state, artifact, &change) || change.is_worse != (i < NAME_SLOTS))
@@ -244,7 +245,10 @@ struct outage_changes outage_search_finish(struct outage_search *self,
                                                   .pulse = pulses_find(pulses, artifact)};
         if (change.is_worse || change.hosts == 0)
             describe_outage(self, state, &question, &change);
-        changes.items[changes.count++] = change;
+        if (change.hosts == 0 && state->is_unsettled && !find_change(state, artifact, &change))
+            self->time->holds_until_ms = self->time->now_ms; /* no record will say when the errors end */
+        else
+            changes.items[changes.count++] = change;
     }
     return changes;
 }

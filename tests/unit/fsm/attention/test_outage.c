@@ -4,6 +4,7 @@
 
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/notice.h"
+#include "fsm/attention/pulses.h"
 #include "fsm/trail/alert.h"
 
 #define assert_done(result) assert_true(result_succeeded((result).code))
@@ -13,6 +14,8 @@
 
 static struct outage_changes last_look;
 static uint64_t delivered;
+static struct pulses pulses;
+static struct notice_memo memo;
 
 static void commit_json(struct fixture *self, const char *member, json_t *item)
 {
@@ -29,7 +32,7 @@ static void look_once(struct fixture *self)
         .name = "n1", .has_majority = true, .has_leader = true, .takes_changes = true, .leader_ms = 1};
     struct view *view = view_open(self->fsm);
     const struct notice_changes changes =
-        notices_compare(view, &cluster, NULL, self->log->wall_ms, &(struct notice_memo){0}, &self->arena);
+        notices_compare(view, &cluster, &pulses, self->log->wall_ms, &memo, &self->arena);
     assert_int_equal(view_result(view, NULL), ERROR_OK);
     view_close(view);
     const struct outage_changes now = {changes.outages, changes.outage_count},
@@ -81,6 +84,8 @@ static struct fixture *begin(void **state, uint32_t level)
     fixture_found(*state, level);
     last_look = (struct outage_changes){0};
     delivered = 0;
+    pulses = (struct pulses){0};
+    memo = (struct notice_memo){0};
     return *state;
 }
 
@@ -143,6 +148,23 @@ static void silence_alerts_and_ends_nothing(void **state)
     assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), "problem.began hosts/silent;");
 }
 
+static void errors_keep_an_outage_open(void **state)
+{
+    struct fixture *self = begin(state, LEVEL_5);
+    struct pulse_version heard = {.version = "1", .counts = true};
+    pulses.all[name_table_add(&pulses.artifacts, "web", &self->arena)] =
+        (struct pulse){.versions = &heard, .version_count = 1};
+    crash(self, 8, 0);
+    assert_string_equal(alerts_after(self, 2), WEB_BEGAN);
+    crash(self, 0, 0);
+    assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), "");
+    heard.has_rate = true;
+    heard.usage = (struct usage){.requests = 900, .errors = 300};
+    assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), "");
+    heard.usage.errors = 0;
+    assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), WEB_ENDED);
+}
+
 static bool covers(struct fixture *self, const char *id, enum condition condition)
 {
     struct attention_time time = {self->log->wall_ms, UINT64_MAX};
@@ -189,6 +211,7 @@ int main(void)
         outage_test(outage_that_ends_while_it_spreads_still_alerts),
         outage_test(second_service_on_the_same_hosts_alerts),
         outage_test(long_sick_hosts_do_not_hide_the_fleet),
+        outage_test(errors_keep_an_outage_open),
         outage_test(silence_alerts_and_ends_nothing),
         outage_test(stalled_rollback_and_other_release_alert_by_themselves),
         outage_test(level_4_alerts_as_released),

@@ -12,6 +12,7 @@
 struct artifact_state {
     struct outage recorded;
     uint64_t heard, silent, sick, up; /* hosts */
+    uint64_t lost;                    /* silent, and sick at their last report */
     uint64_t harmed;                  /* by a release */
     const char *plan_id, *harm;       /* that release, and its sentence */
     bool is_held;                     /* its monitor still finds the old version failing */
@@ -46,6 +47,7 @@ static void count_host(void *context, const struct host *host, struct arena *are
         if (state == NULL || (!is_sick && !host_version_is_known(host_last_status(row).version)))
             continue;
         state->silent += host->silent_ms != 0;
+        state->lost += host->silent_ms != 0 && host_row_is_unhealthy(row);
         state->heard += host->silent_ms == 0;
         state->sick += is_sick;
         state->up += host->silent_ms == 0 && text_given(row->told.version);
@@ -220,7 +222,7 @@ static bool find_change(const struct artifact_state *state, const char *artifact
         return out->is_worse;
     if (out->hosts == 0 && state->up == 0 && state->heard + state->silent > 0)
         return false;
-    if (out->hosts == 0 && state->is_unsettled)
+    if (out->hosts == 0 && (state->is_unsettled || state->lost > state->up))
         out->hosts = 1;
     return 2 * out->hosts <= before->hosts || (before->is_total && !out->is_total);
 }

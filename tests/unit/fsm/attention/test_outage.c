@@ -165,6 +165,15 @@ static void errors_keep_an_outage_open(void **state)
     assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), WEB_ENDED);
 }
 
+static void silence_of_most_sick_hosts_is_no_recovery(void **state)
+{
+    struct fixture *self = begin(state, LEVEL_5);
+    crash(self, 5, 0);
+    assert_string_equal(alerts_after(self, 2), WEB_BEGAN);
+    assert_done(run(self, "host.silent", "{\"hosts\": [\"h0\", \"h1\", \"h2\", \"h3\", \"h4\"]}"));
+    assert_string_equal(alerts_after(self, 2 * OUTAGE_CALM_LOOKS), "problem.began hosts/silent;");
+}
+
 static bool covers(struct fixture *self, const char *id, enum condition condition)
 {
     struct attention_time time = {self->log->wall_ms, UINT64_MAX};
@@ -213,6 +222,7 @@ int main(void)
         outage_test(long_sick_hosts_do_not_hide_the_fleet),
         outage_test(errors_keep_an_outage_open),
         outage_test(silence_alerts_and_ends_nothing),
+        outage_test(silence_of_most_sick_hosts_is_no_recovery),
         outage_test(stalled_rollback_and_other_release_alert_by_themselves),
         outage_test(level_4_alerts_as_released),
     };

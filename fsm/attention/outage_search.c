@@ -12,10 +12,11 @@
 struct artifact_state {
     struct outage recorded;
     uint64_t heard, silent, sick, up; /* hosts */
+    uint64_t lost;                    /* silent, and sick at their last report */
     uint64_t harmed;                  /* by a release */
     const char *plan_id, *harm;       /* that release, and its sentence */
     bool is_held;                     /* its monitor still finds the old version failing */
-    bool is_unsettled;                /* a plan has yet to get over it */
+    bool is_unsettled;                /* a plan or the workers' counters have yet to get over it */
 };
 
 struct outage_search {
@@ -46,6 +47,7 @@ static void count_host(void *context, const struct host *host, struct arena *are
         if (state == NULL || (!is_sick && !host_version_is_known(host_last_status(row).version)))
             continue;
         state->silent += host->silent_ms != 0;
+        state->lost += host->silent_ms != 0 && host_row_is_unhealthy(row);
         state->heard += host->silent_ms == 0;
         state->sick += is_sick;
         state->up += host->silent_ms == 0 && text_given(row->told.version);
@@ -184,12 +186,13 @@ static const char *keep_text(const struct outage_search *self, const char *text)
     return text == NULL ? NULL : arena_text(self->arena, text, utf8_fit(text, NOTICE_TEXT_BYTES_MAX));
 }
 
-static void describe_outage(const struct outage_search *self, const struct artifact_state *state,
+static void describe_outage(const struct outage_search *self, struct artifact_state *state,
                             const struct service_question *question, struct outage *outage)
 {
     struct arena arena;
     arena_init(&arena, PLAN_LINEUP_BYTES);
     const struct service_survey *survey = service_survey(self->view, question, &arena);
+    state->is_unsettled |= service_may_have_errors(survey);
     outage->text =
         keep_text(self, arena_printf(&arena, "%s %s", outage->artifact, service_say_health(survey)));
     if (outage->is_worse) {
@@ -219,7 +222,7 @@ static bool find_change(const struct artifact_state *state, const char *artifact
         return out->is_worse;
     if (out->hosts == 0 && state->up == 0 && state->heard + state->silent > 0)
         return false;
-    if (out->hosts == 0 && state->is_unsettled)
+    if (out->hosts == 0 && (state->is_unsettled || state->lost > state->up))
         out->hosts = 1;
     return 2 * out->hosts <= before->hosts || (before->is_total && !out->is_total);
 }
@@ -233,7 +236,7 @@ struct outage_changes outage_search_finish(struct outage_search *self,
     if (self->artifacts.count > 0)
         count_hosts(self);
     for (uint32_t i = 0; i < 2 * NAME_SLOTS && changes.count < OUTAGE_CHANGES_MAX; i++) { /* bad news first */
-        const struct artifact_state *state = &self->states[i % NAME_SLOTS];
+        struct artifact_state *state = &self->states[i % NAME_SLOTS];
         const char *artifact = self->artifacts.names[i % NAME_SLOTS];
         struct outage change;
         if (!find_change(state, artifact, &change) || change.is_worse != (i < NAME_SLOTS))
@@ -244,7 +247,10 @@ struct outage_changes outage_search_finish(struct outage_search *self,
                                                   .pulse = pulses_find(pulses, artifact)};
         if (change.is_worse || change.hosts == 0)
             describe_outage(self, state, &question, &change);
-        changes.items[changes.count++] = change;
+        if (change.hosts == 0 && state->is_unsettled && !find_change(state, artifact, &change))
+            self->time->holds_until_ms = self->time->now_ms; /* no record will say when the errors end */
+        else
+            changes.items[changes.count++] = change;
     }
     return changes;
 }

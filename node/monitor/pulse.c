@@ -13,6 +13,7 @@
 /* Not fuzzed. Input: the leader's answer, which the route takes by pulse_schema */
 
 #define FRESH_MS     90000u /* three reports of an idle agent */
+#define RATE_MS      20000u
 #define LEADER_MS    1000u
 #define ANSWER_BYTES (1u << 20)
 
@@ -34,6 +35,8 @@ static void add_usage(struct pulse *pulse, const struct kept_reading *kept, cons
     if (at == pulse->version_count)
         pulse->versions[pulse->version_count++] = (struct pulse_version){.version = kept->version};
     version->counts |= kept->reading.counts;
+    version->has_rate |=
+        kept->past.count > 1 || kept->past.slices[0].to_ms >= kept->past.slices[0].from_ms + RATE_MS;
     if (kept->unmeasured[0] != '\0')
         version->unmeasured = kept->unmeasured;
     usage_extend(&version->usage, lately);
@@ -67,6 +70,7 @@ static bool add_reading(void *context, struct kept_reading *kept)
                 .reason = kept->probe_reason,
                 .output = kept->output,
                 .is_down = !kept->reading.probe_ok,
+                .is_undated = kept->trouble.is_undated,
                 .errors = lately.errors,
                 .requests = lately.requests,
                 .began_ago_ms = kept->trouble.began_ms != 0 ? self->now_ms - kept->trouble.began_ms : 0,

@@ -1,10 +1,11 @@
 """In each incident of outages.py, `status shop` shows the cause, and the command that it prints does the right thing."""
 import signal
+import time
 
 import outages
 from harness import Cluster, cli, cli_env, hinted_commands, main, wait_for
 from terminal import Terminal
-from rollout.test_release import run, versions
+from rollout.test_release import release, run, versions
 
 
 def type_in(cluster, *words, code=0, **env):
@@ -34,6 +35,11 @@ def conditions(shop):
     return [row["condition"] for row in shop.node.ask("GET", "/v1/attention").json()["items"]]
 
 
+def offers_no_undo(service):
+    assert not service["next"] or "undo" not in service["next"]["command"], service
+    return True
+
+
 def test_errors_after_completion():
     with outages.shop(nodes=3) as shop:
         outages.errors_after_completion(shop)
@@ -49,6 +55,51 @@ def test_errors_after_completion():
             assert shop.service(next(node for node in shop.cluster.nodes if node is not leader))["hosts"]["serving"] == 3
         finally:
             leader.process.send_signal(signal.SIGCONT)
+
+
+def test_flag_that_ends_errors_is_no_suspect():
+    with outages.shop() as shop:
+        release(shop.cluster, shop.pack("2"), "--wait", prove="2s")
+        shop.set_flag()
+        shop.set_fault("errors-2")
+        time.sleep(15)  # less than an idle agent takes to report
+        run(shop.cluster, "flags", "set", f"{outages.FLAG}=false")
+        shop.set_fault("errors-2", False)
+        offers_no_undo(shop.wait_until("the errors", lambda now: now["hosts"]["errors"] == 3))
+        shop.wait_until("health", lambda now: offers_no_undo(now) and now["health"] == "healthy")
+
+
+def test_new_leader_does_not_suspect_a_mitigation():
+    with outages.shop(nodes=3) as shop:
+        shop.set_fault("errors-1")
+        shop.wait_until("the errors", lambda now: now["hosts"]["errors"] == 3 and now["versions"][0]["signals"][0]["value"] > 3000)
+        shop.set_flag()
+        leader = shop.cluster.wait_leader()
+        run(shop.cluster, "ha", "failover", "trigger")
+        wait_for("another leader", lambda: shop.cluster.wait_leader() is not leader)
+        offers_no_undo(shop.wait_until("the errors again", lambda now: now["hosts"]["errors"] == 3 and not now["doubt"]))
+
+
+def test_errors_that_outlast_an_undo():
+    with outages.shop() as shop:
+        for version in "23":
+            release(shop.cluster, shop.pack(version), "--wait", prove="2s")
+        for version in "234":
+            shop.set_fault(f"errors-{version}")
+        run(shop.cluster, "rollout", "undo", "shop", "--wait")
+        now = shop.wait_until("a verdict", lambda now: now["hosts"]["errors"] == 3 or now["health"] == "healthy")
+        assert now["health"] == "degraded" and offers_no_undo(now) and "after a rollback" in now["suspect"]["text"], now
+        release(shop.cluster, shop.pack("4"), "--wait", prove="2s")  # its baseline has these errors
+        now = shop.wait_until("a verdict", lambda now: now["health"] != "unknown")
+        assert now["health"] == "degraded" and offers_no_undo(now), now
+
+
+def test_repeated_rollback_leaves_a_completed_environment_alone():
+    with outages.shop(host_count=1) as shop:
+        release(shop.cluster, shop.pack("2"), "--labels", "region=eu", "--wait", prove="2s")
+        (command,) = hinted_commands(run(shop.cluster, "rollout", "recover", "shop", "--strategy", "rollback", code=1))
+        assert "shop-2" in type_in(shop.cluster, *command).stdout and "web-0" in type_in(shop.cluster, "rollout", "hosts", "shop").stdout
+        assert shop.node.ask("GET", "/v1/rollouts/shop-2").json()["phase"] == "completed"
 
 
 def test_failing_canary():

@@ -8,6 +8,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/aftercare_store.h"
 #include "fsm/rollout/view/plan_outlook.h"
@@ -15,6 +16,7 @@
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/wanted.h"
 
+#define RETURN_MS   600000u /* after a rollback, in which errors may be the same ones as before */
 #define WAITS_BYTES 1024u
 #define SAMPLE_MAX  64u   /* failed hosts that are looked at for one to quote */
 #define LOOKS_MAX   1024u /* hosts that are looked at for an unfinished switch */
@@ -263,6 +265,18 @@ static void find_live(struct release *self)
         self->plan->plan_id);
 }
 
+/* Did its errors show just after a rollback to it? Another undo would go back one version further. */
+static bool follows_rollback(const struct release *self)
+{
+    const struct reader reader = view_reader(self->view);
+    const uint64_t since_ms = self->plan->guard.regression.wall_ms;
+    const char *plan_id = plan_newest(reader, self->plan->artifact.name, self->arena);
+    struct plan newest;
+    return plan_id != NULL && plan_read_alone(reader, plan_id, self->arena, &newest) &&
+           plan_is_withdrawn(&newest) && newest.current > 0 && plans_overlap(&newest, self->plan) &&
+           since_ms >= newest.ended_ms && since_ms < newest.ended_ms + RETURN_MS;
+}
+
 static bool find_regression(struct release *self)
 {
     const struct plan *plan = self->plan;
@@ -276,7 +290,7 @@ static bool find_regression(struct release *self)
     found->total = regression->hosts;
     found->rate = words_percent(regression->error_rate_bps, self->arena);
     found->since_ms = regression->wall_ms;
-    if (plan->guard.has_completed)
+    if (plan->guard.has_completed && !follows_rollback(self))
         offer_undo(self);
     return true;
 }
@@ -602,6 +616,7 @@ static struct finding find_condition(struct view *view, const struct plan *plan,
     if (plan_is_offering(plan))
         stall_explain_release(view, plan, time, arena, &self.found);
     self.found.undo = condition_rule(self.found.condition)->undo &&
+                      (self.found.condition != RELEASE_REGRESSED || self.found.remedy_count > 0) &&
                       !release_has_no_way_back(view_reader(view), plan, arena);
     return self.found;
 }

@@ -134,7 +134,7 @@ static struct service_version *find_version(struct service_survey *self, const c
 static void drop_outdated_signals(struct service_version *version)
 {
     struct monitor_signal *errors = &version->signals.all[0];
-    if (version->serving > 0 || errors->verdict != SIGNAL_FINE)
+    if (version->serving > 0 || (errors->verdict != SIGNAL_FINE && errors->value != SIGNAL_NO_VALUE))
         return;
     errors->value = SIGNAL_NO_VALUE;
     errors->verdict = SIGNAL_UNKNOWN;

@@ -135,6 +135,7 @@ def test_errors_that_end_with_a_rollback_keep_the_version_withdrawn():
         time.sleep(100)  # three reports of idle agents
         with outage(hosts):
             wait_for("the later outage", lambda: "shop 1 began to fail" in read_status(cluster), 240)
+            assert "undo shop --version 1" not in read_status(cluster)
             assert "uncertain" not in read_status(cluster) and "--despite withdrawn" in release(cluster, archive, code=8)
 
 

@@ -101,12 +101,14 @@ static void a_renamed_account_cannot_approve_its_own_plan(void **state)
     log_in(fixture, "kim@a.test", "u1", 1);
     assert_result(access_run(fixture, "rollout.create", "kim@a.test", 1,
                              "{'plan_id': 'p', 'artifact': {'name': 'web', 'version': '1'}, 'publish': true, "
-                             "'stages': [{'stage_id': 's', 'gates': [{'kind': 'manual'}]}]}"), RESULT_CREATED);
+                             "'stages': [{'stage_id': 's', 'gates': [{'kind': 'manual'}]}]}"),
+                  RESULT_CREATED);
     assert_result(AS_ANN("policy.set", "{'pattern': 'web', 'required': true, 'reason': 'r'}"), RESULT_OK);
     assert_result(rebind(fixture, "lee@a.test", "u1"), RESULT_OK);
     assert_result(rebind(fixture, "kim@a.test", "u2"), RESULT_OK);
     log_in(fixture, "lee@a.test", "u1", 2);
-    assert_refusal(fixture, access_run(fixture, "rollout.gate.approve", "lee@a.test", 2, stage), RESULT_FORBIDDEN,
+    assert_refusal(fixture, access_run(fixture, "rollout.gate.approve", "lee@a.test", 2, stage),
+                   RESULT_FORBIDDEN,
                    "lee@a.test created plan p, so policy web requires that another person approves it");
     log_in(fixture, "max@a.test", "u3", 3);
     assert_result(access_run(fixture, "rollout.gate.approve", "max@a.test", 3, stage), RESULT_OK);

@@ -122,9 +122,9 @@ static void roles_have_what_they_are_for(void **state)
 /* Goal: who has a role has the same one in every later release. A role is stored by its number. */
 static void roles_keep_their_numbers(void **state)
 {
-    static const char *const names[] = {"viewer",       "operator", "approver", "auditor",
-                                        "agent",        "admin",    "client",   "responder",
-                                        "alertmanager", "scraper",  "blocked",  "backup", "overrider"};
+    static const char *const names[] = {"viewer",  "operator", "approver",  "auditor",      "agent",
+                                        "admin",   "client",   "responder", "alertmanager", "scraper",
+                                        "blocked", "backup",   "overrider"};
     (void)state;
     assert_int_equal(ROLE_COUNT, sizeof names / sizeof names[0]);
     for (size_t i = 0; i < ROLE_COUNT; i++)

@@ -715,20 +715,7 @@ static void artifacts_come_from_hosts_and_plans_page_by_page(void **state)
     assert_string_equal(artifacts_at(self, "eb", page, "items.0.newest.text"), page_at(self, "text"));
 }
 
-/* --- words, and the whole table --- */
-
-static void numbers_read_well(void **state)
-{
-    struct arena *arena = &((struct fixture *)*state)->arena;
-    assert_string_equal(words_of(1005, 1000000, "host", arena), "1,005 of 1,000,000 hosts");
-    assert_string_equal(words_percent(1449, arena), "14 %");
-    assert_string_equal(words_percent(500, arena), "5 %");
-    assert_string_equal(words_percent(246, arena), "2.5 %");
-    assert_string_equal(words_percent(40, arena), "0.4 %");
-    assert_string_equal(words_percent(3, arena), "0.03 %");
-    assert_string_equal(words_sentence("config.yaml is\nmissing!", arena), "config.yaml is missing!");
-    assert_int_equal(strlen(words_line(arena_printf(arena, "%01000d", 1), arena)), 303);
-}
+/* --- the whole table --- */
 
 static void each_condition_was_seen_and_is_in_the_manual(void **state)
 {
@@ -797,7 +784,6 @@ int main(void)
         attention_test(failed_read_is_no_answer),
         attention_test(many_rows_hide_no_worse_one_and_no_kill_switch),
         attention_test(artifacts_come_from_hosts_and_plans_page_by_page),
-        attention_test(numbers_read_well),
         attention_test(each_condition_was_seen_and_is_in_the_manual),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -31,7 +31,7 @@ export const names = (kind, all, total = all.length) =>
 const MARKS = { harm: ["harm", "harm"], risk: ["harm", "waits"], waits: ["person", "waits"], held: ["freeze", "soft"], unknown: ["unknown", "waits"],
   done: ["done", "met"], going: ["going", "new"], later: ["later", "soft"], back: ["back", "harm"] };
 
-/** @param name  for screen readers, where the text beside it doesn't say the same */
+/** @param {string | undefined} state @param {string} [name]  for screen readers, where the text beside it doesn't say the same */
 export const mark = (state, name) =>
   state && svg("svg", { class: `mark ${MARKS[state][1]}`, ...name ? { role: "img", "aria-label": name } : { "aria-hidden": "true" } }, svg("use", { href: `#i-${MARKS[state][0]}` }));
 export const stateOf = plan => plan.rank ?? { active: "going", completed: "done", rolled_back: "back" }[plan.phase] ?? "later";
@@ -48,6 +48,7 @@ export const unread = error => soft(`Not known: ${error.message}`);
 export const verdict = ({ text, mark: state, crumbs, detail, aside, buttons }) => h("div", { class: "verdict", "data-id": "verdict" },
   h("div", null, h("p", { class: "crumbs" }, crumbs), title(text, state), detail && h("p", null, detail)), aside, actions(buttons));
 
+/** @param {string} name @param {{about?: unknown, end?: unknown, kind?: string}} options @param {...unknown} children */
 export const card = (name, { about, end, kind = "" }, ...children) => h("section", { class: `card ${kind}`, "data-id": name },
   h("div", { class: "head" }, h("h2", null, name), about && h("p", null, about), end && h("span", { class: "end" }, end)), children);
 export const body = (...children) => h("div", { class: "body" }, children);
@@ -60,14 +61,14 @@ export const table = (kind, columns, items) => items.length > 0 && h("table", { 
 
 export const rows = items => items.length > 0 && h("ul", { class: "list", "data-id": "rows" }, items);
 
-/** `more` goes below its text, and `action` beside it. */
+/** `more` goes below its text, and `action` beside it. @param {Record<string, any>} parts */
 export const row = ({ id, mark: state, markName, href, text, detail, more, at, action }) => h("li", { "data-id": id },
   mark(state, markName), h("div", { class: "what" }, h("strong", null, href ? h("a", { href }, text) : text), detail && h("small", null, detail), more), time(at), action);
 
 export const attentionRow = ({ id, rank, subject, text, detail, suspects, since }, action) =>
   row({ id, mark: rank, href: linkTo(id), text: `${subject} ${text}`, detail: [`${detail} ${suspects ?? ""} `, since && `It began ${when(since)}.`], action });
 
-/** One line of what has happened. */
+/** One line of what has happened. @param {Record<string, any>} parts */
 export const line = ({ id, kind, text, actor, at, note, more }) => h("li", { "data-id": id, class: kind },
   h("time", { datetime: at }, clock(at)), h("div", { class: "what" }, h("p", null, text), actor !== undefined && h("small", null, person(actor), note), more));
 export const lines = items => items.length > 0 && h("ol", { class: "list log", "data-id": "lines" }, items);

@@ -6,6 +6,7 @@ import { h } from "./view.js";
 
 const SWITCHES_MAX = 6;
 
+/** @param {{items: {condition: string}[]}} attention */
 export async function quorumCards({ items }) {
   if (!items.some(item => item.condition === "no_majority")) return null;
   const switches = await optional(read("/v1/kill-switches", { limit: SWITCHES_MAX }));

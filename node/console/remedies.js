@@ -5,9 +5,12 @@ import { sheet } from "./sheet.js";
 import { sentence } from "./stairs.js";
 import { count, number } from "./words.js";
 
+/** @param {string} id */
 export const readPlan = id => read(path`/v1/rollouts/${id}`, { nodes: "false" });
+/** @param {string} id @param {string} strategy @param {object} [more] */
 export const recover = (id, strategy, more) => ({ path: path`/v1/rollouts/${id}/recover`, draft: `${strategy} ${id}`, body: { strategy, ...more } });
 
+/** @param {string} id @param {string} pace */
 async function wayBack(id, pace) {
   const plan = await readPlan(id), { nodes = 0, reverted = 0, version, state } = plan.revert ?? {};
   if (plan.phase !== "rolled_back" || state === "kept" || (pace === "immediate" && plan.actions.includes("rollback"))) return null;
@@ -16,21 +19,25 @@ async function wayBack(id, pace) {
   return { by: plan.last_actor, title: moves && !isHeld ? back : sentence(plan), value: isHeld ? Math.min(reverted, nodes - 1) : reverted, max: moves ? nodes : 0 };
 }
 
+/** @param {string} id @param {string} why @param {string} pace @param {object} [more] */
 export const rollback = (id, why, pace, more) =>
   ({ ...recover(id, "rollback", { pace, ...more }), why, exposes: pace === "immediate", done: "It is being rolled back", follow: () => wayBack(id, pace) });
 
-/** @param why  the sentence that alarmed, so that there is nothing to type at night */
+/** @param {string} id @param {string} why  the sentence that alarmed, so that there is nothing to type at night */
 export const rollBack = (id, why) => sheet({ ...rollback(id, why, "staged"), second: { label: "All hosts at once…", deed: rollback(id, why, "immediate") } });
 
+/** @param {string} key @param {string} why */
 export function undoFlag(key, why) {
   const plain = { path: path`/v1/flags/${key}/undo`, why, done: "The change is undone" };
   sheet({ ...plain, instead: { code: "needs_override", label: "Undo it anyway…", deed: { ...plain, body: { despite_safe_value: true }, exposes: true, guard: key } } });
 }
 
+/** @param {string} key @param {string} why */
 export const undoFlagButton = (key, why) => button(`Undo ${key}…`, () => undoFlag(key, why), "safer");
 
+/** @param {{id: string}} item */
 export const planOf = item => item.id.slice("rollout/".length);
 
-/** For a row of /v1/attention. */
+/** For a row of /v1/attention. @param {{id: string, subject: string, text: string, undo?: string, undo_flag?: string}} item */
 export const undoButton = item => item.undo_flag ? undoFlagButton(item.undo_flag, sentence(item))
   : item.undo && button("Roll back…", () => rollBack(planOf(item), sentence(item)), "safer");

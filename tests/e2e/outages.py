@@ -75,7 +75,8 @@ class Shop:
             raise
 
     def wait_down(self):
-        self.wait_until("all workers to be down", lambda now: [host["state"] for host in now["sick"] if host["output"]] == ["down"] * len(self.hosts))
+        self.wait_until("all workers to be down",
+                        lambda now: [host["state"] for host in now["sick"] if host["output"]] == ["down"] * len(self.hosts))
 
     def serves(self):
         """By the workers' own answers."""

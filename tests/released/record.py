@@ -26,7 +26,8 @@ PERCENT_MIN = 90
 EACH = ("guard_hosts.c", "release_score.c", "evidence.c")  # must reach it alone, too
 SIMULATOR_SEEDS, STORY_SEEDS = 2, 40
 # These have no rollouts, or two histories.
-OTHER_SCENARIOS = re.compile("sick|disks|member|voter|searches|leader|fork|drills|second-failure|bad-day|churn|wrong-silence|tight-spot|cross-check")
+OTHER_SCENARIOS = re.compile(
+    "sick|disks|member|voter|searches|leader|fork|drills|second-failure|bad-day|churn|wrong-silence|tight-spot|cross-check")
 OTHER_TESTS = re.compile("health/|older/|large|search")  # they apply no log, an old level's, or a very long one
 UNSUITED = 3  # exit code of recorder/pin.c
 ARC_COUNTERS = 0x01a10000  # tag in a .gcda file

@@ -36,7 +36,8 @@ PLAYED = {"AutonomySplitBrain", "AutonomyLeadershipUnsteady", "AutonomyTwoLeader
           "AutonomyBreakGlass", "AutonomyAlertsTruncated", "AutonomyAuditMirrorBehind", "AutonomyDescriptorsScarce", "AutonomyTokensEnding",
           "AutonomyDataBeyondRepair", "AutonomyStatesDisputed", "AutonomyDataRepairing", "AutonomyScrubOverdue",
           "AutonomyServiceDown", "AutonomyServiceDegraded",
-          "AutonomySignalExceeded", "AutonomyRolledBack", "AutonomyRollbackStalled", "AutonomyNodeStale", "AutonomyDrillFailed", "AutonomyDrillDue",
+          "AutonomySignalExceeded", "AutonomyRolledBack", "AutonomyRollbackStalled", "AutonomyNodeStale", "AutonomyDrillFailed",
+          "AutonomyDrillDue",
           "EdgedRelayDeadLetters", "EdgedRelayBehind", "EdgedRelayStoreNearlyFull", "EdgedRelaySuspended", "EdgedRelayDenied",
           "EdgedRelayInboxNearlyFull", "EdgedRelayDropsFiles"}
 

@@ -26,14 +26,16 @@ def scraped_shops():
     with fleet(2, nodes=1, extra=f"prometheus: {{url: 'http://{address}'}}\n") as (cluster, hosts), contextlib.ExitStack() as stack:
         ports = [give_port(host, "PORT") for host in hosts]
         targets = [{"targets": [f"127.0.0.1:{port}"], "labels": {"instance": f"web-{i}"}} for i, port in enumerate(ports)]
-        (cluster.folder / "prometheus.yml").write_text(json.dumps({"scrape_configs": [{"job_name": "shop", "scrape_interval": "1s", "static_configs": targets}]}))
+        (cluster.folder / "prometheus.yml").write_text(
+            json.dumps({"scrape_configs": [{"job_name": "shop", "scrape_interval": "1s", "static_configs": targets}]}))
         process = subprocess.Popen([program(), f"--web.listen-address={address}", "--config.file=prometheus.yml", "--storage.tsdb.path=samples",
                                     "--log.level=error"], cwd=cluster.folder)
         stack.callback(stack.enter_context(process).kill)
         for port in ports:
             stack.enter_context(visitors(port))
         release(cluster, pack_shop(hosts[0], "1", counts=False))
-        wait_for("a baseline", lambda: re.search(r"2 hosts .* of [5-9]\d\d requests|2 hosts .* of \d{4,} requests", ship("next", 200, "--dry-run")), 120)
+        wait_for("a baseline",
+                 lambda: re.search(r"2 hosts .* of [5-9]\d\d requests|2 hosts .* of \d{4,} requests", ship("next", 200, "--dry-run")), 120)
         yield cluster, hosts, ship
 
 

@@ -20,8 +20,6 @@
 #include "base/hash.h"
 #include "base/process/set_up.h"
 
-/* Not fuzzed. Input: the host's own settings, through the agent's reader */
-
 struct joining {
     const struct join_wish *wish;
     struct arena *arena;

@@ -7,8 +7,6 @@
 #include "base/disk/file.h"
 #include "base/disk/path.h"
 
-/* Fuzzed by: edge */
-
 #define BLANKS          " \t"
 #define LINE_ENDS       "\r\n"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"

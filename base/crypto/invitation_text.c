@@ -5,8 +5,6 @@
 #include "base/crypto/access_token.h"
 #include "base/crypto/authority.h"
 
-/* Not fuzzed. Input: an argument that root gives */
-
 #define START "invite-"
 
 const char *invitation_text_write(const struct invitation_text *self, struct arena *arena)

@@ -9,8 +9,6 @@
 #include "fsm/commands.h"
 #include "fsm/fleet/host_leave.h"
 
-/* Fuzzed by: command, route */
-
 #define ANOTHER       "; make a new one: autonomy fleet invite"
 #define YEAR_S        (365ull * 86400)
 #define TOKEN_LIFE_MS (YEAR_S * 1000)

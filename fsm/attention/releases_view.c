@@ -14,6 +14,8 @@
 #include "fsm/rollout/storage/series.h"
 #include "fsm/rollout/wanted/wanted.h"
 
+/* Not fuzzed. Input: a flag's stored value */
+
 #define FORECAST_HOLDS_MS 1000u
 
 static uint64_t larger(uint64_t a, uint64_t b)

@@ -287,6 +287,7 @@ static const struct field service_fields[] = {
 };
 const struct schema service_shape = SHAPE("service", service_fields);
 
+/* Not fuzzed as "pulse version": only the leader sends it */
 static const struct field pulse_version_fields[] = {
     ROW(pulse_version, version, FIELD_TEXT),
     ROW(pulse_version, unmeasured, FIELD_TEXT),
@@ -296,6 +297,7 @@ static const struct field pulse_version_fields[] = {
 };
 static const struct schema pulse_version_schema =
     SCHEMA("pulse version", struct pulse_version, pulse_version_fields);
+/* Not fuzzed as "pulse worker": only the leader sends it */
 static const struct field pulse_worker_fields[] = {
     ROW(pulse_worker, host, FIELD_NAME, .required = true),
     ROW(pulse_worker, version, FIELD_TEXT),

@@ -536,6 +536,7 @@ def write_all(build, corpus):
     write(corpus / "command", "monitor.regression", bytes([89]) + b'{"plan_id":"p1","failing":2,"hosts":3,"errors":5,"requests":9}')
     for name, number, body in (("invitation.add", 172, {"digest": "1" * 64, "names": "w*", "labels": {"a": "b"}, "valid_s": 60, "reason": "r"}),
                                ("invitation.revoke", 173, {"invitation_id": "1" * 16, "reason": "r"}),
+                               ("host.forget", 156, {"listened_ms": 1000}),
                                ("host.join", 174, {"invitation": "1" * 64, "token": "2" * 64, "host_id": "w1"})):
         write(corpus / "command", name, bytes([number]) + json.dumps(body).encode())
     for name, content in JWT_INPUTS.items():

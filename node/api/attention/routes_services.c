@@ -7,8 +7,6 @@
 #include "node/flags/local_switches.h"
 #include "node/http/flow.h"
 
-/* Not fuzzed. Input: a node's answer, taken by its table */
-
 #define ARENA_BYTES ((LOCAL_ACTS_MAX + 16u) * 1024u * 1024u)
 
 static enum error_code check_artifact(struct request *request, struct error *error)

@@ -7,6 +7,8 @@
 #include "node/http/problem.h"
 #include "node/http/stream.h"
 
+/* Fuzzed by: route */
+
 static enum error_code list_drills(struct request *request, struct view *view, json_t **out,
                                    struct error *error)
 {

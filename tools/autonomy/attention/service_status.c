@@ -7,8 +7,6 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/voice.h"
 
-/* Not fuzzed. Input: a node's answer, which is read and printed through output.h and voice.h */
-
 #define INDENT      3u
 #define SICK_SHOWN  3u
 #define LINES_SHOWN 3u

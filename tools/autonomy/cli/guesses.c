@@ -6,8 +6,6 @@
 #include "base/schema/spelling.h"
 #include "tools/autonomy/cli/hints.h"
 
-/* Fuzzed by: cli */
-
 #define UNDO "to take its bad version back: autonomy rollout undo @ --reason REASON"
 #define LIST "to list its releases: autonomy rollout list --find @"
 #define LOGS "for the last lines of sick workers: autonomy status @"

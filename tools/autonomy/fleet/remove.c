@@ -13,6 +13,8 @@
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 
+/* Not fuzzed. Input: a time in a node's answer */
+
 struct removal {
     struct cli *cli;
     json_t *labels;            /* texts: KEY=VALUE */

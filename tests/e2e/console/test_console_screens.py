@@ -186,7 +186,8 @@ def test_the_cluster_is_drilled_and_loses_a_node() -> None:
         browser.sees("Running; changes waited up to")
         so_far = browser.text("[data-id^=Drill] .end")
         wait_for("more changes", lambda: browser.text("[data-id^=Drill] .end") not in ("", so_far))
-        assert not get(cluster, "/v1/ha/drills/2")["measurements"]
+        leader = cluster.wait_leader(other_than=cluster.nodes[2])  # the isolated node may still think that it leads
+        assert not leader.ask("GET", "/v1/ha/drills/2").json()["measurements"]
         browser.look("live-drill")
         browser.tap("Stop the drill…")
         browser.tap("Stop it")

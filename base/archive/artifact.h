@@ -135,7 +135,7 @@ enum error_code artifact_selector_init(const struct artifact_metrics *metrics, e
 /** Refuses selectors that can't be parsed. Only for packing: earlier releases packed any text, and those artifacts must still run. */
 enum error_code artifact_check_counters(const struct artifact *self, struct error *error) MUST_USE;
 /** Puts a host's own values in the place of ${NAME} in commands and URLs, so that one archive fits hosts that differ.
- * They stand in the environment as ARTIFACT_VALUE "NAME".
+ * They come from the environment, as ARTIFACT_VALUE "NAME".
  * @param others  the agent's values, up to a NULL key; the host's take precedence
  * @return ERROR_INVALID: the host has none of that name */
 #define ARTIFACT_VALUE "EDGED_VALUE_"

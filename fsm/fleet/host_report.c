@@ -277,6 +277,15 @@ static void note_twin(struct apply *apply, struct host *host, const struct host_
     plan_host_settle_all(apply, host->host_id);
 }
 
+static void take_description(struct host *host, const struct host_report *report)
+{
+    host->agent_version = report->agent_version;
+    host->lacks_second = report->lacks_second;
+    host->flags_unwritten = report->flags_unwritten;
+    host->labels = report->labels;
+    host->label_count = report->label_count;
+}
+
 static void take_report(struct apply *apply, const struct host_report *report, struct noted *noted)
 {
     struct host host;
@@ -296,11 +305,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         plan_host_leaves(apply, host.host_id);
     host.returned_ms = is_back && apply->level >= LEVEL_4 ? apply->time_ms : host.returned_ms;
     host.silent_ms = 0;
-    host.agent_version = report->agent_version;
-    host.lacks_second = report->lacks_second;
-    host.flags_unwritten = report->flags_unwritten;
-    host.labels = report->labels;
-    host.label_count = report->label_count;
+    take_description(&host, report);
     host_relay_take(apply, &host, &report->relay, &noted->troubles);
     add_rows(apply, &host, report);
     const size_t count = host.artifact_count;

@@ -8,6 +8,7 @@
 
 #include "agent/flags/flags.h"
 #include "agent/sync/pinned.h"
+#include "agent/sync/repeater.h"
 #include "agent/sync/second_state.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -33,6 +34,7 @@ struct second {
     struct second_state state;
     CURLSH *connections; /* its own: behind a balancer, a connection stands for a node */
     struct second_call stream, farewell;
+    struct repeater repeater; /* of the stream */
     uint64_t token_changes;
     char shown[HTTP_CALL_SHOWN_BYTES]; /* the node in the agent's status; "": none */
     struct sync_answer answer;
@@ -77,7 +79,7 @@ static void start_call(const struct second *self, CURL *curl)
 }
 
 /* @param body  taken over */
-static void send_call(const struct second *self, struct second_call *call, size_t place, uint32_t route,
+static void send_call(struct second *self, struct second_call *call, size_t place, uint32_t route,
                       struct sync_timing timing, json_t *body)
 {
     const struct edge_settings *settings = agent_settings(self->owner.agent);
@@ -90,8 +92,11 @@ static void send_call(const struct second *self, struct second_call *call, size_
     const bool written = json_text(body, JSON_COMPACT, &call->body);
     CHECK(written, "a request has bounds");
     json_decref(body);
+    if (call == &self->stream)
+        repeater_shorten(&self->repeater, place, route, &call->body);
     (void)text_print(url, sizeof url, "%s/v1/hosts/%s/stops?wait=%us", base, settings->name, timing.wait_s);
     http_call_header(&call->headers, "Content-Type: application/json");
+    http_call_header(&call->headers, "Accept:");
     http_call_header(&call->headers, NODE_ROUTE_HEADER, settings->name, route);
     if (token && node_url_is_encrypted(base))
         http_call_header(&call->headers, "Authorization: Bearer %s", token);
@@ -136,6 +141,8 @@ static bool take_stops(struct second *self)
     arena_init(&arena, 2 * ANSWER_BYTES_MAX);
     const bool is_read = sync_read(bytes_span(&self->stream.answer), &arena, answer, &error) == ERROR_OK &&
                          answer->switch_tag[0];
+    if (is_read && answer->remembered)
+        repeater_confirm(&self->repeater);
     if (is_read) {
         json_t *order = sync_order(answer, true);
         const bool has_killed =
@@ -158,7 +165,9 @@ bool second_finish(struct second *self, const CURL *curl, CURLcode result)
         return false;
     if (result == CURLE_OK)
         curl_easy_getinfo(self->stream.pinned.curl, CURLINFO_RESPONSE_CODE, &status);
-    if (status != 200 || !take_stops(self)) {
+    if (repeater_finish(&self->repeater, &status, &self->stream.answer) == REPEATER_ASK_AGAIN) {
+        self->state.is_asking = false;
+    } else if (status != 200 || !take_stops(self)) {
         uint32_t random;
         random_bytes(&random, sizeof random);
         second_note_failure(&self->state, self->owner.sync, (unsigned)status, random, clock_monotonic_ms());
@@ -237,5 +246,6 @@ void second_close(struct second *self)
     drop_call(self, &self->stream);
     drop_call(self, &self->farewell);
     curl_share_cleanup(self->connections);
+    repeater_done(&self->repeater);
     free(self);
 }

@@ -9,6 +9,7 @@
 #include "agent/flags/flags.h"
 #include "agent/sync/node_file.h"
 #include "agent/sync/pinned.h"
+#include "agent/sync/repeater.h"
 #include "agent/sync/second.h"
 #include "agent/sync/sync_request.h"
 #include "agent/sync/sync_state.h"
@@ -48,6 +49,7 @@ struct sync {
     struct token_renewal renewal;
     struct pinned renewal_pinned;
     struct sync_answer answer;
+    struct repeater repeater;
     char said[ERROR_MESSAGE_BYTES];   /* what was last complained about: it is said once */
     char unread[ERROR_MESSAGE_BYTES]; /* the same of answers that were read in part */
 };
@@ -215,6 +217,15 @@ static struct sync_timing begin_request(struct sync *self)
     return sync_begin_request(&self->state, &self->answer, waiting.count, clock_monotonic_ms());
 }
 
+static void write_request(struct sync *self, struct bytes *body)
+{
+    (void)sync_write(self->agent, &self->answer, &self->state, self->incarnation, body);
+    if (self->answer.node_level >= LEVEL_5)
+        repeater_shorten(&self->repeater, self->state.choice.next, self->state.route, body);
+    else
+        repeater_done(&self->repeater);
+}
+
 /** A request that got no answer. */
 static void note_failure(struct contact *contact, CURLcode result, struct error *error)
 {
@@ -241,10 +252,11 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
     http_call_show(base, self->contact.url);
     bytes_init(&body, 0);
     const struct sync_timing timing = begin_request(self);
-    (void)sync_write(self->agent, &self->answer, &self->state, self->incarnation, &body);
+    write_request(self, &body);
     const char *pause = timing.pause_ms > 0 ? arena_printf(&self->arena, "&pause=%ums", timing.pause_ms) : "";
     struct curl_slist *headers = NULL;
     http_call_header(&headers, "Content-Type: application/json");
+    http_call_header(&headers, "Accept:");
     http_call_header(&headers, NODE_ROUTE_HEADER, self->settings->name, self->state.route);
     if (shows_token(self))
         http_call_header(&headers, "Authorization: Bearer %s", host_token_text(&self->token));
@@ -264,6 +276,9 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 0L); /* else libcurl wakes up every second to measure */
     enum outcome outcome = perform(self, curl, changes, &result);
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    if (outcome == OUTCOME_ANSWERED &&
+        repeater_finish(&self->repeater, &status, answer) == REPEATER_ASK_AGAIN)
+        outcome = OUTCOME_GIVEN_UP;
     if (outcome != OUTCOME_GIVEN_UP)
         sync_end_request(&self->state, outcome == OUTCOME_ANSWERED ? (unsigned)status : 0, &self->answer);
     if (outcome == OUTCOME_ANSWERED)
@@ -449,6 +464,8 @@ static void turn(struct sync *self)
     if (outcome == OUTCOME_GIVEN_UP)
         return;
     if (outcome == OUTCOME_ANSWERED) {
+        if (self->answer.remembered)
+            repeater_confirm(&self->repeater);
         take_answer(self, changes);
     } else if (sync_note_failure(&self->state, clock_monotonic_ms())) {
         tell_lost(self, &error);
@@ -503,6 +520,7 @@ void sync_run(struct agent *agent)
             pause_for(self, 3600000, agent_changes(agent));
     }
     second_close(self->second);
+    repeater_done(&self->repeater);
     token_renewal_done(&self->renewal);
     curl_multi_cleanup(self->multi);
     host_token_done(&self->token);

@@ -47,7 +47,7 @@ struct answer_record {
     size_t relay_order_count;
     struct span staged;
     const char *flags;
-    bool flags_killed_only, stale, stay;
+    bool flags_killed_only, stale, stay, remembered;
     const char **canary_of;
     size_t canary_count;
     struct span order;
@@ -123,6 +123,7 @@ static const struct field answer_fields[] = {
     ROW(answer_record, node_level, FIELD_U64),
     ROW(answer_record, stale, FIELD_BOOL),
     ROW(answer_record, stay, FIELD_BOOL),
+    ROW(answer_record, remembered, FIELD_BOOL),
     ROW(answer_record, staged, FIELD_VALUE, .max = FLAG_FILE_BYTES_MAX),
     ROW(answer_record, canary_of, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, canary_count),
         .max = OFFERS_MAX),
@@ -264,6 +265,7 @@ enum error_code sync_read(struct span text, struct arena *arena, struct sync_ans
     out->hold = record.hold;
     out->stale = record.stale;
     out->stay = record.stay;
+    out->remembered = record.remembered;
     out->staged = record.staged;
     out->canary_of = record.canary_of;
     out->canary_count = record.canary_count;

@@ -29,6 +29,7 @@ struct sync_answer {
     struct span reference; /* if `is_ahead`: the cluster's flags, only to be compared; bytes 0: as before */
     bool is_ahead;         /* this host has seen what the cluster has lost */
     bool stale, stay;      /* see struct node_answer */
+    bool remembered;       /* see repeater.h */
     const char *hold;      /* why nothing new may be activated now; NULL: it may */
     uint64_t sync_after_ms;
     struct offer offers[OFFERS_MAX];

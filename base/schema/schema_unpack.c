@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/schema/schema_internal.h"
+#include "base/schema/schema_map.h"
 
 #define PACKED_NIL 0xc0
 
@@ -305,4 +306,40 @@ enum error_code schema_unpack(const struct schema *schema, struct span packed, s
     if (reader.at != reader.end)
         return schema_fail(&context, NULL, "%zu bytes follow its end", (size_t)(reader.end - reader.at));
     return ERROR_OK;
+}
+
+/* --- maps --- */
+
+/** @return `field_count`: there is none */
+static size_t find_field(const struct schema *schema, struct span name)
+{
+    const char *text = name.data;
+    for (size_t i = 0; i < schema->field_count && name.bytes > 0; i++)
+        if (schema->fields[i].name[0] == text[0] && span_equal(span_text(schema->fields[i].name), name))
+            return i;
+    return schema->field_count;
+}
+
+bool schema_from_map(const struct schema *schema, struct span map, struct arena *arena, void *record)
+{
+    const struct schema_context context = {.code = ERROR_INVALID, .arena = arena};
+    struct reader reader = reader_of(map);
+    struct token head, key;
+    uint64_t named = 0;
+    CHECK(schema->field_count <= 64, "%s has too many fields", schema->name);
+    if (!reader_next(&reader, &head) || head.kind != TOKEN_MAP)
+        return false;
+    for (uint32_t i = 0; i < head.count; i++) {
+        if (!reader_next(&reader, &key) || key.kind != TOKEN_TEXT)
+            return false;
+        const size_t place = find_field(schema, key.payload);
+        if (place == schema->field_count ||
+            unpack_scalar(&context, NULL, &schema->fields[place], &reader, record) != ERROR_OK)
+            return false;
+        named |= UINT64_C(1) << place;
+    }
+    for (size_t i = 0; i < schema->field_count; i++)
+        if (schema->fields[i].required && (named >> i & 1) == 0 && field_empty(&schema->fields[i], record))
+            return false;
+    return true;
 }

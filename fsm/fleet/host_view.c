@@ -675,6 +675,7 @@ static const struct field orders_fields[] = {
     SHAPE_COUNT("node_level",
                 .help = "the highest that this node understands; from 3 on it takes `waits` and `restart`"),
     SHAPE_YES_NO("stale", .help = "this node may lack changes: look for a current one", OR_LEFT_OUT),
+    SHAPE_YES_NO("remembered", .help = "the next request may repeat this one", OR_LEFT_OUT),
     SHAPE_YES_NO("stay", .help = "but it has a local kill switch: take only killed flags from other nodes",
                  OR_LEFT_OUT),
     SHAPE_COUNT("sync_after_ms", .help = "when to ask again"),

@@ -211,6 +211,7 @@ static const struct status_row statuses[] = {
     {405, "Another method; Allow says which."},
     {409, "The state forbids it."},
     {410, "What the cursor points at is gone: begin again."},
+    {412, "The node doesn't have the body that this one repeats."},
     {413, "The body or its command is too long."},
     {414, "The path is too long."},
     {415, "A body of another media type."},
@@ -273,6 +274,11 @@ static void add_problems(struct document *self)
 
 /* Which of them an operation may answer. 405, 414 and 501 are no operation's: no route was looked for, or
  * found. */
+static bool is_repeatable(const struct route *route)
+{
+    return route->body != NULL && schema_field(route->body, "repeats") != NULL;
+}
+
 static bool may_answer(const struct route *route, uint32_t status)
 {
     const bool body = route_body(route) != NULL || route->takes != NULL;
@@ -291,6 +297,8 @@ static bool may_answer(const struct route *route, uint32_t status)
         return changes(route);
     case 410:
         return route->kind == ROUTE_SCAN || route->kind == ROUTE_WALK;
+    case 412:
+        return is_repeatable(route);
     case 413:
     case 415:
         return body;
@@ -535,6 +543,8 @@ static json_t *responses(struct document *self, const struct route *route)
         trial.answers[1] = NULL;
         set(out, "200", success(self, &trial, 200));
     }
+    if (is_repeatable(route))
+        set(out, "204", json_pack("{s:s}", "description", "The answer is the one that `has` names."));
     if (ranges)
         set(out, "206", success(self, route, 206));
     for (size_t i = 0; i < STATUS_COUNT; i++) {

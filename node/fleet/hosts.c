@@ -331,7 +331,9 @@ static void pass_readers(const struct hosts *self, const struct host_report *rep
         (void)monitor_hear(self->monitors, report->host_id, files->name, &sum);
 }
 
-static void pass_samples(const struct hosts *self, struct host_report *report, struct arena *arena)
+/** @param is_for_log  the report needs its workers' numbers */
+static void pass_samples(const struct hosts *self, struct host_report *report, bool is_for_log,
+                         struct arena *arena)
 {
     struct monitor_reading *readings = arena_new(arena, (report->artifact_count + 1) * sizeof *readings),
                            reading;
@@ -341,9 +343,10 @@ static void pass_samples(const struct hosts *self, struct host_report *report, s
             continue;
         (void)monitor_hear(self->monitors, report->host_id, told->name, &reading);
         readings[i] = reading;
-        told->worker = (struct host_worker){
-            true, reading.counts, reading.exits, monitor_reading_counts(&reading),
-            monitor_find_baseline(self->monitors, report->host_id, told->name, &reading)};
+        if (is_for_log)
+            told->worker = (struct host_worker){
+                true, reading.counts, reading.exits, monitor_reading_counts(&reading),
+                monitor_find_baseline(self->monitors, report->host_id, told->name, &reading)};
     }
     for (size_t i = 0; i < report->artifact_count && self->service->level >= LEVEL_4; i++)
         if (report->artifacts[i].files)
@@ -453,7 +456,8 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
     host->number = call->number;
     host->heard_ms = host->noted_ms = now_ms;
     end_wait_with(self, host, ERROR_TIMEOUT, "the host has asked again");
-    pass_samples(self, report, arena);
+    if (!call->is_repeat || call->differs)
+        pass_samples(self, report, call->differs, arena);
     const bool keeps_own_flags = report->memory.flags_differ && !self->was_switch; /* it is ahead */
     keep_lasting(report, self->service->level);
     if (call->differs)

@@ -4,16 +4,18 @@
 #include <jansson.h>
 
 #include "base/logger.h"
+#include "base/schema/schema_map.h"
 #include "fsm/rollout/health/signs.h"
 
 /* Not fuzzed. Input: reports that node/fleet/sync.c has taken by the same tables */
 
-bool sample_read(const char *host_id, const struct host_told *told, struct arena *arena,
-                 struct monitor_reading *out)
+/* This is slower, but takes nulls, and says what is wrong. */
+static bool read_as_json(const char *host_id, const struct host_told *told, struct arena *arena,
+                         struct monitor_reading *out)
 {
     struct error error = {0};
     json_t *json = NULL;
-    if (told->sample.bytes == 0 || value_to_json(told->sample, &json, &error) != ERROR_OK)
+    if (value_to_json(told->sample, &json, &error) != ERROR_OK)
         return false;
     json_object_set_new(json, "host", json_string(host_id));
     json_object_set_new(json, "artifact", json_string(told->name));
@@ -24,6 +26,16 @@ bool sample_read(const char *host_id, const struct host_told *told, struct arena
         log_debug("fleet", "a sample can't be read", "host=%s why=\"%s\"", host_id, error.message);
     json_decref(json);
     return error.code == ERROR_OK;
+}
+
+bool sample_read(const char *host_id, const struct host_told *told, struct arena *arena,
+                 struct monitor_reading *out)
+{
+    if (told->sample.bytes == 0)
+        return false;
+    *out = (struct monitor_reading){.host = host_id, .artifact = told->name, .version = told->version};
+    return schema_from_map(&monitor_heard_schema, told->sample, arena, out) ||
+           read_as_json(host_id, told, arena, out);
 }
 
 struct monitor_reading sample_begin_sum(const struct host_told *files)

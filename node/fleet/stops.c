@@ -8,6 +8,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/schema/repeat.h"
 #include "base/schema/shape.h"
 #include "fsm/fleet/host_status.h"
 #include "node/flags/evaluator.h"
@@ -24,6 +25,7 @@
 struct host_stops {
     const char *host_id, *incarnation;
     struct host_seen seen;
+    struct repeat repeat;
     uint64_t number;
     const char *switch_tag, *notice_tag, *file_tag;
     bool flags_unwritten;
@@ -46,6 +48,7 @@ static const struct field request_fields[] = {
     ROW(host_stops, flags_unwritten, FIELD_BOOL, .help = "the host can't write its flag file"),
     ROW(host_stops, switching, FIELD_NAME, .help = "an artifact whose switch continues without an offer"),
     ROW(host_stops, switching_to, FIELD_TEXT, .max = NAME_BYTES_MAX, .help = "the version of that switch"),
+    REPEAT_ROWS(host_stops),
 };
 const struct schema host_stops_schema = SCHEMA("host stops request", struct host_stops, request_fields);
 
@@ -54,6 +57,7 @@ static const struct field answer_fields[] = {
     SHAPE_COUNT("generation"),
     SHAPE_COUNT("index"),
     SHAPE_YES_NO("stale", .help = "this node may lack changes"),
+    SHAPE_YES_NO("remembered", .help = "as in the answer to a sync", OR_LEFT_OUT),
     SHAPE_TEXT("zone", .help = "of this node, if the cluster has several", OR_LEFT_OUT),
     SHAPE_TEXT("switch_tag", .help = "changes with the active kill switches"),
     SHAPE_TEXT("notice_tag", .help = "changes with `stale`, `rollbacks`, `withdrawn` and `staged_count`"),

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/crypto/signature.h"
 #include "base/hash.h"
+#include "base/schema/repeat.h"
 #include "base/semver.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/result.h"
@@ -30,6 +31,7 @@ struct host_sync {
     struct host_report report;
     uint64_t number;
     struct host_seen seen;
+    struct repeat repeat;
     const char *flags, *flags_seen; /* NULL: the agent wants none */
     const char *members_tag;
     struct held_act *acts;
@@ -66,6 +68,7 @@ static const struct field sync_fields[] = {
     ROW_AS(host_sync, report.incarnation, "incarnation", FIELD_TEXT, .max = HOST_AGENT_BYTES - 1,
            .help = "of the agent: new at each of its starts"),
     ROW_AS(host_sync, number, "seq", FIELD_U64, .help = "counts the agent's requests"),
+    REPEAT_ROWS(host_sync),
     ROW_AS(host_sync, report.agent_version, "agent_version", FIELD_TEXT, .max = HOST_AGENT_BYTES - 1),
     ROW_AS(host_sync, report.labels, "labels", FIELD_MAP,
            .count_offset = offsetof(struct host_sync, report.label_count), .max = 2 * PLAN_LABELS_MAX,

@@ -56,6 +56,7 @@ static const struct problem_code own_codes[] = {
     {"recovery_failed", 409},
     {"two_clusters", 409},
     {"host_name_taken", 409},
+    {"unknown_body", 412},
 };
 #define OWN_COUNT ((uint32_t)(sizeof own_codes / sizeof own_codes[0]))
 

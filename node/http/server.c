@@ -36,6 +36,7 @@
 #include "node/http/lane.h"
 #include "node/http/listener.h"
 #include "node/http/problem.h"
+#include "node/http/repeats.h"
 #include "node/http/request.h"
 #include "node/http/router.h"
 #include "node/http/server_internal.h"
@@ -82,6 +83,7 @@ struct http_server {
     struct lane *lanes[LANE_COUNT];
     struct stream_hub *streams;
     struct evaluator *evaluator;
+    struct repeats *repeats;
     struct surveys *surveys;
     struct strangers *strangers;
     uint16_t port;
@@ -153,6 +155,11 @@ struct span server_openapi(const struct http_server *self)
 struct stream_hub *server_streams(struct http_server *self)
 {
     return self->streams;
+}
+
+struct repeats *server_repeats(struct http_server *self)
+{
+    return self->repeats;
 }
 
 struct evaluator *server_evaluator(struct http_server *self)
@@ -706,6 +713,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
     self->admission = admission_new(self->options.connections_max, self->options.connections_per_address_max,
                                     options->proxies);
     self->count = http_count_new();
+    self->repeats = repeats_new(REPEATS_BYTES_MAX);
     self->evaluator = evaluator_new(options->local_switches);
     self->strangers = strangers_new();
     self->surveys = surveys_new(options->stale_after_ms);
@@ -766,6 +774,7 @@ void http_server_close(struct http_server *self)
     guard_free(self->guard);
     admission_free(self->admission);
     http_count_free(self->count);
+    repeats_free(self->repeats);
     evaluator_free(self->evaluator);
     surveys_free(self->surveys);
     strangers_free(self->strangers);

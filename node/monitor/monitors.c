@@ -225,19 +225,37 @@ static void lead(struct monitors *self, uint64_t now_ms)
 /* --- what the others do --- */
 
 struct news {
-    json_t *readings;
+    struct monitor_readings found;
     uint64_t now_ms;
 };
 
 static bool add_news(void *context, struct kept_reading *kept)
 {
     struct news *news = context;
-    struct monitor_reading reading = kept->reading;
-    reading.age_ms = news->now_ms - kept->heard_ms;
-    if (kept->news)
-        json_array_append_new(news->readings, schema_to_json(&monitor_heard_schema, &reading));
+    if (!kept->news)
+        return true;
+    struct monitor_reading *reading = &news->found.readings[news->found.reading_count++];
+    *reading = kept->reading;
+    reading->age_ms = news->now_ms - kept->heard_ms;
     kept->news = false; /* an answer that doesn't come makes all of them news again */
-    return json_array_size(news->readings) < MONITOR_READINGS_MAX;
+    return news->found.reading_count < MONITOR_READINGS_MAX;
+}
+
+/** @return the body for the leader; NULL: there is no news */
+static json_t *collect_news(struct monitors *self, uint64_t now_ms)
+{
+    struct news news = {{.readings = memory_new(MONITOR_READINGS_MAX * sizeof *news.found.readings)}, now_ms};
+    struct bytes packed;
+    bytes_init(&packed, MONITOR_PACKED_BYTES_MAX);
+    readings_each(self->readings, add_news, &news);
+    schema_pack(&monitor_readings_schema, &news.found, &packed);
+    const struct monitor_readings body = self->service->level >= LEVEL_5 && !packed.overflow
+                                             ? (struct monitor_readings){.packed = bytes_span(&packed)}
+                                             : news.found;
+    json_t *json = news.found.reading_count > 0 ? schema_to_json(&monitor_readings_schema, &body) : NULL;
+    bytes_done(&packed);
+    free(news.found.readings);
+    return json;
 }
 
 static bool make_news(void *context, struct kept_reading *kept)
@@ -272,16 +290,14 @@ static void follow(struct monitors *self, uint64_t now_ms)
     if (!url || self->call || now_ms < self->send_ms)
         return;
     self->send_ms = now_ms + SEND_MS;
-    struct news news = {.readings = json_array(), .now_ms = now_ms};
-    readings_each(self->readings, add_news, &news);
-    json_t *body = json_pack("{s:o}", "readings", news.readings);
+    json_t *body = collect_news(self, now_ms);
     const struct client_request request = {.base = url,
                                            .path = "/v1/internal/samples",
                                            .json = body,
                                            .timeout_ms = SEND_WAIT_MS,
                                            .done = on_sent,
                                            .context = self};
-    if (json_array_size(news.readings) > 0) {
+    if (body != NULL) {
         if (client_send(service->client, &request, &call, &error) == ERROR_OK)
             self->call = call;
         else
@@ -362,7 +378,9 @@ void monitor_readings_run(struct operation *operation)
     struct arena arena;
     uint32_t heard = 0;
     arena_init(&arena, READINGS_ARENA);
-    if (schema_from_json(&monitor_readings_schema, operation->body, &arena, &body, &error) != ERROR_OK) {
+    if (schema_from_json(&monitor_readings_schema, operation->body, &arena, &body, &error) != ERROR_OK ||
+        (body.packed.bytes > 0 &&
+         schema_unpack(&monitor_readings_schema, body.packed, &arena, &body, &error) != ERROR_OK)) {
         operation_refuse(operation, 422, "invalid_field", "%s", error.message);
     } else {
         for (size_t i = 0; i < body.reading_count; i++)

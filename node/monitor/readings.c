@@ -1,6 +1,5 @@
 #include "node/monitor/readings.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -52,10 +51,17 @@ struct kept_reading *readings_find(struct readings *self, const char *host, cons
     return kept;
 }
 
+static const char *copy_text(char *out, size_t out_bytes, const char *text)
+{
+    text = text != NULL ? text : "";
+    const size_t length = strnlen(text, out_bytes - 1);
+    out[length] = '\0';
+    return memcpy(out, text, length);
+}
+
 static const char *copy(char out[NAME_BYTES_MAX + 1], const char *text)
 {
-    snprintf(out, NAME_BYTES_MAX + 1, "%s", text ? text : "");
-    return out;
+    return copy_text(out, NAME_BYTES_MAX + 1, text);
 }
 
 struct usage readings_sum_lately(const struct kept_reading *kept)
@@ -113,7 +119,7 @@ static void keep(struct kept_reading *kept, const struct monitor_reading *readin
     kept->reading.probe_reason = copy(kept->probe_reason, reading->probe_reason);
     kept->reading.version = copy(kept->version, reading->version);
     kept->reading.unmeasured = copy(kept->unmeasured, reading->unmeasured);
-    snprintf(kept->output, sizeof kept->output, "%s", reading->output ? reading->output : "");
+    (void)copy_text(kept->output, sizeof kept->output, reading->output);
     kept->reading.output = reading->output ? kept->output : NULL;
     kept->heard_ms = now_ms;
     kept->news = true;

@@ -3,7 +3,8 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "base/schema/schema.h"
+#include "base/schema/repeat.h"
+#include "base/schema/schema_map.h"
 #include "fuzz/fuzz.h"
 #include "support/sample_schema.h"
 
@@ -49,6 +50,39 @@ static void check_value(struct span packed, struct arena *arena)
     bytes_done(&again);
 }
 
+struct flat {
+    const char *a;
+    uint64_t b;
+    bool c;
+};
+static const struct field flat_fields[] = {ROW(flat, a, FIELD_TEXT, .max = 8),
+                                           ROW(flat, b, FIELD_U64, .max = 1000), ROW(flat, c, FIELD_BOOL)};
+static const struct schema flat_schema = SCHEMA("flat", struct flat, flat_fields);
+
+struct counted {
+    struct span value;
+};
+static const struct field counted_fields[] = {ROW(counted, value, FIELD_VALUE)};
+static const struct schema counted_schema = SCHEMA("counted", struct counted, counted_fields);
+
+/* The same bytes as a host's sample, and as the counts for one. */
+static void check_sample(struct span input, struct arena *arena)
+{
+    static const uint8_t two_numbers[] = {0x92, 1, 100};
+    const struct span before = span_of(two_numbers, sizeof two_numbers);
+    struct flat flat = {0};
+    struct counted counted = {before};
+    struct bytes counts;
+    bytes_init(&counts, 0);
+    if (schema_from_map(&flat_schema, input, arena, &flat))
+        CHECK(flat.b <= 1000 && (flat.a == NULL || strlen(flat.a) <= 8), "a bound was ignored");
+    if (input.bytes > 0 &&
+        repeat_add_counts(&counted_schema, &counted, arena_text(arena, input.data, input.bytes), arena))
+        CHECK(repeat_list_counts(before, counted.value, &counts), "counts have changed more than numbers");
+    (void)repeat_add_counts(&counted_schema, &(struct counted){input}, "7,-1", arena);
+    bytes_done(&counts);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
 {
     struct arena arena;
@@ -68,6 +102,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
         check_again(&sample, &packed, &arena);
     }
     check_value(span_of(data, length), &arena);
+    check_sample(span_of(data, length), &arena);
     bytes_done(&packed);
     arena_done(&arena);
     return 0;

@@ -4,7 +4,8 @@
 #include "base/limits.h"
 #include "fsm/rollout/health/monitor_rule.h"
 
-#define MONITOR_READINGS_MAX     1000u /* in one message between nodes */
+#define MONITOR_READINGS_MAX     1000u        /* in one message between nodes */
+#define MONITOR_PACKED_BYTES_MAX (256u << 10) /* of such a message; as hex, it must fit a body */
 #define MONITOR_OUTPUT_BYTES_MAX 255u
 
 /** Counters only rise while a process runs; `exits` rises for as long as the host's supervisor runs. */
@@ -35,6 +36,7 @@ struct monitor_reading {
 struct monitor_readings {
     struct monitor_reading *readings;
     size_t reading_count;
+    struct span packed;
 };
 /** From outside; between nodes, one and many. */
 extern const struct schema monitor_reading_schema, monitor_heard_schema, monitor_readings_schema;

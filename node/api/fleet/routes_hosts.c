@@ -1,6 +1,7 @@
 /* Hosts ask what they should run, and people what hosts there are and how their restarts go. */
 #include <jansson.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/net/refusal.h"
@@ -15,6 +16,7 @@
 #include "node/http/body.h"
 #include "node/http/flow.h"
 #include "node/http/problem.h"
+#include "node/http/repeats.h"
 #include "node/http/router.h"
 
 struct hosts_heard { /* between nodes */
@@ -29,7 +31,57 @@ static const struct field heard_fields[] = {
 };
 static const struct schema hosts_heard_schema = SCHEMA("hosts heard", struct hosts_heard, heard_fields);
 
+/* A sync or a second stream, while it waits. */
+struct host_request {
+    void *record;
+    bool is_remembered;
+    char has[REPEAT_TAG_BYTES]; /* the answer that the agent can reuse */
+};
+
 static void sync_advance(struct request *request);
+
+/** @return the whole body as the route's struct; NULL: the request is answered */
+static void *take_host_request(struct request *request)
+{
+    void *record = body_take(request, request->route->body);
+    if (record == NULL)
+        return NULL;
+    const struct repeated_request arrived = {.schema = request->route->body,
+                                             .host_id = request_parameter(request, "host_id"),
+                                             .body = bytes_span(&request->body),
+                                             .json = request->json,
+                                             .record = record,
+                                             .arena = &request->decoded};
+    const enum repeat_outcome outcome =
+        repeats_complete(server_repeats(request->server), &arrived, service_now_ms(request->service));
+    if (outcome == REPEAT_UNKNOWN) {
+        problem_answer(request, 412, "unknown_body",
+                       "this node doesn't have the body that `repeats` names; send the whole request");
+        return NULL;
+    }
+    const char *has = json_string_value(json_object_get(request->json, "has"));
+    struct host_request *taken = arena_new(&request->arena, sizeof *taken);
+    *taken = (struct host_request){.record = record, .is_remembered = outcome == REPEAT_REMEMBERED};
+    (void)text_print(taken->has, sizeof taken->has, "%s", has != NULL ? has : "");
+    request->parsed = taken;
+    request_drop_body(request);
+    return record;
+}
+
+/** @param json  taken over */
+static void answer_unless_had(struct request *request, const char *has, json_t *json)
+{
+    char tag[REPEAT_TAG_BYTES];
+    struct bytes text;
+    bytes_init(&text, 0);
+    CHECK(json_text(json, JSON_COMPACT, &text), "an answer has bounds");
+    json_decref(json);
+    repeat_make_tag(bytes_span(&text), tag);
+    const bool is_had = strcmp(tag, has) == 0;
+    if (is_had)
+        bytes_clear(&text);
+    answer_raw(request, is_had ? 204 : 200, is_had ? NULL : JSON_CONTENT_TYPE, &text);
+}
 
 static bool is_second_stream(const struct request *request)
 {
@@ -46,13 +98,19 @@ static void on_heard(struct request *request)
 static void sync_answer(struct request *request, const struct host_sync_result *result)
 {
     struct flag_text *flags = result->flags;
+    const struct host_request *asked = request->parsed;
     struct bytes head;
     request->answer.index = result->index;
     /* A load balancer may then choose another node. */
     if (json_is_true(json_object_get(result->json, "stale")) && json_object_get(result->json, "stay") == NULL)
         answer_header(request, "Connection", "close");
+    if (asked->is_remembered)
+        json_object_set_new(result->json, "remembered", json_true());
     if (flags == NULL) {
-        answer_json(request, 200, result->json);
+        if (asked->is_remembered && result->json != NULL)
+            answer_unless_had(request, asked->has, result->json);
+        else
+            answer_json(request, 200, result->json);
         return;
     }
     bytes_init(&head, 0);
@@ -68,7 +126,7 @@ static void sync_answer(struct request *request, const struct host_sync_result *
 static void sync_advance(struct request *request)
 {
     struct host_sync_result result;
-    void *parsed = (void *)(uintptr_t)request->parsed;
+    void *parsed = ((const struct host_request *)request->parsed)->record;
     switch (is_second_stream(request) ? host_stops_advance(parsed, &request->outcome, &result)
                                       : host_sync_advance(parsed, &request->outcome, &result)) {
     case HOST_SYNC_HEAR:
@@ -106,11 +164,9 @@ static void await_stops(struct request *request)
     const struct host_sync_desk desk = make_desk(request);
     struct error error = {0};
     uint64_t wait_ms = 0;
-    struct host_stops *stops = body_take(request, &host_stops_schema);
+    struct host_stops *stops = take_host_request(request);
     if (stops == NULL)
         return;
-    request->parsed = stops;
-    request_drop_body(request);
     if (query_duration(request, "wait", &wait_ms, &error) != ERROR_OK) {
         problem_error(request, &error);
         return;
@@ -156,11 +212,9 @@ static void host_sync(struct request *request)
     const struct host_sync_desk desk = make_desk(request);
     struct error error = {0};
     uint64_t wait_ms = 0, pause_ms = 0;
-    struct host_sync *sync = body_take(request, &host_sync_schema);
+    struct host_sync *sync = take_host_request(request);
     if (sync == NULL)
         return;
-    request->parsed = sync;
-    request_drop_body(request);
     if (query_duration(request, "wait", &wait_ms, &error) != ERROR_OK ||
         query_duration(request, "pause", &pause_ms, &error) != ERROR_OK ||
         host_sync_begin(sync, &desk, wait_ms, pause_ms, &error) != ERROR_OK)

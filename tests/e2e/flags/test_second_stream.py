@@ -1,5 +1,6 @@
 """Real agents with two nodes each: kill switches, resets and rollbacks arrive while the home node is frozen, and hosts outlive their `urls`."""
 import contextlib
+import hashlib
 import json
 import os
 import time
@@ -66,6 +67,48 @@ def test_switch_and_reset_pass_a_frozen_home_node():
         assert "moved to the second node" in host.log() and "Timeout" not in host.log()
         change(cluster, cluster.nodes[0], "POST", f"{SWITCH}/activate", {"reason": "test"})
         cli(cli_env(cluster), "kill-switch", "status", "STOP", "--wait", "60s", timeout_s=90)
+
+
+def test_switch_arrives_after_the_nodes_have_lost_the_requests_that_an_agent_repeats():
+    def count_refusals():
+        lines = "".join(node.ask("GET", "/metrics").body.decode() for node in cluster.nodes).splitlines()
+        return {route: sum(int(line.split()[-1]) for line in lines if f'/{route}"' in line and 'code="412"' in line) for route in ("sync", "stops")}
+
+    with cluster_with_switch() as (cluster, token), Host([cluster.nodes[2].url], **token) as host:
+        wait_for_two_nodes(host)
+        press_and_reset(cluster, cluster.nodes[0], host)
+        assert count_refusals() == {"sync": 0, "stops": 0}
+        for turn in range(1, 21):  # a request that is under way may replace what was lost
+            for node in cluster.nodes:
+                for route in "sync", "stops":
+                    assert node.ask("POST", f"/v1/hosts/web-1/{route}", {"repeats": "0123456789abcdef"}).status == 412
+            press_and_reset(cluster, cluster.nodes[0], host)
+            if has_missed := min(count_refusals().values()) > turn * len(cluster.nodes):
+                break
+        assert has_missed and "no answer" not in host.log()
+
+
+def test_unchanged_answer_is_not_sent_again():
+    def digest(body):
+        return hashlib.sha256(body).hexdigest()[:16]
+
+    def ask_again(before, answer):
+        body = {"repeats": digest(json.dumps(before).encode()), "has": digest(answer.body)}
+        return body, node.ask("POST", path, body)
+
+    def settle():
+        answer = node.ask("POST", path, whole)
+        body, again = ask_again(whole, answer)
+        return again.status == 204 and (body, answer)
+
+    with cluster_with_switch(1) as (cluster, _):
+        node, path = cluster.nodes[0], "/v1/hosts/web-1/sync?wait=0s"
+        whole = {"repeats": "", "flags": ""}
+        whole["flags"] = hashlib.sha256(node.ask("POST", path, whole).json()["flags"].encode()).hexdigest()
+        last = wait_for("an answer without a body", settle)
+        change(cluster, node, "POST", f"{SWITCH}/activate", {"reason": "test"})
+        assert "STOP" in ask_again(*last)[1].json()["flags"]
+        assert ask_again(*last)[1].json()["code"] == "unknown_body"
 
 
 def test_restarted_agent_finds_the_nodes_that_it_has_learned():

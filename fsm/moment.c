@@ -22,6 +22,7 @@ struct moments {
     pthread_mutex_t rows_lock;
     const struct moment *rows_of; /* the newest */
     struct kv_recent *rows;       /* that were read at that one */
+    struct kv_recent *memos;      /* that were worked out from it */
 };
 
 struct moments *moments_new(struct kv *kv)
@@ -31,6 +32,7 @@ struct moments *moments_new(struct kv *kv)
     self->store_number = ++opened;
     self->kv = kv;
     self->rows = kv_recent_new();
+    self->memos = kv_recent_new();
     CHECK(pthread_mutex_init(&self->lock, NULL) == 0, "a mutex needs only memory");
     CHECK(pthread_mutex_init(&self->rows_lock, NULL) == 0, "a mutex needs only memory");
     return self;
@@ -40,6 +42,7 @@ void moments_free(struct moments *self)
 {
     moment_drop(self->newest);
     kv_recent_free(self->rows);
+    kv_recent_free(self->memos);
     pthread_mutex_destroy(&self->rows_lock);
     pthread_mutex_destroy(&self->lock);
     free(self);
@@ -81,6 +84,7 @@ struct moment *moment_hold(struct moments *self)
         pthread_mutex_lock(&self->rows_lock);
         self->rows_of = self->newest;
         kv_recent_clear(self->rows);
+        kv_recent_clear(self->memos);
         pthread_mutex_unlock(&self->rows_lock);
         self->writes = writes;
     }
@@ -109,6 +113,30 @@ enum error_code moment_get(struct moment *moment, struct span key, struct bytes 
         kv_recent_keep(all->rows, key, hash, span_of(value->data + before, value->length - before));
     pthread_mutex_unlock(&all->rows_lock);
     return ERROR_OK;
+}
+
+bool moment_recall(struct moment *moment, struct span key, uint64_t *out)
+{
+    struct moments *all = moment->all;
+    struct bytes value;
+    bytes_init(&value, 0);
+    pthread_mutex_lock(&all->rows_lock);
+    const bool is_kept =
+        all->rows_of == moment && kv_recent_get(all->memos, key, (uint32_t)span_hash(key), &value);
+    pthread_mutex_unlock(&all->rows_lock);
+    if (is_kept)
+        memcpy(out, value.data, sizeof *out);
+    bytes_done(&value);
+    return is_kept;
+}
+
+void moment_memorize(struct moment *moment, struct span key, uint64_t number)
+{
+    struct moments *all = moment->all;
+    pthread_mutex_lock(&all->rows_lock);
+    if (all->rows_of == moment)
+        kv_recent_keep(all->memos, key, (uint32_t)span_hash(key), span_of(&number, sizeof number));
+    pthread_mutex_unlock(&all->rows_lock);
 }
 
 void moment_drop(struct moment *moment)

@@ -27,6 +27,9 @@ struct moment *moment_hold(struct moments *self);
 /** As kv_get(). While nothing is written, what was read lately comes from memory. */
 enum error_code moment_get(struct moment *moment, struct span key, struct bytes *value,
                            struct error *error) MUST_USE;
+/** For fsm/memo.h. */
+bool moment_recall(struct moment *moment, struct span key, uint64_t *out);
+void moment_memorize(struct moment *moment, struct span key, uint64_t number);
 void moment_drop(struct moment *moment);
 
 struct view;

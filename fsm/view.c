@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/schema/json_text.h"
 #include "fsm/fsm_internal.h"
+#include "fsm/memo.h"
 #include "fsm/moment.h"
 
 /* Fuzzed by: state */
@@ -178,6 +179,21 @@ enum error_code view_digest(struct view *self, uint64_t index, uint8_t out[DIGES
         memcpy(out, value.data, DIGEST_BYTES);
     bytes_done(&value);
     return code;
+}
+
+/* --- memos --- */
+
+bool view_recall(struct view *self, enum memo_kind kind, struct span key, uint64_t *out)
+{
+    const struct store_key whole = store_key1((char)kind, key);
+    return self != NULL && moment_recall(self->moment, store_key_span(&whole), out);
+}
+
+void view_memorize(struct view *self, enum memo_kind kind, struct span key, uint64_t number)
+{
+    const struct store_key whole = store_key1((char)kind, key);
+    if (self != NULL && self->error.code == ERROR_OK)
+        moment_memorize(self->moment, store_key_span(&whole), number);
 }
 
 /* --- pages --- */

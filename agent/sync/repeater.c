@@ -53,17 +53,15 @@ static json_t *list_counts(const json_t *before, const json_t *after)
     return text;
 }
 
-/** @return NULL: a member has gone, which only a whole request can say */
 static json_t *list_changes(json_t *before, json_t *after)
 {
     const char *name;
-    json_t *value;
+    json_t *value, *changes = json_object();
     json_object_foreach(before, name, value)
     {
         if (json_object_get(after, name) == NULL)
-            return NULL;
+            json_object_set_new(changes, name, json_null());
     }
-    json_t *changes = json_object();
     json_object_foreach(after, name, value)
     {
         const json_t *old_value = json_object_get(before, name);
@@ -79,7 +77,7 @@ static json_t *list_changes(json_t *before, json_t *after)
 void repeater_shorten(struct repeater *self, size_t place, uint32_t route, struct bytes *body)
 {
     const uint64_t node = (uint64_t)place << 32 | route;
-    const bool may_repeat = self->is_remembered && self->node == node && self->whole_count == 0;
+    self->is_short = self->is_remembered && self->node == node && self->whole_count == 0;
     struct error error = {0};
     json_t *whole = NULL;
     if (json_parse(bytes_span(body), &whole, &error) !=
@@ -87,10 +85,7 @@ void repeater_shorten(struct repeater *self, size_t place, uint32_t route, struc
         repeater_done(self);
         return;
     }
-    json_t *sent = may_repeat ? list_changes(self->request, whole) : NULL;
-    self->is_short = sent != NULL;
-    if (!self->is_short)
-        sent = json_copy(whole);
+    json_t *sent = self->is_short ? list_changes(self->request, whole) : json_copy(whole);
     json_object_set_new(sent, "repeats", json_string(self->is_short ? self->tag : ""));
     if (self->is_short && self->answer_bytes > 0) {
         char answer_tag[REPEAT_TAG_BYTES];

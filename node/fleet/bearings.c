@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "fsm/memo.h"
 #include "node/flags/local_switches.h"
 
 #define ARENA_BYTES (LOCAL_ACTS_MAX * 1024u * 1024u)
@@ -85,8 +86,11 @@ uint64_t bearings_hash_switches(struct view *view, struct local_switches *switch
     struct hashing self = {.view = view};
     struct switch_local acts[LOCAL_ACTS_MAX];
     arena_init(&self.arena, ARENA_BYTES);
-    if (reader_meta(view_reader(view))->active_switch_count > 0)
+    if (reader_meta(view_reader(view))->active_switch_count > 0 &&
+        !view_recall(view, MEMO_SWITCHES_HASH, span_text(""), &self.hash)) {
         view_scan(view, &active, false, hash_active, &self);
+        view_memorize(view, MEMO_SWITCHES_HASH, span_text(""), self.hash);
+    }
     const uint32_t count = local_switches_holding(switches, view_reader(view), &self.arena, acts);
     for (uint32_t i = 0; i < count; i++)
         self.hash += span_hash(span_text(acts[i].act_id));

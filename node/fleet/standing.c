@@ -7,6 +7,7 @@
 
 #include "fsm/cluster/leadership.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/memo.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/trail/audit.h"
 #include "fsm/trail/audit_attempt.h"
@@ -56,6 +57,19 @@ static bool take_hash(void *context, const struct audit_record *record)
     return false;
 }
 
+/* After a change, all hosts come with the same record. @param out  gets another one, or stays, if that is pruned or damaged */
+static void read_own_mark(struct view *view, uint64_t audit_seq, struct mark *out)
+{
+    const struct span key = span_of(&audit_seq, sizeof audit_seq);
+    if (view_recall(view, MEMO_AUDIT_HASH, key, &out->hash)) {
+        out->audit_seq = audit_seq;
+        return;
+    }
+    (void)view_try_audit(view, NULL, audit_seq, take_hash, out);
+    if (out->audit_seq == audit_seq)
+        view_memorize(view, MEMO_AUDIT_HASH, key, out->hash);
+}
+
 enum place { PLACE_PAST, PLACE_LATER, PLACE_FORKED };
 
 struct epoch_search {
@@ -96,7 +110,7 @@ static enum place place_mark(struct view *view, const struct mark *mark, uint64_
     if (mark->audit_seq > own.audit_seq)
         return PLACE_LATER;
     if (mark->audit_seq < own.audit_seq)
-        (void)view_try_audit(view, NULL, mark->audit_seq, take_hash, &own);
+        read_own_mark(view, mark->audit_seq, &own);
     const bool is_forked =
         own.audit_seq == mark->audit_seq ? own.hash != mark->hash : precedes_its_leader(view, index, mark);
     return is_forked ? PLACE_FORKED : PLACE_PAST;

@@ -28,8 +28,8 @@ static enum error_code put_signature(const char *path, json_t *artifact, struct 
     struct bytes text;
     if (!disk_exists(path))
         return ERROR_OK;
-    bytes_init(&text, DOCUMENT_BYTES_MAX);
-    enum error_code code = file_read(path, &text, error);
+    bytes_init(&text, 0);
+    enum error_code code = file_read_up_to(path, DOCUMENT_BYTES_MAX, &text, error);
     while (text.length > 0 && text.data[text.length - 1] == '\n')
         text.length--;
     if (code == ERROR_OK &&

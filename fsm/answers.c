@@ -142,7 +142,7 @@ static const struct field plan_fields[] = {
                OR_NULL),
     SHAPE_STRUCT("monitor", summary_shape, OR_NULL),
     SHAPE_TEXT("subject", .help = "the artifact and its version"),
-    SHAPE_TEXT("condition", .help = "its name in the table of docs/watching.md"),
+    SHAPE_TEXT("condition", .help = "its name in the table of docs/reference/status.md"),
     SHAPE_WORD("rank", attention_rank_names, .help = "as in GET /v1/attention; null: it needs nobody",
                OR_NULL),
     SHAPE_TEXT("text", .help = "follows the subject, as one sentence"),

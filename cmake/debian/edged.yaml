@@ -1,4 +1,4 @@
-# The agent of this host. edged reads this file once, at its start; every setting: /usr/share/doc/autonomy-edge/edge.md
+# The agent of this host. edged reads this file once, at its start; every setting: /usr/share/doc/autonomy-edge/reference/agent.md
 #
 #   sudo -u edged edged --check-config --config /etc/autonomy/edged.yaml
 #   sudo systemctl enable --now edged

@@ -305,7 +305,7 @@ const char *attention_sentence(struct view *view, const struct audit_record *rec
 static const struct field row_fields[] = {
     SHAPE_TEXT("id", .help = "rollout/PLAN_ID, switch/NAME, node/NAME, hosts/CONDITION, cluster, "
                              "cluster/split-brain or break-glass"),
-    SHAPE_TEXT("condition", .help = "its name in the table of docs/watching.md"),
+    SHAPE_TEXT("condition", .help = "its name in the table of docs/reference/status.md"),
     SHAPE_WORD("rank", attention_rank_names,
                .help = "harm: users may be hurt, or nobody knows; waits: for a decision; held: on purpose"),
     SHAPE_TEXT("subject"),

@@ -1,5 +1,5 @@
 /* The one table of what needs someone: conditions, ranks and sentences. A row reads "subject text", and its detail follows.
- * docs/watching.md lists the same; a test compares the two. */
+ * docs/reference/status.md lists the same; a test compares the two. */
 #include "fsm/attention/conditions.h"
 
 #include <stddef.h>

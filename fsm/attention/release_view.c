@@ -162,7 +162,7 @@ void attention_describe_plan(struct view *view, uint64_t now_ms, json_t *shown)
 }
 
 static const struct field blocker_fields[] = {
-    SHAPE_TEXT("name", .help = "as in docs/waiting.md"),
+    SHAPE_TEXT("name", .help = "as in docs/reference/waits.md"),
     SHAPE_YES_NO("needs_person"),
     SHAPE_TEXT("text"),
 };

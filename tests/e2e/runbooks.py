@@ -144,21 +144,22 @@ def emergency_rollback(hosts: Hosts) -> None:
         colleague.run(f"autonomy rollout plan create --plan-id {artifact}-{version} --artifact {artifact} --artifact-version {version} "
                       f"--previous-version 1 --stage canary:5%:manual --stage all:100% {options}")
 
-    with Page("emergency-rollback", others=("6",)) as page:  # the relay is the agent's
+    with Page("emergency-rollback", others=("6",)) as page, Page("translation") as older:  # the relay is the agent's
         page.set(shell, "AUTONOMY_ASSUME_YES", "1")  # there is no terminal
         create_plan("checkout", "2.4.1")
         page.run(shell, "0")
         assert "configuration/1-autonomyd.yaml" in shell.run("tar -tf /tmp/incident-*.tar.gz")
         create_plan("cart", "7")
-        page.run(shell, "1", 0, 1)
+        page.run(shell, "1")
+        older.run(shell, "The", 0)  # sets PLAN_ID
         create_plan("checkout", "2.4.2")
-        page.run(shell, "1", 2)
+        older.run(shell, "The", 1)
         create_plan("checkout", "2.4.3")
         page.run(shell, "2", 0)
         create_plan("checkout", "2.4.4")
         only_curl = shell_with_curl(hosts["n1"])
-        page.set(only_curl, "AUTONOMY_ORCHESTRATOR_URL", "https://n1.example.net:7101")
-        page.run(only_curl, "2", 1)
+        older.set(only_curl, "AUTONOMY_ORCHESTRATOR_URL", "https://n1.example.net:7101")
+        older.run(only_curl, "The", 2)
         create_plan("checkout", "2.4.5", "")
         page.run(shell, "3")
         page.run(shell, "4", 0)

@@ -53,7 +53,8 @@ def findings(text: str, suffix: str) -> list[tuple[int, str, str]]:
 
 
 def files() -> list[pathlib.Path]:
-    pages = [*ROOT.glob("*.md"), *(page for folder in ("docs", "chaos", *PROGRAMS) for page in (ROOT / folder).rglob("*.md"))]
+    pages = [*ROOT.glob("*.md"), ROOT / "tests/README.md",
+             *(page for folder in ("docs", "chaos", *PROGRAMS) for page in (ROOT / folder).rglob("*.md"))]
     sources = [path for folder in PROGRAMS for path in (ROOT / folder).rglob("*") if path.suffix in (".c", ".h", ".def", ".js")]
     return sorted(pages + sources)
 

@@ -10,7 +10,7 @@
 
 #define PERSON true
 
-/* The trail stores the texts from canary_silent to hosts_unavailable, so they are part of the digest. docs/waiting.md lists the
+/* The trail stores the texts from canary_silent to hosts_unavailable, so they are part of the digest. docs/reference/waits.md lists the
  * names; a test compares the two. */
 /* clang-format off */
 static const struct blocker_rule rules[BLOCKER_COUNT] = {

@@ -16,7 +16,8 @@ from network import free_base_port
 
 DEMO = runpy.run_path(str(ROOT / "tools/demo"))
 PICTURE = os.environ.get("CONSOLE_README")
-AGENTS, CHECKS = (20, 25) if PICTURE else (6, 3)
+AGENTS = 20 if PICTURE else 6
+CHECKS = 3
 
 
 def a_flag_is_changed_in_stages(browser: Browser, demo: Any) -> None:
@@ -41,18 +42,26 @@ def a_flag_is_changed_in_stages(browser: Browser, demo: Any) -> None:
     browser.sheet("The change is undone")
 
 
+def a_release_is_rolled_back(browser: Browser, demo: Any) -> None:
+    archive = demo.build("1.2", "--error-rate", "12")["archive"]
+    run = subprocess.run([demo.bin / "autonomy", "release", archive, "--prove", "30s", "--reason", "Pay on one page"],
+                         env=demo.env, capture_output=True, text=True, check=False)
+    assert run.returncode == 8, run
+    browser.go("release/checkout-1.2", "was rolled back")
+    browser.photograph(ROOT / PICTURE if PICTURE else demo.folder / "console.png", height_max=795)
+
+
 def a_release_fails_below_its_limit(browser: Browser, demo: Any) -> None:
     gates = [{"kind": "health"}, {"kind": "time_soak", "seconds": 90}, {"kind": "manual"}]
     stages = [{"stage_id": name, "target": {"percent": share}, "gates": gates, "healthy_seconds": 1}
               for name, share in (("canary", 20), ("half", 50), ("rest", 100))]
     monitor = {**DEMO["MONITOR"], "interval_ms": 3000, "fast_interval_ms": 3000, "watch_ms": 300000, "error_rate_bps": 3000,
                "degraded_bps": 500}
-    demo.plan("third", demo.build("1.2", "--error-rate", "12"), stages, "1.0", monitor=monitor, reason="Pay on one page")
+    demo.plan("third", demo.build("1.3", "--error-rate", "12"), stages, "1.0", monitor=monitor, reason="Pay on one page")
     browser.go("release/third", "of its requests with errors")
     wait_for("its checks", lambda: browser.count("details tbody tr") >= CHECKS, patience_s=180)
     wait_for("two reports of the old version", lambda: "0 % old" in browser.text(".axes"), patience_s=180)
     browser.sees("30 % limit", ".axes")
-    browser.photograph(ROOT / PICTURE if PICTURE else demo.folder / "console.png", height_max=810)
     browser.look("demo-release")
     for name, place, words in (("now", "", "Not before"), ("artifact", "artifact/checkout", "Was rolled back by its monitor"),
                                ("hosts", "hosts", "Trying a change")):
@@ -75,6 +84,7 @@ def test_the_demo_is_shown() -> None:
             demo.over.clear()
             threading.Thread(target=demo.traffic, daemon=True).start()
             a_flag_is_changed_in_stages(browser, demo)
+            a_release_is_rolled_back(browser, demo)
             a_release_fails_below_its_limit(browser, demo)
             assert not (faults := browser.faults()), faults
         finally:

@@ -41,7 +41,7 @@ def finish(process, code=0):
 
 
 def test_page_runs_as_printed():
-    identity, job, check, undo, approve, staged = re.findall(r"^```sh\n(.*?)^```", PAGE, re.M | re.S)
+    job, identity, check, undo, approve, staged = re.findall(r"^```sh\n(.*?)^```", PAGE, re.M | re.S)
     [status] = set(re.findall(r"`(autonomy [^`]+)`", PAGE)) - {"autonomy release"}
     build = job.splitlines()[0]
     with two_environments(secure=True) as (cluster, hosts):

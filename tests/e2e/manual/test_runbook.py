@@ -11,7 +11,7 @@ import subprocess
 import tarfile
 import tempfile
 
-from harness import BIN, ROOT, UP_BUILD, cli_env, curl_with_token, main, wait_for
+from harness import BIN, ROOT, UP_BUILD, Cluster, cli, cli_env, curl_with_token, main, wait_for
 from network import free_base_port
 from runbooks import in_a_checkout
 from small_disk import fill, small_disk
@@ -181,6 +181,41 @@ def test_operator_commands_go_on_when_the_named_node_is_dead():
         wait_for("the others to answer", lambda: shell.run("autonomy rollout plan list", check=False).returncode == 0)
         answer = shell.json("autonomy rollout recover --plan-id survivor --strategy rollback --reason 'n1 is dead' --timeout 30s")
         assert answer["new_phase"] == "rolled_back", answer
+
+
+def test_the_first_screen_with_and_without_a_quorum():
+    screen = (ROOT / "docs/runbooks/emergency-rollback.md").read_text().split("\n## ")[0]
+    commands = re.findall(r"\| `autonomy (.*)` \|", screen.replace("ARTIFACT", "shop"))
+    with Cluster(3) as cluster:
+        env = cli_env(cluster)
+
+        def run(command, check=True, timeout="30s"):
+            return cli({**env, "AUTONOMY_TIMEOUT": timeout}, *command.split(), check=check)
+
+        def release_and_set_flag(version):
+            run(f"rollout create --plan-id shop-{version} --artifact shop --artifact-version {version} --previous-version 1 --publish")
+            run("flags set FLAG true --reason test")
+
+        def flag_value():
+            return json.loads(run("flags get FLAG --consistency stale --output json").stdout)["value"]
+
+        status, undo_release, undo_flag, stop = commands
+        run("flags define FLAG --type bool --default false --safe false --reason test")
+        release_and_set_flag(2)
+        for command in status, undo_release, undo_flag:
+            run(command)
+        cluster.wait_equal()
+        assert flag_value() is False and json.loads(run("rollout describe shop-2 --output json").stdout)["phase"] == "rolled_back"
+
+        release_and_set_flag(3)
+        cluster.wait_equal()
+        for node in cluster.nodes[1:]:
+            node.kill()
+        wait_for("the quorum to be lost", lambda: '"lost"' in run("cluster quorum --output json").stdout)
+        assert "shop" in run(status).stdout
+        assert all(run(command, check=False, timeout="1s").returncode for command in (undo_release, undo_flag)) and flag_value() is True
+        run(stop)
+        assert flag_value() is False
 
 
 def test_the_page_about_full_disks_on_a_full_disk():

@@ -74,6 +74,7 @@ static const struct {
     {"incident_closed",
      "it still takes notes and attachments; see the open ones: autonomy incident list --state open"},
     {"host_name_taken", "give each host a `name` of its own in edged.yaml"},
+    {"unknown_body", "send the whole request, with an empty `repeats`"},
     {"last_admin", "autonomy rbac assign WHO --role admin --reason {reason}"},
     {"flag_in_use", "see which kill switch uses it: autonomy kill-switch list"},
     {"kill_switch_not_found", "list them: autonomy kill-switch list"},

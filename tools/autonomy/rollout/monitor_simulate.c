@@ -286,7 +286,7 @@ static const struct command monitor_simulate_row = {
               "probe_ok, probe_reason, memory_mb, fd_used, fd_limit, exited, source_failures, slow. Anything "
               "a line omits counts as healthy. old_errors and old_requests are what hosts on the old version "
               "counted. Checks run on the monitor's schedule, the first at 0 s. With --requests and --errors "
-              "it says how often such a version would be rolled back. docs/monitor.md has the settings.",
+              "it says how often such a version would be rolled back. docs/reference/monitor.md has the settings.",
     .example =
         "autonomy rollout monitor simulate --samples canary.jsonl --preset production error_rate_bps=10%",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a file of this machine"},

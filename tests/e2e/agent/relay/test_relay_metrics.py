@@ -22,7 +22,7 @@ def test_metrics_count_and_the_rules_ask_for_what_there_is() -> None:
             text = answer.read().decode()
         assert "edged_relay_delivered_total 1\n" in text and 'edged_relay_segments{state="deadletter"} 0\n' in text, text
         names = set(re.findall(r"^# TYPE (\w+)", text, re.M))
-        for document in ("docs/metrics/edge_alerts.yaml", "docs/relay.md"):
+        for document in ("docs/metrics/edge_alerts.yaml", "docs/reference/relay.md"):
             asked = set(re.findall(r"\bedged_\w+", (ROOT / document).read_text()))
             assert asked and asked <= names, (document, asked - names)
         try:

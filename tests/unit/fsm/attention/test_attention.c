@@ -721,7 +721,7 @@ static void each_condition_was_seen_and_is_in_the_manual(void **state)
 {
     struct arena *arena = &((struct fixture *)*state)->arena;
     char *manual = arena_new(arena, 1u << 16);
-    FILE *file = fopen("docs/watching.md", "r");
+    FILE *file = fopen("docs/reference/status.md", "r");
     assert_non_null(file);
     assert_true(fread(manual, 1, (1u << 16) - 1, file) > 0);
     fclose(file);
@@ -736,7 +736,7 @@ static void each_condition_was_seen_and_is_in_the_manual(void **state)
                    *end = strstr(section, "\n#");
         if (!seen[i] || row == NULL || row > end)
             fail_msg("%s: %s", rule->name,
-                     seen[i] ? "docs/watching.md doesn't list it under its rank" : "no test has seen it");
+                     seen[i] ? "docs/reference/status.md doesn't list it under its rank" : "no test has seen it");
     }
 }
 

@@ -221,7 +221,7 @@ static void manual_says_which_blockers_need_a_person(void **state)
 {
     struct fixture *self = *state;
     char *manual = arena_new(&self->arena, 1u << 16);
-    FILE *file = fopen("docs/waiting.md", "r");
+    FILE *file = fopen("docs/reference/waits.md", "r");
     assert_non_null(file);
     assert_true(fread(manual, 1, (1u << 16) - 1, file) > 0);
     fclose(file);
@@ -231,7 +231,7 @@ static void manual_says_which_blockers_need_a_person(void **state)
         const struct blocker_rule *rule = blocker_rule(blocker);
         const char *row = strstr(table, arena_printf(&self->arena, "`%s`", rule->name));
         if (row == NULL || (strstr(row, "| yes |") == strchr(row, '|')) != rule->needs_person)
-            fail_msg("docs/waiting.md lacks %s, or has it in the wrong row", rule->name);
+            fail_msg("docs/reference/waits.md lacks %s, or has it in the wrong row", rule->name);
     }
 }
 

@@ -173,6 +173,11 @@ bool edge_flags_take(struct edge_flags *self, struct span text, bool killed_only
     return change == FLAGS_KILLED;
 }
 
+struct flags_base *edge_flags_base(struct edge_flags *self)
+{
+    return &self->state.base;
+}
+
 struct json_t *edge_flags_report_local(struct edge_flags *self)
 {
     pthread_mutex_lock(&self->changing);

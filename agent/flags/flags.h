@@ -38,6 +38,8 @@ bool edge_flags_tags(struct edge_flags *self, char tag[EDGE_FLAGS_TAG_BYTES],
  * @return whether kill switches have made the host's file differ from what a node sent */
 bool edge_flags_take(struct edge_flags *self, struct span text, bool killed_only, struct json_t *staged,
                      const struct json_t *order);
+/** No other thread uses the base, so it needs no lock. */
+struct flags_base *edge_flags_base(struct edge_flags *self);
 /** See switch_order_report(). */
 struct json_t *edge_flags_report_local(struct edge_flags *self);
 /** See flags_state_note_reference() and flags_state_compare(). */

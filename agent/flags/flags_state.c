@@ -104,6 +104,7 @@ static void take_file(struct flags_state *self, const struct flags_news *news)
     json_decref(self->file);
     self->file = json_incref(news->file);
     tag_of(news->text, self->tag);
+    flags_base_keep(&self->base, news->text, self->tag);
 }
 
 enum flags_change flags_state_take(struct flags_state *self, const struct flags_news *news, uint64_t now_ms)
@@ -265,5 +266,6 @@ void flags_state_done(struct flags_state *self)
     json_decref(self->reference);
     json_decref(self->unconfirmed);
     json_decref(self->outdated);
+    flags_base_forget(&self->base);
     switch_order_done(&self->order);
 }

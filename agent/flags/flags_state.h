@@ -6,6 +6,7 @@
 
 #include <stdint.h>
 
+#include "agent/flags/flags_base.h"
 #include "agent/flags/switch_order.h"
 #include "base/bytes.h"
 #include "base/error.h"
@@ -18,6 +19,7 @@ struct flags_state {
     uint64_t lease_ms, canary_ms;
     struct json_t
         *file; /* the shared one, with kill switches and a lost lease applied; NULL: there is none */
+    struct flags_base base;
     struct host_flags host;
     struct switch_order order;
     struct json_t *reference; /* the file of a cluster that this host is ahead of; NULL: none has come */

@@ -435,6 +435,16 @@ static void rest(struct sync *self, uint64_t changes)
         sync_end_pause(&self->state);
 }
 
+static enum outcome read_answer(struct sync *self, struct span text, struct error *error)
+{
+    struct flags_base *base = edge_flags_base(agent_flags(self->agent));
+    const enum error_code code = sync_read_with_base(text, base, &self->arena, &self->answer, error);
+    if (code != ERROR_CONFLICT)
+        return code == ERROR_OK ? OUTCOME_ANSWERED : OUTCOME_FAILED;
+    log_warn("sync", "asking for the whole flag file", "why=\"%s\"", error->message);
+    return OUTCOME_GIVEN_UP;
+}
+
 static void turn(struct sync *self)
 {
     struct error error = {0};
@@ -442,9 +452,8 @@ static void turn(struct sync *self)
     bytes_init(&text, ANSWER_BYTES_MAX);
     uint64_t changes = agent_changes(self->agent);
     enum outcome outcome = ask_with_each_token(self, &text, &error);
-    if (outcome == OUTCOME_ANSWERED &&
-        sync_read(bytes_span(&text), &self->arena, &self->answer, &error) != ERROR_OK)
-        outcome = OUTCOME_FAILED;
+    if (outcome == OUTCOME_ANSWERED)
+        outcome = read_answer(self, bytes_span(&text), &error);
     bytes_done(&text);
     if (outcome == OUTCOME_GIVEN_UP)
         return;

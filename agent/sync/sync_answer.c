@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/flags/flags_base.h"
 #include "base/evaluation/flag_file.h"
 #include "base/hash.h"
 #include "base/schema/json_text.h"
@@ -249,11 +250,21 @@ static void take_bearings(const struct answer_record *record, struct sync_answer
 
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out, struct error *error)
 {
+    return sync_read_with_base(text, &(struct flags_base){0}, arena, out, error);
+}
+
+enum error_code sync_read_with_base(struct span text, struct flags_base *base, struct arena *arena,
+                                    struct sync_answer *out, struct error *error)
+{
     struct answer_record record = {0};
     struct error unread = {0};
     json_t *json = NULL;
     if (json_parse(text, &json, error) != ERROR_OK)
         return error->code;
+    if (flags_base_expand(base, json, error) != ERROR_OK) {
+        json_decref(json);
+        return error->code;
+    }
     leave_known(json, &answer_schema, &unread);
     const enum error_code code = schema_from_json(&answer_schema, json, arena, &record, error);
     json_decref(json);

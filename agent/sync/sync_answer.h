@@ -17,6 +17,8 @@
 #define RELAY_ORDERS_MAX 16u
 #define SYNC_TAG_BYTES   65u
 
+struct flags_base;
+
 /** The last answer that this host followed: whoever answers tells by it whether he is behind. */
 struct seen {
     const char *cluster_id; /* NULL: none so far */
@@ -60,6 +62,9 @@ struct sync_answer {
  * @param arena  gets all that the answer points to */
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out,
                           struct error *error) MUST_USE;
+/** The same for an answer that may have a difference, with the errors of flags_base_expand(). */
+enum error_code sync_read_with_base(struct span text, struct flags_base *base, struct arena *arena,
+                                    struct sync_answer *out, struct error *error) MUST_USE;
 /** The list of staged flag changes. @return a new reference; NULL: as before */
 struct json_t *sync_staged(const struct sync_answer *answer);
 /** See agent/flags/switch_order.h. @return a new reference; NULL: the answer has no flags */

@@ -73,6 +73,11 @@ bool sync_is_refused(const struct sync_state *self)
 
 /* --- a request --- */
 
+bool sync_takes_differences(const struct sync_state *self, const struct sync_answer *last)
+{
+    return last->node_level >= LEVEL_5 || (self->history[0] && !self->omits_history);
+}
+
 json_t *sync_describe_seen(const struct sync_state *self, bool with_history)
 {
     if (self->seen.cluster_id == NULL)

@@ -17,6 +17,7 @@
 #include "fsm/trail/audit_attempt.h"
 #include "fsm/view.h"
 #include "node/flags/active_switches.h"
+#include "node/flags/flag_history.h"
 #include "node/flags/flag_text.h"
 #include "node/flags/local_switches.h"
 #include "node/flags/old_needs.h"
@@ -40,6 +41,7 @@ struct evaluator {
     pthread_mutex_t file_lock;      /* making one takes longer: evaluations don't wait for it */
     struct flag_text *file;         /* NULL: nobody has asked yet */
     struct flag_snapshot *file_set; /* which it was made of; held */
+    struct flag_history history;
 };
 
 /* --- one flag --- */
@@ -327,6 +329,7 @@ enum error_code evaluator_file(struct evaluator *self, struct view *view, struct
         flag_text_release(self->file);
         flag_snapshot_release(self->file_set);
         self->file = flag_text_all(flags, set);
+        flag_history_add(&self->history, self->file);
         self->file_set = set;
         flag_snapshot_hold(set);
         json_decref(flags);
@@ -354,6 +357,15 @@ struct flag_text *evaluator_adapt_file(struct evaluator *self, struct view *view
     return own;
 }
 
+struct flag_text *evaluator_shorten_file(struct evaluator *self, struct flag_text *file, const char *base_tag)
+{
+    pthread_mutex_lock(&self->file_lock);
+    struct flag_text *text = flag_text_since(file, base_tag, flag_history_find(&self->history, base_tag));
+    pthread_mutex_unlock(&self->file_lock);
+    flag_text_release(file);
+    return text;
+}
+
 /* --- life --- */
 
 struct evaluator *evaluator_new(struct local_switches *local)
@@ -374,6 +386,7 @@ void evaluator_free(struct evaluator *self)
     flag_text_release(self->recent);
     flag_snapshot_release(self->file_set);
     flag_snapshot_release(self->set);
+    flag_history_done(&self->history);
     pthread_mutex_destroy(&self->file_lock);
     pthread_mutex_destroy(&self->lock);
     free(self);

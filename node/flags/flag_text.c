@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/evaluation/flag_difference.h"
 #include "base/evaluation/flag_file.h"
 #include "base/evaluation/rule.h"
 #include "base/evaluation/snapshot.h"
@@ -250,7 +251,8 @@ struct flag_text *flag_text_all(struct json_t *flags, const struct flag_snapshot
     self->ranges = json_object();
     for (size_t i = 0; i < json_array_size(flags); i++)
         old_needs_collect(json_object_get(json_array_get(flags, i), "definition"), self->ranges);
-    bytes_done(&text);
+    self->plain = text;
+    flag_outline_make(bytes_span(&text), &self->outline);
     return self;
 }
 
@@ -308,6 +310,54 @@ struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_
     return self;
 }
 
+/* --- differences --- */
+
+struct shared_difference {
+    struct shared_difference *next;
+    char base_tag[2 * DIGEST_BYTES + 1];
+    struct flag_text *text; /* NULL: hosts with this base get the whole file */
+};
+
+static struct flag_text *make_difference(struct flag_text *file, struct span base_outline)
+{
+    json_t *parts = flag_difference_make(base_outline, bytes_span(&file->outline), bytes_span(&file->plain));
+    struct flag_text *self = NULL;
+    struct bytes text;
+    bytes_init(&text, 0);
+    write_json(parts, &text);
+    bytes_printf(&text, ",\"flags_tag\":\"%s\"}", file->tag);
+    if (text.length < file->bytes &&
+        file->differences_bytes + text.capacity <= FLAG_TEXT_DIFFERENCES_BYTES_MAX) {
+        file->differences_bytes += text.capacity;
+        self = memory_zero(1, sizeof *self);
+        atomic_init(&self->holders, 1);
+        self->is_difference = true;
+        self->text = (char *)bytes_take(&text, &self->bytes);
+    }
+    bytes_done(&text);
+    json_decref(parts);
+    return self;
+}
+
+struct flag_text *flag_text_since(struct flag_text *self, const char *base_tag, struct span base_outline)
+{
+    struct shared_difference *shared = self->differences;
+    while (shared != NULL && strcmp(shared->base_tag, base_tag) != 0)
+        shared = shared->next;
+    if (shared == NULL && base_outline.bytes > 0 && self->outline.length > 0) {
+        shared = memory_zero(1, sizeof *shared);
+        (void)text_print(shared->base_tag, sizeof shared->base_tag, "%s", base_tag);
+        shared->text = make_difference(self, base_outline);
+        shared->next = self->differences;
+        self->differences = shared;
+    }
+    struct flag_text *text = shared != NULL && shared->text != NULL ? shared->text : self;
+    flag_text_hold(text);
+    return text;
+}
+
+/* --- life --- */
+
 void flag_text_hold(struct flag_text *self)
 {
     atomic_fetch_add(&self->holders, 1);
@@ -320,6 +370,13 @@ void flag_text_release(void *text)
         return;
     for (size_t i = 0; i < FLAG_TEXT_REWRITTEN_MAX; i++)
         flag_text_release(self->rewritten[i]);
+    for (struct shared_difference *shared; (shared = self->differences) != NULL;) {
+        self->differences = shared->next;
+        flag_text_release(shared->text);
+        free(shared);
+    }
+    bytes_done(&self->plain);
+    bytes_done(&self->outline);
     json_decref(self->ranges);
     free(self->text);
     free(self);

@@ -11,9 +11,11 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "base/bytes.h"
 #include "base/hash.h"
 
-#define FLAG_TEXT_REWRITTEN_MAX 16u /* hosts share one if they are within the same ranges */
+#define FLAG_TEXT_REWRITTEN_MAX         16u /* hosts share one if they are within the same ranges */
+#define FLAG_TEXT_DIFFERENCES_BYTES_MAX (4u * 1024u * 1024u) /* of all that lead to one file */
 
 struct flag_snapshot;
 struct json_t;
@@ -26,6 +28,11 @@ struct flag_text {
     size_t bytes;
     bool is_empty; /* nothing is killed */
     uint64_t test_switch;
+    bool is_difference; /* `text` is the value of `flags_difference`, and the member `flags_tag` */
+    /* Only from flag_text_all(): */
+    struct bytes plain, outline;
+    struct shared_difference *differences; /* that lead to this file */
+    size_t differences_bytes;
     /* For agents of 0.4.0 (old_needs.h): */
     struct json_t *ranges; /* that its flags need; in a rewritten file, with their replacements */
     struct flag_text *rewritten[FLAG_TEXT_REWRITTEN_MAX];
@@ -40,5 +47,9 @@ struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_
                                    uint32_t acts_hash);
 /** All flags with the needs of old_needs_choose(), held once more. Only one thread at a time may call it. */
 struct flag_text *flag_text_with_needs(struct flag_text *self, const struct json_t *chosen);
+/** The difference from the base to this file, which is built once. Only one thread at a time may call it.
+ * @param base_outline  no bytes: the base is unknown
+ * @return held once more; the file itself if the base is unknown, or the difference is no smaller or finds no room */
+struct flag_text *flag_text_since(struct flag_text *self, const char *base_tag, struct span base_outline);
 void flag_text_hold(struct flag_text *self);
 void flag_text_release(void *text); /* NULL is fine */

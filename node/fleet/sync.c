@@ -31,10 +31,11 @@ struct host_sync {
     uint64_t number;
     struct host_seen seen;
     const char *flags, *flags_seen; /* NULL: the agent wants none */
+    const char *flags_base;
     const char *members_tag;
     struct held_act *acts;
     size_t act_count;
-    bool takes_staged;
+    bool takes_staged, takes_differences;
     /* The request's own, not read from its body: */
     struct host_sync_desk desk;
     const struct service_status *node; /* only during a look: it is too large to keep for each waiting host */
@@ -80,6 +81,9 @@ static const struct field sync_fields[] = {
             "SHA-256 of the file of flags that the agent has; empty: it has none; left out: it wants none"),
     ROW(host_sync, flags_seen, FIELD_TEXT, .max = 2 * DIGEST_BYTES,
         .help = "the same of the newest that it took only the killed ones of"),
+    ROW(host_sync, takes_differences, FIELD_BOOL, .help = "the answer may have `flags_difference`"),
+    ROW(host_sync, flags_base, FIELD_TEXT, .max = 2 * DIGEST_BYTES,
+        .help = "SHA-256 of the file that a difference may refer to; left out: `flags`"),
     ROW_AS(host_sync, report.flags_unwritten, "flags_unwritten", FIELD_BOOL,
            .help = "its disk doesn't take the file: programs that read it still find an older one"),
     ROW_AS(host_sync, report.relay, "relay", FIELD_STRUCT, .schema = &host_relay_schema,
@@ -622,6 +626,9 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
     json_object_set_new(out->json, "flags_killed_only", json_boolean(next->flags == SYNC_FLAGS_KILLED));
     out->flags = next->flags == SYNC_FLAGS_ALL ? self->file : self->killed;
     flag_text_hold(out->flags);
+    if (next->flags == SYNC_FLAGS_ALL && self->takes_differences)
+        out->flags = evaluator_shorten_file(self->desk.evaluator, out->flags,
+                                            self->flags_base != NULL ? self->flags_base : self->flags);
     if (out->flags->is_empty && out->flags->test_switch != 0 &&
         next->orders != SYNC_ORDERS_NONE) /* a test must not delay a real switch */
         json_object_set_new(out->json, "sync_after_ms", json_integer(1));

@@ -110,6 +110,7 @@ class Link:
         self.late = 0.0  # seconds, each way
         self.cut: int | None = None
         self.passed = 0  # bytes towards the receiver
+        self.returned = 0  # bytes from it
         self.open = True
         self.connections: set[socket.socket] = set()
         self.senders: set[socket.socket] = set()  # whose bytes may still pass
@@ -173,6 +174,7 @@ class Link:
                     data, budget[0] = data[:budget[0]], max(0, budget[0] - len(data))
                 self.pause(direction, len(data))
                 self.passed += len(data) if direction == 0 else 0
+                self.returned += len(data) if direction == 1 else 0
                 with changed:
                     changed.wait_for(lambda: len(queue) < 256, 30)
                     queue.append((time.monotonic() + self.late, data))

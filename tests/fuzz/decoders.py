@@ -21,7 +21,7 @@ READERS = (r"\b(json_parse\w*|json_load\w*|schema_peek_u64|value_to_json|value_g
            r"serve_header|\w+_decode|command_inspect)\s*\(")
 # Beyond tables and routes: that an input got to where only a sound one gets.
 MARKS = ["configuration taken", "manifest taken", "backup taken", "trail verified", "cursor taken", "line without a tree", "hello answered", "authority read",
-         "tar unpacked", "zip unpacked", "program unpacked", "program doubted", "backup file taken"]
+         "tar unpacked", "zip unpacked", "program unpacked", "program doubted", "backup file taken", "difference applied"]
 
 
 def sources():

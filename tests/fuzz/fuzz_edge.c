@@ -12,6 +12,7 @@
 #include "agent/worker/environment_file.h"
 #include "base/archive/artifact.h"
 #include "base/archive/tarball_rules.h"
+#include "base/evaluation/flag_difference.h"
 #include "fuzz/fuzz.h"
 
 #define MEMORY (16u * 1024u * 1024u)
@@ -151,6 +152,46 @@ static void check_answer(struct span text, struct arena *arena)
     }
 }
 
+/* Any two texts have a difference that leads from one to the other. */
+static void check_round_trip(struct span base, struct span text)
+{
+    struct bytes base_outline, outline, result;
+    uint8_t digest[DIGEST_BYTES];
+    char tag[EDGE_FLAGS_TAG_BYTES];
+    hash_once(text.data, text.bytes, digest);
+    hex_encode(digest, sizeof digest, tag);
+    flag_outline_make(base, &base_outline);
+    flag_outline_make(text, &outline);
+    json_t *parts = flag_difference_make(bytes_span(&base_outline), bytes_span(&outline), text);
+    CHECK(flag_difference_apply(base, parts, tag, &result), "a difference doesn't fit its own base");
+    json_decref(parts);
+    bytes_done(&result);
+    bytes_done(&outline);
+    bytes_done(&base_outline);
+}
+
+/** @param text  "base\nanswer" */
+static void check_difference(const char *text, struct arena *arena)
+{
+    const struct span first = span_of(text, strcspn(text, "\n")), rest = span_text(text + first.bytes);
+    struct sync_answer *answer = arena_new(arena, sizeof *answer);
+    struct flags_base base = {0};
+    struct error error = {0};
+    flags_base_keep(&base, first, "");
+    const enum error_code code = sync_read_with_base(rest, &base, arena, answer, &error);
+    if (code != ERROR_OK) {
+        check_error(&error, code);
+        CHECK(sync_read_with_base(rest, &base, arena, answer, &error) != ERROR_CONFLICT,
+              "the host would spin");
+    } else if (answer->flags.bytes > 0 && strstr(rest.data, "flags_difference")) {
+        fuzz_reached("difference applied");
+        check_order(answer);
+    }
+    flags_base_forget(&base);
+    if (rest.bytes > 0 && utf8_valid(rest.data, rest.bytes))
+        check_round_trip(first, rest);
+}
+
 static void check_journal(struct span packed)
 {
     struct journal journal, back;
@@ -270,6 +311,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
         break;
     case 'o':
         check_answer(rest, &arena);
+        break;
+    case 'D':
+        check_difference(arena_text(&arena, rest.data, rest.bytes), &arena);
         break;
     case 'j':
         check_journal(rest);

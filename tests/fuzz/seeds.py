@@ -403,6 +403,10 @@ OFFER = '{"offer_id":"871","name":"app","version":"2","url":"http://h:1/a","sha2
 SYNC = ('{"cluster_id":"c","generation":1,"index":7,"hold":null,"offers":[' + OFFER + '],"relay_orders":[{"order_id":"1.2","segment_id":"abababab",'
         '"peer_id":"hub","strategy":"retry"}],"restarts":[{"restart_id":"1.3","name":"app","healthy_seconds":5}],"node_level":3,"sync_after_ms":250,"y":{}}')
 TEXTS["edge"] = {
+    "difference": 'D{"flags":{"a":{},"b":{}}}\n' + json.dumps({
+        "cluster_id": "c", "flags_difference": [[0, 17], '"c":{},', [17, 8]],
+        "flags_tag": hashlib.sha256(b'{"flags":{"a":{},"c":{},"b":{}}}').hexdigest()}),
+    "difference-alike": 'D{"a":[1,2],"b":"\\",","c":3,"d":4}\n{"a":[1,2],"c":3,"b":"\\",","d":4}',
     "manifest": 'mname: app\nversion: 2.40\nworker: {command: [bin/x, --port, "1"], probe: {http: "http://h:1/", every: 2s}, stop_after: 15s, '
                 'environment: {A: b}, environment_file: /e, start_after: [db], listen: ["80", "[::1]:80"], metrics: {url: "http://h:1/m", errors: e, requests: r}}\n'
                 'check: [bin/x]\nlinks: [{from: ./a//b, to: /c/d}]\n', "manifest-files": "mname: app\nversion: 1\n", "manifest-odd": "mname: app\nversion: 1\nworker: {}\n",

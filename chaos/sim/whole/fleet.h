@@ -45,12 +45,16 @@ struct sim_host {
     uint64_t incarnation;
     uint64_t asked_index; /* committed when the request left */
     struct flags_state flags;
+    uint32_t differences, misfits; /* that it has applied, and refused */
+    bool awaits_file;              /* since a misfit */
     bool flag_is_killed;
     uint64_t killed_index,
         file_index; /* of the newest answer in which FLEET_FLAG was killed, and of its file */
     int64_t value;  /* of FLEET_STAGED */
     bool value_has_fallen;
 };
+
+struct client_answer;
 
 struct fleet {
     struct sim_host hosts[FLEET_HOSTS_MAX];
@@ -65,6 +69,8 @@ struct fleet {
     void (*watch_action)(
         const struct sim_program *program); /* in place of fleet_check_offer(); may be NULL */
     uint64_t files_built;                   /* of flags, by all nodes */
+    json_t *file_tags;                      /* of those, as keys */
+    void (*disturb_answer)(struct sim_host *host, struct client_answer *answer); /* to a sync; may be NULL */
 };
 extern struct fleet fleet;
 
@@ -106,6 +112,8 @@ void agent_second_cut(struct sim_host *host);
 /* hosts/agent_flags.c */
 /** @return whether it has killed a flag */
 bool agent_flags_take_stops(struct sim_host *host, const struct sync_answer *answer);
+/** Counts the differences in the answers to syncs. @param code  of sync_read_with_base() */
+void agent_flags_count(struct sim_host *host, struct span answer, enum error_code code);
 void agent_flags_init(struct sim_host *host);
 void agent_flags_take(struct sim_host *host, const struct sync_verdict *verdict);
 void agent_flags_unheard(struct sim_host *host);

@@ -1,4 +1,5 @@
-/* Plants the bugs of staged flags that mutants.c lists, and counts the files that nodes build. */
+/* Plants the bugs of flags that mutants.c lists, and counts the files that nodes build. */
+#include "base/evaluation/flag_difference.h"
 #include "base/semver.h"
 #include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/fleet.h"
@@ -12,7 +13,36 @@
 WRAP(flag_text_all, struct flag_text *, struct json_t *flags, const struct flag_snapshot *snapshot)
 {
     fleet.files_built++;
-    return REAL(flag_text_all)(flags, snapshot);
+    struct flag_text *file = REAL(flag_text_all)(flags, snapshot);
+    fleet.file_tags = fleet.file_tags != NULL ? fleet.file_tags : json_object();
+    json_object_set_new(fleet.file_tags, file->tag, json_true());
+    return file;
+}
+
+WRAP(flag_difference_apply, bool, struct span base, const struct json_t *parts, const char *tag,
+     struct bytes *out)
+{
+    return REAL(flag_difference_apply)(base, parts, tag, out) || mutant_is("difference-trusted");
+}
+
+WRAP(flags_base_expand, enum error_code, struct flags_base *self, struct json_t *answer, struct error *error)
+{
+    static struct flags_base copy;
+    const char *tag = member_text(answer, "flags_tag");
+    EACH_HOST (host)
+        if (&host->flags.base == self && tag[0] != '\0' && mutant_is("tag-taken-early"))
+            (void)text_print(host->flags.tag, sizeof host->flags.tag, "%s", tag);
+    if (!mutant_is("misfit-repeated") || self->text.length == 0)
+        return REAL(flags_base_expand)(self, answer, error);
+    flags_base_keep(&copy, bytes_span(&self->text), self->tag);
+    return REAL(flags_base_expand)(&copy, answer, error);
+}
+
+WRAP(flags_base_report, void, const struct flags_base *self, struct json_t *request)
+{
+    REAL(flags_base_report)(self, request);
+    if (mutant_is("base-unnamed"))
+        json_object_del(request, "flags_base");
 }
 
 WRAP(plan_flags_admits, bool, const struct plan *plan, const struct host *host)

@@ -37,6 +37,7 @@ static const struct scenario {
     {"staged-flag", play_staged_flag, 1},
     {"flag-conflicts", play_flag_conflicts, 1},
     {"flag-needs", play_flag_needs, 1},
+    {"flag-differences", play_flag_differences, 1},
     {"drills", play_healthy_drills, 1},
     {"drills-among-faults", play_drills_among_faults, 1},
     {"second-failure", play_second_failure, 1},

@@ -18,6 +18,9 @@ void play_staged_flag(void);
 void play_flag_conflicts(void);
 void play_flag_needs(void);
 
+/* scenario_differences.c */
+void play_flag_differences(void);
+
 /* scenario_hardships.c */
 void play_hardships(void);
 

@@ -60,7 +60,7 @@ static void sync_answer(struct request *request, const struct host_sync_result *
     json_decref(result->json);
     CHECK(written, "an answer has bounds");
     head.length--; /* the brace stands behind the flags */
-    bytes_append_text(&head, ",\"flags\":");
+    bytes_append_text(&head, flags->is_difference ? ",\"flags_difference\":" : ",\"flags\":");
     answer_shared(request, "application/json", &head, span_of(flags->text, flags->bytes), flag_text_release,
                   flags);
 }

@@ -147,6 +147,24 @@ def test_agent_pauses_at_the_node_and_never_spins() -> None:
             assert len(plane.paths) < 10 + 20 * (time.monotonic() - began)
 
 
+def test_wrong_difference_brings_the_whole_file_without_a_pause() -> None:
+    """Each difference of this node is a valid file with another digest. In the end, it sends one even when the agent asks for none."""
+    class WrongPlane(ControlPlane):
+        def answer(self, path: str, report: dict[str, Any]) -> dict[str, Any]:
+            self.paths.append(path)
+            self.reports.append(report)
+            answer = {"cluster_id": self.cluster_id, "generation": 1, "index": 1, "offers": [], "node_level": 5, "sync_after_ms": 20000}
+            if "takes_differences" in report or len(self.reports) > 3:
+                return {**answer, "flags_difference": ['{"flags":{"wrong":{}}}'], "flags_tag": "0" * 64}
+            return {**answer, "flags": json.dumps({"flags": {f"whole-{len(self.reports)}": {}}})}
+
+    with contextlib.closing(WrongPlane()) as plane, Host([plane.url]) as host:
+        wait_for("the agent to back off", lambda: "didn't ask for" in host.log())
+        assert ["takes_differences" in report for report in plane.reports[:5]] == [False, True, False, True, False]
+        assert "pause" not in plane.paths[2] and plane.reports[2]["flags"] == plane.reports[1]["flags"]
+        assert Programs(host, 0).file() == {"flags": {"whole-3": {}}}
+
+
 def test_local_kill_switch_reaches_hosts_without_a_quorum() -> None:
     """Two of three nodes are dead. A switch that is activated at the third one turns flags off on its hosts, and neither an agent that starts
     anew nor anything but the reset turns them on again."""

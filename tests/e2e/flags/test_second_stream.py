@@ -1,5 +1,6 @@
 """Real agents with two nodes each: kill switches, resets and rollbacks arrive while the home node is frozen, and hosts outlive their `urls`."""
 import contextlib
+import hashlib
 import json
 import os
 import time
@@ -9,10 +10,11 @@ from edge import Host, steady, text_of
 from harness import Cluster, Skip, cli, cli_env, main, wait_for
 from network import free_port
 from real_faults import stopped
+from relay import Link
 from agent.test_edge_faults import small_folder
 from agent.test_edge_fleet import enrol
 from api.test_proxy import Site, printed, proxy
-from flags.test_flags import RESET
+from flags.test_flags import RESET, define, set_flag
 from rollout.test_release import pack_rules, release, versions
 
 SWITCH = "/v1/kill-switches/STOP"
@@ -75,6 +77,66 @@ def test_restarted_agent_finds_the_nodes_that_it_has_learned():
         cluster.nodes[2].kill()
         host.start()
         press_and_reset(cluster, cluster.nodes[0], host)
+
+
+def test_one_of_500_flags_costs_a_difference():
+    """Counts the bytes from each node, with HTTP and TLS. A heartbeat or a handshake may add to a change, so the cheapest of a kind counts."""
+    flag = {"state": "ENABLED", "variants": {"on": True, "off": False}, "defaultVariant": "off", "safe": "off",
+            "targeting": {"fractional": [["on", 10], ["off", 90]]}}
+    with cluster_with_switch(cluster=Cluster(3, secure=True)) as (cluster, token):
+        for first in range(0, 500, 50):
+            define(cluster, {"flags": {f"feature-{first + i}": flag for i in range(50)}})
+        nodes, links = list(cluster.nodes), [Link(node.port) for node in cluster.nodes]
+        urls = [f"https://127.0.0.1:{link.port}" for link in links]
+
+        def has_the_file():
+            """These requests are those of an old agent, which gets the whole file although the node knows its own."""
+            own = text_of(host.state / "flags.json")
+            answers = [node.ask("POST", "/v1/hosts/old/sync?wait=0s", {"flags": first_tag}).json() for node in nodes]
+            return all(answer.get("flags") == own for answer in answers)
+
+        def cost(action, *arguments):
+            before = [link.returned for link in links]
+            action(*arguments)
+            cluster.wait_equal()
+            wait_for("the cluster's file on the host", has_the_file)
+            return [link.returned - count for link, count in zip(links, before)]
+
+        def find_home():
+            return urls.index(contact(host)["url"])
+
+        def turn_on(*numbers):
+            for number in numbers:
+                set_flag(cluster, f"feature-{number}", True)
+
+        def edit(old, new):
+            path = host.state / "flags.json"
+            path.write_text(path.read_text().replace(old, new, 1))
+
+        with Host(urls, **token) as host:
+            wait_for_two_nodes(host)
+            first_tag = hashlib.sha256((host.state / "flags.json").read_bytes()).hexdigest()
+            cost(turn_on, 1)
+            costs = {"flag": [sum(cost(turn_on, number)) for number in (2, 3, 4)], "activate": [], "reset": []}
+            for verb, body in [("activate", {"reason": "test"}), ("reset", {**RESET, "force": True})] * 3:
+                by_node = cost(change, cluster, nodes[0], "POST", f"{SWITCH}/{verb}", body)
+                costs[verb].append(by_node[find_home()])  # the second stream repeats the switch
+                print(f"# bytes from each node for {verb}: {by_node}")
+            print(f"# bytes: {costs}")
+            assert all(0 < min(each) < 2000 and max(each) < 30000 for each in costs.values()), costs
+
+            edit('"off":false', '"off":true')
+            assert sum(cost(turn_on, 5)) < 30000, "a running agent doesn't depend on its disk"
+            host.stop()
+            turn_on(0, 250, 99)
+            assert sum(cost(host.start)) < 30000, "after a restart, three changes behind"
+            for damage in ('"off":false', '"off":true'), ("{", ""):
+                host.stop()
+                edit(*damage)
+                assert sum(cost(host.start)) > 80000, "no node knows that file"
+            nodes.pop(find_home()).kill()
+            assert sum(cost(turn_on, 6)) < 30000, "at another node"
+            assert "whole flag file" not in host.log()
 
 
 def test_node_that_missed_a_reset_kills_only_by_a_new_activation():

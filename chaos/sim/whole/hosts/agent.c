@@ -51,13 +51,19 @@ static void take_restart(struct sim_program *program, const struct sync_answer *
         program->wishes.is_canary |= strcmp(answer->canary_of[i], program->name) == 0;
 }
 
-static void take_answer(struct sim_host *host, struct span text)
+static enum error_code take_answer(struct sim_host *host, struct span text)
 {
     struct error error = {0};
     struct arena arena;
     arena_init(&arena, FLEET_ARENA);
-    REQUIRE(sync_read(text, &arena, &host->answer, &error) == ERROR_OK && host->answer.unread[0] == '\0',
-            "http", "%s can't read its answer: %s%s", host->name, error.message, host->answer.unread);
+    const enum error_code code = sync_read_with_base(text, &host->flags.base, &arena, &host->answer, &error);
+    agent_flags_count(host, text, code);
+    if (code != ERROR_OK && fleet.disturb_answer != NULL) {
+        arena_done(&arena);
+        return code;
+    }
+    REQUIRE(code == ERROR_OK && host->answer.unread[0] == '\0', "http", "%s can't read its answer: %s%s",
+            host->name, error.message, host->answer.unread);
     if (agent_is_older(host))
         host->answer.order = (struct span){0};
     const struct sync_verdict verdict =
@@ -71,6 +77,7 @@ static void take_answer(struct sim_host *host, struct span text)
         program_wake(program);
     }
     arena_done(&arena);
+    return ERROR_OK;
 }
 
 static void end_pause(void *context)
@@ -98,10 +105,16 @@ static void on_answer(void *context, const struct client_answer *answer)
     REQUIRE(answer->status != 400 && answer->status != 422 && answer->status != 500, "http",
             "%s gets %u: %.*s", host->name, answer->status, (int)answer->body.bytes,
             (const char *)answer->body.data);
-    sync_end_request(&host->sync, answer->status, &host->answer);
-    if (answer->status == 200) {
-        take_answer(host, answer->body);
-    } else if (sync_note_failure(&host->sync, world.now_ms)) {
+    struct client_answer arrived = *answer;
+    if (arrived.status == 200 && fleet.disturb_answer != NULL)
+        fleet.disturb_answer(host, &arrived);
+    sync_end_request(&host->sync, arrived.status, &host->answer);
+    const enum error_code code = arrived.status == 200 ? take_answer(host, arrived.body) : ERROR_UNAVAILABLE;
+    if (code == ERROR_CONFLICT) {
+        agent_ask_now(host);
+        return;
+    }
+    if (code != ERROR_OK && sync_note_failure(&host->sync, world.now_ms)) {
         agent_flags_unheard(host);
         host->has_changed = false; /* only a later change ends the backoff */
     }

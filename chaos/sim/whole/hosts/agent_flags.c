@@ -1,4 +1,6 @@
 /* The flags of a simulated host: drives the real agent/flags/flags_state.h. Its web program is unhealthy while FLEET_STAGED is negative. */
+#include <string.h>
+
 #include "chaos/sim/whole/fleet.h"
 
 #define LEASE_MS  (5 * MINUTE_MS)
@@ -49,12 +51,12 @@ static bool kills_flag(const json_t *file)
     return json_is_false(value_of(file, FLEET_FLAG));
 }
 
-/* No answer undoes a newer one. */
+/* No answer undoes a newer one. That needs what HTTP ensures: each answer belongs to its request. */
 static void check_order(struct sim_host *host, const struct flags_news *news, bool was_killed,
                         bool says_killed)
 {
     const uint64_t index = member_number(news->order, "index");
-    if (news->file == NULL || agent_is_older(host) ||
+    if (news->file == NULL || agent_is_older(host) || fleet.disturb_answer != NULL ||
         json_object_size(json_object_get(news->order, "local")) > 0)
         return;
     REQUIRE(!was_killed || host->flag_is_killed || index >= host->killed_index, "stop/lifted",
@@ -83,6 +85,28 @@ static enum flags_change take_news(struct sim_host *host, const struct sync_answ
     json_decref(order);
     turn(host);
     return change;
+}
+
+void agent_flags_count(struct sim_host *host, struct span answer, enum error_code code)
+{
+    static const char member[] = "\"flags_difference\":";
+    uint8_t digest[DIGEST_BYTES];
+    char tag[EDGE_FLAGS_TAG_BYTES];
+    if (code == ERROR_CONFLICT) {
+        REQUIRE(!host->awaits_file, "flags/loop", "%s asks again at once, twice for one file", host->name);
+        host->awaits_file = true;
+        host->misfits++;
+    }
+    if (code != ERROR_OK || host->answer.flags.bytes == 0 || host->answer.flags_killed_only)
+        return;
+    host->awaits_file = false;
+    if (memmem(answer.data, answer.bytes, member, strlen(member)) == NULL)
+        return;
+    host->differences++;
+    hash_once(host->answer.flags.data, host->answer.flags.bytes, digest);
+    hex_encode(digest, sizeof digest, tag);
+    REQUIRE(json_object_get(fleet.file_tags, tag) != NULL, "flags/invented",
+            "%s takes a file that no node has built", host->name);
 }
 
 void agent_flags_take(struct sim_host *host, const struct sync_verdict *verdict)
@@ -119,6 +143,8 @@ void agent_flags_report(struct sim_host *host, json_t *body)
     const json_t *staged = host->flags.host.staged;
     json_object_update_new(body,
                            json_pack("{s:s, s:s}", "flags", host->flags.tag, "flags_seen", host->flags.seen));
+    if (!agent_is_older(host) && sync_takes_differences(&host->sync, &host->answer))
+        flags_base_report(&host->flags.base, body);
     if (host->answer.node_level >= LEVEL_4)
         json_object_set_new(body, "takes_staged", json_true());
     for (size_t i = 0; i < json_array_size(staged); i++)

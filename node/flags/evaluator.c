@@ -18,6 +18,7 @@
 #include "fsm/view.h"
 #include "node/flags/active_switches.h"
 #include "node/flags/flag_history.h"
+#include "node/flags/flag_list.h"
 #include "node/flags/flag_text.h"
 #include "node/flags/local_switches.h"
 #include "node/flags/old_needs.h"
@@ -325,7 +326,7 @@ enum error_code evaluator_file(struct evaluator *self, struct view *view, struct
     if (code != ERROR_OK)
         return code;
     pthread_mutex_lock(&self->file_lock);
-    if (self->file_set != set && (code = view_flags_all(view, &flags, error)) == ERROR_OK) {
+    if (self->file_set != set && (code = flag_list_read(view, &flags, error)) == ERROR_OK) {
         flag_text_release(self->file);
         flag_snapshot_release(self->file_set);
         self->file = flag_text_all(flags, set);

@@ -39,7 +39,7 @@ struct flag_text {
     size_t rewritten_count; /* ever; a new one replaces the oldest */
 };
 
-/** Each held once. @param flags  as GET /v1/flags shows them; they are changed  @param snapshot  knows the kill switches */
+/** Each held once. @param flags  of flag_list_read(); they are changed  @param snapshot  knows the kill switches */
 struct flag_text *flag_text_all(struct json_t *flags, const struct flag_snapshot *snapshot);
 /** @param test_switch  is only named in the file, so that hosts fetch and confirm it; 0: there is none
  * @param acts_hash  of the local activations that hold; likewise */

@@ -5,7 +5,24 @@
 #include "base/check.h"
 #include "base/schema/schema_internal.h"
 
-#define PACKED_NIL 0xc0
+enum { PACKED_NO_PAIRS = 0x80, PACKED_NO_ITEMS = 0x90, PACKED_NIL = 0xc0, PACKED_FALSE = 0xc2 };
+
+/* Most fields of a record are absent, and take this one byte. A blob never does. */
+static const uint16_t absent_bytes[] = {
+    [FIELD_U64] = 0,
+    [FIELD_I64] = 0,
+    [FIELD_TIME] = 0,
+    [FIELD_ENUM] = 0,
+    [FIELD_BOOL] = PACKED_FALSE,
+    [FIELD_TEXT] = PACKED_NIL,
+    [FIELD_NAME] = PACKED_NIL,
+    [FIELD_STRUCT] = PACKED_NIL,
+    [FIELD_VALUE] = PACKED_NIL,
+    [FIELD_LIST] = PACKED_NO_ITEMS,
+    [FIELD_TEXTS] = PACKED_NO_ITEMS,
+    [FIELD_MAP] = PACKED_NO_PAIRS,
+    [FIELD_BLOB] = UINT16_MAX,
+};
 
 static enum error_code unpack_record(struct schema_context *context, const struct schema_path *path,
                                      const struct schema *schema, struct reader *reader, uint32_t depth,
@@ -231,19 +248,17 @@ static enum error_code unpack_scalar(const struct schema_context *context, const
     }
 }
 
-static bool nil_means_absent(enum field_type type)
+static bool is_absent(const struct field *field, const struct reader *reader)
 {
-    return type == FIELD_TEXT || type == FIELD_NAME || type == FIELD_VALUE || type == FIELD_STRUCT;
+    return reader->at != reader->end && *reader->at == absent_bytes[field->type];
 }
 
 static enum error_code unpack_field(struct schema_context *context, const struct schema_path *path,
                                     const struct field *field, struct reader *reader, uint32_t depth,
                                     void *record)
 {
-    if (nil_means_absent(field->type) && reader->at != reader->end && *reader->at == PACKED_NIL) {
-        reader->at++;
-        return field->required ? schema_fail(context, path, "missing, and required") : ERROR_OK;
-    }
+    if (is_absent(field, reader) && *reader->at == PACKED_NIL)
+        return schema_fail(context, path, "missing, and required");
     switch (field->type) {
     case FIELD_STRUCT:
         return unpack_record(context, path, field->schema, reader, depth + 1,
@@ -286,6 +301,10 @@ static enum error_code unpack_record(struct schema_context *context, const struc
                            token.count, schema->field_count);
     memset(record, 0, schema->bytes);
     for (uint32_t i = 0; i < token.count; i++) {
+        if (is_absent(&schema->fields[i], reader) && !schema->fields[i].required) {
+            reader->at++;
+            continue;
+        }
         const struct schema_path here = {path, schema->fields[i].name, 0};
         const enum error_code code = unpack_field(context, &here, &schema->fields[i], reader, depth, record);
         if (code != ERROR_OK)

@@ -8,6 +8,7 @@
 #include "fsm/fleet/restart.h"
 #include "fsm/request.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/commands/retention.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/time_commands.h"
 #include "fsm/trail/audit_store.h"
@@ -32,6 +33,7 @@ static void tick_apply(struct apply *apply, const void *data)
     restart_tick(apply);
     credential_tick(apply);
     audit_sweep(apply);
+    retention_tick(apply);
     migration_sweep(apply);
 }
 
@@ -56,6 +58,8 @@ uint64_t view_next_deadline_ms(struct view *self, uint64_t stuck_after_ms)
     if (audit_next_deadline_ms(self) != 0 || migration_next_deadline_ms(self) != 0 ||
         restart_wants_tick(self))
         return FSM_DEADLINE_SWEEP;
-    return earlier_ms(earlier_ms(plan_next_deadline_ms(self, stuck_after_ms), request_next_deadline_ms(self)),
+    const uint64_t plans_ms =
+        earlier_ms(plan_next_deadline_ms(self, stuck_after_ms), retention_next_deadline_ms(self));
+    return earlier_ms(earlier_ms(plans_ms, request_next_deadline_ms(self)),
                       earlier_ms(credential_next_deadline_ms(self), freeze_next_deadline_ms(self)));
 }

@@ -83,8 +83,9 @@ function gateCard(plan, { gates: measured = [] }) {
     guard?.waits && h("p", { class: "foot" }, `It waits because ${guard.waits}.`));
 }
 
-function hostCard({ artifact, flags, ended_at: ended }, { error, summary, groups, worst }) {
+function hostCard({ artifact, flags, ended_at: ended, pruned_at: pruned, nodes_total: total }, { error, summary, groups, worst }) {
   if (error) return section("Hosts", unread(error));
+  if (pruned) return section("Hosts", h("p", null, `The retention has deleted the records of its ${count(total, "host")}.`));
   const quote = text => h("small", null, link(`host/${text.split(":")[0]}`), text.slice(text.indexOf(":")));
   return summary.hosts > 0 && card("Hosts", { about: `${number(summary.running)} of ${number(summary.hosts)} have it`,
     end: h("a", { href: `#/hosts${query(flags ? { state: "trying" } : { runs: `${artifact.name} ${artifact.version}` })}` }, "As a table") },

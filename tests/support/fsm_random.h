@@ -310,6 +310,10 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
         snprintf(json, bytes, "{\"cluster_id\": \"c%u\", \"reason\": \"r\"}", a.d[1] % 3);
         return "fleet.adopt";
     }
+    if (r->level >= 5 && a.d[0] % 64 == 34) {
+        snprintf(json, bytes, "{\"keep_seconds\": %u, \"reason\": \"r\"}", a.d[1] % 3 * 60);
+        return "retention.set";
+    }
     if (r->level >= 5 && a.d[0] % 64 == 2) {
         snprintf(json, bytes, "{\"listened_ms\": %u}", a.d[1] % 60 * 1000);
         return "host.forget";

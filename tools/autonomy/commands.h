@@ -11,6 +11,7 @@
     X(release_rows) \
     X(plan_create_rows) \
     X(rollout_rows) \
+    X(retention_rows) \
     X(rollback_rows) \
     X(ha_rows) \
     X(ha_members_rows) \

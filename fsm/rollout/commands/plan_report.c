@@ -13,6 +13,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/pruned.h"
 
 /* The node says which version it runs, which must be the one that its state is about. */
 static bool check_version(struct apply *apply, const struct plan *plan, const struct plan_report *report)
@@ -122,6 +123,10 @@ static void plan_report_handle(struct apply *apply, const void *body)
         return;
     }
     const bool enrolled = !node.there;
+    if (enrolled && pruned_at_ms(apply_reader(apply), &plan) != 0) {
+        apply_refuse(apply, RESULT_NODE_STATE, PRUNED_FORMAT "; report to a newer plan", plan.plan_id);
+        return;
+    }
     const enum node_state previous = node.state;
     if (!enrolled && previous == report->state) {
         answer_report(apply, &plan, &node, previous, false); /* told before: nothing changes */

@@ -15,6 +15,7 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
+#include "fsm/rollout/wanted/pruned.h"
 
 bool plan_permit(struct apply *apply, const struct plan *plan, enum plan_event event)
 {
@@ -306,6 +307,11 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
 {
     const bool rollback = request->strategy == RECOVER_ROLLBACK,
                again = plan->phase == PLAN_ROLLED_BACK && rollback;
+    if (pruned_at_ms(apply_reader(apply), plan) != 0) {
+        apply_refuse_with(apply, RESULT_PLAN_TERMINAL, "phase", plan_phase_names[plan->phase],
+                          PRUNED_RECOVERY_FORMAT, plan->plan_id);
+        return false;
+    }
     if (request->strategy == RECOVER_SKIP_FAILED && !plan_freeze_permit(apply, apply_reader(apply), plan))
         return false;
     if (rollback && plan->phase == PLAN_CANCELLED && plan->level >= LEVEL_3 &&

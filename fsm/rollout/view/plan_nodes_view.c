@@ -9,6 +9,7 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/wanted/pruned.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
@@ -220,6 +221,15 @@ static json_t *listed_item(void *context, struct view *view, struct span key, st
                : NULL;
 }
 
+static enum error_code check_unpruned(struct view *self, const struct plan *plan, struct error *error)
+{
+    return pruned_at_ms(view_reader(self), plan) == 0
+               ? view_result(self, error)
+               : error_set(error, ERROR_NOT_FOUND,
+                           PRUNED_FORMAT "; its counts remain: autonomy rollout plan describe %s",
+                           plan->plan_id, plan->plan_id);
+}
+
 static enum error_code list_nodes(struct view *self, const struct plan *plan, uint32_t state,
                                   const struct page *page, struct json_t **out, struct error *error)
 {
@@ -266,6 +276,8 @@ enum error_code view_plan_nodes(struct view *self, const char *plan_id, const ch
     arena_init(&arena, VIEW_ARENA_BYTES);
     code = plan_find(self, plan_id, &arena, &plan, error);
     if (code == ERROR_OK)
+        code = check_unpruned(self, &plan, error);
+    if (code == ERROR_OK)
         code = list_nodes(self, &plan, wanted, page, out, error);
     arena_done(&arena);
     return code;
@@ -282,7 +294,7 @@ enum error_code view_plan_node(struct view *self, const char *plan_id, const cha
     if (code == ERROR_OK && name_valid(node_id) &&
         plan_node_read(view_reader(self), &plan, node_id, &arena, &node))
         *out = plan_node_json(self, &plan, &node);
-    else if (code == ERROR_OK && (code = view_result(self, error)) == ERROR_OK)
+    else if (code == ERROR_OK && (code = check_unpruned(self, &plan, error)) == ERROR_OK)
         code = error_set(error, ERROR_NOT_FOUND, "plan \"%s\" has no host \"%.128s\"", plan_id, node_id);
     arena_done(&arena);
     return code;

@@ -18,6 +18,7 @@
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
+#include "fsm/rollout/wanted/pruned.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 #define VIEW_NODES_MAX   1000u /* of one plan's description */
@@ -159,8 +160,10 @@ static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t no
                          struct arena *arena)
 {
     const uint64_t coming = pending_count_hosts(view_reader(view), plan);
-    bool more = false;
-    json_t *nodes = plan_nodes_json(view, plan, with_nodes ? VIEW_NODES_MAX : 0, &more);
+    const uint64_t pruned_ms = pruned_at_ms(view_reader(view), plan);
+    bool more = pruned_ms != 0;
+    json_t *nodes =
+        pruned_ms != 0 ? json_array() : plan_nodes_json(view, plan, with_nodes ? VIEW_NODES_MAX : 0, &more);
     json_t *stages = json_array();
     for (size_t i = 0; i < plan->stage_count; i++)
         json_array_append_new(stages, stage_json(view, plan, &plan->stages[i], now_ms, arena));
@@ -180,8 +183,11 @@ static json_t *plan_json(struct view *view, const struct plan *plan, uint64_t no
     if (view_shown(view, object, "plan", plan->plan_id) == NULL)
         return NULL;
     json_object_set_new(object, "pending", json_boolean(pending_in_plan(view_reader(view), plan)));
-    json_object_set_new(object, "rollback_to",
-                        json_of_text(find_rollback_to(view_reader(view), plan, arena)));
+    json_object_set_new(
+        object, "rollback_to",
+        json_of_text(pruned_ms != 0 ? NULL : find_rollback_to(view_reader(view), plan, arena)));
+    if (pruned_ms != 0)
+        json_object_set_new(object, "pruned_at", json_of_time(pruned_ms));
     if (plan->superseded_by != NULL)
         json_object_set_new(object, "superseded_by", json_string(plan->superseded_by));
     if (plan->one_per != NULL)

@@ -10,6 +10,7 @@
 #include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/view/retention_view.h"
 #include "fsm/rollout/view/undo_view.h"
 #include "fsm/rollout/view/view.h"
 #include "node/api/routes.h"
@@ -122,8 +123,12 @@ static enum error_code rollout_get(struct request *request, struct view *view, j
 static enum error_code rollout_nodes(struct request *request, struct view *view, json_t **out,
                                      struct error *error)
 {
-    return view_plan_nodes(view, request_parameter(request, "plan_id"), request_query(request, "state"),
-                           request->parsed, out, error);
+    const char *plan_id = request_parameter(request, "plan_id");
+    const enum error_code code =
+        view_plan_nodes(view, plan_id, request_query(request, "state"), request->parsed, out, error);
+    if (code == ERROR_NOT_FOUND)
+        rollout_missing(request, view, plan_id, "not_found");
+    return code;
 }
 
 static enum error_code rollout_node(struct request *request, struct view *view, json_t **out,
@@ -207,6 +212,16 @@ static enum error_code rollout_gates(struct request *request, struct view *view,
             "{\"kind\": \"manual\"}]}, {\"stage_id\": \"all\", \"target\": {\"percent\": 100}}], "           \
             "\"reason\": \"release 2.4.1\"}")
 
+static enum error_code retention_get(struct request *request, struct view *view, json_t **out,
+                                     struct error *error)
+{
+    uint64_t trial_seconds = 0;
+    const enum error_code code = query_u64(request, "keep_seconds", &trial_seconds, error);
+    return code != ERROR_OK
+               ? code
+               : view_retention(view, trial_seconds, service_wall_ms(request->service), out, error);
+}
+
 const struct route rollout_routes[] = {
     LIST("/v1/rollouts", rollout_list, "limit cursor phase", AGENTS_TOO, .id = "list_rollouts",
          .about = "Plans, ordered by id.", ANSWERS(&plan_page_shape)),
@@ -264,5 +279,16 @@ const struct route rollout_routes[] = {
     CHANGE("POST", "/v1/rollouts/{plan_id}/nodes/{node_id}", &rollout_node_command, .id = "report_node",
            .about = "Reports a host's progress in the plan.",
            EXAMPLE("{\"state\": \"activated\", \"version\": \"2.4.1\"}")),
+    {.method = "GET",
+     .path = "/v1/retention",
+     .kind = ROUTE_SCAN,
+     .view = retention_get,
+     .query = "keep_seconds",
+     .id = "get_retention",
+     .about = "How long ended plans keep their host records, and how many have expired.",
+     ANSWERS(&retention_shape)},
+    CHANGE("PUT", "/v1/retention", &retention_set_command, .id = "set_retention",
+           .about = "Sets the retention. Expired host records are deleted for good.",
+           EXAMPLE("{\"keep_seconds\": 7776000, \"reason\": \"a quarter is enough\"}")),
     {0},
 };

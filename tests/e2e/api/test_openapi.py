@@ -653,6 +653,9 @@ def use_staged_flags_and_pins(judge):
     ask("GET", "/v1/policies", status=200)
     ask("GET", "/v1/artifacts/shop/policy?labels=env=prod", status=200)
     ask("DELETE", "/v1/policies/shop", reason, 200)
+    ask("PUT", "/v1/retention", {"keep_seconds": 86400, **reason}, 200)
+    for query, status in (("", 200), ("?keep_seconds=60", 200), ("?keep_seconds=0", 422)):
+        ask("GET", f"/v1/retention{query}", status=status)
 
 
 def use_drills(judge):

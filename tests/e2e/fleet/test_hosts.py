@@ -83,6 +83,45 @@ def test_undo_takes_back_what_hosts_run() -> None:
         wait_for("all back on version 1", lambda: fleet.on("1") == 8)
 
 
+def test_retention_deletes_old_host_records_and_keeps_the_way_back() -> None:
+    """Hosts follow 64 ended plans, so two of 66 can expire."""
+    with Cluster() as cluster:
+        env, leader, host = cli_env(cluster, AUTONOMY_TIMEOUT="30s"), cluster.wait_leader(), Host(cluster, "h0", "0")
+
+        def arrives(version: int) -> bool:
+            for _ in range(2):  # the second request reports the result
+                answer = host.ask(leader, "0s")
+                if answer.status == 200:
+                    host.obey(answer.json())
+            return leader.ask("GET", f"/v1/rollouts/p{version}/nodes/h0").json().get("state") == "activated"
+
+        def retention(*words: str) -> Any:
+            return json.loads(cli(env, "rollout", "retention", *words, "--output", "json").stdout)
+        for version in range(1, 67):
+            publish(cluster, f"p{version}", str(version), "")
+            wait_for("the host on the version", lambda: arrives(version))
+            act(cluster, f"p{version}/stages/all/gates/approve")
+        two = {"rollouts": 2, "host_records": 2}
+        wait_for("two expired plans", lambda: retention("set", "--keep", "1s", "--dry-run")["expired"] == two)
+        assert retention("show")["recent"] == two and "forever" in cli(env, "rollout", "retention", "show").stdout
+
+        assert retention("set", "--keep", "1s", "--reason", "r", "--yes")["keep_seconds"] == 1
+        wait_for("two pruned plans", lambda: retention("show")["pruned"] == two)
+        assert "The retention deleted the records of its 1 host" in cli(env, "rollout", "plan", "describe", "p1").stdout
+        assert leader.ask("GET", "/v1/releases/p1").json()["groups"][0]["counts"] == {"settled": 1}
+        assert "retention has deleted" in leader.ask("GET", "/v1/rollouts/p1/nodes/h0").json()["detail"]
+        for words in ("plan nodes p1", "recover p1 rollback --reason r --yes"):
+            refused = cli(env, "rollout", *words.split(), check=False)
+            assert refused.returncode == 1 and "retention has deleted" in refused.stderr, refused
+        records = leader.ask("GET", "/v1/audit?event_type=rollout.retention.set,rollout.plan.pruned").json()["items"]
+        assert sorted(record["resource"] for record in records) == ["p1", "p2", "rollouts"], records
+
+        cli(env, "rollout", "undo", "web", "--reason", "r", "--yes")
+        wait_for("the way back", lambda: arrives(65))
+        assert retention("unset", "--reason", "r")["keep_seconds"] == 0
+        cluster.wait_equal()
+
+
 def test_watch_waits_for_hosts_that_return_to_an_older_plan() -> None:
     """The plan names no previous version."""
     with Cluster(1) as cluster, Fleet(cluster, 4) as fleet:

@@ -3,6 +3,9 @@
 
 #include "tools/autonomy/cli/cli.h"
 
+/** For voice_fill(); empty unless the plan was pruned. */
+#define PLAN_PRUNED_PATTERN "[The retention deleted the records of its {nodes_total#host} at {pruned_at}.]"
+
 /** "active", or "active, halted". */
 const char *plan_phase_text(struct cli *cli, const struct json_t *plan);
 /** "time_soak 10m passed, manual waiting"; of a plan that isn't running yet without the state. */

@@ -131,6 +131,7 @@ void plan_print_status(struct cli *cli, const json_t *plan)
                 voice_fill(cli,
                            "Rollout {plan_id} was created[ by {created_by}] at {created_at}[: \"{reason}\"].",
                            plan));
+    voice_print(cli, 0, voice_fill(cli, PLAN_PRUNED_PATTERN, plan));
     cli->pending = member_is(cli, plan, "pending", "true");
     pending_print(cli);
     suggest_next(cli, plan);

@@ -7,6 +7,7 @@
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/cli/watch.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/plan_text.h"
@@ -212,6 +213,7 @@ static void print_nodes(struct cli *cli, const json_t *plan)
     static const char *const members[] = {"node_id",    "state",  "stage_id", "version",
                                           "updated_at", "detail", NULL};
     const json_t *nodes = json_object_get(plan, "nodes");
+    voice_print(cli, 0, voice_fill(cli, PLAN_PRUNED_PATTERN, plan));
     if (json_array_size(nodes) == 0)
         return;
     fputc('\n', cli->out);

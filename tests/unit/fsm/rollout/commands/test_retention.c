@@ -87,6 +87,16 @@ static bool is_pruned(const char *plan_id)
     return plan_read(reader, plan_id, &pruner->arena, &plan) && pruned_at_ms(reader, &plan) != 0;
 }
 
+static bool is_followed(const char *plan_id)
+{
+    const char *plan_ids[PLAN_STARTED_MAX];
+    const struct reader reader = {.store = fsm_store(keeper->fsm)};
+    for (uint32_t i = plan_started(reader, "web", &keeper->arena, PLAN_STARTED_MAX, plan_ids); i > 0; i--)
+        if (strcmp(plan_ids[i - 1], plan_id) == 0)
+            return true;
+    return false;
+}
+
 static void add_hosts(uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
@@ -191,9 +201,10 @@ static void release_at_random(const struct draws *a)
               is_guarded ? ", \"guard\": {\"prove_seconds\": 1}" : "");
 }
 
+/* A pruned plan refuses. That may differ from its twin only if no host follows the plan. */
 static void recover_plan(uint32_t number, const char *how)
 {
-    if (!is_pruned(TEXT("web-%u", number)))
+    if (is_followed(TEXT("web-%u", number)) || !is_pruned(TEXT("web-%u", number)))
         (void)run(keeper, "rollout.recover", "{\"plan_id\": \"web-%u\", \"reason\": \"r\"%s}", number, how);
 }
 
@@ -264,7 +275,7 @@ static void settle_and_compare(void)
     sweep_an_hour_later();
 }
 
-/* One host sleeps through nearly everything. In the end, every plan that allows it is rolled back, the newest first. */
+/* One host sleeps through nearly everything. In the end, every plan that hosts follow is rolled back, the newest first. */
 static void random_histories_give_the_same_offers_and_ways_back(void **state)
 {
     const char *seed = getenv("AUTONOMY_SEED");
@@ -285,7 +296,7 @@ static void random_histories_give_the_same_offers_and_ways_back(void **state)
     }
     set_silent(&fleet.hosts[0], false);
     for (uint32_t number = released; number > 0; number--) {
-        if (is_pruned(TEXT("web-%u", number)))
+        if (!is_followed(TEXT("web-%u", number)))
             continue;
         recover_plan(number, number > RANDOM_PLANS - 10 ? ROLLBACK ", \"despite_way_back\": true"
                                                         : ROLLBACK
@@ -354,27 +365,24 @@ static void a_host_without_an_agent_keeps_its_plan(void **state)
     assert_false(is_pruned("web-2") || is_pruned("web-3"));
 }
 
-/* Plans with different scopes push web-2 out. Once 16 completed plans hide others, the end of web-1 could free a place for it. */
+/* Plans that were rolled back push web-2 out. Once 16 completed plans hide others, the end of web-1 could free a place for it. */
 static void the_end_of_an_older_plan_brings_no_pruned_one_back(void **state)
 {
-    const char *plan_ids[PLAN_STARTED_MAX];
     (void)state;
     add_hosts(2);
     release(1, MANUAL);
     release(1, "[{\"target\": {\"nodes\": [\"web-001\"]}}]");
-    for (uint32_t i = 0; i < PLAN_SIBLINGS_MAX + PLAN_WAY_BACK_MAX; i++) {
+    for (uint32_t i = 0; i < PLAN_SIBLINGS_MAX; i++) {
         release(1, SITE("lab"));
-        if (i < PLAN_SIBLINGS_MAX)
+        if (i < PLAN_SIBLINGS_MAX - PLAN_WAY_BACK_MAX)
             act(keeper, TEXT("web-%u", released), "rollout.recover", ROLLBACK);
     }
     set_retention(1);
     sweep_an_hour_later();
     assert_true(is_pruned("web-2"));
     act(keeper, "web-1", "rollout.recover", ROLLBACK ", \"despite_way_back\": true");
-    catch_up();
-    const struct reader reader = {.store = fsm_store(pruner->fsm)};
-    for (uint32_t i = plan_started(reader, "web", &pruner->arena, PLAN_STARTED_MAX, plan_ids); i > 0; i--)
-        assert_false(is_pruned(plan_ids[i - 1]));
+    assert_hosts_cannot_tell();
+    assert_false(is_followed("web-2"));
 }
 
 /* A plan that is cancelled before its start has the hosts that it lists, and no host follows it. */

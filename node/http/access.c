@@ -452,10 +452,38 @@ bool access_holds(const struct http_server *server, struct service *service, con
     return holds || error.code != ERROR_DENIED;
 }
 
+/** As access_holds(), but by the token's digest: finding a token by its id takes a scan. @return false: no, or not sure */
+static bool token_still_permits(struct request *request)
+{
+    const char *token = token_of(request), *why;
+    uint8_t digest[DIGEST_BYTES];
+    struct credential found;
+    struct view *view = NULL;
+    struct error error = {0};
+    struct arena arena;
+    if (token == NULL || open_view(request->service, false, &view, &error) != ERROR_OK)
+        return false;
+    const struct reader reader = view_reader(view);
+    hash_once(token, strlen(token), digest);
+    arena_init(&arena, REQUEST_ARENA_MAX);
+    bool permits = credential_find(reader, &arena, span_of(digest, DIGEST_BYTES), &found, &why) &&
+                   strcmp(found.principal, request->principal) == 0;
+    if (permits) {
+        const struct rights rights = rights_of(reader, &arena, request->principal, &found);
+        permits = rights_permit(reader, &arena, &rights, permission_needed(request), &why);
+    }
+    permits = permits && view_result(view, &error) == ERROR_OK;
+    arena_done(&arena);
+    service_view_close(request->service, view);
+    return permits;
+}
+
 bool access_goes_on(struct request *request)
 {
+    if (request->prover[0] == '\0' || token_still_permits(request))
+        return true;
     const struct access_claim claim = access_claim(request);
-    if (request->prover[0] == '\0' || access_holds(request->server, request->service, &claim))
+    if (access_holds(request->server, request->service, &claim))
         return true;
     unproven(request, "your token or certificate was revoked or has expired, or your role was taken back, "
                       "while this request "

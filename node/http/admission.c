@@ -20,9 +20,8 @@
 /* Fuzzed by: route */
 
 #define BUCKETS          1024u
-#define CROWDED_PERCENT  80u      /* of the hosts' share */
-#define RELIEVED_PERCENT 75u      /* lower, so that the warning doesn't flap */
-#define AGENT_PREFIX     "edged/" /* of its User-Agent */
+#define CROWDED_PERCENT  80u /* of the hosts' share */
+#define RELIEVED_PERCENT 75u /* lower, so that the warning doesn't flap */
 
 #define TICKET_OF(link, member)                                                                              \
     ((struct admission_ticket *)(void *)((char *)(link)-offsetof(struct admission_ticket, member)))
@@ -251,11 +250,10 @@ bool admission_make_room(struct admission *self, uint32_t listener)
 
 static enum use find_use(struct request *request)
 {
-    const char *agent = request_header(request, "User-Agent");
-    const bool is_agent = agent != NULL && strncmp(agent, AGENT_PREFIX, strlen(AGENT_PREFIX)) == 0;
     if (request->route->yield != NULL)
         return USE_STREAM;
-    return request->route->for_hosts || is_agent || principal_is_host(request->prover) ? USE_HOST : USE_OTHER;
+    return request->route->for_hosts || request->is_agent || principal_is_host(request->prover) ? USE_HOST
+                                                                                                : USE_OTHER;
 }
 
 void admission_check_address(struct admission *self, struct admission_ticket *ticket, struct request *request)

@@ -56,7 +56,9 @@ static uint64_t deadline_of(struct guarded *connection, uint64_t now_ms)
 {
     uint64_t deadline_ms = atomic_load_explicit(&connection->deadline_ms, memory_order_relaxed);
     const uint32_t patience_ms = atomic_load_explicit(&connection->patience_ms, memory_order_relaxed);
-    if (deadline_ms == 0 || patience_ms == 0 || !is_taking(connection))
+    /* Answers that have just begun cost no system call: a kill switch makes thousands at once. */
+    const bool is_recent = deadline_ms + GUARD_TICK_MS > now_ms + patience_ms;
+    if (deadline_ms == 0 || patience_ms == 0 || is_recent || !is_taking(connection))
         return deadline_ms;
     /* what an HTTP thread has set meanwhile stands */
     const bool extended =

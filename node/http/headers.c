@@ -13,6 +13,8 @@
 
 /* Fuzzed by: route */
 
+#define AGENT_PREFIX "edged/" /* of its User-Agent */
+
 /* --- whose it is --- */
 
 static bool printable(const char *text)
@@ -192,6 +194,8 @@ bool headers_read(struct request *request, const char *path, const char *version
 {
     const char *forwarded = request_header(request, "X-Autonomy-Forwarded");
     request->forwarded = forwarded != NULL && strcmp(forwarded, "1") == 0;
+    const char *agent = request_header(request, "User-Agent");
+    request->is_agent = agent != NULL && strncmp(agent, AGENT_PREFIX, strlen(AGENT_PREFIX)) == 0;
     if (!check_framing(request, version))
         return false;
     read_request_id(request);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -18,7 +19,9 @@
 /* Fuzzed by: route */
 
 /* An answer's body is at most a page of rows, each bounded itself. */
-#define ANSWER_BYTES_MAX (64u * 1024u * 1024u)
+#define ANSWER_BYTES_MAX      (64u * 1024u * 1024u)
+/* libmicrohttpd sends a body together with the headers only if it is in one piece. Copying this much is cheaper than a second packet. */
+#define COPIED_TAIL_BYTES_MAX 4096u
 
 struct request *request_new(struct http_server *server, struct service *service,
                             struct MHD_Connection *connection, const char *method)
@@ -95,6 +98,12 @@ const char *request_header(struct request *self, const char *name)
     while (length > 0 && (value[length - 1] == ' ' || value[length - 1] == '\t'))
         length--;
     return value == NULL || value[length] == '\0' ? value : arena_text(&self->arena, value, length);
+}
+
+bool request_is_host_poll(const struct request *self)
+{
+    return self->route != NULL &&
+           (self->route->body == &host_sync_schema || self->route->body == &host_stops_schema);
 }
 
 /* --- waiting --- */
@@ -303,6 +312,12 @@ static void release_shared(void *context)
 void answer_shared(struct request *self, const char *content_type, struct bytes *head, struct span tail,
                    void (*release)(void *context), void *context)
 {
+    if (tail.bytes <= COPIED_TAIL_BYTES_MAX) {
+        bytes_append(head, tail.data, tail.bytes);
+        release(context);
+        answer_raw(self, 200, content_type, head);
+        return;
+    }
     struct shared_answer *shared = memory_zero(1, sizeof *shared);
     size_t length;
     shared->head = bytes_take(head, &length);
@@ -389,7 +404,19 @@ static void add_number(struct MHD_Response *response, const char *name, uint64_t
     MHD_add_response_header(response, name, text);
 }
 
-static void add_headers(struct request *self, struct MHD_Response *response)
+static void add_date(struct MHD_Response *response)
+{
+    static _Thread_local char text[32];
+    static _Thread_local time_t written = -1;
+    const time_t now = time(NULL);
+    struct tm parts;
+    if (now != written && gmtime_r(&now, &parts) != NULL)
+        (void)strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", &parts);
+    written = now;
+    MHD_add_response_header(response, "Date", text);
+}
+
+static void add_common_headers(struct request *self, struct MHD_Response *response)
 {
     struct answer *answer = &self->answer;
     if (!self->stranger && (answer->index == 0 || answer->term == 0)) {
@@ -398,6 +425,7 @@ static void add_headers(struct request *self, struct MHD_Response *response)
         answer->index = answer->index != 0 ? answer->index : node.consensus.applied_index;
         answer->term = answer->term != 0 ? answer->term : node.consensus.term;
     }
+    add_date(response);
     if (answer->content_type != NULL)
         MHD_add_response_header(response, "Content-Type", answer->content_type);
     MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
@@ -407,10 +435,17 @@ static void add_headers(struct request *self, struct MHD_Response *response)
     }
     if (self->request_id[0] != '\0')
         MHD_add_response_header(response, "X-Request-Id", self->request_id);
-    for (uint32_t i = 0; i < answer->header_count; i++)
-        MHD_add_response_header(response, answer->headers[i].name, answer->headers[i].value);
     if (MHD_get_response_header(response, "Cache-Control") == NULL)
         MHD_add_response_header(response, "Cache-Control", "no-store");
+}
+
+static void add_headers(struct request *self, bool is_terse, struct MHD_Response *response)
+{
+    const struct answer *answer = &self->answer;
+    for (uint32_t i = 0; i < answer->header_count; i++)
+        MHD_add_response_header(response, answer->headers[i].name, answer->headers[i].value);
+    if (!is_terse)
+        add_common_headers(self, response);
     if (server_quiesced(self->server) || self->body_dropped)
         MHD_add_response_header(response, "Connection", "close");
 }
@@ -418,10 +453,12 @@ static void add_headers(struct request *self, struct MHD_Response *response)
 enum MHD_Result answer_send(struct request *self)
 {
     CHECK(self->answer.ready, "no answer to send");
+    /* No agent reads the common headers. Long flag files keep them, since a proxy may compress by Content-Type. */
+    const bool is_terse = self->is_agent && request_is_host_poll(self) && self->answer.made == NULL;
     struct MHD_Response *response = make_response(self);
     if (response == NULL)
         return MHD_NO;
-    add_headers(self, response);
+    add_headers(self, is_terse && self->answer.status == 200, response);
     /* libmicrohttpd would send a last chunk even where no body belongs. This way it closes the connection instead. A 304
      * that has its file at hand says that file's length, and needs none of this. */
     if ((self->answer.status == 304 && self->answer.fixed.data == NULL) ||

@@ -86,6 +86,7 @@ struct request {
     bool body_dropped;        /* past the limit: read and thrown away, so that the client reads our answer */
     bool expects;             /* the client sends its body only after our 100 Continue */
     bool forwarded;           /* by another node: never forward again */
+    bool is_agent;            /* by its User-Agent, which proves nothing */
     enum audit_source source; /* what the audit trail says it came through */
     char request_id[REQUEST_ID_BYTES_MAX + 1];
     char principal[PRINCIPAL_BYTES_MAX + 1];
@@ -140,6 +141,8 @@ const char *request_parameter(const struct request *self, const char *name);
 const char *request_query(struct request *self, const char *name);
 /** A header's value without blanks behind it, which libmicrohttpd leaves there; NULL when absent. */
 const char *request_header(struct request *self, const char *name);
+/** Whether it is a host's sync or second stream. */
+bool request_is_host_poll(const struct request *self);
 
 /* Waiting: suspends, asks the service, and goes on with `then` on an HTTP thread, also when the service
  * refuses to take the question (its error is the outcome then). */
@@ -171,7 +174,7 @@ void answer_static(struct request *self, uint32_t status, const char *content_ty
 /** @param fd  taken over: `bytes` of it from `offset` on */
 void answer_descriptor(struct request *self, uint32_t status, const char *content_type, int fd,
                        uint64_t offset, uint64_t bytes);
-/** Text that many answers end with: it is sent from where it lies.
+/** Text that many answers end with: unless it is short, it is sent without a copy.
  * @param head  taken over @param release  called with `context` when the tail isn't needed any more */
 void answer_shared(struct request *self, const char *content_type, struct bytes *head, struct span tail,
                    void (*release)(void *context), void *context);

@@ -35,6 +35,7 @@
 #include "node/http/headers.h"
 #include "node/http/lane.h"
 #include "node/http/listener.h"
+#include "node/http/pages.h"
 #include "node/http/problem.h"
 #include "node/http/request.h"
 #include "node/http/router.h"
@@ -191,6 +192,7 @@ struct connection {
     struct guarded *guarded;
     struct admission_ticket *ticket;
     struct tls_socket *tls; /* NULL: plain HTTP */
+    bool has_released_pages;
 };
 
 static struct connection *connection_of(struct MHD_Connection *connection)
@@ -350,10 +352,15 @@ static void on_completed(void *context, struct MHD_Connection *connection, void 
     http_count_request(self->count, request, why == MHD_REQUEST_TERMINATED_COMPLETED_OK);
     if (why == MHD_REQUEST_TERMINATED_COMPLETED_OK && request->delivered != NULL)
         request->delivered(request);
-    admission_end_request(self->admission, connection_of(connection)->ticket);
+    struct connection *own = connection_of(connection);
+    admission_end_request(self->admission, own->ticket);
+    if (request_is_host_poll(request) && !own->has_released_pages) {
+        own->has_released_pages = true;
+        pages_release_next_buffer();
+    }
     request_free(request);
     *slot = NULL;
-    guard_rest(guarded_of(connection), clock_monotonic_ms(), self->options.idle_timeout_s * 1000);
+    guard_rest(own->guarded, clock_monotonic_ms(), self->options.idle_timeout_s * 1000);
     atomic_fetch_sub(&self->busy, 1);
 }
 
@@ -599,6 +606,7 @@ static void open_door(struct door *door)
             (struct MHD_OptionItem){MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, (void *)(uintptr_t)no_certificate};
     }
     more[count] = (struct MHD_OptionItem){MHD_OPTION_END, 0, NULL};
+    mode |= MHD_USE_SUPPRESS_DATE_NO_CLOCK; /* answer_send() adds the date */
     door->daemon = MHD_start_daemon(
         mode | MHD_USE_NO_LISTEN_SOCKET | MHD_USE_ITC | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG, 0, NULL,
         NULL, handle, self, MHD_OPTION_EXTERNAL_LOGGER, log_line, self, MHD_OPTION_NOTIFY_COMPLETED,
@@ -715,6 +723,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
         self->options.streams.streams_max = self->options.connections_max / 2;
     self->streams = stream_hub_new(self->options.service, self, &self->options.streams);
     service_subscribe(self->options.service, stream_hub_notify, self->streams);
+    pages_rebind_memset();
     open_doors(self, &sockets, own.count > 0 ? &own : NULL);
     *out = self;
     return ERROR_OK;

@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/schema/schema.h"
 #include "fsm/trail/record_text.h"
+#include "node/http/pages.h"
 #include "node/http/stream_internal.h"
 
 /* Not fuzzed. Input: a number that the state machine has written into a record */
@@ -335,7 +336,8 @@ static bool gather(struct stream *self)
 static ssize_t give(void *context, uint64_t position, char *out, size_t room)
 {
     struct stream *self = context;
-    (void)position;
+    if (position == 0)
+        pages_release(out, room);
     if (self->out_taken == self->out.length) {
         if (self->over)
             return MHD_CONTENT_READER_END_OF_STREAM;

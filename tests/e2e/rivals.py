@@ -31,8 +31,8 @@ def ask(port, method, path, body=None, timeout_s=10):
 class Autonomy:
     workload = "flag-set"
 
-    def __init__(self, stack, linked=False, api="", program="autonomyd"):
-        self.cluster, self.links = Cluster(3, "election_timeout_ms: 300\n", secure=False), []
+    def __init__(self, stack, linked=False, api="", program="autonomyd", secure=False):
+        self.cluster, self.links = Cluster(3, "election_timeout_ms: 300\n", secure=secure), []
         for node in self.cluster.nodes:
             settings = node.config.read_text().replace("api:\n", f"api:\n{api}")
             if linked:

@@ -1,18 +1,22 @@
 """Thousands of clients that wait for a change, each on a connection of its own: hosts, flag streams, and etcd's watches.
 
 All kinds are read by the same loop, which only looks for a marker, so that the client costs each side the same."""
+import contextlib
 import hashlib
 import json
+import pathlib
+import re
 import resource
 import select
 import socket
 import struct
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import PATIENCE_S, wait_for
-from rivals import ask
 
 AT_ONCE = 100  # new connections; more would overflow a listener's queue
+REFRESH_S = 20  # a node closes a connection that is idle for a minute, and thousands of handshakes can take longer
 
 
 class Watchers:
@@ -22,14 +26,28 @@ class Watchers:
         resource.setrlimit(resource.RLIMIT_NOFILE, 2 * resource.getrlimit(resource.RLIMIT_NOFILE)[1:])
         self.system, self.ports, self.sockets = system, list(system.pids), {}
         self.poller = stack.enter_context(select.epoll())
+        pool = stack.enter_context(ThreadPoolExecutor(16))  # for TLS handshakes
+        refreshed = time.monotonic()
         for first in range(0, count, AT_ONCE):
-            numbers = range(first, min(first + AT_ONCE, count))
-            fresh = [stack.enter_context(socket.create_connection(("127.0.0.1", self.ports[i % 3]))) for i in numbers]
-            for number, client in zip(numbers, fresh):
-                client.sendall(self.greet(number))
+            fresh = [stack.enter_context(client) for client in pool.map(self.open, range(first, min(first + AT_ONCE, count)))]
+            for client in fresh:
                 self.sockets[client.fileno()] = client
                 self.poller.register(client, select.EPOLLIN)
             self.read_until(self.welcome, {client.fileno() for client in fresh})
+            if time.monotonic() > refreshed + REFRESH_S:
+                self.keep_alive()
+                refreshed = time.monotonic()
+
+    def keep_alive(self):
+        """For kinds whose connections are idle after the welcome."""
+
+    def open(self, number):
+        client = self.connect(self.ports[number % len(self.ports)])
+        client.sendall(self.greet(number))
+        return client
+
+    def connect(self, port):
+        return socket.create_connection(("127.0.0.1", port))
 
     def read_until(self, marker, waiting):
         deadline = time.monotonic() + PATIENCE_S
@@ -53,22 +71,50 @@ class Watchers:
         return (time.monotonic() - began) * 1000
 
 
-def define_switch(port, name):
-    assert ask(port, "PUT", f"/v1/flags/{name}/definition", {"type": "bool", "default": True, "safe": False, "reason": "a race"})
-    assert ask(port, "PUT", f"/v1/kill-switches/{name}", {"flags": [name], "reason": "a race"})
+def resident_kb(system):
+    return sum(int(re.search(r"RssAnon:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[1]) for pid in system.pids.values())
 
 
-def activate_switch(port, name):
-    return ask(port, "POST", f"/v1/kill-switches/{name}/activate", {"reason": "a race"})["audit_seq"]
+def ask(node, method, path, body):
+    answer = node.ask(method, path, body)
+    assert answer.status < 300, answer
+    return answer.json()
 
 
-class Hosts(Watchers):
+def define_switch(node, name):
+    ask(node, "PUT", f"/v1/flags/{name}/definition", {"type": "bool", "default": True, "safe": False, "reason": "a race"})
+    ask(node, "PUT", f"/v1/kill-switches/{name}", {"flags": [name], "reason": "a race"})
+
+
+def activate_switch(node, name):
+    return ask(node, "POST", f"/v1/kill-switches/{name}/activate", {"reason": "a race"})["audit_seq"]
+
+
+class NodeWatchers(Watchers):
+    """With TLS and a token, if the cluster is secure."""
+
+    def __init__(self, stack, system, count):
+        self.node, security = system.cluster.nodes[0], system.cluster.security
+        self.tls = security and security.context()
+        self.headers = "Host: a\r\n" + (f"Authorization: {self.node.headers()['Authorization']}\r\n" if security else "")
+        super().__init__(stack, system, count)
+
+    def connect(self, port):
+        client = super().connect(port)
+        return self.tls.wrap_socket(client, server_hostname="127.0.0.1") if self.tls else client
+
+
+class Hosts(NodeWatchers):
     welcome = b"sync_after_ms"
 
     @classmethod
     def enrol(cls, system, count):
-        for number in range(count):
-            assert ask(next(iter(system.pids)), "POST", f"/v1/hosts/h{number}/sync", cls.describe())
+        node = system.cluster.nodes[0]
+        with contextlib.closing(node.connect()) as connection:
+            for number in range(count):
+                connection.request("POST", f"/v1/hosts/h{number}/sync", json.dumps(cls.describe()),
+                                   node.headers(**{"Content-Type": "application/json"}))
+                assert cls.welcome in connection.getresponse().read()
 
     @staticmethod
     def describe(**more):
@@ -76,22 +122,27 @@ class Hosts(Watchers):
 
     def greet(self, number, wait="0s", **tags):
         body = json.dumps(self.describe(**tags))
-        return (f"POST /v1/hosts/h{number}/sync?wait={wait} HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\n"
-                f"Content-Length: {len(body)}\r\n\r\n{body}").encode()
+        return (f"POST /v1/hosts/h{number}/sync?wait={wait} HTTP/1.1\r\n{self.headers}User-Agent: edged/0.4.0\r\n"
+                f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}").encode()
+
+    def keep_alive(self):
+        for number, client in enumerate(self.sockets.values()):
+            client.sendall(self.greet(number))
+        self.read_until(self.welcome, set(self.sockets))
 
     def prepare(self, name):
-        define_switch(self.ports[0], name)
+        define_switch(self.node, name)
         self.system.cluster.wait_settled()
         self.system.cluster.wait_equal()
         tags = {"flags": "", "flags_seen": ""}
-        while "flags" in (answer := ask(self.ports[0], "POST", "/v1/hosts/h0/sync", self.describe(**tags))):
+        while "flags" in (answer := ask(self.node, "POST", "/v1/hosts/h0/sync", self.describe(**tags))):
             tags["flags_seen" if answer["flags_killed_only"] else "flags"] = hashlib.sha256(answer["flags"].encode()).hexdigest()
         for number, client in enumerate(self.sockets.values()):
             client.sendall(self.greet(number, "30s", **tags))
         wait_for("all hosts to wait", lambda: sum(map(count_requests, self.system.cluster.nodes)) >= len(self.sockets))
 
     def make(self, name):
-        activate_switch(self.ports[0], name)
+        activate_switch(self.node, name)
         return name.encode()
 
 
@@ -100,17 +151,17 @@ def count_requests(node):
     return next(int(line.split()[1]) for line in lines if line.startswith("autonomy_http_requests_in_flight ")) - 1
 
 
-class Streams(Watchers):
+class Streams(NodeWatchers):
     welcome = b"refetchEvaluation"
 
     def greet(self, _):
-        return b"GET /ofrep/v1/events HTTP/1.1\r\nHost: a\r\n\r\n"
+        return f"GET /ofrep/v1/events HTTP/1.1\r\n{self.headers}\r\n".encode()
 
     def prepare(self, name):
-        define_switch(self.ports[0], name)
+        define_switch(self.node, name)
 
     def make(self, name):
-        return f'"etag":"{activate_switch(self.ports[0], name)}-'.encode()
+        return f'"etag":"{activate_switch(self.node, name)}-'.encode()
 
 
 def http2_frame(kind, flags, stream, payload=b""):

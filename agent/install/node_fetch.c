@@ -7,11 +7,15 @@
 #include "agent/sync/pinned.h"
 #include "base/clock.h"
 #include "base/disk/path.h"
+#include "base/hash.h"
 #include "base/limits.h"
 
 /* Not fuzzed. Input: one member of a node's refusal, read through jansson */
 
-#define STALLED_MS 1000u
+#define STALLED_MS     1000u
+#define FIRST_TURN_MS  500u /* a short download isn't worth a second connection */
+#define TURN_MS        2000u
+#define VISIT_CHUNK_MS 3000u /* a member that needs longer for a chunk gets no further turn */
 
 struct transfer {
     const struct node_source *source;
@@ -22,6 +26,9 @@ struct transfer {
     struct bytes chunk;
     uint64_t progress_ms; /* when the last byte came, or the request began */
     curl_off_t received;
+    uint64_t turn_ends_ms;
+    bool is_visiting; /* another member, because the download's own node is crowded */
+    bool is_slow[NODE_LIST_MAX];
 };
 
 static enum error_code say_failure(const struct transfer *self, const char *base, CURLcode result,
@@ -40,10 +47,20 @@ static enum error_code say_failure(const struct transfer *self, const char *base
     return error_prefix(error, "download of the archive from %s", shown);
 }
 
+/* An archive of one chunk needs no other node. */
+static bool is_turn_over(const struct transfer *self, CURL *curl)
+{
+    struct curl_header *header;
+    return clock_monotonic_ms() >= self->turn_ends_ms && self->offset > self->chunk.length &&
+           (self->is_visiting ||
+            curl_easy_header(curl, "X-Autonomy-Crowded", 0, CURLH_HEADER, -1, &header) == CURLHE_OK);
+}
+
+/* @return ERROR_BUSY: this node's turn is over; ERROR_TIMEOUT: a visited one is slow */
 static enum error_code fetch_chunks(struct transfer *self, const char *base, CURL *curl, struct error *error)
 {
     char url[AGENT_URL_BYTES_MAX];
-    for (long status = 0;; self->offset += self->chunk.length) {
+    for (long status = 0; !is_turn_over(self, curl); self->offset += self->chunk.length) {
         (void)text_print(url, sizeof url, "%s/v1/artifacts/%s/files/%s?offset=%" PRIu64, base,
                          self->source->artifact, self->sha256, self->offset);
         curl_easy_setopt(curl, CURLOPT_URL, url);
@@ -53,6 +70,8 @@ static enum error_code fetch_chunks(struct transfer *self, const char *base, CUR
         curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
         if (self->how->look(self->how->context, 0, 0, 0, 0) != 0)
             return ERROR_CLOSED;
+        if (result == CURLE_OPERATION_TIMEDOUT && self->is_visiting)
+            return ERROR_TIMEOUT;
         if (result != CURLE_OK || status != 200)
             return say_failure(self, base, result, status, error);
         if (self->chunk.length == 0)
@@ -61,6 +80,7 @@ static enum error_code fetch_chunks(struct transfer *self, const char *base, CUR
             self->chunk.length)
             return ERROR_CLOSED;
     }
+    return ERROR_BUSY;
 }
 
 static bool has_moved(const struct transfer *self)
@@ -98,6 +118,8 @@ static enum error_code fetch_from(struct transfer *self, const char *base, bool 
     call.answer = &self->chunk;
     call.ca_file = self->source->settings->ca_file;
     path_join(authority, self->source->settings->state_dir, PINNED_FILE);
+    if (self->is_visiting)
+        call.timeout_ms = VISIT_CHUNK_MS;
     if (follows_sync)
         http_call_header(&call.headers, NODE_ROUTE_HEADER, self->source->settings->name, self->access.route);
     if (is_encrypted && self->access.token[0])
@@ -109,6 +131,38 @@ static enum error_code fetch_from(struct transfer *self, const char *base, bool 
     curl_easy_cleanup(pinned.curl);
     curl_slist_free_all(call.headers);
     return code;
+}
+
+/* @return how many may have a turn; 0: `own` may be a load balancer, which spreads the hosts itself */
+static size_t list_members(const struct transfer *self, size_t own, size_t places[NODE_LIST_MAX])
+{
+    const struct node_list *nodes = &self->access.nodes;
+    size_t count = 0;
+    for (size_t place = 0; place < nodes->count && nodes->is_member[own]; place++)
+        if (nodes->is_member[place] && (place == own || !self->is_slow[place]))
+            places[count++] = place;
+    return count;
+}
+
+/* Only a failure at `own` is the download's failure. */
+static enum error_code fetch_in_turns(struct transfer *self, size_t own, bool follows_sync,
+                                      struct error *error)
+{
+    size_t places[NODE_LIST_MAX], place = own;
+    for (uint64_t turn_ms = FIRST_TURN_MS;; turn_ms = TURN_MS) {
+        const size_t count = list_members(self, own, places);
+        struct error ignored = {0};
+        uint32_t draw;
+        self->is_visiting = place != own;
+        self->turn_ends_ms = count > 1 ? clock_monotonic_ms() + turn_ms : UINT64_MAX;
+        const enum error_code code = fetch_from(self, node_list_url(&self->access.nodes, place), follows_sync,
+                                                self->is_visiting ? &ignored : error);
+        if (code == ERROR_OK || code == ERROR_CLOSED || (code != ERROR_BUSY && !self->is_visiting))
+            return code;
+        self->is_slow[place] = code == ERROR_TIMEOUT;
+        random_bytes(&draw, sizeof draw);
+        place = code == ERROR_BUSY && count > 1 ? places[draw % count] : own;
+    }
 }
 
 enum error_code node_fetch(const struct node_source *source, const char *sha256, uint64_t offset,
@@ -124,11 +178,10 @@ enum error_code node_fetch(const struct node_source *source, const char *sha256,
     const struct node_list *nodes = &self.access.nodes;
     for (size_t i = 0; i < nodes->count && code == ERROR_UNAVAILABLE && (i == 0 || !has_moved(&self)); i++) {
         const size_t place = (self.access.home + i) % nodes->count;
-        code = fetch_from(&self, node_list_url(nodes, place), i == 0, i == 0 ? &failure : &later);
+        code = fetch_in_turns(&self, place, i == 0, i == 0 ? &failure : &later);
         if (code == ERROR_UNAVAILABLE && i == 0 && nodes->member_count > 1 && !nodes->is_member[place] &&
             !has_moved(&self))
-            code = fetch_from(&self, node_list_url(nodes, place), false,
-                              &later); /* a balancer may choose another node */
+            code = fetch_in_turns(&self, place, false, &later); /* a balancer may choose another node */
     }
     bytes_done(&self.chunk);
     if (code == ERROR_UNAVAILABLE)

@@ -1,5 +1,8 @@
 /* Downloads an archive that the nodes store, chunk by chunk, with this host's token.
  *
+ * A download stays at one node until that node says that it is crowded. It then takes turns at members drawn at random, so that a
+ * fleet uses the rate of all nodes. Turns are measured in time, so a slow node serves less.
+ *
  * Threads: any. */
 #pragma once
 

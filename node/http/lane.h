@@ -22,6 +22,7 @@ enum lane_kind {
     LANE_PREVIEW,
     LANE_STATUS,       /* waits for the loop */
     LANE_FILES,        /* waits for the disk */
+    LANE_DOWNLOADS,    /* the same for agents, so that copies between nodes don't queue behind a fleet */
     LANE_UPLOADS,      /* may wait for another node's LANE_FILES */
     LANE_SWITCH_STORE, /* writes local activations of kill switches */
     LANE_SWITCH_WAIT,  /* waits for those writes, with a deadline */

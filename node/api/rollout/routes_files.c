@@ -1,9 +1,10 @@
-/* Uploads and downloads of archives, one chunk a request. The disk is only touched in the lanes for files and uploads. */
+/* Uploads and downloads of archives, one chunk a request. The disk is only touched in the lanes for files, downloads and uploads. */
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/schema/shape.h"
 #include "fsm/access/roles.h"
 #include "fsm/fleet/host.h"
@@ -17,6 +18,7 @@
 
 #define BYTES_TYPE "application/octet-stream"
 #define CHUNKS_MAX 64u /* in memory, on their way to clients */
+#define CROWDED_MS 10u /* in the queue: half of what a chunk takes */
 
 struct question {
     struct file_id id;
@@ -151,6 +153,8 @@ static void send_chunk(struct request *request, bool may_be_partial)
 
 static void send_stored_chunk(struct request *request)
 {
+    if (clock_monotonic_ms() >= request->started_ms + CROWDED_MS)
+        answer_header(request, "X-Autonomy-Crowded", "true"); /* the agent then uses other nodes, too */
     send_chunk(request, false);
 }
 
@@ -185,7 +189,7 @@ static void download_chunk(struct request *request)
     if (check_host(request, question->id.artifact, &error) != ERROR_OK)
         problem_error(request, &error);
     else
-        request_lane(request, LANE_FILES, send_stored_chunk);
+        request_lane(request, request->is_agent ? LANE_DOWNLOADS : LANE_FILES, send_stored_chunk);
 }
 
 const struct route files_routes[] = {

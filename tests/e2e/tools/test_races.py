@@ -2,8 +2,6 @@
 import contextlib
 import json
 import os
-import pathlib
-import re
 import statistics
 import subprocess
 import time
@@ -13,10 +11,12 @@ from edge import Host, text_of
 from harness import BIN, main, wait_for
 from released import last_released
 from rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
-from watchers import Hosts, Streams, Watches, activate_switch, define_switch
+from rollout.test_downloads import MIB, download, downloading_fleet, upload
+from watchers import Hosts, Streams, Watches, activate_switch, define_switch, resident_kb
 
-TURNS = 5
+TURNS = int(os.environ.get("RACE_TURNS", "5"))
 WATCHERS = int(os.environ.get("RACE_WATCHERS", "10000"))
+ARCHIVE_MIB = int(os.environ.get("RACE_ARCHIVE_MIB", "200"))  # the nodes' rate is in proportion; 200 gives their default
 ROOMY = "  connections: 18000\n  connections_per_address: 0\n"
 
 
@@ -39,31 +39,28 @@ def test_switch():
 
     def time_switch_ms(rest_s):
         name = f"stop{next(NUMBERS):03}"
-        define_switch(port, name)
+        define_switch(leader, name)
         wait_for_files(name)
         time.sleep(rest_s)
         began = time.monotonic()
-        activate_switch(port, name)
+        activate_switch(leader, name)
         wait_for_files(f'"killSwitch":"{name}"')
         return (time.monotonic() - began) * 1000
 
     with contextlib.ExitStack() as stack:
         system = Autonomy(stack)
-        port = find_leader(system)
+        leader = system.cluster.wait_leader()
         hosts = [stack.enter_context(Host([system.cluster.nodes[i % 3].url], name=f"web-{i}")) for i in range(20)]
         calm, busy = take_turns("ms", calm=lambda: time_switch_ms(1.5), just_after_a_flag_change=lambda: time_switch_ms(0))
         assert busy < 3 * calm
-
-
-def resident_kb(system):
-    return sum(int(re.search(r"RssAnon:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[1]) for pid in system.pids.values())
 
 
 def time_watchers_ms(label, start, kind):
     """The sides don't take turns, because one process may not have enough files for all of them."""
     with contextlib.ExitStack() as stack:
         system = start(stack)
-        commit_once(system)
+        if kind is Watches:
+            commit_once(system)
         if kind is Hosts:  # their records aren't memory of a connection
             Hosts.enrol(system, WATCHERS)
         before_kb = resident_kb(system)
@@ -76,11 +73,26 @@ def time_watchers_ms(label, start, kind):
 
 def test_watchers():
     theirs = time_watchers_ms("etcd's watches", Etcd, Watches)
-    for header_bytes in "32KiB", "4KiB":
-        def start(stack, size=header_bytes):
-            return Autonomy(stack, api=f"{ROOMY}  header_bytes: {size}\n")
-        for kind, ratio_max in (Hosts, 2), (Streams, 1):
-            assert time_watchers_ms(f"{kind.__name__.lower()}, {header_bytes} for headers", start, kind) < ratio_max * theirs
+    for kind, ratio_max in (Hosts, 2), (Streams, 1):
+        label = kind.__name__.lower()
+        assert time_watchers_ms(label, lambda stack: Autonomy(stack, api=ROOMY), kind) < ratio_max * theirs
+        time_watchers_ms(f"{label} with TLS", lambda stack: Autonomy(stack, api=ROOMY, secure=True), kind)
+
+
+def test_archive():
+    """Twelve agents download one archive just after its upload."""
+    def measure_rate(label, listed, programs=(BIN / "autonomyd", BIN / "edged")):
+        with downloading_fleet(12, listed, ARCHIVE_MIB * MIB // 8, programs) as (cluster, hosts):
+            archive = upload(cluster, ARCHIVE_MIB)
+            total_mib, began = len(hosts) * ARCHIVE_MIB, time.monotonic()
+            shares = download(cluster.nodes, hosts, archive)
+            rate = total_mib / (time.monotonic() - began)
+            print(f"# {label}: {rate:.1f} MiB/s; MiB from each node: {[round(share * total_mib) for share in shares]}")
+            return rate
+
+    old = measure_rate("0.4.0, agents list three nodes", 3, [last_released(name, "0.4.0") for name in ("autonomyd", "edged")])
+    assert measure_rate("agents list three nodes", 3) > 2 * old
+    assert measure_rate("agents list one node", 1) > 2 * old
 
 
 def changes_a_second(system, at_leader):

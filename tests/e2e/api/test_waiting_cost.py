@@ -30,7 +30,7 @@ def test_large_and_small_headers_share_a_connection():
     """The requests are sent together, so the buffer holds the next one while it is cleared and released."""
     with Cluster(1, secure=False) as cluster:
         for first in range(3):
-            headers = [f"Authorization: Bearer {'t' * 30000}", "X-Short: 1", f"Cookie: a={'c' * 14000}", "X-Short: 1", "Connection: close"][first:]
+            headers = [f"Authorization: Bearer {'t' * 30000}", "A: 1", f"Cookie: a={'c' * 14000}", "A: 1", "Connection: close"][first:]
             with contextlib.closing(cluster.nodes[0].connect()) as connection:
                 connection.send("".join(f"POST /v1/hosts/h/sync?wait=10ms HTTP/1.1\r\nHost: a\r\n{line}\r\n\r\n" for line in headers).encode())
                 assert connection.sock.makefile("rb").read().count(b"HTTP/1.1 200 ") == len(headers), first

@@ -87,4 +87,5 @@ def main() -> None:
         print(f"{title:17} {row['core_percent']:6.3f} % of a core  {row['wakes_per_s']:7.1f} wake-ups a second  {row['threads']:3} threads")
 
 
-main()
+if __name__ == "__main__":
+    main()

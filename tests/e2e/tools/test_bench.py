@@ -197,6 +197,28 @@ def test_rest_is_measured():
         assert bench(*arguments, check=False).returncode == 2, arguments
 
 
+def test_a_real_fleet_is_measured():
+    """Both sides are this build, so their bytes must agree."""
+    hosts = 6
+    with tempfile.TemporaryDirectory(prefix="bench-") as folder:
+        run = bench("fleet", "--hosts", str(hosts), "--history", "3", "--rounds", "1", "--bin", str(BIN), "--released-bin", str(BIN),
+                    "--work", folder, "--output", "json")
+        assert not os.listdir(folder) and subprocess.run(["pgrep", "-f", folder], check=False).returncode == 1
+    figures = json.loads(run.stdout)
+    assert len(figures["rows"]) == 11 and all(row["title"] in run.stderr for row in figures["rows"].values()), run
+    for name in "flag_kb", "idle_mb":
+        assert 0.8 < figures["rows"][name]["hosts"][str(hosts)]["ratio"] < 1.25, figures["rows"][name]
+    for side in figures["runs"]:
+        windows = {name: turns[0] for name, turns in side["windows"].items()}
+        assert all(window["cpu_s"] > 0 for window in windows.values()), windows
+        assert windows["idle"]["connections"] == 2 and windows["idle"]["answers"] == windows["idle"]["idle_answers"] > hosts, windows
+        for name, answers in ("flag", 2), ("switch", 4), ("young", 4), ("old", 4), ("ten", 2):
+            assert windows[name]["answers"] >= answers * hosts, (name, windows)
+    for arguments in (["--hosts", "0"], ["--hosts", "many"], ["--rows", "none"], ["--sides", "etcd"], ["--history-percent", "101"], ["--leader"]):
+        assert bench("fleet", *arguments, check=False).returncode == 2, arguments
+    assert bench("fleet", "--sides", "tree", "--bin", "/nonexistent", check=False).returncode == 3
+
+
 def test_a_transfer_under_load_is_measured():
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-bench-test-"))
     try:

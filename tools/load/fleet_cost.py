@@ -89,7 +89,7 @@ async def measure_sides(programs: dict[str, pathlib.Path], hosts: int, options: 
                 windows["idle"] = [idle]
         for windows, fleet in zip(sides, fleets):
             windows.update(await measure_changes(fleet, options))
-            await fleet.wait_for("the agent's workers", fleet.has_agent_arrived)
+            await fleet.wait_for_agent()
         return [{"side": fleet.side, "hosts": hosts, "version": fleet.shared.version, "flag_differences": fleet.shared.takes_differences,
                  "short_requests": fleet.shared.takes_repeats, "windows": windows} for windows, fleet in zip(sides, fleets)]
 

@@ -58,7 +58,7 @@ class Shared:
     """What the nodes understand, how all hosts behave at the moment, and their counts."""
     ports: list[int]
     tls: ssl.SSLContext
-    version: str = ""
+    version: str
     level: int = 0
     takes_differences: bool = False
     takes_repeats: bool = False
@@ -91,7 +91,10 @@ class Link:
     async def call(self, method: str, path: str, body: bytes, tolerated: int = 0) -> tuple[int, bytes]:
         self.sent = body
         self.writer.write(f"{method} {path} HTTP/1.1\r\n{self.headers}Content-Length: {len(body)}\r\n\r\n".encode() + body)
-        head = await self.reader.readuntil(b"\r\n\r\n")
+        try:
+            head = await self.reader.readuntil(b"\r\n\r\n")
+        except EOFError as error:
+            raise RuntimeError(f"the node closed the connection during {method} {path}") from error
         length = re.search(rb"content-length: (\d+)", head.lower())
         status, text = int(head[9:12]), await self.reader.readexactly(int(length[1]) if length else 0)
         if status >= 300 and status != tolerated:
@@ -151,14 +154,14 @@ class LightHost:
                   "probe_ok": True, "probe_reason": "", "memory_mb": 48, "fd_used": 12, "fd_limit": 1024, "exits": 0,
                   "version": offer["version"], "counts": True}
         if self.shared.level >= 5:
-            sample.update(counted_ms=1 + age_ms, cpu_ms=1 + age_ms // 100, counters_id=offer["since_ms"] % 10**9, is_reversible=True)
+            sample.update(counted_ms=1 + age_ms, cpu_ms=1 + age_ms // 100, counters_id=2718281828, is_reversible=True)
         return sample
 
     def describe_artifact(self, name: str) -> Json:
         artifact: Json = {"name": name, "failed": False, "detail": ""}
         facts = {"health": "healthy", "activity": "idle", "failure": "none"}
         if has := self.installed.get(name):
-            artifact.update(offer_id=has["offer_id"], changed_at=time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(has["since_ms"] // 1000)))
+            artifact["offer_id"] = has["offer_id"]
             facts["installed"] = has["version"]
         if name in self.switching:
             facts.update(health="unknown", activity="switching", next=self.switching[name]["version"])

@@ -25,6 +25,10 @@ AGENT = "real-host"
 AT_ONCE = 50  # new connections; more would overflow a listener's queue
 PATIENCE_S = 600
 PACKET_HEADER_BYTES = 52  # IPv4, and TCP with timestamps
+# All hosts have one address, and share the nodes' cores.
+SETTINGS = "election_timeout_ms: 5000\n"
+API_SETTINGS = "api:\n  connections: 16384\n  connections_per_address: 0\n  header_timeout: 300s\n"
+NO_SCRUB = "scrub: {every: 0, compare_every: 0}\n"  # it would be charged to whichever change it meets
 
 
 def define_flag(number: int) -> Json:
@@ -39,13 +43,13 @@ class Fleet:
     def __init__(self, stack: contextlib.AsyncExitStack, side: str, programs: pathlib.Path, worker: pathlib.Path) -> None:
         self.stack, self.side, self.programs, self.worker = stack, side, programs, worker
         harness.BIN = programs
-        # The harness lengthens the election timeout, because the hosts take the nodes' cores. The heartbeat stays the default one.
-        self.cluster = harness.Cluster(3, "heartbeat_ms: 30\n", secure=True)
+        version = subprocess.check_output([programs / "edged", "--version"], text=True).split()[1]
+        self.cluster = harness.Cluster(3, SETTINGS + ("" if version == "0.4.0" else NO_SCRUB), secure=True)
         for node in self.cluster.nodes:
-            node.config.write_text(node.config.read_text().replace("api:\n", "api:\n  connections: 16384\n  connections_per_address: 0\n"))
+            node.config.write_text(node.config.read_text().replace("api:\n", API_SETTINGS))
         stack.enter_context(self.cluster)
         self.pids = [node.process.pid for node in self.cluster.nodes]
-        self.shared = Shared([node.port for node in self.cluster.nodes], self.cluster.security.context())
+        self.shared = Shared([node.port for node in self.cluster.nodes], self.cluster.security.context(), version)
         self.hosts: list[LightHost] = []
         self.tasks: list[asyncio.Task[None]] = []
         self.newest: collections.Counter[str] = collections.Counter()
@@ -63,7 +67,7 @@ class Fleet:
         async with self.connect() as link:
             await link.call(method, path, encode({**body, "reason": "a benchmark"}))
 
-    async def wait_for(self, what: str, is_done: Callable[[], bool]) -> None:
+    async def wait_for(self, what: str, is_done: Callable[[], bool], every_s: float = 0.03) -> None:
         end_s = time.monotonic() + PATIENCE_S
         while True:
             for task in filter(asyncio.Task.done, self.tasks):
@@ -72,7 +76,7 @@ class Fleet:
                 return
             if time.monotonic() > end_s:
                 raise RuntimeError(f"{self.side}: waited {PATIENCE_S} s for {what}")
-            await asyncio.sleep(0.03)
+            await asyncio.sleep(every_s)
 
     # --- hosts ---
 
@@ -84,7 +88,6 @@ class Fleet:
     async def learn_protocol(self) -> None:
         """A node refuses a member that it doesn't know."""
         path = f"/v1/hosts/{LightHost(self.shared, 0).name}/sync"
-        self.shared.version = subprocess.check_output([self.programs / "edged", "--version"], text=True).split()[1]
         async with self.connect() as link:
             self.shared.level = (await link.poll(path, {}, 0))["node_level"]
             self.shared.takes_differences = (await link.call("POST", path, encode({"takes_differences": True}), tolerated=422))[0] == 200
@@ -142,6 +145,9 @@ class Fleet:
         if failed := [one for one in artifacts if one.get("failed")]:
             raise RuntimeError(f"{self.side}: the agent has failed: {failed}")
         return {one["name"]: one["version"] for one in artifacts} == self.running
+
+    async def wait_for_agent(self) -> None:
+        await self.wait_for("the agent's workers", self.has_agent_arrived, 0.5)
 
     def read_sockets(self) -> dict[str, dict[str, int]]:
         """The kernel's counters for each of the agent's connections to a node."""
@@ -220,11 +226,11 @@ class Fleet:
         await self.release(ARTIFACTS)
         self.say(f"{history} releases have reached {history_hosts} hosts")
         await self.start_agent()
-        await self.wait_for("the agent's workers", self.has_agent_arrived)
+        await self.wait_for_agent()
         await self.grow(hosts)
         await self.converge()
         self.shared.hurries = False
-        self.say(f"{hosts} hosts run {len(ARTIFACTS)} artifacts")
+        self.say(f"{hosts} hosts run {len(ARTIFACTS)} artifacts; the nodes have used {self.cpu_s():.0f} s of CPU time")
 
     # --- the nodes' CPU time ---
 
@@ -265,5 +271,5 @@ class Fleet:
         self.say(f"{title} begins")
         figures = await self.measure(change_and_settle())
         self.say(f"{title} took {figures['added_cpu_s']:.3f} s of CPU time, with {figures['answers']} answers, {figures['idle_answers']} idle")
-        await self.wait_for("the agent's workers", self.has_agent_arrived)
+        await self.wait_for_agent()
         return figures

@@ -67,31 +67,32 @@ async def measure_changes(fleet: Fleet, options: argparse.Namespace) -> Windows:
     return windows
 
 
-async def prepare(fleet: Fleet, hosts: int, options: argparse.Namespace) -> Windows:
+async def prepare(fleet: Fleet, options: argparse.Namespace) -> Windows:
     await asyncio.sleep(2)
     rest = await fleet.measure(asyncio.sleep(REST_S))
     fleet.rest_cores = rest["cores"]
-    await fleet.prepare(hosts, options.history, max(1, hosts * options.history_percent // 100))
+    await fleet.prepare(options.history, max(1, fleet.size * options.history_percent // 100))
     for turn in range(options.rounds):
         await fleet.change("PUT", f"/v1/kill-switches/stop-{turn}", flags=[f"feature-{2 * turn + 1}"])
-    await fleet.change_flag()
     await fleet.settle()
     return {"rest": [rest]}
 
 
-async def measure_sides(programs: dict[str, pathlib.Path], hosts: int, options: argparse.Namespace) -> list[Json]:
-    """The sides are prepared and left idle at the same time. They take turns for the changes."""
+async def measure_fleets(programs: dict[str, pathlib.Path], options: argparse.Namespace) -> list[Json]:
+    """All are prepared and left idle at the same time. They take turns for the changes, the largest first, and each stops after its turn."""
     async with contextlib.AsyncExitStack() as stack:
-        fleets = [Fleet(stack, side, folder, options.bin / "sample-worker") for side, folder in programs.items()]
-        sides = await asyncio.gather(*(prepare(fleet, hosts, options) for fleet in fleets))
+        fleets = [Fleet(await stack.enter_async_context(contextlib.AsyncExitStack()), side, size, folder, options.bin / "sample-worker")
+                  for size in reversed(options.hosts) for side, folder in programs.items()]
+        results = await asyncio.gather(*(prepare(fleet, options) for fleet in fleets))
         if "idle" in options.rows:
-            for windows, idle in zip(sides, await asyncio.gather(*map(measure_idle, fleets))):
+            for windows, idle in zip(results, await asyncio.gather(*map(measure_idle, fleets))):
                 windows["idle"] = [idle]
-        for windows, fleet in zip(sides, fleets):
+        for windows, fleet in zip(results, fleets):
             windows.update(await measure_changes(fleet, options))
             await fleet.wait_for_agent()
-        return [{"side": fleet.side, "hosts": hosts, "version": fleet.shared.version, "flag_differences": fleet.shared.takes_differences,
-                 "short_requests": fleet.shared.takes_repeats, "windows": windows} for windows, fleet in zip(sides, fleets)]
+            await fleet.stack.aclose()
+    return [{"side": fleet.side, "hosts": fleet.size, "version": fleet.shared.version, "flag_differences": fleet.shared.takes_differences,
+             "short_requests": fleet.shared.takes_repeats, "windows": windows} for windows, fleet in zip(results, fleets)]
 
 
 def divide(above: float | None, below: float | None) -> float | None:
@@ -177,7 +178,7 @@ def main() -> None:
     setattr(asyncio.sslproto.SSLProtocol, "max_size", 32768)  # else each connection has a buffer of 256 KiB
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with contextlib.redirect_stdout(sys.stderr):
-        runs = [run for hosts in options.hosts for run in asyncio.run(measure_sides(programs, hosts, options))]
+        runs = asyncio.run(measure_fleets(programs, options))
     rows = summarise(runs, options.hosts, options.sides)
     with contextlib.redirect_stdout(sys.stderr if options.output == "json" else sys.stdout):
         print_table(rows)

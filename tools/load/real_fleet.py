@@ -2,6 +2,7 @@
 import asyncio
 import collections
 import contextlib
+import io
 import json
 import os
 import pathlib
@@ -29,6 +30,8 @@ PACKET_HEADER_BYTES = 52  # IPv4, and TCP with timestamps
 SETTINGS = "election_timeout_ms: 5000\n"
 API_SETTINGS = "api:\n  connections: 16384\n  connections_per_address: 0\n  header_timeout: 300s\n"
 NO_SCRUB = "scrub: {every: 0, compare_every: 0}\n"  # it would be charged to whichever change it meets
+# A sample has no `cpu_ms` until its worker has used a clock tick, which takes an idle one minutes.
+START_SCRIPT = '#!/bin/sh\ni=0\nwhile [ $i -lt 30000 ]; do i=$((i + 1)); done\nexec "${0%/*}/worker" "$@"\n'
 
 
 def define_flag(number: int) -> Json:
@@ -40,8 +43,8 @@ def define_flag(number: int) -> Json:
 
 
 class Fleet:
-    def __init__(self, stack: contextlib.AsyncExitStack, side: str, programs: pathlib.Path, worker: pathlib.Path) -> None:
-        self.stack, self.side, self.programs, self.worker = stack, side, programs, worker
+    def __init__(self, stack: contextlib.AsyncExitStack, side: str, size: int, programs: pathlib.Path, worker: pathlib.Path) -> None:
+        self.stack, self.side, self.size, self.programs, self.worker = stack, side, size, programs, worker
         harness.BIN = programs
         version = subprocess.check_output([programs / "edged", "--version"], text=True).split()[1]
         self.cluster = harness.Cluster(3, SETTINGS + ("" if version == "0.4.0" else NO_SCRUB), secure=True)
@@ -58,7 +61,7 @@ class Fleet:
         self.say(f"the nodes are processes {','.join(map(str, self.pids))}, in {self.cluster.folder}")
 
     def say(self, text: str) -> None:
-        print(f"{time.monotonic() - self.began_s:4.0f} s  {self.side}: {text}", file=sys.stderr)
+        print(f"{time.monotonic() - self.began_s:4.0f} s  {self.side}, {self.size} hosts: {text}", file=sys.stderr)
 
     def connect(self) -> Link:
         return Link(self.shared, 0, self.cluster.security.admin)
@@ -70,8 +73,9 @@ class Fleet:
     async def wait_for(self, what: str, is_done: Callable[[], bool], every_s: float = 0.03) -> None:
         end_s = time.monotonic() + PATIENCE_S
         while True:
-            for task in filter(asyncio.Task.done, self.tasks):
-                task.result()
+            for task in self.tasks:
+                if task.done():
+                    task.result()
             if is_done():
                 return
             if time.monotonic() > end_s:
@@ -94,12 +98,14 @@ class Fleet:
             self.shared.takes_repeats = (await link.call("POST", path, encode({"repeats": ""}), tolerated=422))[0] == 200
 
     async def grow(self, count: int) -> None:
+        """New hosts come with the current versions, as from an image."""
         fresh = (LightHost(self.shared, number) for number in range(len(self.hosts), count))
 
         async def add_hosts() -> None:
             async with self.connect() as link:
                 for host in fresh:
                     await self.enrol(link, host.name, host.token)
+                    host.take_offers([{"name": name, "version": version, "offer_id": ""} for name, version in self.running.items()])
                     self.hosts.append(host)
         first = len(self.hosts)
         await asyncio.gather(*(add_hosts() for _ in range(AT_ONCE)))
@@ -172,13 +178,16 @@ class Fleet:
 
     def pack(self, name: str, version: str) -> Json:
         port = self.cluster.base_port + 201 + ARTIFACTS.index(name)
-        url, archive, manifest = f"http://127.0.0.1:{port}", self.cluster.folder / f"{name}-{version}.tar", self.cluster.folder / "artifact.yaml"
-        worker = {"command": ["bin/worker", "--port", str(port), "--name", "work"], "probe": {"http": f"{url}/health"},
+        url, archive = f"http://127.0.0.1:{port}", self.cluster.folder / f"{name}-{version}.tar"
+        worker = {"command": ["bin/start", "--port", str(port), "--name", "work"], "probe": {"http": f"{url}/health"},
                   "metrics": {"url": f"{url}/metrics", "errors": "work_errors_total", "requests": "work_requests_total"}}
-        manifest.write_text(json.dumps({"name": name, "version": version, "worker": worker}))
-        with tarfile.open(archive, "w", dereference=True) as tar:
-            tar.add(manifest, "artifact.yaml")
-            tar.add(self.worker, "bin/worker")
+        files = {"artifact.yaml": encode({"name": name, "version": version, "worker": worker}), "bin/start": START_SCRIPT.encode(),
+                 "bin/worker": self.worker.read_bytes()}
+        with tarfile.open(archive, "w") as tar:
+            for path, content in files.items():
+                entry = tarfile.TarInfo(path)
+                entry.size, entry.mode = len(content), 0o755
+                tar.addfile(entry, io.BytesIO(content))
         return {"name": name, "version": version, "url": archive.as_uri(), "sha256": digest(archive.read_bytes())}
 
     async def converge(self) -> None:
@@ -214,7 +223,7 @@ class Fleet:
         self.flag_changes += 1
         await self.deliver_flags(self.change("PUT", f"/v1/flags/feature-{2 * self.flag_changes}", value=True))
 
-    async def prepare(self, hosts: int, history: int, history_hosts: int) -> None:
+    async def prepare(self, history: int, history_hosts: int) -> None:
         await self.change("PUT", f"/v1/roles/{harness.PEOPLE[0]}/admin")
         for first in range(0, FLAGS, 50):
             await self.change("POST", "/v1/flag-definitions", flags={f"feature-{i}": define_flag(i) for i in range(first, first + 50)})
@@ -227,10 +236,10 @@ class Fleet:
         self.say(f"{history} releases have reached {history_hosts} hosts")
         await self.start_agent()
         await self.wait_for_agent()
-        await self.grow(hosts)
-        await self.converge()
+        await self.grow(self.size)
+        await self.settle()
         self.shared.hurries = False
-        self.say(f"{hosts} hosts run {len(ARTIFACTS)} artifacts; the nodes have used {self.cpu_s():.0f} s of CPU time")
+        self.say(f"all hosts have joined; the nodes have used {self.cpu_s():.0f} s of CPU time")
 
     # --- the nodes' CPU time ---
 
@@ -254,9 +263,19 @@ class Fleet:
                 answers, since_s = self.shared.answers - self.shared.idle_answers, time.monotonic()
             return time.monotonic() > since_s + 1.3
         await self.wait_for("all hosts to wait", is_quiet)
-        end_s = time.monotonic() + WAIT_S
-        while (await self.measure(asyncio.sleep(0.2)))["cores"] > 0.05 + 2 * self.rest_cores and time.monotonic() < end_s:
-            pass  # the nodes still read requests or apply entries
+        await self.wait_for_nodes()
+
+    async def wait_for_nodes(self) -> None:
+        """Until they have read all requests and applied all reports. Idle polls may keep them busy, but add nothing to the log."""
+        before = None
+        while True:
+            for _ in range(15):
+                if (await self.measure(asyncio.sleep(0.2)))["cores"] < 0.05 + 2 * self.rest_cores:
+                    return
+            indexes = [status["applied_index"] for status in self.cluster.statuses().values()]
+            if indexes == before:
+                return
+            before = indexes
 
     async def restart_waits(self) -> None:
         """A flag change answers every request, so that no idle poll is due for half a minute."""

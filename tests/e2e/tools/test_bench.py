@@ -214,7 +214,7 @@ def test_a_real_fleet_is_measured():
         assert windows["idle"]["connections"] == 2 and windows["idle"]["answers"] == windows["idle"]["idle_answers"] > hosts, windows
         for name, answers in ("flag", 2), ("switch", 4), ("young", 4), ("old", 4), ("ten", 2):
             assert windows[name]["answers"] >= answers * hosts, (name, windows)
-    for arguments in (["--hosts", "0"], ["--hosts", "many"], ["--rows", "none"], ["--sides", "etcd"], ["--history-percent", "101"], ["--leader"]):
+    for arguments in (["--hosts", "0"], ["--hosts", "many"], ["--rows", "none"], ["--sides", "etcd"], ["--history-percent", "101"]):
         assert bench("fleet", *arguments, check=False).returncode == 2, arguments
     assert bench("fleet", "--sides", "tree", "--bin", "/nonexistent", check=False).returncode == 3
 

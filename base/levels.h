@@ -25,5 +25,5 @@
  * - A request whose id is too old to be remembered is refused. */
 #define LEVEL_4 4u
 
-/** Release 0.5.0, in development: all new behaviour belongs here. docs/runbooks/upgrade.md lists it. */
+/** Release 0.5.0, in development: all new behaviour belongs here. docs/reference/versions.md lists it. */
 #define LEVEL_5 5u

@@ -118,6 +118,8 @@ static const struct field plan_fields[] = {
     SHAPE_LIST("nodes", plan_node_shape, .help = "first the failed ones and those that haven't answered"),
     SHAPE_COUNT("nodes_total", .help = "an estimate while `pending`"),
     SHAPE_YES_NO("nodes_cut", .help = "there are more nodes than `nodes` shows"),
+    SHAPE_TIME("pruned_at", .help = "when the retention deleted its host records; `nodes` is empty",
+               OR_LEFT_OUT),
     SHAPE_STRUCT("revert", revert_shape, OR_NULL),
     SHAPE_TIME("created_at", OR_NULL),
     SHAPE_TEXT("created_by", OR_NULL),

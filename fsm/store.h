@@ -54,6 +54,8 @@
  *   'm' "down/", "list/", "busy/", "group/"  the budget's indexes: rollout/storage/slot_store.h
  *   'm' "aftercare/" time(8) plan_id     - (ended releases that are still watched)
  *   'm' "latest-change/" artifact        the plan that last completed a change of it, or of a flag that it reads
+ *   'm' "roster/" artifact               a summary of each plan that hosts follow: rollout/storage/roster.h
+ *   'm' "retention", "pruned/" plan_id   the setting, and what is left of a pruned plan: rollout/commands/retention.h
  *   'm' "freezes"                        struct freezes
  *   'm' "policy/" name                   struct policy
  *   'm' "staged"                         struct staging; with "/" and a plan_id, its struct staged_flags

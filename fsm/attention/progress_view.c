@@ -9,6 +9,7 @@
 #include "fsm/rollout/health/monitor_signal.h"
 #include "fsm/rollout/storage/series.h"
 #include "fsm/rollout/view/plan_view.h"
+#include "fsm/rollout/wanted/pruned.h"
 
 struct tiling {
     struct reader reader;
@@ -49,12 +50,26 @@ static bool add_tile(void *context, struct span key, struct span value)
     return true;
 }
 
+/* The names of a pruned plan's hosts are gone, but not their number. */
+static void count_pruned_tiles(json_t *group, const struct plan_counts *counts)
+{
+    for (size_t state = 0; state < NODE_STATE_COUNT; state++)
+        for (uint64_t i = 0; i < counts->state[state]; i++)
+            host_group_add(group, NULL,
+                           state == NODE_FAILED || state == NODE_REVERT_FAILED ? TILE_FAILING : TILE_SETTLED);
+}
+
 static json_t *groups_json(struct view *view, const struct plan *plan)
 {
     const struct store_key all = plan_node_key(plan->plan_id, "");
     struct tiling self = {.reader = view_reader(view), .plan = plan, .groups = json_array()};
     for (size_t i = 0; i < plan->stage_count; i++)
         json_array_append_new(self.groups, host_group_new(plan->stages[i].spec.stage_id));
+    if (pruned_at_ms(self.reader, plan) != 0) {
+        for (size_t i = 0; i < plan->stage_count; i++)
+            count_pruned_tiles(json_array_get(self.groups, i), &plan->stages[i].counts);
+        return self.groups;
+    }
     arena_init(&self.one, APPLY_PART_BYTES);
     view_scan(view, &all, false, add_tile, &self);
     arena_done(&self.one);

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "fsm/attention/charts.h"
+#include "fsm/rollout/commands/retention.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/trail/audit_view.h"
 #include "fsm/trail/changes_view.h"
@@ -227,6 +228,11 @@ static const struct argument arguments[] = {
      .min = 1,
      .max = AUDIT_KEEP_DAYS_MAX,
      .help = "records older than so many days"},
+    {.name = "keep_seconds",
+     .type = ARGUMENT_NUMBER,
+     .min = 1,
+     .max = RETENTION_SECONDS_MAX,
+     .help = "count as if this were the retention"},
     {.name = "order",
      .type = ARGUMENT_WORD,
      .words = {"desc", "asc"},

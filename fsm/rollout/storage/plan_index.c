@@ -132,8 +132,9 @@ static void read_ended(struct ended *self, uint32_t place)
 }
 
 /* Hosts follow the newest PLAN_SIBLINGS_MAX plans that have ended. A pipeline that deploys to staging all day would push
- * out the one that production runs. So the oldest plan goes that many newer ones with its targets hide. */
-static void thin_ended(struct apply *apply, const char *artifact)
+ * out the one that production runs. So the oldest plan goes that many newer ones with its targets hide.
+ * Since level 5 a plan that is too old to be followed frees no place: it would go to one whose records are stale or pruned. */
+static void thin_ended(struct apply *apply, const char *artifact, const struct store_key *added)
 {
     const struct store_key prefix = started_key(artifact, false);
     struct ended *all = memory_zero(1, sizeof *all);
@@ -141,7 +142,10 @@ static void thin_ended(struct apply *apply, const char *artifact)
     all->head = prefix.length;
     reader_scan(all->reader, &prefix, true, gather_ended, all);
     const struct store_key *surplus = NULL;
-    for (uint32_t i = 0; all->count > PLAN_SIBLINGS_MAX && i < all->count; i++) {
+    bool needs_place = apply->level < LEVEL_5;
+    for (uint32_t i = 0; i < all->count; i++)
+        needs_place |= span_equal(store_key_span(&all->keys[i]), store_key_span(added));
+    for (uint32_t i = 0; needs_place && all->count > PLAN_SIBLINGS_MAX && i < all->count; i++) {
         uint32_t newer_alike = 0;
         read_ended(all, i);
         for (uint32_t j = 0; j < i; j++)
@@ -175,7 +179,7 @@ void plan_file(struct apply *apply, const struct plan *plan)
         else
             store_delete(apply->store, &key);
         if (has_ended)
-            thin_ended(apply, plan->artifact.name);
+            thin_ended(apply, plan->artifact.name, &key);
     }
     const struct store_key key = plan_version_key(plan);
     store_put(apply->store, &key, span_of(NULL, 0));

@@ -5,6 +5,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/wanted/offers.h"
+#include "fsm/rollout/wanted/pruned.h"
 #include "fsm/rollout/wanted/seat.h"
 
 #define PLANS_PER_UNIT 4u
@@ -293,6 +294,8 @@ struct destinations destinations_find(struct reader reader, const struct plan *p
                           .units = units,
                           .lineup = {.reader = reader, .artifact = plan->artifact.name},
                           .result = {.arena = arena}};
+    if (question == DESTINATIONS_ALL && pruned_read_destinations(reader, plan, arena, &self.out))
+        return self.out;
     const bool has_fleet = plan->level >= LEVEL_2 && host_any(reader);
     if (has_fleet)
         read_lineup(&self);

@@ -1,5 +1,6 @@
 /* Details of a host's offer that come from its plan. */
 #include "fsm/fleet/host.h"
+#include "fsm/memo.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
@@ -30,8 +31,12 @@ struct plan_watching plan_find_watching(struct reader reader, const char *plan_i
                                         struct arena *arena)
 {
     struct plan plan;
-    if (!plan_read_alone(reader, plan_id, arena, &plan))
+    uint64_t has_ended;
+    if (view_recall(reader.view, MEMO_PLAN_HAS_ENDED, span_text(plan_id), &has_ended) ||
+        !plan_read_alone(reader, plan_id, arena, &plan))
         return (struct plan_watching){0};
+    if (plan_phase_terminal(plan.phase))
+        view_memorize(reader.view, MEMO_PLAN_HAS_ENDED, span_text(plan_id), true);
     return (struct plan_watching){.sample_ms = find_sample_ms(reader, &plan, arena),
                                   .is_canary = plan.current == 0 && !plan_phase_terminal(plan.phase) &&
                                                version_same(plan.guard.canary, host_id)};

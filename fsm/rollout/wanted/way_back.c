@@ -6,6 +6,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/offers.h"
+#include "fsm/rollout/wanted/pruned.h"
 
 /* What a version's plan brought its nodes back to. NULL: nothing, and the version is good */
 static const char *taken_back(struct reader reader, const struct plan *plan, const char *version,
@@ -67,6 +68,10 @@ bool rollback_is_too_old(struct reader reader, const struct plan *plan, struct a
                          char why[PLAN_WHY_BYTES])
 {
     const char *ids[PLAN_STARTED_MAX];
+    if (pruned_at_ms(reader, plan) != 0) {
+        text_print(why, PLAN_WHY_BYTES, PRUNED_RECOVERY_FORMAT, plan->plan_id);
+        return true;
+    }
     if (plan->level < LEVEL_3 || !plan->started || plan_stages_flags(plan) ||
         !plan_phase_terminal(plan->phase) ||
         (plan->phase == PLAN_CANCELLED && plan_sum(plan, NODE_ACTIVATED) == 0) || !host_any(reader))

@@ -736,7 +736,8 @@ static void each_condition_was_seen_and_is_in_the_manual(void **state)
                    *end = strstr(section, "\n#");
         if (!seen[i] || row == NULL || row > end)
             fail_msg("%s: %s", rule->name,
-                     seen[i] ? "docs/reference/status.md doesn't list it under its rank" : "no test has seen it");
+                     seen[i] ? "docs/reference/status.md doesn't list it under its rank"
+                             : "no test has seen it");
     }
 }
 

@@ -458,7 +458,7 @@ enum MHD_Result answer_send(struct request *self)
     struct MHD_Response *response = make_response(self);
     if (response == NULL)
         return MHD_NO;
-    add_headers(self, is_terse && self->answer.status == 200, response);
+    add_headers(self, is_terse && self->answer.status < 300, response);
     /* libmicrohttpd would send a last chunk even where no body belongs. This way it closes the connection instead. A 304
      * that has its file at hand says that file's length, and needs none of this. */
     if ((self->answer.status == 304 && self->answer.fixed.data == NULL) ||

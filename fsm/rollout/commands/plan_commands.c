@@ -12,7 +12,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/roster.h"
 
 /* A refusal of a terminal action leaves its record. */
 static void name_attempt(struct apply *apply, enum plan_event event, const char *action, const char *plan_id,
@@ -223,8 +223,7 @@ static void expose_node(struct apply *apply, struct plan *plan, const char *node
 /* Withdrawing the destination of a stalled rollback gives it another one to try. */
 static void renew_later_rollbacks(struct lineup *lineup, const struct plan *plan)
 {
-    uint32_t count;
-    for (struct plan *newer = plan_lineup_plans(lineup, &count); plan->pool != NULL && newer < plan; newer++)
+    for (struct plan *newer = plan_lineup_roster(lineup)->plans; plan->pool != NULL && newer < plan; newer++)
         if (plan_is_withdrawn(plan) && budget_is_shared(plan, newer)) {
             newer->budget.failed = NULL;
             newer->budget.arrived_ms = 0;

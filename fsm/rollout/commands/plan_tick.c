@@ -161,7 +161,7 @@ static void wake(struct apply *apply, const char *plan_id, uint32_t *wave_budget
     struct apply_part part;
     struct plan plan;
     apply_part_begin(apply, &part);
-    if (apply->level >= LEVEL_3 && plan_read(apply_reader(apply), plan_id, apply->arena, &plan))
+    if (apply->level >= LEVEL_3 && plan_read_alone(apply_reader(apply), plan_id, apply->arena, &plan))
         lineup = plan_lineup_open(apply, plan.artifact.name);
     plan_with(apply, plan_id, due_act, wave_budget);
     if (lineup != NULL) {

@@ -7,6 +7,7 @@
 
 struct host;
 struct lineup;
+struct roster;
 struct seat;
 struct seats;
 struct slots;
@@ -70,10 +71,16 @@ struct lineup *plan_lineup_open(struct apply *apply, const char *artifact);
 struct plan *plan_lineup_find(struct lineup *self, const char *plan_id);
 /** Loading the plans is work, too: an entry that goes from artifact to artifact counts them. */
 void plan_lineup_spend(const struct apply *apply, const struct lineup *self, uint32_t *budget);
-const char *plan_lineup_artifact(const struct lineup *self);
+/** The plans that were needed so far. */
+const struct roster *plan_lineup_roster(const struct lineup *self);
+/** As seats_read_needed(). */
+bool plan_lineup_read_seats(struct apply *apply, struct lineup *self, const char *host_id, struct seats *out);
+/** Loads all of them, needed or not. */
 struct plan *plan_lineup_plans(struct lineup *self, uint32_t *count);
 /** When the level was raised, if hosts are compared for the first time since; else 0. */
 uint64_t plan_lineup_raised_ms(const struct lineup *self);
+/** Prepares the next two, which also ask for the targets of plans that aren't loaded. */
+void plan_lineup_read_scopes(struct lineup *self);
 /** May a plan have something for the host? If it has none on record either, comparing it changes nothing. */
 bool plan_lineup_concerns(const struct lineup *self, const struct host *host);
 /** Is that so for every host, whatever its record says? */

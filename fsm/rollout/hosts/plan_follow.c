@@ -12,7 +12,7 @@
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/stages/stages.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/seat.h"
 
@@ -648,20 +648,23 @@ static void meet(struct party *self, struct plan *plan)
 
 void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *host_id)
 {
-    uint32_t count;
-    struct plan *plans = plan_lineup_plans(lineup, &count);
+    const struct roster *roster = plan_lineup_roster(lineup);
+    struct plan *plans = roster->plans;
+    uint32_t count = roster->count;
     struct party party = {
-        .apply = apply, .artifact = plan_lineup_artifact(lineup), .raised_ms = plan_lineup_raised_ms(lineup)};
+        .apply = apply, .artifact = roster->artifact, .raised_ms = plan_lineup_raised_ms(lineup)};
     if (count > 0 && plan_stages_flags(plans) && plan_phase_terminal(plans->phase)) {
         plan_flags_sweep_host(apply, plans, host_id);
         return;
     }
-    if (!seats_read(apply_reader(apply), apply->arena, party.artifact, plans, count, host_id, &party.seats)) {
+    if (!plan_lineup_read_seats(apply, lineup, host_id, &party.seats)) {
+        plans = plan_lineup_plans(lineup, &count);
         slots_release(apply, plans, count, host_id);
         for (uint32_t i = 0; i < count; i++)
             release(apply, &plans[i], host_id);
         return;
     }
+    count = roster->count;
     for (uint32_t i = 0; i < count; i++)
         meet(&party, &plans[i]);
     forget_adoption(&party);

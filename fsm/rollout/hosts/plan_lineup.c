@@ -1,4 +1,4 @@
-/* The started plans of one artifact in memory, all at once: what a host should run depends on each of them, and hosts are
+/* The started plans of one artifact in memory, as far back as its hosts need them (roster.h). Hosts are
  * compared with them one after the other (plan_follow.c). Since level 3. */
 #include <stdlib.h>
 #include <string.h>
@@ -11,20 +11,22 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/roster.h"
+#include "fsm/rollout/wanted/seat.h"
 
 #define SETTLE_UNITS 2u /* of an entry's budget, for one host; and its seats in the plans */
 
 struct lineup {
-    const char *artifact;
-    struct arena arena;
+    struct roster roster;
     struct plan_errands *errands;
-    struct plan *plans; /* the newest first */
     struct kept {
         struct span packed; /* the plan as it was */
         bool used;          /* it did its part, and not only hosts theirs */
     } * kept;
-    uint32_t plan_count;
+    uint32_t plan_count; /* of the roster's plans, those that are kept */
+    struct plan
+        *scopes[PLAN_STARTED_MAX]; /* of the others, one with each further set of targets; only for a round */
+    uint32_t scope_count;
     bool waited; /* hosts were still to be compared */
     bool has_fleet;
     struct budget_pool pool;
@@ -49,20 +51,27 @@ static void see_others(struct lineup *self, struct plan *plan, bool waits)
     plan->has_fleet = self->has_fleet;
     plan->doubted = false;
     for (uint32_t other = 0; other < self->plan_count; other++)
-        plan->doubted |= plan_doubted_by(plan, &self->plans[other]);
+        plan->doubted |= plan_doubted_by(plan, &self->roster.plans[other]);
 }
 
-static void open_pool(struct lineup *self, struct reader reader)
+/* Takes in the plans that the roster has read since the last call. */
+static void keep_plans(struct lineup *self)
 {
-    if (self->plan_count == 0 || !budget_applies(self->plans))
+    const uint32_t first = self->plan_count, count = self->roster.count;
+    if (first == count)
         return;
-    self->pool =
-        (struct budget_pool){.plans = self->plans,
-                             .count = self->plan_count,
-                             .overlaps = arena_new(&self->arena, (size_t)self->plan_count * self->plan_count),
-                             .restart = budget_read_restart(reader, self->artifact, &self->arena)};
-    for (uint32_t i = 0; i < self->plan_count; i++)
-        self->plans[i].pool = &self->pool;
+    self->plan_count = count;
+    for (uint32_t i = first; i < count; i++) {
+        struct plan *plan = &self->roster.plans[i];
+        self->kept[i].packed = pack(plan, &self->roster.arena);
+        see_others(self, plan, self->waited);
+        plan->pool = budget_applies(self->roster.plans) ? &self->pool : NULL;
+    }
+    if (!budget_applies(self->roster.plans))
+        return;
+    self->pool.plans = self->roster.plans;
+    self->pool.count = count;
+    self->pool.overlaps = arena_new(&self->roster.arena, (size_t)count * count);
 }
 
 /* A plan with waiting hosts records what the others take. So it is saved, and falls due, when they free a slot. */
@@ -75,7 +84,7 @@ static void close_budget(struct apply *apply, const struct lineup *self, struct 
         budget->changed_ms = apply->time_ms;
     if (budget_count_switching(plan) + budget_count_unserved(plan) == 0 && plan->one_per == NULL)
         budget->look_ms = 0;
-    if (!budget->is_surveying || plan_round_waits(apply_reader(apply), self->artifact))
+    if (!budget->is_surveying || plan_round_waits(apply_reader(apply), self->roster.artifact))
         return;
     budget->is_surveying = false;
     budget->changed_ms = apply->time_ms;
@@ -84,63 +93,83 @@ static void close_budget(struct apply *apply, const struct lineup *self, struct 
 
 struct lineup *plan_lineup_open(struct apply *apply, const char *artifact)
 {
-    const char *plan_ids[PLAN_STARTED_MAX];
     const struct reader reader = apply_reader(apply);
     CHECK(apply->lineup == NULL, "two lineups are open at once, and may have the same plans");
     struct lineup *self = memory_zero(1, sizeof *self);
-    arena_init(&self->arena, PLAN_LINEUP_BYTES);
-    self->artifact = arena_text(&self->arena, artifact, strlen(artifact));
+    roster_open(&self->roster, reader, artifact);
     self->errands = plan_errands_open(apply);
     self->raised_ms = plan_round_raised_ms(apply, artifact);
     self->waited = plan_round_waits(reader, artifact);
     self->has_fleet = host_any(reader);
-    const uint32_t count = plan_started(reader, artifact, &self->arena, PLAN_STARTED_MAX, plan_ids);
-    self->plans = arena_new(&self->arena, (count + 1) * sizeof *self->plans);
-    self->kept = arena_new(&self->arena, (count + 1) * sizeof *self->kept);
-    for (uint32_t i = 0; i < count; i++) {
-        struct plan *plan = &self->plans[self->plan_count];
-        if (plan_read_alone(reader, plan_ids[i], &self->arena, plan))
-            self->kept[self->plan_count++].packed = pack(plan, &self->arena);
-    }
-    for (uint32_t i = 0; i < self->plan_count; i++)
-        see_others(self, &self->plans[i], self->waited);
-    open_pool(self, reader);
+    self->kept = arena_new(&self->roster.arena, (self->roster.line_count + 1) * sizeof *self->kept);
+    if (self->raised_ms != 0)
+        roster_read_newest(&self->roster, self->roster.line_count);
+    keep_plans(self);
+    if (self->pool.count > 0)
+        self->pool.restart = budget_read_restart(reader, artifact, &self->roster.arena);
     apply->lineup = self;
     return self;
 }
 
 struct plan *plan_lineup_find(struct lineup *self, const char *plan_id)
 {
-    for (uint32_t i = 0; self != NULL && i < self->plan_count; i++)
-        if (strcmp(self->plans[i].plan_id, plan_id) == 0) {
-            self->kept[i].used = true;
-            return &self->plans[i];
-        }
-    return NULL;
+    struct plan *plan = self != NULL ? roster_read_plan(&self->roster, plan_id) : NULL;
+    if (plan == NULL)
+        return NULL;
+    keep_plans(self);
+    self->kept[plan - self->roster.plans].used = true;
+    return plan;
+}
+
+bool plan_lineup_read_seats(struct apply *apply, struct lineup *self, const char *host_id, struct seats *out)
+{
+    const bool is_host = seats_read_needed(&self->roster, apply->arena, host_id, NULL, out);
+    keep_plans(self);
+    return is_host;
+}
+
+void plan_lineup_read_scopes(struct lineup *self)
+{
+    struct roster *roster = &self->roster;
+    self->scope_count = 0;
+    for (size_t i = roster->count; i < roster->line_count; i++) {
+        size_t first = 0;
+        while (roster->lines[first].scope != roster->lines[i].scope)
+            first++;
+        if (first < i)
+            continue;
+        struct plan *plan = arena_new(&roster->arena, sizeof *plan);
+        if (plan_read_alone(roster->reader, roster->lines[i].plan_id, &roster->arena, plan))
+            self->scopes[self->scope_count++] = plan;
+    }
 }
 
 static bool any_stage_may_have(const struct lineup *self, const struct candidate *who)
 {
-    for (uint32_t i = 0; i < self->plan_count; i++)
-        for (size_t stage = 0; stage < self->plans[i].stage_count; stage++)
-            if (stage_may_have(&self->plans[i], stage, who))
+    for (uint32_t i = 0; i < self->plan_count + self->scope_count; i++) {
+        const struct plan *plan =
+            i < self->plan_count ? &self->roster.plans[i] : self->scopes[i - self->plan_count];
+        for (size_t stage = 0; stage < plan->stage_count; stage++)
+            if (stage_may_have(plan, stage, who))
                 return true;
+    }
     return false;
 }
 
 bool plan_lineup_concerns(const struct lineup *self, const struct host *host)
 {
-    const struct host_artifact *row = host_artifact(host, self->artifact);
+    const struct host_artifact *row = host_artifact(host, self->roster.artifact);
     if (row != NULL && row->version != NULL)
         return true;
     for (uint32_t i = 0; row != NULL && i < self->plan_count; i++)
-        if (self->plans[i].one_per != NULL) /* a partner needn't be in the plan */
+        if (self->roster.plans[i].one_per != NULL) /* a partner needn't be in the plan */
             return true;
     const struct candidate who = {.node_id = host->host_id,
                                   .labels = host->labels,
                                   .label_count = host->label_count,
-                                  .shows_flags = self->plan_count > 0 && plan_stages_flags(self->plans) &&
-                                                 plan_flags_can_show(self->plans, host)};
+                                  .shows_flags = self->plan_count > 0 &&
+                                                 plan_stages_flags(self->roster.plans) &&
+                                                 plan_flags_can_show(self->roster.plans, host)};
     return any_stage_may_have(self, &who);
 }
 
@@ -162,7 +191,7 @@ void plan_lineup_settle_for(struct apply *apply, struct lineup *lineup, const ch
 void plan_lineup_file(struct apply *apply, const struct lineup *self)
 {
     for (uint32_t i = 0; i < self->plan_count; i++)
-        plan_reach_file(apply, &self->plans[i]);
+        plan_reach_file(apply, &self->roster.plans[i]);
 }
 
 /* A running plan is superseded once a later one that covers it has completed. */
@@ -170,7 +199,8 @@ static void end_if_superseded(struct apply *apply, const struct lineup *self, st
 {
     if (plan->rules < LEVEL_4 || !self->has_fleet)
         return;
-    for (const struct plan *newer = self->plans; newer < plan && !plan_phase_terminal(plan->phase); newer++)
+    for (const struct plan *newer = self->roster.plans; newer < plan && !plan_phase_terminal(plan->phase);
+         newer++)
         if (newer->phase == PLAN_COMPLETED && plan_is_offering(newer) && plan_covers(newer, plan))
             plan_supersede(apply, plan, newer->plan_id);
 }
@@ -179,7 +209,7 @@ static void close_plan(struct apply *apply, struct lineup *self, struct plan *pl
 {
     struct apply_part part;
     apply_part_begin(apply, &part);
-    see_others(self, plan, plan_round_waits(apply_reader(apply), self->artifact));
+    see_others(self, plan, plan_round_waits(apply_reader(apply), self->roster.artifact));
     if (plan->phase == PLAN_ACTIVE)
         plan_advance(apply, plan);
     end_if_superseded(apply, self, plan);
@@ -191,24 +221,24 @@ static void close_plan(struct apply *apply, struct lineup *self, struct plan *pl
     apply_part_end(apply, &part);
 }
 
-/* Most plans have nothing to do with most hosts. When the last host was compared, each looks at its gates. */
+/* Most plans have nothing to do with most hosts. When the last host was compared, each busy one looks at its gates. */
 void plan_lineup_close(struct apply *apply, struct lineup *self)
 {
-    const bool settled = self->waited && !plan_round_waits(apply_reader(apply), self->artifact);
+    const bool settled = self->waited && !plan_round_waits(apply_reader(apply), self->roster.artifact);
     for (uint32_t i = 0; i < self->pool.count; i++) {
-        plan_wave_follow(apply, &self->plans[i]);
-        close_budget(apply, self, &self->plans[i]);
+        plan_wave_follow(apply, &self->roster.plans[i]);
+        close_budget(apply, self, &self->roster.plans[i]);
     }
     if (self->pool.restart.hosts != NULL)
-        restart_wake(apply, self->artifact);
+        restart_wake(apply, self->roster.artifact);
     for (uint32_t i = 0; i < self->plan_count && !store_failed(apply->store); i++)
-        if (settled || self->kept[i].used ||
-            (plan_stages_flags(&self->plans[i]) && plan_phase_terminal(self->plans[i].phase)) ||
-            !span_equal(self->kept[i].packed, pack(&self->plans[i], &self->arena)))
-            close_plan(apply, self, &self->plans[i]);
+        if ((settled && self->roster.lines[i].is_busy) || self->kept[i].used ||
+            (plan_stages_flags(&self->roster.plans[i]) && plan_phase_terminal(self->roster.plans[i].phase)) ||
+            !span_equal(self->kept[i].packed, pack(&self->roster.plans[i], &self->roster.arena)))
+            close_plan(apply, self, &self->roster.plans[i]);
     apply->lineup = NULL;
     plan_errands_close(apply, self->errands);
-    arena_done(&self->arena);
+    roster_close(&self->roster);
     free(self);
 }
 
@@ -217,9 +247,9 @@ void plan_lineup_spend(const struct apply *apply, const struct lineup *self, uin
     plan_spend(apply, self->plan_count, store_entry_bytes(apply->store), budget);
 }
 
-const char *plan_lineup_artifact(const struct lineup *self)
+const struct roster *plan_lineup_roster(const struct lineup *self)
 {
-    return self->artifact;
+    return &self->roster;
 }
 
 uint64_t plan_lineup_raised_ms(const struct lineup *self)
@@ -229,6 +259,8 @@ uint64_t plan_lineup_raised_ms(const struct lineup *self)
 
 struct plan *plan_lineup_plans(struct lineup *self, uint32_t *count)
 {
+    roster_read_newest(&self->roster, self->roster.line_count);
+    keep_plans(self);
     *count = self->plan_count;
-    return self->plans;
+    return self->roster.plans;
 }

@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/hosts/hosts.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/roster.h"
 
 #define TURN_UNITS   512u /* of an entry's budget, for one artifact */
 #define GLANCE_HOSTS 128u /* that are looked at together; one unit each */
@@ -73,17 +73,19 @@ static void look(struct glance *self, const char *at)
 {
     const struct store_key all = store_key1('h', span_of(NULL, 0)), limit = store_key_after(&all);
     struct store_key first = all;
-    uint32_t plan_count;
-    const struct plan *plans = plan_lineup_plans((struct lineup *)(uintptr_t)self->lineup, &plan_count);
+    const struct roster *roster = plan_lineup_roster(self->lineup);
     self->count = self->concerned = 0;
     if (at != NULL) {
         store_key_append(&first, span_text(at));
         store_key_append_u8(&first, 0);
     }
     store_scan_range(self->apply->store, &first, &limit, false, take_host, self);
-    for (uint32_t i = 0; i < plan_count && self->concerned < self->count; i++) {
-        const struct store_key from = plan_node_key(plans[i].plan_id, self->hosts[0].host_id);
-        struct store_key to = plan_node_key(plans[i].plan_id, self->hosts[self->count - 1].host_id);
+    for (uint32_t i = 0; i < roster->line_count && self->concerned < self->count; i++) {
+        const struct roster_line *line = &roster->lines[i];
+        if (i >= roster->count && !line->has_hosts)
+            continue;
+        const struct store_key from = plan_node_key(line->plan_id, self->hosts[0].host_id);
+        struct store_key to = plan_node_key(line->plan_id, self->hosts[self->count - 1].host_id);
         store_key_append_u8(&to, 0);
         store_scan_range(self->apply->store, &from, &to, false, take_seat, self);
     }
@@ -109,6 +111,7 @@ static bool compare_seen_hosts(struct glance *self, struct lineup *lineup, struc
 
 static void go_round(struct apply *apply, struct lineup *lineup, struct round *round, uint32_t *budget)
 {
+    plan_lineup_read_scopes(lineup);
     struct glance glance = {
         .apply = apply, .lineup = lineup, .concerns_all = plan_lineup_concerns_all(lineup)};
     bool over = false;

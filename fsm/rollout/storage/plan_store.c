@@ -4,7 +4,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/roster.h"
 
 static struct plan_place place_of(const struct plan *plan)
 {
@@ -280,6 +280,7 @@ void plan_write(struct apply *apply, struct plan *plan)
         store_put_record(apply->store, &key, &plan_schema, plan);
     else
         store_put_changed(apply->store, &key, &plan_schema, plan);
+    roster_file(apply, plan);
     plan_uncount(apply, plan);
     plan->stored = place_of(plan);
     count_place(store_meta(apply->store)->tally, &plan->stored);

@@ -2,8 +2,8 @@
 
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/storage/storage.h"
-#include "fsm/rollout/wanted/undo.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 #define FIRST_HOSTS_MAX 8u /* that speak for a destination */
@@ -94,16 +94,16 @@ const char *budget_say_stall(struct reader reader, const struct plan *plan, enum
 void budget_visit_siblings(struct reader reader, const struct plan *plan, undo_sibling_fn *visit,
                            void *context)
 {
-    struct arena arena;
+    struct roster lineup;
     if (plan->budget.undo == 0 || !plan_is_withdrawn(plan))
         return;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
-    struct undo lineup = {.reader = reader, .arena = &arena, .artifact = plan->artifact.name};
-    undo_read_plans(&lineup);
+    roster_open(&lineup, reader, plan->artifact.name);
+    if (roster_read_plan(&lineup, plan->plan_id) == NULL)
+        roster_read_newest(&lineup, lineup.line_count);
     for (const struct plan *other = lineup.plans; other < lineup.plans + lineup.count; other++)
         if (other->budget.undo == plan->budget.undo && plan_is_withdrawn(other) &&
             (other->revert.state == REVERT_RUNNING || plan_sum(other, NODE_REVERT_FAILED) > 0) &&
             !version_same(other->plan_id, plan->plan_id))
             visit(context, other);
-    arena_done(&arena);
+    roster_close(&lineup);
 }

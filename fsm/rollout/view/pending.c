@@ -9,9 +9,8 @@
 #include "fsm/rollout/older/old_rules.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/wanted/seat.h"
-#include "fsm/rollout/wanted/undo.h"
 
 #define READS_MAX       4096u /* records that one view reads to foresee offers; each takes some 10 us */
 #define SHARE_HOSTS_MAX 256u  /* from which a share is estimated */
@@ -39,7 +38,7 @@ bool pending_in_plan(struct reader reader, const struct plan *plan)
 }
 
 struct census {
-    struct undo lineup;
+    struct roster lineup;
     uint32_t place; /* of the plan in the lineup */
     uint32_t reads;
     uint64_t hosts;
@@ -48,14 +47,13 @@ struct census {
 static bool count_new_host(void *context, struct span key, struct span value)
 {
     struct census *self = context;
-    const struct undo *lineup = &self->lineup;
+    struct roster *lineup = &self->lineup;
     struct seats seats;
     struct arena one;
     (void)value;
     arena_init(&one, PLAN_LINEUP_BYTES);
     const char *host_id = arena_text(&one, (const char *)key.data + 1, key.bytes - 1);
-    if (seats_read(lineup->reader, &one, lineup->artifact, lineup->plans, lineup->count, host_id, &seats) &&
-        !seats.all[self->place].there)
+    if (seats_read_needed(lineup, &one, host_id, NULL, &seats) && !seats.all[self->place].there)
         self->hosts +=
             wanted_version(seats.plans, seats.count, &seats.is, true).by == &seats.plans[self->place];
     arena_done(&one);
@@ -68,19 +66,15 @@ uint64_t pending_count_hosts(struct reader reader, const struct plan *plan)
     if (plan->level < LEVEL_3 || plan->phase != PLAN_ACTIVE || !pending_in_plan(reader, plan))
         return 0;
     const struct store_key hosts = store_key1('h', span_of(NULL, 0));
-    struct arena arena;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
-    struct census self = {.lineup = {.reader = reader, .arena = &arena, .artifact = plan->artifact.name},
-                          .reads = READS_MAX};
-    undo_read_plans(&self.lineup);
-    while (self.place < self.lineup.count &&
-           !version_same(self.lineup.plans[self.place].plan_id, plan->plan_id))
-        self.place++;
-    if (self.place < self.lineup.count) {
-        plan_share_foresee(reader, &self.lineup.plans[self.place], SHARE_HOSTS_MAX);
+    struct census self = {.reads = READS_MAX};
+    roster_open(&self.lineup, reader, plan->artifact.name);
+    struct plan *own = roster_read_plan(&self.lineup, plan->plan_id);
+    if (own != NULL) {
+        self.place = (uint32_t)(own - self.lineup.plans);
+        plan_share_foresee(reader, own, SHARE_HOSTS_MAX);
         reader_scan(reader, &hosts, false, count_new_host, &self);
     }
-    arena_done(&arena);
+    roster_close(&self.lineup);
     return self.hosts;
 }
 
@@ -161,15 +155,12 @@ static bool is_in_queue(struct pending *self, const struct plan *plan)
 }
 
 /* @return false: the host's record is up to date */
-static bool foresee_offer(struct pending *self, struct pending_offer *offer)
+static bool foresee_offer(struct pending *self, struct roster *lineup, struct pending_offer *offer)
 {
-    struct undo lineup = {.reader = self->reader, .arena = &self->scratch, .artifact = offer->artifact};
     struct seats seats;
-    arena_clear(&self->scratch);
-    undo_read_plans(&lineup);
-    spend_reads(&self->reads, 2 + 2 * lineup.count);
-    if (!seats_read(self->reader, &self->scratch, offer->artifact, lineup.plans, lineup.count,
-                    self->host->host_id, &seats))
+    const bool is_host = seats_read_needed(lineup, &lineup->arena, self->host->host_id, NULL, &seats);
+    spend_reads(&self->reads, 2 + 2 * lineup->count);
+    if (!is_host)
         return false;
     const bool gets_turns = self->host->silent_ms == 0;
     const struct wanted wanted = wanted_version(seats.plans, seats.count, &seats.is, gets_turns);
@@ -178,8 +169,8 @@ static bool foresee_offer(struct pending *self, struct pending_offer *offer)
         offer->plan_id = wanted.by->plan_id;
         return !seats_offered(&seats, &wanted);
     }
-    for (uint32_t i = 0; i < lineup.count; i++)
-        if (awaits_count(&lineup.plans[i], self->host))
+    for (uint32_t i = 0; i < lineup->count; i++)
+        if (awaits_count(&lineup->plans[i], self->host))
             return true;
     return false;
 }
@@ -188,8 +179,14 @@ static bool foresee_offer(struct pending *self, struct pending_offer *offer)
 static void check_artifact(struct pending *self, const char *artifact)
 {
     struct pending_offer offer = {.artifact = artifact};
-    if (!host_name_is_staged(artifact) && (self->reads == 0 || foresee_offer(self, &offer)))
+    struct roster lineup = {0};
+    if (host_name_is_staged(artifact))
+        return;
+    if (self->reads > 0)
+        roster_open(&lineup, self->reader, artifact);
+    if (self->reads == 0 || foresee_offer(self, &lineup, &offer))
         self->visit(self->context, &offer);
+    roster_close(&lineup);
 }
 
 static void check_new_artifact(void *context, const char *artifact)

@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "fsm/fleet/adoption.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/seat.h"
@@ -108,19 +108,6 @@ static void keep_behind_barrier(const struct seats *seats, const char *installed
         wish->version = installed;
 }
 
-/* @param arena  of PLAN_LINEUP_BYTES */
-static bool read_seats(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
-                       struct seats *out)
-{
-    const char *plan_ids[PLAN_STARTED_MAX];
-    const uint32_t found = plan_started(reader, artifact, arena, PLAN_STARTED_MAX, plan_ids);
-    struct plan *plans = arena_new(arena, (found + 1) * sizeof *plans);
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < found; i++)
-        count += plan_read(reader, plan_ids[i], arena, &plans[count]);
-    return seats_read(reader, arena, artifact, plans, count, host_id, out);
-}
-
 /* Will the host go there once it is adopted? */
 static bool is_ordered(const struct seats *seats, const struct wanted *planned)
 {
@@ -133,11 +120,12 @@ bool plan_find_difference(struct reader reader, const char *host_id, const char 
                           struct arena *arena, struct version_difference *out)
 {
     struct seats seats;
-    struct arena own;
+    struct roster roster;
     bool differs = false;
-    arena_init(&own, PLAN_LINEUP_BYTES);
-    if (read_seats(reader, host_id, artifact, &own, &seats)) {
-        const struct wanted planned = seats_find_planned(&seats, &own);
+    roster_open(&roster, reader, artifact);
+    roster_read_newest(&roster, roster.line_count);
+    if (seats_read_needed(&roster, &roster.arena, host_id, NULL, &seats)) {
+        const struct wanted planned = seats_find_planned(&seats, &roster.arena);
         const char *has = seats.is.on != NULL ? seats.is.on : HOST_NO_VERSION;
         const struct wanted_plan *its_plan = wanted_decider(seats.plans, seats.count, has);
         differs = planned.version != NULL && !version_same(planned.version, has);
@@ -154,7 +142,7 @@ bool plan_find_difference(struct reader reader, const char *host_id, const char 
                     planned.why == WANTED_TAKEN_BACK || (its_plan != NULL && wanted_taken_back(its_plan)),
                 .is_ordered = is_ordered(&seats, &planned)};
     }
-    arena_done(&own);
+    roster_close(&roster);
     return differs;
 }
 
@@ -168,9 +156,13 @@ bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char 
                           const struct host_facts *facts, struct arena *arena, struct plan_wish *out)
 {
     struct seats seats;
-    struct arena own; /* plans are large, and the caller's may be meant for one */
-    arena_init(&own, PLAN_LINEUP_BYTES);
-    const bool there = read_seats(reader, host_id, artifact, &own, &seats);
+    struct roster roster;
+    roster_open(&roster, reader, artifact);
+    if (facts != NULL) {
+        roster_read_version(&roster, facts->installed);
+        roster_read_version(&roster, facts->next);
+    }
+    const bool there = seats_read_needed(&roster, &roster.arena, host_id, NULL, &seats);
     if (there) {
         const struct wanted wanted = wanted_version(seats.plans, seats.count, &seats.is, false);
         const char *version = wanted.version != NULL ? wanted.version : seats.is.on;
@@ -201,6 +193,6 @@ bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char 
             add_retry(&seats, facts->installed, arena, out);
         }
     }
-    arena_done(&own);
+    roster_close(&roster);
     return there;
 }

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "fsm/rollout/record/record.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/wanted/offers.h"
 #include "fsm/rollout/wanted/seat.h"
 
@@ -12,12 +12,13 @@
 struct survey {
     const struct plan *plan;
     enum destinations_question question;
-    uint32_t units;     /* that are left */
-    struct undo lineup; /* the artifact's plans */
-    uint32_t place;     /* of `plan` among them; lineup.count: it is too old for hosts to follow */
-    struct undo result; /* only its moves and its arena are used */
-    size_t head;        /* of the index keys that are being scanned */
-    bool skips_exposed; /* they were counted by their own index */
+    uint32_t units;       /* that are left */
+    struct roster lineup; /* the artifact's plans */
+    bool was_withdrawn;   /* `plan`, as it is stored */
+    uint32_t place;       /* of `plan` among them; lineup.count: it is too old for hosts to follow */
+    struct undo result;   /* only its moves and its arena are used */
+    size_t head;          /* of the index keys that are being scanned */
+    bool skips_exposed;   /* they were counted by their own index */
     struct destinations out;
 };
 
@@ -39,20 +40,32 @@ static void spend_units(struct survey *self, uint32_t units)
 /* The caller's copy of the plan replaces the stored one. A plan that hasn't started will be the newest. */
 static void read_lineup(struct survey *self)
 {
-    struct undo *lineup = &self->lineup;
+    struct roster *lineup = &self->lineup;
     if (self->plan->level < LEVEL_3)
         return;
-    undo_read_plans(lineup);
-    if (!self->plan->started) { /* undo_read_plans() leaves room for one more */
-        memmove(lineup->plans + 1, lineup->plans, lineup->count++ * sizeof *lineup->plans);
-        lineup->plans[0] = *self->plan;
+    roster_open(lineup, lineup->reader, lineup->artifact);
+    if (!self->plan->started) {
+        roster_add_draft(lineup, self->plan);
         return;
     }
-    while (self->place < lineup->count &&
-           !version_same(lineup->plans[self->place].plan_id, self->plan->plan_id))
-        self->place++;
-    if (self->place < lineup->count)
-        lineup->plans[self->place] = *self->plan;
+    struct plan *stored = roster_read_plan(lineup, self->plan->plan_id);
+    if (stored == NULL) {
+        roster_read_newest(lineup, lineup->line_count);
+        self->place = lineup->count;
+        return;
+    }
+    self->place = (uint32_t)(stored - lineup->plans);
+    self->was_withdrawn = plan_is_withdrawn(stored);
+    *stored = *self->plan;
+}
+
+static bool read_seats(struct survey *self, const char *host_id, struct arena *one, struct seats *out)
+{
+    struct roster *lineup = &self->lineup;
+    const struct plan *leaving = self->place < lineup->count ? &lineup->plans[self->place] : NULL;
+    const bool has_agent = seats_read_needed(lineup, one, host_id, leaving, out);
+    spend_units(self, lineup->count / PLANS_PER_UNIT);
+    return has_agent;
 }
 
 /* --- one host --- */
@@ -129,16 +142,15 @@ static const char *find_named(const struct survey *self, bool has_agent, struct 
 
 static void count_node(struct survey *self, const struct plan_node *node, struct arena *one)
 {
-    const struct undo *lineup = &self->lineup;
     struct seats seats;
     self->out.checked++;
     if (node->state == NODE_REVERTED && add_move(self, node->version)) {
         self->out.has_agents |= node->ran;
         return;
     }
-    spend_units(self, lineup->count / PLANS_PER_UNIT);
-    const bool has_agent = seats_read(lineup->reader, one, lineup->artifact, lineup->plans, lineup->count,
-                                      node->node_id, &seats);
+    if (node->state == NODE_REVERTED) /* for find_past_destination() */
+        roster_read_newest(&self->lineup, self->lineup.line_count);
+    const bool has_agent = read_seats(self, node->node_id, one, &seats);
     if (has_agent && self->plan->level >= LEVEL_3)
         count_agent(self, node, &seats);
     else if (node->exposed || node->state == NODE_REVERT_OFFERED ||
@@ -224,18 +236,16 @@ static void survey_counters(struct survey *self)
 static bool visit_host(void *context, struct span key, struct span value)
 {
     struct survey *self = context;
-    const struct undo *lineup = &self->lineup;
     struct seats seats;
     struct arena one;
     (void)value;
     self->out.unchecked = self->units == 0;
     if (self->units == 0)
         return false;
-    spend_units(self, 1 + lineup->count / PLANS_PER_UNIT);
+    spend_units(self, 1);
     arena_init(&one, PLAN_LINEUP_BYTES);
     const char *host_id = arena_text(&one, (const char *)key.data + 1, key.bytes - 1);
-    if (seats_read(lineup->reader, &one, lineup->artifact, lineup->plans, lineup->count, host_id, &seats) &&
-        seats.plans[self->place].may_have) {
+    if (read_seats(self, host_id, &one, &seats) && seats.plans[self->place].may_have) {
         seats.plans[self->place].has = true;
         seats.is.on = self->plan->artifact.version;
         self->out.checked++;
@@ -254,15 +264,16 @@ static void survey_fleet(struct survey *self)
 
 /* --- the result --- */
 
-static bool is_withdrawn(const struct survey *self, const char *version)
+static bool is_withdrawn(struct survey *self, const char *version)
 {
+    roster_read_version(&self->lineup, version);
     for (uint32_t i = 0; i < self->lineup.count; i++)
         if (version_same(self->lineup.plans[i].artifact.version, version))
-            return self->lineup.all[self->plan->started ? i : i - 1].ended;
+            return i == self->place ? self->was_withdrawn : plan_is_withdrawn(&self->lineup.plans[i]);
     return false;
 }
 
-static const char *find_only_version(const struct survey *self, bool has_fleet)
+static const char *find_only_version(struct survey *self, bool has_fleet)
 {
     const struct undo_move *moves = self->result.moves;
     if (moves != NULL || self->out.checked > 0)
@@ -275,14 +286,12 @@ struct destinations destinations_find(struct reader reader, const struct plan *p
                                       enum destinations_question question, uint32_t units,
                                       struct arena *arena)
 {
-    struct arena plans;
     if (plan_stages_flags(plan))
         return (struct destinations){0};
-    arena_init(&plans, PLAN_LINEUP_BYTES);
     struct survey self = {.plan = plan,
                           .question = question,
                           .units = units,
-                          .lineup = {.reader = reader, .arena = &plans, .artifact = plan->artifact.name},
+                          .lineup = {.reader = reader, .artifact = plan->artifact.name},
                           .result = {.arena = arena}};
     const bool has_fleet = plan->level >= LEVEL_2 && host_any(reader);
     if (has_fleet)
@@ -295,7 +304,7 @@ struct destinations destinations_find(struct reader reader, const struct plan *p
         survey_counters(&self);
     self.out.moves = self.result.moves;
     self.out.version = find_only_version(&self, has_fleet);
-    arena_done(&plans);
+    roster_close(&self.lineup);
     return self.out;
 }
 

@@ -3,14 +3,14 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/wanted/offers.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 bool plan_offers(struct reader reader, const char *plan_id, struct arena *arena)
 {
     struct plan plan;
-    return plan_read(reader, plan_id, arena, &plan) && plan_is_offering(&plan);
+    return plan_read_alone(reader, plan_id, arena, &plan) && plan_is_offering(&plan);
 }
 
 static uint64_t find_sample_ms(struct reader reader, const struct plan *plan, struct arena *arena)
@@ -30,7 +30,7 @@ struct plan_watching plan_find_watching(struct reader reader, const char *plan_i
                                         struct arena *arena)
 {
     struct plan plan;
-    if (!plan_read(reader, plan_id, arena, &plan))
+    if (!plan_read_alone(reader, plan_id, arena, &plan))
         return (struct plan_watching){0};
     return (struct plan_watching){.sample_ms = find_sample_ms(reader, &plan, arena),
                                   .is_canary = plan.current == 0 && !plan_phase_terminal(plan.phase) &&
@@ -43,6 +43,10 @@ const struct plan_artifact *plan_artifact_of(struct reader reader, const struct 
     struct plan *plan = arena_new(arena, sizeof *plan);
     const struct candidate who = {
         .node_id = host->host_id, .labels = host->labels, .label_count = host->label_count};
+    const bool has_latest = roster_read_latest(reader, artifact, version, arena, plan);
+    for (size_t i = 0; has_latest && i < plan->stage_count; i++)
+        if (stage_may_have(plan, i, &who))
+            return &plan->artifact;
     const char *plan_id = plan_of_version_for(reader, &who, artifact, version, arena);
-    return plan_id != NULL && plan_read(reader, plan_id, arena, plan) ? &plan->artifact : NULL;
+    return plan_id != NULL && plan_read_alone(reader, plan_id, arena, plan) ? &plan->artifact : NULL;
 }

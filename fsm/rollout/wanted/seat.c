@@ -80,8 +80,7 @@ struct seat *seat_of(const struct seats *self, const struct wanted_plan *plan)
     return plan == NULL ? NULL : &self->all[plan - self->plans];
 }
 
-/* A view has the times of plans by the wall clock. */
-static uint64_t moment_of(struct reader reader, uint64_t time_ms)
+uint64_t seats_moment(struct reader reader, uint64_t time_ms)
 {
     return reader.view == NULL ? time_ms : store_wall_ms(reader_meta(reader), time_ms);
 }
@@ -107,42 +106,60 @@ static bool keeps_failed_first_version(const struct seats *self, const struct wa
            (is->ran_count == 0 || (is->ran_count == 1 && version_same(is->ran[0], plan->version)));
 }
 
-bool seats_read(struct reader reader, struct arena *arena, const char *artifact, struct plan *plans,
-                size_t plan_count, const char *host_id, struct seats *out)
+void seats_begin(struct reader reader, struct arena *arena, const char *artifact, size_t plans_max,
+                 const struct host *host, struct seats *out)
 {
-    *out = (struct seats){.count = plan_count, .level = reader_meta(reader)->level};
-    if (!host_read(reader, host_id, arena, &out->host))
-        return false;
+    const size_t rows_bytes = host->artifact_count * sizeof *host->artifacts;
+    *out = (struct seats){.host = *host, .level = reader_meta(reader)->level};
+    if (rows_bytes > 0)
+        out->host.artifacts = memcpy(arena_new(arena, rows_bytes), host->artifacts, rows_bytes);
     out->row = host_artifact(&out->host, artifact);
     out->is = (struct wanted_host){.has_agent = true,
                                    .skips_unproven = out->level >= LEVEL_5,
                                    .has_nothing = host_row_has_nothing(out->row),
                                    .has_one_destination = out->level >= LEVEL_5 || reader.view != NULL,
-                                   .enrolled_ms = moment_of(reader, out->host.enrolled_ms)};
+                                   .enrolled_ms = seats_moment(reader, out->host.enrolled_ms)};
     if (out->row != NULL) {
-        out->row->offered_ms = moment_of(reader, out->row->offered_ms);
+        out->row->offered_ms = seats_moment(reader, out->row->offered_ms);
         out->is.is_pinned = out->row->pin != NULL;
         out->is.ran = out->row->evidence.ran;
         out->is.ran_count = out->row->evidence.ran_count;
         out->is.on = host_version_on(out->row);
-        out->is.by_hand_ms = moment_of(reader, out->row->by_hand_ms);
+        out->is.by_hand_ms = seats_moment(reader, out->row->by_hand_ms);
         out->is.adopted.version = out->row->adopted.version;
-        out->is.adopted.since_ms = moment_of(reader, out->row->adopted.since_ms);
+        out->is.adopted.since_ms = seats_moment(reader, out->row->adopted.since_ms);
         out->is.adopted.returns_to = out->row->adopted.returns_to;
         out->is.adopted.return_count = out->row->adopted.return_count;
     }
-    out->all = arena_new(arena, (plan_count + 1) * sizeof *out->all);
-    out->plans = arena_new(arena, (plan_count + 1) * sizeof *out->plans);
-    for (size_t i = 0; i < plan_count; i++) {
-        struct seat *seat = &out->all[i];
+    out->all = arena_new(arena, (plans_max + 1) * sizeof *out->all);
+    out->plans = arena_new(arena, (plans_max + 1) * sizeof *out->plans);
+}
+
+void seats_extend(struct seats *self, struct reader reader, struct arena *arena, struct plan *plans,
+                  size_t plan_count)
+{
+    for (size_t i = self->count; i < plan_count; i++) {
+        struct seat *seat = &self->all[i];
         seat->plan = &plans[i];
-        seat->there = plan_node_read(reader, seat->plan, host_id, arena, &seat->node);
-        forget_predecessor(seat, moment_of(reader, out->host.machine_ms));
-        seat_look(out, seat);
-        if (out->row != NULL && keeps_failed_first_version(out, &out->plans[i]))
-            out->is.on = out->plans[i].version;
+        seat->there = plan_node_read(reader, seat->plan, self->host.host_id, arena, &seat->node);
+        forget_predecessor(seat, seats_moment(reader, self->host.machine_ms));
+        seat_look(self, seat);
+        if (self->row != NULL && keeps_failed_first_version(self, &self->plans[i]))
+            self->is.on = self->plans[i].version;
     }
-    wanted_suspend_plans(out->plans, plan_count, &out->is);
+    self->count = plan_count;
+    wanted_suspend_plans(self->plans, plan_count, &self->is);
+}
+
+bool seats_read(struct reader reader, struct arena *arena, const char *artifact, struct plan *plans,
+                size_t plan_count, const char *host_id, struct seats *out)
+{
+    struct host host;
+    *out = (struct seats){0};
+    if (!host_read(reader, host_id, arena, &host))
+        return false;
+    seats_begin(reader, arena, artifact, plan_count, &host, out);
+    seats_extend(out, reader, arena, plans, plan_count);
     return true;
 }
 

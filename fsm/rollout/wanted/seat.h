@@ -6,6 +6,8 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
+struct roster;
+
 struct seat {
     struct plan *plan;
     struct plan_node node;
@@ -27,6 +29,20 @@ struct seats {
  * @return false: there is no such host */
 bool seats_read(struct reader reader, struct arena *arena, const char *artifact, struct plan *plans,
                 size_t plan_count, const char *host_id, struct seats *out);
+/** The same with only the newest plans, if older ones can't change anything for this host. The roster reads more as needed.
+ * @param leaving  one of its plans, whose rollback the caller will suppose; NULL: none */
+bool seats_read_needed(struct roster *roster, struct arena *arena, const char *host_id,
+                       const struct plan *leaving, struct seats *out);
+/** The same for a host that the caller has read, and which stays as it is. */
+void seats_read_for(struct roster *roster, struct arena *arena, const struct host *host,
+                    const struct plan *leaving, struct seats *out);
+/** The two steps of seats_read(): the host with room for its seats, and the seats that it lacks among the first `plan_count`. */
+void seats_begin(struct reader reader, struct arena *arena, const char *artifact, size_t plans_max,
+                 const struct host *host, struct seats *out);
+void seats_extend(struct seats *self, struct reader reader, struct arena *arena, struct plan *plans,
+                  size_t plan_count);
+/** A time of the state as the reader's plans have theirs: in a view, by the wall clock. */
+uint64_t seats_moment(struct reader reader, uint64_t time_ms);
 /** The seat has changed, or its plan: the host's view of the plan follows. */
 void seat_look(struct seats *self, const struct seat *seat);
 /** @return NULL: of no plan */

@@ -83,14 +83,13 @@ static json_t *offer_json(struct reader reader, const struct host *host, const s
 }
 
 /* Nobody is told a version after the entry that took it back, or that paused its plan. */
-static bool is_still_wanted(struct reader reader, const char *host_id, const struct host_artifact *row,
+static bool is_still_wanted(struct reader reader, const struct host *host, const struct host_artifact *row,
                             const struct host_told *now, struct arena *arena, struct plan_wish *wish)
 {
     if (reader_meta(reader)->level < LEVEL_3)
         return row->action == HOST_REVERT || plan_offers(reader, row->plan_id, arena);
-    return plan_wanted_by_facts(reader, host_id, row->told.name, now != NULL ? &now->facts : NULL, arena,
-                                wish) &&
-           host_text_same(wish->version, row->version);
+    plan_wanted_by_facts(reader, host, row->told.name, now != NULL ? &now->facts : NULL, arena, wish);
+    return host_text_same(wish->version, row->version);
 }
 
 /* An order without a slot in the budget is repeated only to a host that waits with it, which asks again before it begins. */
@@ -117,7 +116,7 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
     if (text_given(on) && host_text_same(on, row->version))
         return OFFER_NONE; /* it is unhealthy; or it is gone, and the plans decide again once that is on record */
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
-        !is_still_wanted(reader, host->host_id, row, now, arena, &wish))
+        !is_still_wanted(reader, host, row, now, arena, &wish))
         return OFFER_NONE;
     if (reader_meta(reader)->level >= LEVEL_5 && row->action == HOST_REVERT &&
         host_end_of(row, &row->told) == HOST_GAVE_UP)
@@ -149,9 +148,10 @@ static bool add_abort(struct reader reader, const struct host *host, const struc
 {
     struct plan_wish wish = {0};
     if (now == NULL || now->facts.activity != ACTIVITY_SWITCHING || now->facts.next == NULL ||
-        host_text_same(now->facts.next, row->version) || reader_meta(reader)->level < LEVEL_3 ||
-        !plan_wanted_by_facts(reader, host->host_id, row->told.name, &now->facts, arena, &wish) ||
-        !wish.must_abort)
+        host_text_same(now->facts.next, row->version) || reader_meta(reader)->level < LEVEL_3)
+        return false;
+    plan_wanted_by_facts(reader, host, row->told.name, &now->facts, arena, &wish);
+    if (!wish.must_abort)
         return false;
     const struct host_artifact notice = {.told = row->told,
                                          .version = now->facts.next,
@@ -181,9 +181,10 @@ static const char *add_retry(struct reader reader, const struct host *host, cons
     if (now == NULL || reader_meta(reader)->level < LEVEL_3)
         return NULL;
     const char *id = now->facts.wants_retry ? "retry" : name_old_retry(reader, host, row, now, arena);
-    if (id == NULL ||
-        !plan_wanted_by_facts(reader, host->host_id, row->told.name, &now->facts, arena, &wish) ||
-        wish.retry == NULL)
+    if (id == NULL)
+        return NULL;
+    plan_wanted_by_facts(reader, host, row->told.name, &now->facts, arena, &wish);
+    if (wish.retry == NULL)
         return NULL;
     struct host_artifact again = *row;
     again.version = wish.retry;

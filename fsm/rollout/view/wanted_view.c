@@ -149,10 +149,17 @@ bool plan_find_difference(struct reader reader, const char *host_id, const char 
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
                  struct plan_wish *out)
 {
-    return plan_wanted_by_facts(reader, host_id, artifact, NULL, arena, out);
+    struct host host;
+    struct arena own;
+    arena_init(&own, APPLY_PART_BYTES);
+    const bool there = host_read(reader, host_id, &own, &host);
+    if (there)
+        plan_wanted_by_facts(reader, &host, artifact, NULL, arena, out);
+    arena_done(&own);
+    return there;
 }
 
-bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char *artifact,
+void plan_wanted_by_facts(struct reader reader, const struct host *host, const char *artifact,
                           const struct host_facts *facts, struct arena *arena, struct plan_wish *out)
 {
     struct seats seats;
@@ -162,37 +169,32 @@ bool plan_wanted_by_facts(struct reader reader, const char *host_id, const char 
         roster_read_version(&roster, facts->installed);
         roster_read_version(&roster, facts->next);
     }
-    const bool there = seats_read_needed(&roster, &roster.arena, host_id, NULL, &seats);
-    if (there) {
-        const struct wanted wanted = wanted_version(seats.plans, seats.count, &seats.is, false);
-        const char *version = wanted.version != NULL ? wanted.version : seats.is.on;
-        const struct wanted_plan *left = wanted_decider(seats.plans, seats.count, seats.is.on);
-        *out = (struct plan_wish){
-            .version = version == NULL ? NULL : arena_printf(arena, "%s", version),
-            .why = say_why(&seats, &wanted, arena),
-            .is_rollback = wanted_is_rollback(seats.plans, seats.count, &seats.is, &wanted),
-            .is_immediate = left != NULL && left->phase == PLAN_ROLLED_BACK && wanted_taken_back(left) &&
-                            seat_of(&seats, left)->plan->revert.pace == REVERT_IMMEDIATE,
-            .must_abort = facts != NULL && must_abort(&seats, facts->next),
-            .way_back_has_failed = wanted.why == WANTED_WAY_BACK_FAILED,
-            .has_no_way_back = wanted.why == WANTED_NO_WAY_BACK,
-            .released_by = find_release(&seats, arena),
-            .is_older = left != NULL && wanted.by != NULL && wanted.by > left,
-            .no_rollback =
-                seats.is.on != NULL &&
-                wanted_find_barrier(seats.plans,
-                                    wanted_count_newer(seats.plans, seats.count, &seats.is, seats.is.on),
-                                    version, seats.is.on) != NULL,
-            .recalled_ms =
-                left != NULL && wanted_taken_back(left) && !left->is_automatic ? left->repeated_ms : 0,
-            .leaves_bad = seats.is.on != NULL && wanted_adrift(seats.plans, seats.count, &seats.is)};
-        if (out->is_rollback && left != NULL)
-            keep_from_dead_end(reader, &seats, seat_of(&seats, left)->plan, arena, out);
-        if (facts != NULL) {
-            keep_behind_barrier(&seats, facts->installed, out);
-            add_retry(&seats, facts->installed, arena, out);
-        }
+    seats_read_for(&roster, &roster.arena, host, NULL, &seats);
+    const struct wanted wanted = wanted_version(seats.plans, seats.count, &seats.is, false);
+    const char *version = wanted.version != NULL ? wanted.version : seats.is.on;
+    const struct wanted_plan *left = wanted_decider(seats.plans, seats.count, seats.is.on);
+    *out = (struct plan_wish){
+        .version = version == NULL ? NULL : arena_printf(arena, "%s", version),
+        .why = say_why(&seats, &wanted, arena),
+        .is_rollback = wanted_is_rollback(seats.plans, seats.count, &seats.is, &wanted),
+        .is_immediate = left != NULL && left->phase == PLAN_ROLLED_BACK && wanted_taken_back(left) &&
+                        seat_of(&seats, left)->plan->revert.pace == REVERT_IMMEDIATE,
+        .must_abort = facts != NULL && must_abort(&seats, facts->next),
+        .way_back_has_failed = wanted.why == WANTED_WAY_BACK_FAILED,
+        .has_no_way_back = wanted.why == WANTED_NO_WAY_BACK,
+        .released_by = find_release(&seats, arena),
+        .is_older = left != NULL && wanted.by != NULL && wanted.by > left,
+        .no_rollback = seats.is.on != NULL &&
+                       wanted_find_barrier(
+                           seats.plans, wanted_count_newer(seats.plans, seats.count, &seats.is, seats.is.on),
+                           version, seats.is.on) != NULL,
+        .recalled_ms = left != NULL && wanted_taken_back(left) && !left->is_automatic ? left->repeated_ms : 0,
+        .leaves_bad = seats.is.on != NULL && wanted_adrift(seats.plans, seats.count, &seats.is)};
+    if (out->is_rollback && left != NULL)
+        keep_from_dead_end(reader, &seats, seat_of(&seats, left)->plan, arena, out);
+    if (facts != NULL) {
+        keep_behind_barrier(&seats, facts->installed, out);
+        add_retry(&seats, facts->installed, arena, out);
     }
     roster_close(&roster);
-    return there;
 }

@@ -44,7 +44,7 @@ static bool is_host_unchanged(const struct search *self, const struct plan_node 
     const struct host *host = &self->seats->host;
     const uint64_t since_ms = host->returned_ms > host->enrolled_ms ? host->returned_ms : host->enrolled_ms;
     bool is_same = node->stage != PLAN_STAGE_NONE && node->label_count == host->label_count &&
-                   node->activated_ms > seats_moment(self->roster->reader, since_ms);
+                   node->activated_ms >= seats_moment(self->roster->reader, since_ms);
     for (size_t i = 0; is_same && i < host->label_count; i++)
         is_same = strcmp(node->labels[i].key, host->labels[i].key) == 0 &&
                   strcmp(node->labels[i].value, host->labels[i].value) == 0;

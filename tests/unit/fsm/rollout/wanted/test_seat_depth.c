@@ -184,6 +184,11 @@ static uint64_t count_work(uint32_t history, const char *rest)
 {
     begin_world(0, false, FSM_LEVEL);
     for (uint32_t version = 1; version <= history + 1; version++) {
+        if (version > history) { /* a host that enrols with the current version */
+            assert_result(run(world.fixture, "host.remove", "{\"host_id\": \"h0\", \"reason\": \"r\"}"),
+                          RESULT_OK);
+            run_fleet(2);
+        }
         world.unpacked = 0;
         release(version, "", version < history ? PLAIN : rest);
         assert_fleet_reaches(version, version < history ? 3 : 60);

@@ -90,13 +90,20 @@ static bool was_offered(const struct plan *plan)
            plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_ACTIVATED) + plan_sum(plan, NODE_FAILED) > 0;
 }
 
+/* --- which ended plans hosts follow --- */
+
+struct ended_plan {
+    struct store_key key;
+    uint64_t targets, version, previous_version; /* hashes */
+    bool hides;                                  /* it has the last word for every host that it may have */
+    bool is_superseded, is_withdrawn, is_barrier;
+    bool is_unused;       /* no host runs it */
+    uint32_t newer_alike; /* plans with its targets that hide it */
+    bool is_last_barrier; /* none of those has no_rollback, too */
+};
+
 struct ended {
-    struct reader reader;
-    size_t head;
-    struct store_key keys[PLAN_SIBLINGS_MAX + 1]; /* newest first */
-    uint64_t targets[PLAN_SIBLINGS_MAX + 1];      /* a hash of those of its stages */
-    bool hides[PLAN_SIBLINGS_MAX + 1];            /* it has the last word for every host that it may have */
-    const struct store_key *superseded;           /* the oldest such plan that no host runs */
+    struct ended_plan plans[PLAN_SIBLINGS_MAX + 1]; /* newest first */
     uint32_t count;
 };
 
@@ -104,11 +111,11 @@ static bool gather_ended(void *context, struct span key, struct span value)
 {
     struct ended *self = context;
     (void)value;
-    store_key_append(&self->keys[self->count], key);
+    store_key_append(&self->plans[self->count].key, key);
     return ++self->count <= PLAN_SIBLINGS_MAX;
 }
 
-static void read_ended(struct ended *self, uint32_t place)
+static void read_ended(struct apply *apply, size_t head, struct ended_plan *self)
 {
     struct arena one;
     struct bytes packed;
@@ -116,49 +123,95 @@ static void read_ended(struct ended *self, uint32_t place)
     struct plan_owner owner;
     arena_init(&one, PLAN_ARENA_BYTES);
     bytes_init(&packed, 0);
-    plan_time_key_read(store_key_span(&self->keys[place]), self->head, &one, &owner.order, &owner.plan_id);
-    const bool found = plan_read_alone(self->reader, owner.plan_id, &one, &plan);
-    if (found && plan.superseded_by != NULL && plan_exposed(&plan) == 0)
-        self->superseded = &self->keys[place];
-    self->hides[place] =
-        found && plan.phase == PLAN_COMPLETED && !stage_is_share(&plan.stages[plan.stage_count - 1]);
-    for (size_t i = 0; found && i < plan.stage_count; i++) {
-        schema_pack(&plan_target_schema, &plan.stages[i].spec.target, &packed);
-        self->hides[place] &= plan.stages[i].phase == STAGE_PROMOTED;
+    plan_time_key_read(store_key_span(&self->key), head, &one, &owner.order, &owner.plan_id);
+    if (plan_read_alone(apply_reader(apply), owner.plan_id, &one, &plan)) {
+        const char *previous = plan.artifact.previous_version;
+        self->version = span_hash(span_text(plan.artifact.version));
+        self->previous_version = span_hash(span_text(previous != NULL ? previous : ""));
+        self->is_unused = plan_exposed(&plan) == 0;
+        self->is_superseded = plan.superseded_by != NULL;
+        self->is_withdrawn = plan_is_withdrawn(&plan);
+        self->is_barrier = apply->level >= LEVEL_5 && plan.artifact.no_rollback && !plan.despite_no_rollback;
+        self->hides = plan.phase == PLAN_COMPLETED && !stage_is_share(&plan.stages[plan.stage_count - 1]);
+        for (size_t i = 0; i < plan.stage_count; i++) {
+            schema_pack(&plan_target_schema, &plan.stages[i].spec.target, &packed);
+            self->hides &= plan.stages[i].phase == STAGE_PROMOTED;
+        }
     }
-    self->targets[place] = span_hash(bytes_span(&packed));
+    self->targets = span_hash(bytes_span(&packed));
     bytes_done(&packed);
     arena_done(&one);
 }
 
+static void compare_with_newer(const struct ended *all, struct ended_plan *plan)
+{
+    plan->is_last_barrier = plan->is_barrier;
+    for (const struct ended_plan *newer = all->plans; newer < plan; newer++)
+        if (newer->hides && newer->targets == plan->targets) {
+            plan->newer_alike++;
+            plan->is_last_barrier &= !newer->is_barrier;
+        }
+}
+
+/* The release that its targets should run, or the one before that. */
+static bool is_in_force(const struct ended_plan *plan)
+{
+    return plan->hides && plan->newer_alike < 2;
+}
+
+/* Without this plan, another one would lead hosts to the version that it has withdrawn. */
+static bool keeps_version_withdrawn(const struct ended *all, const struct ended_plan *plan)
+{
+    for (const struct ended_plan *other = all->plans; plan->is_withdrawn && other < all->plans + all->count;
+         other++)
+        if ((other > plan && other->version == plan->version) || other->previous_version == plan->version)
+            return true;
+    return false;
+}
+
+/* A barrier never goes before an older plan, which a rollback could then reach. @return NULL: hosts stop following the oldest */
+static const struct ended_plan *choose_surplus(const struct ended *all, uint32_t level)
+{
+    const struct ended_plan *oldest = &all->plans[all->count - 1], *superseded = NULL, *hidden = NULL,
+                            *unused = NULL;
+    for (const struct ended_plan *plan = all->plans + PLAN_WAY_BACK_MAX; plan <= oldest; plan++) {
+        if (plan->is_last_barrier && plan != oldest)
+            continue;
+        if (plan->is_superseded && plan->is_unused)
+            superseded = plan;
+        if (plan->newer_alike >= PLAN_WAY_BACK_MAX)
+            hidden = plan;
+        if (plan->is_unused && !is_in_force(plan) && !keeps_version_withdrawn(all, plan))
+            unused = plan;
+    }
+    if (superseded != NULL || hidden != NULL)
+        return superseded != NULL ? superseded : hidden;
+    return level >= LEVEL_5 && (is_in_force(oldest) || !oldest->is_unused) ? unused : NULL;
+}
+
 /* Hosts follow the newest PLAN_SIBLINGS_MAX plans that have ended. A pipeline that deploys to staging all day would push
- * out the one that production runs. So the oldest plan goes that many newer ones with its targets hide.
+ * out the one that production runs, so a plan that matters less goes instead.
  * Since level 5 a plan that is too old to be followed frees no place: it would go to one whose records are stale or pruned. */
 static void thin_ended(struct apply *apply, const char *artifact, const struct store_key *added)
 {
     const struct store_key prefix = started_key(artifact, false);
     struct ended *all = memory_zero(1, sizeof *all);
-    all->reader = apply_reader(apply);
-    all->head = prefix.length;
-    reader_scan(all->reader, &prefix, true, gather_ended, all);
-    const struct store_key *surplus = NULL;
+    reader_scan(apply_reader(apply), &prefix, true, gather_ended, all);
     bool needs_place = apply->level < LEVEL_5;
     for (uint32_t i = 0; i < all->count; i++)
-        needs_place |= span_equal(store_key_span(&all->keys[i]), store_key_span(added));
-    for (uint32_t i = 0; needs_place && all->count > PLAN_SIBLINGS_MAX && i < all->count; i++) {
-        uint32_t newer_alike = 0;
-        read_ended(all, i);
-        for (uint32_t j = 0; j < i; j++)
-            newer_alike += all->hides[j] && all->targets[j] == all->targets[i];
-        if (newer_alike >= PLAN_WAY_BACK_MAX)
-            surplus = &all->keys[i];
+        needs_place |= span_equal(store_key_span(&all->plans[i].key), store_key_span(added));
+    needs_place &= all->count > PLAN_SIBLINGS_MAX;
+    for (uint32_t i = 0; needs_place && i < all->count; i++) {
+        read_ended(apply, prefix.length, &all->plans[i]);
+        compare_with_newer(all, &all->plans[i]);
     }
-    if (all->superseded != NULL && all->superseded - all->keys >= PLAN_WAY_BACK_MAX)
-        surplus = all->superseded;
+    const struct ended_plan *surplus = needs_place ? choose_surplus(all, apply->level) : NULL;
     if (surplus != NULL)
-        store_delete(apply->store, surplus);
+        store_delete(apply->store, &surplus->key);
     free(all);
 }
+
+/* --- filing plans --- */
 
 void plan_file(struct apply *apply, const struct plan *plan)
 {

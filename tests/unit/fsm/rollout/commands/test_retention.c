@@ -372,6 +372,7 @@ static void the_end_of_an_older_plan_brings_no_pruned_one_back(void **state)
     add_hosts(2);
     release(1, MANUAL);
     release(1, "[{\"target\": {\"nodes\": [\"web-001\"]}}]");
+    act(keeper, "web-2", "rollout.recover", ROLLBACK);
     for (uint32_t i = 0; i < PLAN_SIBLINGS_MAX; i++) {
         release(1, SITE("lab"));
         if (i < PLAN_SIBLINGS_MAX - PLAN_WAY_BACK_MAX)
@@ -383,6 +384,43 @@ static void the_end_of_an_older_plan_brings_no_pruned_one_back(void **state)
     act(keeper, "web-1", "rollout.recover", ROLLBACK ", \"despite_way_back\": true");
     assert_hosts_cannot_tell();
     assert_false(is_followed("web-2"));
+}
+
+static void no_rollback_stays_while_an_older_plan_is_followed(void **state)
+{
+    (void)state;
+    add_hosts(2);
+    release(1, ALL);
+    assert_result(run(keeper, "rollout.create",
+                      "{\"plan_id\": \"web-%u\", \"artifact\": {\"name\": \"web\", \"version\": \"2\", "
+                      "\"no_rollback\": true}, "
+                      "\"stages\": %s, \"publish\": true}",
+                      ++released, SITE("shop")),
+                  RESULT_CREATED);
+    fleet_prove(&fleet);
+    release(PLAN_SIBLINGS_MAX, SITE("shop"));
+    assert_true(is_followed("web-1") && is_followed("web-2"));
+    assert_false(is_followed("web-3"));
+}
+
+static void rollbacks_in_staging_leave_production_its_release_and_its_way_back(void **state)
+{
+    (void)state;
+    add_hosts(2);
+    release(2, SITE("shop"));
+    release(1, SITE("lab"));
+    for (uint32_t i = 0; i < PLAN_SIBLINGS_MAX + 4; i++) {
+        release(1, SITE("lab"));
+        act(keeper, TEXT("web-%u", released), "rollout.recover", ROLLBACK);
+        fleet_prove(&fleet);
+        assert_string_equal(fleet.hosts[1].version, "3");
+    }
+    strcpy(fleet_add(&fleet, "new", "0")->labels, "\"site\": \"shop\"");
+    fleet_prove(&fleet);
+    assert_string_equal(fleet.hosts[2].version, "2");
+    act(keeper, "web-2", "rollout.recover", ROLLBACK);
+    fleet_prove(&fleet);
+    assert_string_equal(fleet.hosts[0].version, "1");
 }
 
 /* A plan that is cancelled before its start has the hosts that it lists, and no host follows it. */
@@ -447,6 +485,8 @@ int main(int argc, char **argv)
         twin_test(a_pruned_plan_keeps_its_outcome_and_says_what_is_gone),
         twin_test(a_host_without_an_agent_keeps_its_plan),
         twin_test(the_end_of_an_older_plan_brings_no_pruned_one_back),
+        twin_test(no_rollback_stays_while_an_older_plan_is_followed),
+        twin_test(rollbacks_in_staging_leave_production_its_release_and_its_way_back),
         twin_test(a_large_plan_takes_several_ticks_and_is_never_left_half_deleted),
         twin_test(host_records_stop_growing),
     };

@@ -2,15 +2,21 @@
 ends where its operator wants it.
 
 Method: the nodes are the release's own at first. Each artifact has four hosts and a story, told by what they run: "2111" is a canary of
-version 2. The hosts ask all the time, also while nodes are replaced.
+version 2. The hosts ask all the time, also while nodes are replaced. The last test has real agents and workers instead.
 """
 import contextlib
+import fcntl
 import re
+import subprocess
 from typing import Any
 
-from harness import Cluster, Node, cli, cli_env, in_parallel, main, wait_for
+import edge
+from harness import PATIENCE_S, Cluster, Node, cli, cli_env, in_parallel, main, wait_for
 from hosts import Host
+from network import free_port
 from released import last_released, releases
+from agent.test_edge_fleet import enrol
+from rollout.test_release import describe, run
 
 
 class Story:
@@ -182,6 +188,104 @@ def test_rollouts_and_rollbacks_go_on_from_0_3() -> None:
 
 def test_rollouts_and_rollbacks_go_on_from_the_last_release() -> None:
     upgrade_under_way(releases()[-1].name)
+
+
+class Fleet(contextlib.ExitStack):
+    """Three agents of 0.4.0 for the workers `web` and `api`. Each worker records its start, and then passes a gate before it serves."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        super().__init__()
+        self.cluster = cluster
+        self.gate = self.enter_context(open(cluster.folder / "gate", "wb"))
+        self.ports = [{"web": free_port(), "api": free_port()} for _ in range(3)]
+        self.hosts: list[edge.Host] = []
+
+    def start(self) -> None:
+        self.cluster.make_people_admins()
+        urls = [node.url for node in self.cluster.nodes]
+        for i, ports in enumerate(self.ports):
+            settings: edge.Json = {"values": {name.upper(): str(port) for name, port in ports.items()},
+                                   "limits": {"start_seconds": 600, "crash_seconds": 1}, **enrol(self.cluster, f"host-{i}")}
+            self.hosts.append(self.push(edge.Host(urls[i:] + urls[:i], name=f"host-{i}", **settings)))
+            self.hosts[i].start(program=last_released("edged", "0.4.0"))
+        wait_for("the hosts on record", lambda: len(self.cluster.wait_leader().ask("GET", "/v1/hosts").json()["items"]) == len(self.hosts))
+
+    def run_old(self, *words: str, code: int = 0) -> None:
+        done = subprocess.run([str(last_released("autonomy", "0.4.0")), *words, "--reason", "test", "--timeout", "30s"],
+                              env=cli_env(self.cluster), capture_output=True, text=True, timeout=3 * PATIENCE_S, check=False)
+        assert done.returncode == code, done
+
+    def release(self, name: str, version: str, *words: str, code: int = 0) -> None:
+        port = f"${{{name.upper()}}}"
+        script = (f'printf {version} >>"$EDGED_DATA/starts"; rmdir "$1/ticket" 2>/dev/null || flock -s "$1/gate" true; '
+                  f"exec bin/worker --port $2 --name {name}")
+        worker = {"command": ["/bin/sh", "-c", script, "sh", str(self.cluster.folder), port],
+                  "probe": {"http": f"http://127.0.0.1:{port}/health", "every": "500ms"}}
+        archive = edge.Archive(self.cluster.folder, {"name": name, "version": version, "worker": worker})
+        self.run_old("release", str(archive.path), "--prove", "1s", *words, code=code)
+
+    def let_only_one_pass(self) -> None:
+        (self.cluster.folder / "ticket").mkdir()
+        fcntl.flock(self.gate, fcntl.LOCK_EX)
+
+    def serves(self, name: str) -> str:
+        """By the workers' own answers; "-" is one that gives none."""
+        return "".join(edge.get(ports[name]).removeprefix(f"{name} ")[:1] or "-" for ports in self.ports)
+
+    def starts(self, name: str) -> list[str]:
+        return sorted((host.artifact(name) / "data/starts").read_text() for host in self.hosts)
+
+    def look(self) -> tuple[object, ...]:
+        return self.serves("web"), self.serves("api"), [sorted(host.processes()) for host in self.hosts]
+
+    def catch_up(self, step: str) -> None:
+        """Returns when each agent has followed an answer from after this step."""
+        self.run_old("flags", "define", step, "--type", "bool", "--default", "true", "--safe", "false")
+        wait_for(f"{step} on all hosts", lambda: all(step in (host.state / "flags.json").read_text() for host in self.hosts))
+
+
+def test_secure_upgrade_from_0_4_changes_no_worker() -> None:
+    """The canary of `web` waits for an approval. In the rollback of `api`, one host has arrived, one is starting, and one awaits its turn."""
+    cluster = Cluster(3, secure=True)
+    for node in cluster.nodes:
+        node.program = str(last_released(version="0.4.0"))
+    with cluster, Fleet(cluster) as fleet:
+        fleet.start()
+        in_parallel(2, lambda i: fleet.release(("web", "api")[i], "1", "--wait"))
+        fleet.release("api", "2", "--wait")
+        (plan := cluster.folder / "plan.yaml").write_text("guard: {approve_after: [canary]}\n")
+        fleet.release("web", "2", "-f", str(plan), code=11)
+        fleet.let_only_one_pass()
+        fleet.run_old("rollout", "undo", "api", "--pace", "staged", "--wave-timeout", "1h")
+        wait_for("the middle of both", lambda: fleet.starts("api") == ["12", "121", "121"] and
+                 sorted(fleet.serves("api")) == list("-12") and sorted(fleet.serves("web")) == list("112"))
+        fleet.catch_up("BEFORE")
+        before = fleet.look()
+
+        def check(step: str) -> None:
+            fleet.catch_up(step)
+            assert edge.steady(lambda: fleet.look() == before), (step, before, fleet.look())
+
+        leader = cluster.wait_leader()
+        for node in sorted(cluster.nodes, key=lambda each: each is leader):
+            upgrade(node)
+            check(f"NEW_NODE_{node.number}")
+        waiting = fleet.hosts[fleet.serves("api").index("2")]
+        assert waiting.stop() == 0
+        waiting.start()
+        check("NEW_AGENT")
+        raise_level(cluster)
+        check("NEW_LEVEL")
+
+        fleet.gate.close()
+        run(cluster, "rollout", "undo", "api", "--version", "2", "--wait")
+        assert fleet.serves("api") == "111" and describe(cluster, "web-2")["current_stage_id"] == "canary"
+        answer = cluster.client().change("POST", "/v1/rollouts/web-2/stages/canary/gates/approve", {"reason": "test"})
+        assert answer.status == 200, answer
+        cli(cli_env(cluster), "wait", "plan", "web-2", timeout_s=3 * PATIENCE_S)
+        assert fleet.serves("web") == "222"
+        assert (fleet.starts("web"), fleet.starts("api")) == (["12"] * 3, ["121"] * 3)
+        cluster.wait_equal()
 
 
 if __name__ == "__main__":

@@ -10,6 +10,7 @@ static void forget_file(struct flag_history *self, size_t place)
     self->bytes -= self->files[place].bytes;
     self->count--;
     free(self->files[place].outline);
+    self->files[place].outline = NULL;
     memmove(self->files + place, self->files + place + 1, (self->count - place) * sizeof self->files[0]);
 }
 

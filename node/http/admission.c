@@ -17,8 +17,6 @@
 #include "node/http/router.h"
 #include "node/http/seldom.h"
 
-/* Fuzzed by: route */
-
 #define BUCKETS          1024u
 #define CROWDED_PERCENT  80u /* of the hosts' share */
 #define RELIEVED_PERCENT 75u /* lower, so that the warning doesn't flap */

@@ -249,9 +249,9 @@ static json_t *collect_news(struct monitors *self, uint64_t now_ms)
     bytes_init(&packed, MONITOR_PACKED_BYTES_MAX);
     readings_each(self->readings, add_news, &news);
     schema_pack(&monitor_readings_schema, &news.found, &packed);
-    const struct monitor_readings body = self->service->level >= LEVEL_5 && !packed.overflow
-                                             ? (struct monitor_readings){.packed = bytes_span(&packed)}
-                                             : news.found;
+    struct monitor_readings body = news.found;
+    if (self->service->level >= LEVEL_5 && !packed.overflow)
+        body = (struct monitor_readings){.packed = bytes_span(&packed)};
     json_t *json = news.found.reading_count > 0 ? schema_to_json(&monitor_readings_schema, &body) : NULL;
     bytes_done(&packed);
     free(news.found.readings);

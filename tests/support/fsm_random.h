@@ -276,6 +276,17 @@ FIXTURE_FN const char *random_facts(const struct draws *a, char *json, size_t by
     return "host.report";
 }
 
+/* It is mostly removed, because a required one refuses most plans. */
+FIXTURE_FN const char *random_policy(const struct draws *a, char *json, size_t bytes)
+{
+    const bool sets = a->d[1] % 3 == 0;
+    snprintf(json, bytes, "{\"pattern\": \"w*\", \"reason\": \"r\"%s}",
+             !sets ? ""
+                   : PICK(a->d[2], ", \"required\": true", ", \"after\": {\"site\": \"lab\"}",
+                          ", \"guard\": {\"max_parallel\": 2}"));
+    return sets ? "policy.set" : "policy.remove";
+}
+
 /* What hosts say: versions that plans roll out, offers that they may have heard of, or never. */
 FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_log *log, char *json,
                                    size_t bytes)
@@ -290,14 +301,8 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
                  a.d[1] % 12);
         return PICK(a.d[2], "host.pin", "host.unpin");
     }
-    if (r->level >= 5 && a.d[0] % 16 == 14) { /* mostly removed, because a required one refuses most plans */
-        const bool sets = a.d[1] % 3 == 0;
-        snprintf(json, bytes, "{\"pattern\": \"w*\", \"reason\": \"r\"%s}",
-                 !sets ? ""
-                       : PICK(a.d[2], ", \"required\": true", ", \"after\": {\"site\": \"lab\"}",
-                              ", \"guard\": {\"max_parallel\": 2}"));
-        return sets ? "policy.set" : "policy.remove";
-    }
+    if (r->level >= 5 && a.d[0] % 16 == 14)
+        return random_policy(&a, json, bytes);
     if (r->level >= 5 && a.d[0] % 32 == 17) { /* a host that is ahead */
         snprintf(
             json, bytes,

@@ -42,9 +42,9 @@ enum error_code view_retention(struct view *view, uint64_t trial_seconds, uint64
     const struct store_key plans = plan_key("");
     struct arena arena;
     arena_init(&arena, NODE_ARENA_BYTES);
-    const struct retention_setting setting = trial_seconds != 0
-                                                 ? (struct retention_setting){.keep_seconds = trial_seconds}
-                                                 : retention_read(view_reader(view), &arena);
+    struct retention_setting setting = {.keep_seconds = trial_seconds};
+    if (trial_seconds == 0)
+        setting = retention_read(view_reader(view), &arena);
     struct census census = {
         .reader = view_reader(view), .keep_seconds = setting.keep_seconds, .now_ms = now_ms};
     arena_init(&census.one, PLAN_ARENA_BYTES);

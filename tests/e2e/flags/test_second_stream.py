@@ -73,7 +73,8 @@ def test_switch_and_reset_pass_a_frozen_home_node():
 def test_switch_arrives_after_the_nodes_have_lost_the_requests_that_an_agent_repeats():
     def count_refusals():
         lines = "".join(node.ask("GET", "/metrics").body.decode() for node in cluster.nodes).splitlines()
-        return {route: sum(int(line.split()[-1]) for line in lines if f'/{route}"' in line and 'code="412"' in line) for route in ("sync", "stops")}
+        return {route: sum(int(line.split()[-1]) for line in lines if f'/{route}"' in line and 'code="412"' in line)
+                for route in ("sync", "stops")}
 
     with cluster_with_switch() as (cluster, token), Host([cluster.nodes[2].url], **token) as host:
         wait_for_two_nodes(host)

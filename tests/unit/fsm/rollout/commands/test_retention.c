@@ -97,11 +97,16 @@ static bool is_followed(const char *plan_id)
     return false;
 }
 
+static void add_host(const char *name, const char *site)
+{
+    struct fleet_host *host = fleet_add(&fleet, name, "0");
+    snprintf(host->labels, sizeof host->labels, "\"site\": \"%s\"", site);
+}
+
 static void add_hosts(uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++)
-        strcpy(fleet_add(&fleet, TEXT("web-%03u", i), "0")->labels,
-               i % 2 ? "\"site\": \"lab\"" : "\"site\": \"shop\"");
+        add_host(TEXT("web-%03u", i), i % 2 ? "lab" : "shop");
     fleet_settle(&fleet);
 }
 
@@ -415,7 +420,7 @@ static void rollbacks_in_staging_leave_production_its_release_and_its_way_back(v
         fleet_prove(&fleet);
         assert_string_equal(fleet.hosts[1].version, "3");
     }
-    strcpy(fleet_add(&fleet, "new", "0")->labels, "\"site\": \"shop\"");
+    add_host("new", "shop");
     fleet_prove(&fleet);
     assert_string_equal(fleet.hosts[2].version, "2");
     act(keeper, "web-2", "rollout.recover", ROLLBACK);

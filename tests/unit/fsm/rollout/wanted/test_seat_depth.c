@@ -27,8 +27,10 @@ static struct world {
     bool reads_all;
 } world;
 
+/* NOLINTBEGIN(bugprone-reserved-identifier): the linker's names */
 __typeof__(roster_open) __real_roster_open, __wrap_roster_open;
 __typeof__(schema_unpack) __real_schema_unpack, __wrap_schema_unpack;
+/* NOLINTEND(bugprone-reserved-identifier) */
 
 void __wrap_roster_open(struct roster *self, struct reader reader, const char *artifact)
 {
@@ -223,8 +225,8 @@ static void release_at_random(void)
                                          : "";
     const char *stage =
         PICK("", "", "", "", "\"max_parallel\": 1", "\"target\": {\"labels\": {\"site\": \"0\"}}",
-             "\"target\": {\"nodes\": [\"h1\"]}, \"gates\": [{\"kind\": \"health\"}], \"deadline_seconds\": "
-             "90}, {");
+             ("\"target\": {\"nodes\": [\"h1\"]}, \"gates\": [{\"kind\": \"health\"}], \"deadline_seconds\": "
+              "90}, {"));
     const char *more = draw(16) == 0 ? ", \"one_per\": \"site\"" : draw(3) == 0 ? ", " GUARD : "";
     release(version, artifact, TEXT("\"stages\": [{%s}]%s", stage, more));
 }

@@ -10,7 +10,7 @@ struct moments;
 struct moment {
     struct moments *all;
     struct kv *kv;
-    uint64_t store_number;
+    uint64_t store_number, memo_version;
     struct kv_snapshot *snapshot;
     struct store_meta meta;
     struct error error; /* of reading that */
@@ -24,9 +24,6 @@ void moments_free(struct moments *self);
 void moments_note_tally(struct moments *self, const struct store_meta *meta, bool is_written);
 /** Has every write that has ended, and all that an earlier moment had. */
 struct moment *moment_hold(struct moments *self);
-/** As kv_get(). While nothing is written, what was read lately comes from memory. */
-enum error_code moment_get(struct moment *moment, struct span key, struct bytes *value,
-                           struct error *error) MUST_USE;
 /** For fsm/memo.h. */
 bool moment_recall(struct moment *moment, struct span key, uint64_t *out);
 void moment_memorize(struct moment *moment, struct span key, uint64_t number);

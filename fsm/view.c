@@ -111,7 +111,8 @@ enum error_code view_result(const struct view *self, struct error *error)
 bool view_get(struct view *self, const struct store_key *key, struct bytes *value)
 {
     struct error error = {0};
-    const enum error_code code = moment_get(self->moment, store_key_span(key), value, &error);
+    const enum error_code code =
+        kv_get(self->moment->kv, self->moment->snapshot, store_key_span(key), value, &error);
     if (code != ERROR_OK && code != ERROR_NOT_FOUND)
         view_fail(self, code, "%s", error.message);
     return code == ERROR_OK;

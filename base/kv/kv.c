@@ -28,6 +28,7 @@
 #include "base/check.h"
 #include "base/disk/disk.h"
 #include "base/kv/kv_options.h"
+#include "base/kv/kv_recent.h"
 #include "base/kv/kv_wal.h"
 #include "base/kv/kv_writes.h"
 
@@ -53,6 +54,8 @@ struct kv {
         use; /* held for reading while `db` is used, for writing while kv_recover() exchanges it */
     _Atomic unsigned open; /* snapshots and iterators: none may outlive the store */
     _Atomic uint64_t writes;
+    struct kv_recent *recent;   /* has no room in a store with a write-ahead log, which may delete ranges */
+    pthread_mutex_t write_lock; /* for `recent` */
     pthread_mutex_t flush_lock; /* one at a time: see flush_begin() */
     pthread_mutex_t damage_lock;
     struct error damage; /* the first one met */
@@ -66,6 +69,7 @@ struct kv_batch {
 struct kv_snapshot {
     const rocksdb_snapshot_t *snapshot;
     rocksdb_readoptions_t *read;
+    uint64_t version; /* of `recent` */
     bool spares_cache;
 };
 
@@ -224,6 +228,8 @@ static void release(struct kv *self)
     rocksdb_readoptions_destroy(self->read);
     rocksdb_options_destroy(self->options);
     pthread_rwlock_destroy(&self->use);
+    kv_recent_free(self->recent);
+    pthread_mutex_destroy(&self->write_lock);
     pthread_mutex_destroy(&self->flush_lock);
     pthread_mutex_destroy(&self->damage_lock);
     free(self->folder);
@@ -249,8 +255,10 @@ enum error_code kv_open(const char *folder, const struct kv_options *options, st
     self->wal = options->wal;
     self->read_only = options->read_only;
     CHECK(pthread_rwlock_init(&self->use, NULL) == 0 && pthread_mutex_init(&self->flush_lock, NULL) == 0 &&
-              pthread_mutex_init(&self->damage_lock, NULL) == 0,
+              pthread_mutex_init(&self->damage_lock, NULL) == 0 &&
+              pthread_mutex_init(&self->write_lock, NULL) == 0,
           "no lock");
+    self->recent = kv_recent_new(options->wal ? 0 : kv_options_memory(options) / 4);
     self->options = kv_options_make(options);
     snprintf(damaged, sizeof(damaged), "%s/" KV_DAMAGED_FILE, folder);
     rocksdb_options_set_disable_auto_compactions(self->options, disk_exists(damaged));
@@ -300,6 +308,7 @@ enum error_code kv_recover(struct kv *self, struct error *error)
           self->open);
     if (self->db)
         rocksdb_close(self->db);
+    kv_recent_clear(self->recent);
     enum error_code code = self->closed_code = open_inside(self, error);
     pthread_rwlock_unlock(&self->use);
     return code;
@@ -311,6 +320,10 @@ enum error_code kv_recover(struct kv *self, struct error *error)
 enum error_code kv_get(struct kv *self, const struct kv_snapshot *snapshot, struct span key,
                        struct bytes *value, struct error *error)
 {
+    const uint64_t version = snapshot ? snapshot->version : kv_recent_version(self->recent);
+    const enum kv_recalled recalled = kv_recent_get(self->recent, version, key, value);
+    if (recalled != KV_UNKNOWN)
+        return recalled == KV_PRESENT ? ERROR_OK : ERROR_NOT_FOUND;
     char *text = NULL;
     enum error_code code;
     pthread_rwlock_rdlock(&self->use);
@@ -321,12 +334,15 @@ enum error_code kv_get(struct kv *self, const struct kv_snapshot *snapshot, stru
     rocksdb_pinnableslice_t *found =
         rocksdb_get_pinned(self->db, snapshot ? snapshot->read : self->read, key.data, key.bytes, &text);
     code = done(self, "can't read store", text, error);
-    if (code == ERROR_OK && !found)
+    if (code == ERROR_OK && !found) {
+        kv_recent_keep(self->recent, version, key, NULL);
         code = ERROR_NOT_FOUND;
+    }
     if (found) {
         size_t length;
         const char *data = rocksdb_pinnableslice_value(found, &length);
         bytes_append(value, data, length);
+        kv_recent_keep(self->recent, version, key, &(struct span){data, length});
         rocksdb_pinnableslice_destroy(found);
     }
     pthread_rwlock_unlock(&self->use);
@@ -339,6 +355,7 @@ struct kv_snapshot *kv_snapshot_take(struct kv *self)
     pthread_rwlock_rdlock(&self->use);
     CHECK(self->db, "store %s is closed", self->folder);
     self->open++;
+    snapshot->version = kv_recent_version(self->recent);
     snapshot->snapshot = rocksdb_create_snapshot(self->db);
     snapshot->read = read_options(self);
     rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->snapshot);
@@ -410,6 +427,27 @@ static rocksdb_writeoptions_t *write_options(const struct kv *self, struct kv_wr
     return options;
 }
 
+static void note_put(void *recent, const char *key, size_t key_bytes, const char *value, size_t value_bytes)
+{
+    kv_recent_change(recent, span_of(key, key_bytes), &(struct span){value, value_bytes});
+}
+
+static void note_delete(void *recent, const char *key, size_t key_bytes)
+{
+    kv_recent_change(recent, span_of(key, key_bytes), NULL);
+}
+
+static void write_with_recent(struct kv *self, const rocksdb_writeoptions_t *options, struct kv_batch *batch,
+                              char **text)
+{
+    pthread_mutex_lock(&self->write_lock);
+    kv_recent_begin_write(self->recent);
+    rocksdb_writebatch_iterate(batch->batch, self->recent, note_put, note_delete);
+    rocksdb_write(self->db, options, batch->batch, text);
+    kv_recent_end_write(self->recent, *text == NULL);
+    pthread_mutex_unlock(&self->write_lock);
+}
+
 enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_write_options wanted,
                          struct error *error)
 {
@@ -423,7 +461,10 @@ enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_writ
     }
     rocksdb_set_perf_level(PERF_LEVEL_NONE); /* this thread's: otherwise it counts every comparison of keys */
     rocksdb_writeoptions_t *options = write_options(self, wanted);
-    rocksdb_write(self->db, options, batch->batch, &text);
+    if (self->wal)
+        rocksdb_write(self->db, options, batch->batch, &text);
+    else
+        write_with_recent(self, options, batch, &text);
     rocksdb_writeoptions_destroy(options);
     self->writes++;
     pthread_rwlock_unlock(&self->use);

@@ -71,13 +71,16 @@ void kv_memory_share(unsigned percent)
     memory_percent = percent;
 }
 
+size_t kv_options_memory(const struct kv_options *wanted)
+{
+    const uint64_t whole = wanted->memory_bytes ? wanted->memory_bytes : MEMORY_BYTES_DEFAULT;
+    const size_t memory = (size_t)(whole * memory_percent / 100);
+    return memory > MEMORY_BYTES_MIN ? memory : MEMORY_BYTES_MIN;
+}
+
 rocksdb_options_t *kv_options_make(const struct kv_options *wanted)
 {
-    size_t memory = wanted->memory_bytes ? wanted->memory_bytes : MEMORY_BYTES_DEFAULT;
-    memory = (size_t)((uint64_t)memory * memory_percent / 100);
-    if (memory < MEMORY_BYTES_MIN)
-        memory = MEMORY_BYTES_MIN;
-
+    const size_t memory = kv_options_memory(wanted);
     rocksdb_options_t *options = rocksdb_options_create();
     rocksdb_options_set_create_if_missing(options, wanted->create);
     rocksdb_options_set_paranoid_checks(options, 1);

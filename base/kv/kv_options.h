@@ -12,4 +12,6 @@
 #define WRITE_BUFFERS 3
 #define SLOW_FILES    20 /* on the first level: from here on writers are slowed down */
 
+/** For write buffers and block cache together. */
+size_t kv_options_memory(const struct kv_options *wanted);
 rocksdb_options_t *kv_options_make(const struct kv_options *wanted);

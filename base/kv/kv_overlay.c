@@ -10,15 +10,12 @@
  *       to those before;
  *   (3) writes that begin with one byte are chained from the newest to the oldest, so a walk looks at its
  *       own kind only;
- *   (4) nothing changes under an iterator;
- *   (5) `recent` holds what the store held after `recent_writes` writes, and is asked only while that is their number. */
+ *   (4) nothing changes under an iterator. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/kv/kv_internal.h"
-#include "base/kv/kv_recent.h"
-#include "base/kv/kv_writes.h"
 
 #define NONE        UINT32_MAX
 #define BUCKETS_MIN 1024u
@@ -34,16 +31,12 @@ struct pending { /* one put or delete */
     uint32_t sibling; /* the write before it whose key begins with the same byte */
     bool deleted;
     bool covered; /* a newer write of the key is there */
-    bool read;    /* its key was asked for just before, and probably will be again */
 };
 
 struct kv_overlay {
     struct kv *kv;
     const struct kv_snapshot *snapshot; /* NULL: over what holds now */
     struct kv_batch *batch;
-    struct kv_recent *recent; /* NULL until it has been written */
-    uint64_t recent_writes;
-    uint32_t read_hash; /* of the key that was asked for last */
     struct bytes data;
     struct pending *writes;
     uint32_t count, capacity;
@@ -98,7 +91,6 @@ void kv_overlay_free(struct kv_overlay *overlay)
         return;
     CHECK(overlay->iterators == 0, "an overlay is freed while %u iterators are open", overlay->iterators);
     kv_batch_free(overlay->batch);
-    kv_recent_free(overlay->recent);
     bytes_done(&overlay->data);
     free(overlay->writes);
     free(overlay->buckets);
@@ -181,7 +173,6 @@ static void add(struct kv_overlay *overlay, struct span key, struct span value, 
         .older = *at,
         .sibling = *first,
         .deleted = deleted,
-        .read = hash == overlay->read_hash,
     };
     if (*at != NONE) {
         write->next = overlay->writes[*at].next;
@@ -254,26 +245,12 @@ size_t kv_overlay_count(const struct kv_overlay *overlay)
 
 /* --- reading --- */
 
-static enum error_code get_stored(struct kv_overlay *overlay, struct span key, uint32_t hash,
-                                  struct bytes *value, struct error *error)
-{
-    const size_t before = value->length;
-    const bool current = overlay->recent && overlay->recent_writes == kv_writes(overlay->kv);
-    if (current && kv_recent_get(overlay->recent, key, hash, value))
-        return ERROR_OK;
-    const enum error_code code = kv_get(overlay->kv, overlay->snapshot, key, value, error);
-    if (current && code == ERROR_OK && !value->overflow)
-        kv_recent_keep(overlay->recent, key, hash, span_of(value->data + before, value->length - before));
-    return code;
-}
-
 enum error_code kv_overlay_get(struct kv_overlay *overlay, struct span key, struct bytes *value,
                                struct error *error)
 {
     const uint32_t hash = (uint32_t)span_hash(key), position = *find(overlay, key, hash);
-    overlay->read_hash = hash;
     if (position == NONE)
-        return get_stored(overlay, key, hash, value, error);
+        return kv_get(overlay->kv, overlay->snapshot, key, value, error);
     const struct pending *write = &overlay->writes[position];
     if (write->deleted)
         return ERROR_NOT_FOUND;
@@ -326,28 +303,6 @@ static struct sorted *sorted_writes(const struct kv_overlay *overlay, struct spa
     return rows;
 }
 
-/* After a write of the overlay. If somebody else has written, too, or a write has failed, nothing is known any more. */
-static void recent_follow(struct kv_overlay *overlay)
-{
-    const uint64_t writes = kv_writes(overlay->kv);
-    if (!overlay->recent)
-        overlay->recent = kv_recent_new();
-    else if (writes != overlay->recent_writes + 1)
-        kv_recent_clear(overlay->recent);
-    overlay->recent_writes = writes;
-    for (uint32_t i = 0; i < overlay->count; i++) {
-        const struct pending *write = &overlay->writes[i];
-        const struct span value = value_of(overlay, write);
-        if (write->covered)
-            continue;
-        if (write->read && !write->deleted)
-            kv_recent_keep(overlay->recent, key_of(overlay, write), write->hash, value);
-        else
-            kv_recent_follow(overlay->recent, key_of(overlay, write), write->hash,
-                             write->deleted ? NULL : &value);
-    }
-}
-
 enum error_code kv_overlay_write(struct kv_overlay *overlay, struct kv_write_options options,
                                  struct error *error)
 {
@@ -364,8 +319,6 @@ enum error_code kv_overlay_write(struct kv_overlay *overlay, struct kv_write_opt
     }
     const enum error_code code = kv_write(overlay->kv, overlay->batch, options, error);
     kv_batch_clear(overlay->batch);
-    if (code == ERROR_OK)
-        recent_follow(overlay);
     return code;
 }
 

@@ -1,7 +1,9 @@
-/* Rows that were read lately, as the store has them now. Most commands read a row and write it again; finding
- * it among all its versions in RocksDB costs ten times a look in here.
+/* Rows that were read lately, and keys that were found missing. A look into RocksDB costs ten times as much, and more in a large store.
  *
- * A key has one of four places, by its hash, and takes it from whichever key had it. Long rows aren't kept. */
+ * The version rises before and after each write. A row is out of use while it is written, and knows the version since which it has
+ * had its value. So it also serves snapshots, if they are no older than that.
+ *
+ * Threads: any, with one write at a time. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,12 +13,22 @@
 
 struct kv_recent;
 
-struct kv_recent *kv_recent_new(void);
+enum kv_recalled { KV_UNKNOWN, KV_PRESENT, KV_ABSENT };
+
+struct kv_recent *kv_recent_new(size_t bytes_max);
 void kv_recent_free(struct kv_recent *self);
+/** A reader asks for this before it reads the store, or takes its snapshot. */
+uint64_t kv_recent_version(const struct kv_recent *self);
+/** Appends the value to `value`. */
+enum kv_recalled kv_recent_get(struct kv_recent *self, uint64_t version, struct span key,
+                               struct bytes *value);
+/** Keeps what was read, unless a write has got in between, or the row is large. @param value  NULL: the key is missing */
+void kv_recent_keep(struct kv_recent *self, uint64_t version, struct span key, const struct span *value);
+/** Forgets all rows, and raises the version. */
 void kv_recent_clear(struct kv_recent *self);
-/** Appends the value to `value`. @param hash  of the key, here and below @return false: it isn't kept */
-bool kv_recent_get(const struct kv_recent *self, struct span key, uint32_t hash, struct bytes *value);
-/** It was read, and the store has it so. */
-void kv_recent_keep(struct kv_recent *self, struct span key, uint32_t hash, struct span value);
-/** It was written to the store. @param value  NULL: deleted */
-void kv_recent_follow(struct kv_recent *self, struct span key, uint32_t hash, const struct span *value);
+
+/* A write: begin, change each of its keys, write to the store, end. */
+void kv_recent_begin_write(struct kv_recent *self);
+/** @param value  NULL: it is deleted */
+void kv_recent_change(struct kv_recent *self, struct span key, const struct span *value);
+void kv_recent_end_write(struct kv_recent *self, bool has_succeeded);

@@ -39,18 +39,31 @@ static bool list_artifact_counts(const json_t *before, json_t *after, struct byt
     return is_listed;
 }
 
-/** @return NULL: the artifacts must be sent */
-static json_t *list_counts(const json_t *before, const json_t *after)
+/** Adds `counts`, and the artifacts of which more has changed. @return false: all of them must be sent */
+static bool add_artifact_changes(const json_t *before, const json_t *after, json_t *changes)
 {
     struct bytes counts;
+    json_t *replaced = json_array();
     bool is_listed = json_array_size(before) == json_array_size(after);
     bytes_init(&counts, 0);
-    for (size_t i = 0; is_listed && i < json_array_size(after); i++)
-        is_listed = list_artifact_counts(json_array_get(before, i), json_array_get(after, i), &counts);
-    json_t *text =
-        is_listed && counts.length > 0 ? json_stringn((const char *)counts.data, counts.length - 1) : NULL;
+    for (size_t i = 0; is_listed && i < json_array_size(after); i++) {
+        json_t *old_one = json_array_get(before, i), *new_one = json_array_get(after, i);
+        const size_t length = counts.length;
+        if (list_artifact_counts(old_one, new_one, &counts))
+            continue;
+        counts.length = length;
+        is_listed = json_equal(json_object_get(old_one, "name"), json_object_get(new_one, "name")) &&
+                    list_artifact_counts(old_one, old_one, &counts);
+        json_array_append(replaced, new_one);
+    }
+    is_listed &= counts.length > 0 && json_array_size(replaced) < json_array_size(after);
+    if (is_listed)
+        json_object_set_new(changes, "counts", json_stringn((const char *)counts.data, counts.length - 1));
+    if (is_listed && json_array_size(replaced) > 0)
+        json_object_set(changes, "artifacts", replaced);
+    json_decref(replaced);
     bytes_done(&counts);
-    return text;
+    return is_listed;
 }
 
 static json_t *list_changes(json_t *before, json_t *after)
@@ -67,9 +80,8 @@ static json_t *list_changes(json_t *before, json_t *after)
         const json_t *old_value = json_object_get(before, name);
         if (json_equal(old_value, value))
             continue;
-        json_t *counts = strcmp(name, "artifacts") == 0 ? list_counts(old_value, value) : NULL;
-        json_object_set_new(changes, counts != NULL ? "counts" : name,
-                            counts != NULL ? counts : json_incref(value));
+        if (strcmp(name, "artifacts") != 0 || !add_artifact_changes(old_value, value, changes))
+            json_object_set(changes, name, value);
     }
     return changes;
 }

@@ -133,14 +133,36 @@ static size_t measure_member(const struct field *field)
     }
 }
 
-void repeat_fill_absent(const struct schema *schema, const json_t *given, const void *before, void *record)
+/* An artifact's first field is its name. Both lists have the same order. */
+static bool replace_artifacts(const struct field *list, void *before, const void *record)
 {
+    const size_t bytes = list->schema->bytes;
+    const uint32_t name = list->schema->fields[0].offset;
+    uint8_t *old_one = FIELD_GET(void *, before, list->offset);
+    const uint8_t *new_one = FIELD_GET(void *, record, list->offset);
+    size_t left = FIELD_GET(size_t, record, list->count_offset);
+    for (size_t i = 0; left > 0 && i < FIELD_GET(size_t, before, list->count_offset); i++, old_one += bytes)
+        if (strcmp(FIELD_GET(char *, old_one, name), FIELD_GET(char *, new_one, name)) == 0) {
+            memcpy(old_one, new_one, bytes);
+            new_one += bytes;
+            left--;
+        }
+    return left == 0;
+}
+
+bool repeat_fill_absent(const struct schema *schema, const json_t *given, void *before, void *record)
+{
+    const bool has_counts = json_is_string(json_object_get(given, "counts"));
     for (const struct field *field = schema->fields; field < schema->fields + schema->field_count; field++) {
-        if (json_object_get(given, field->name) != NULL)
+        const bool is_partial = has_counts && strcmp(field->name, "artifacts") == 0;
+        if (is_partial && !replace_artifacts(field, before, record))
+            return false;
+        if (!is_partial && json_object_get(given, field->name) != NULL)
             continue;
         memcpy(field_member(record, field->offset), field_member_const(before, field->offset),
                measure_member(field));
         if (field->type == FIELD_LIST || field->type == FIELD_TEXTS || field->type == FIELD_MAP)
             FIELD_PUT(size_t, record, field->count_offset) = FIELD_GET(size_t, before, field->count_offset);
     }
+    return true;
 }

@@ -34,6 +34,6 @@ void repeat_make_tag(struct span body, char out[REPEAT_TAG_BYTES]);
 bool repeat_list_counts(struct span before, struct span after, struct bytes *counts);
 /** Adds counts to the integers in all VALUE fields of a record. @return false: they don't fit, and the record is spoiled */
 bool repeat_add_counts(const struct schema *schema, void *record, const char *counts, struct arena *arena);
-/** Copies the fields that `given` doesn't name from `before` to `record`. The two then share their texts and lists. */
-void repeat_fill_absent(const struct schema *schema, const struct json_t *given, const void *before,
-                        void *record);
+/** Copies the fields that `given` doesn't name from `before` to `record`. The two then share their texts and lists.
+ * Beside `counts`, its `artifacts` replace only those of the same name. @return false: `before` lacks one of them */
+bool repeat_fill_absent(const struct schema *schema, const struct json_t *given, void *before, void *record);

@@ -254,7 +254,11 @@ bool schema_empty(const struct schema *schema, const void *record)
 
 int schema_write(void *bytes, const char *data, size_t length)
 {
-    bytes_append(bytes, data, length);
+    uint8_t *room = bytes_extend(bytes, length);
+    if (room != NULL && length == 1) /* most fields are absent */
+        *room = (uint8_t)*data;
+    else if (room != NULL && length > 0)
+        memcpy(room, data, length);
     return 0;
 }
 

@@ -110,9 +110,7 @@ static bool fill_request(struct repeats *self, const struct repeated_request *re
                                         before, &error) == ERROR_OK &&
                           (counts == NULL || repeat_add_counts(schema, before, counts, request->arena));
     free(last);
-    if (is_known)
-        repeat_fill_absent(schema, request->json, before, request->record);
-    return is_known;
+    return is_known && repeat_fill_absent(schema, request->json, before, request->record);
 }
 
 enum repeat_outcome repeats_complete(struct repeats *self, const struct repeated_request *request,

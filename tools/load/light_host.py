@@ -39,18 +39,21 @@ def read_answer(text: bytes) -> Json:
     return {**json.loads(head + b"}"), "flags_tag": digest_flags(b'"' + rest.rstrip()[:-1])}
 
 
-def count_differences(before: list[Json], now: list[Json]) -> str | None:
-    """The member `counts` of a short request. None: more has changed than the samples' integers."""
-    if [{**one, "sample": list(one.get("sample", ()))} for one in before] != [{**one, "sample": list(one.get("sample", ()))} for one in now]:
-        return None
-    counts = []
+def without_counts(artifact: Json) -> Json:
+    return {**artifact, "sample": {key: type(value) is int or value for key, value in artifact.get("sample", {}).items()}}
+
+
+def shorten_artifacts(before: list[Json], now: list[Json]) -> Json:
+    """The members `counts` and `artifacts` of a short request."""
+    counts, replaced = [], []
     for old, new in zip(before, now):
-        for key, value in sorted(new.get("sample", {}).items()):
-            if type(value) is int:
-                counts.append(str(value - old["sample"][key] or ""))
-            elif value != old["sample"][key]:
-                return None
-    return ",".join(counts)
+        if without_counts(old) != without_counts(new):
+            replaced.append(new)
+            new = old
+        counts += [str(value - old["sample"][key] or "") for key, value in sorted(new.get("sample", {}).items()) if type(value) is int]
+    if not counts or replaced == now or [one["name"] for one in before] != [one["name"] for one in now]:
+        return {"artifacts": now}
+    return {"counts": ",".join(counts), **({"artifacts": replaced} if replaced else {})}
 
 
 @dataclasses.dataclass
@@ -105,9 +108,8 @@ class Link:
         short = {"repeats": digest(self.sent)[:16], **{key: value for key, value in request.items() if self.remembered.get(key) != value}}
         if len(self.answer) <= REMEMBERED_BYTES_MAX:
             short["has"] = digest(self.answer)[:16]
-        if "artifacts" in short and (counts := count_differences(self.remembered["artifacts"], request["artifacts"])) is not None:
-            del short["artifacts"]
-            short["counts"] = counts
+        if "artifacts" in short:
+            short.update(shorten_artifacts(self.remembered["artifacts"], short.pop("artifacts")))
         return short
 
     async def poll(self, path: str, request: Json, wait_ms: int, pause_ms: int = 0) -> Json:

@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "agent/sync/repeater.h"
 #include "base/schema/json_text.h"
@@ -167,6 +168,23 @@ static void node_understands_every_request_that_it_takes(void **state)
     assert_in_range(refused_count, 50, 500);
 }
 
+static void only_the_changed_artifact_is_sent(void **state)
+{
+    struct world *world = *state;
+    struct bytes *body = world->bodies;
+    assert_true(send_report(&world->agent, world->nodes[0], world->report, false, body));
+    json_object_set_new(json_array_get(json_object_get(world->report, "artifacts"), 2), "version",
+                        json_string("2"));
+    assert_true(send_report(&world->agent, world->nodes[0], world->report, false, body));
+    assert_non_null(memmem(body->data, body->length, "cart", 4));
+    assert_null(memmem(body->data, body->length, "shop", 4));
+
+    bytes_clear(body);
+    bytes_printf(body, "{\"repeats\":\"%s\",\"counts\":\",,,,,\",\"artifacts\":[{\"name\":\"other\"}]}",
+                 world->agent.tag);
+    assert_int_equal(deliver_body(world->nodes[0], "web-1", body, 0, NULL), REPEAT_UNKNOWN);
+}
+
 static void balancer_that_alternates_costs_few_extra_requests(void **state)
 {
     struct world *world = *state;
@@ -215,6 +233,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(node_understands_every_request_that_it_takes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_the_changed_artifact_is_sent, set_up, tear_down),
         cmocka_unit_test_setup_teardown(balancer_that_alternates_costs_few_extra_requests, set_up, tear_down),
         cmocka_unit_test_setup_teardown(full_table_takes_new_hosts_once_old_ones_have_gone, set_up,
                                         tear_down),

@@ -449,7 +449,8 @@ struct tls_socket {
     struct secrets *secrets;
     gnutls_session_t session;
     int fd;
-    struct tls_plain plain;
+    struct tls_server server;
+    bool was_parked, is_established;
     bool spoke;     /* TLS, as far as its first byte tells */
     unsigned epoch; /* in which it was judged; 0: it wasn't */
     struct tls_peer peer;
@@ -462,7 +463,8 @@ static void answer_plain(struct tls_socket *self)
     char rest[4096];
     while (recv(self->fd, rest, sizeof rest, MSG_DONTWAIT) > 0)
         continue;
-    (void)!send(self->fd, self->plain.answer.data, self->plain.answer.bytes, MSG_NOSIGNAL | MSG_DONTWAIT);
+    (void)!send(self->fd, self->server.plain_answer.data, self->server.plain_answer.bytes,
+                MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
 /** The library that drives the session will shut down and close its descriptor: that is another socket by then,
@@ -477,46 +479,87 @@ static bool hand_over(struct tls_socket *self)
         (void)dup3(pair[0], self->fd, O_CLOEXEC);
         close(pair[0]);
         close(pair[1]);
-        self->plain.take(self->plain.context, moved);
+        self->server.take_plain(self->server.context, moved);
     } else if (moved >= 0) {
         close(moved);
     }
     return done;
 }
 
+static bool park(struct tls_socket *self)
+{
+    self->was_parked = self->server.park(self->server.context);
+    return self->was_parked;
+}
+
+/* The library's epoll set must not have a socket that is handed over. Parking takes it out. */
+static ssize_t pull_plain(struct tls_socket *self)
+{
+    if (!self->was_parked && park(self)) {
+        gnutls_transport_set_errno(self->session, EAGAIN);
+        return -1;
+    }
+    if (!self->was_parked || !tls_allows_plain(self->tls) || !hand_over(self))
+        answer_plain(self);
+    return 0;
+}
+
+static bool is_established(struct tls_socket *self)
+{
+    if (!self->is_established) {
+        char *description = gnutls_session_get_desc(self->session); /* NULL during the handshake */
+        self->is_established = description != NULL;
+        gnutls_free(description);
+    }
+    return self->is_established;
+}
+
 static ssize_t pull(gnutls_transport_ptr_t context, void *out, size_t room)
 {
     struct tls_socket *self = context;
-    unsigned char first;
-    if (!self->spoke && recv(self->fd, &first, 1, MSG_PEEK) == 1) {
-        if (first != HANDSHAKE) {
-            if (!tls_allows_plain(self->tls) || !hand_over(self))
-                answer_plain(self);
-            return 0;
-        }
-        self->spoke = true;
-    }
-    const ssize_t got = recv(self->fd, out, room, 0);
-    if (got < 0)
-        gnutls_transport_set_errno(self->session, errno);
-    return got;
+    unsigned char first = HANDSHAKE;
+    ssize_t got = self->spoke ? 1 : recv(self->fd, &first, 1, MSG_PEEK);
+    if (first != HANDSHAKE)
+        return pull_plain(self);
+    self->spoke = got == 1;
+    if (self->spoke)
+        got = recv(self->fd, out, room, 0);
+    if (got >= 0)
+        return got;
+    const int reason = errno;
+    if (reason == EAGAIN && !is_established(self))
+        (void)park(self);
+    gnutls_transport_set_errno(self->session, reason);
+    return -1;
+}
+
+/* GnuTLS returns EAGAIN after a key update, though a request may lie behind it. Epoll wouldn't report that one again. */
+static int park_after_key_update(gnutls_session_t session, unsigned type, unsigned when, unsigned is_incoming,
+                                 const gnutls_datum_t *message)
+{
+    (void)type, (void)when, (void)message;
+    if (is_incoming)
+        (void)park(gnutls_transport_get_ptr(session));
+    return 0;
 }
 
 struct tls_socket *tls_socket_new(struct tls *tls, gnutls_session_t session, int fd,
-                                  const struct tls_plain *plain)
+                                  const struct tls_server *server)
 {
     struct tls_socket *self = memory_zero(1, sizeof *self);
     self->tls = tls;
     self->secrets = secrets_hold(tls);
     self->session = session;
     self->fd = fd;
-    self->plain = *plain;
+    self->server = *server;
     tls_must(gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, self->secrets->credentials),
              "credentials");
     tls_must(gnutls_priority_set(session, tls->priority), "priorities");
     gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUEST);
     gnutls_transport_set_ptr2(session, self, (gnutls_transport_ptr_t)(intptr_t)fd);
     gnutls_transport_set_pull_function(session, pull);
+    gnutls_handshake_set_hook_function(session, GNUTLS_HANDSHAKE_KEY_UPDATE, GNUTLS_HOOK_POST,
+                                       park_after_key_update);
     return self;
 }
 

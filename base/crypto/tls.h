@@ -73,16 +73,17 @@ void tls_hosts_shown(struct gnutls_session_int *session, struct bytes *out);
 /* --- a server's connection whose session another library drives --- */
 
 struct tls_socket;
-/** For whoever speaks no TLS. */
-struct tls_plain {
-    struct span answer; /* he gets this, whole, and the connection ends; but ... */
-    /** ... while tls_allows_plain(), he is handed over, with all that he has sent. @param fd  taken over */
-    void (*take)(void *context, int fd);
+struct tls_server {
+    struct span plain_answer; /* for a client that speaks no TLS; then its connection ends */
+    /** Gets such a client instead while tls_allows_plain(), with all that it has sent. @param fd  taken over */
+    void (*take_plain)(void *context, int fd);
+    /** Keeps the library away from the socket until that is readable. @return false: the server is stopping */
+    bool (*park)(void *context);
     void *context;
 };
 /** Before the handshake. */
 struct tls_socket *tls_socket_new(struct tls *tls, struct gnutls_session_int *session, int fd,
-                                  const struct tls_plain *plain) __attribute__((returns_nonnull));
+                                  const struct tls_server *server) __attribute__((returns_nonnull));
 /** As tls_identify(), and remembered for as long as it holds. @return NULL, with `error` */
 const struct tls_peer *tls_socket_peer(struct tls_socket *self, struct error *error);
 /** After the session's end. */

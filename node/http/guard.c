@@ -15,8 +15,9 @@
 #include "base/clock.h"
 #include "node/http/thread.h"
 
-#define GUARD_TICK_MS 200u /* how late a cut may come */
-#define ENDED_MAX     1024 /* looked at in one tick; the others have their turn in the next */
+#define GUARD_TICK_MS 200u
+#define LATE_MS_MAX   2000u /* of a cut */
+#define ENDED_MAX     1024  /* looked at in one tick; the others have their turn in the next */
 
 struct guarded {
     struct guarded *previous, *next;
@@ -66,9 +67,11 @@ static uint64_t deadline_of(struct guarded *connection, uint64_t now_ms)
     return extended ? now_ms + patience_ms : deadline_ms;
 }
 
-static void cut_late(struct guard *self, uint64_t now_ms)
+/** @return when to look again: a millisecond later for each connection, since the walk takes longer with each */
+static uint64_t cut_late(struct guard *self, uint64_t now_ms)
 {
-    for (struct guarded *each = self->list; each != NULL; each = each->next) {
+    uint32_t count = 0;
+    for (struct guarded *each = self->list; each != NULL; each = each->next, count++) {
         const uint64_t deadline_ms = deadline_of(each, now_ms);
         if (deadline_ms == 0 || now_ms < deadline_ms)
             continue;
@@ -77,6 +80,7 @@ static void cut_late(struct guard *self, uint64_t now_ms)
             atomic_fetch_add_explicit(&self->cut_total, 1, memory_order_relaxed);
         shutdown(each->socket, SHUT_RDWR);
     }
+    return now_ms + (count < LATE_MS_MAX ? count : LATE_MS_MAX);
 }
 
 /* The client sends nothing more, so SHUT_RD changes nothing, except that it wakes the thread of the connection. */
@@ -95,9 +99,10 @@ static void *watch(void *context)
 {
     struct guard *self = context;
     pthread_mutex_lock(&self->lock);
-    while (!self->stopping) {
+    for (uint64_t walk_ms = 0; !self->stopping;) {
         const uint64_t now_ms = clock_monotonic_ms();
-        cut_late(self, now_ms);
+        if (now_ms >= walk_ms)
+            walk_ms = cut_late(self, now_ms);
         point_out_ends(self);
         (void)clock_wait(&self->wake, &self->lock, now_ms + GUARD_TICK_MS);
         self->idle = self->list == NULL;

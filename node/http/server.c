@@ -9,14 +9,12 @@
 #include "node/http/server.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -31,11 +29,13 @@
 #include "node/http/access.h"
 #include "node/http/admission.h"
 #include "node/http/count.h"
+#include "node/http/descriptors.h"
 #include "node/http/guard.h"
 #include "node/http/headers.h"
 #include "node/http/lane.h"
 #include "node/http/listener.h"
 #include "node/http/pages.h"
+#include "node/http/parking.h"
 #include "node/http/problem.h"
 #include "node/http/repeats.h"
 #include "node/http/request.h"
@@ -57,8 +57,6 @@
 #define HEADER_BYTES_DEFAULT        (32u * 1024u) /* request line, headers, what is read and written at once */
 #define THAW_LOOK_MS                5u
 #define LIBRARY_EVENTS_MAX          128 /* that libmicrohttpd asks epoll for at once */
-#define DESCRIPTORS_RESERVED                                                                                 \
-    1024u /* of the process: two stores, the wire, the audit mirror, state transfers */
 
 /** A way in, with threads of its own. */
 struct door {
@@ -79,6 +77,7 @@ struct http_server {
     struct door doors[DOOR_COUNT];
     _Atomic uint64_t frozen_until_ms;
     struct guard *guard;
+    struct parking *parking;
     struct admission *admission;
     struct http_count *count;
     struct lane *lanes[LANE_COUNT];
@@ -196,6 +195,8 @@ const char *const *server_names(const struct http_server *self)
 /* --- connections and their deadlines --- */
 
 struct connection {
+    struct http_server *server;
+    struct parked parked;
     struct guarded *guarded;
     struct admission_ticket *ticket;
     struct tls_socket *tls; /* NULL: plain HTTP */
@@ -257,8 +258,8 @@ const struct tls_peer *server_peer(struct MHD_Connection *connection, struct err
 /** Somebody came without TLS, while some nodes don't speak it yet: as if he had come to the other daemon. */
 static void take_plain(void *context, int fd)
 {
-    const struct http_server *self = context;
-    const struct door *door = &self->doors[DOOR_PLAIN];
+    const struct connection *own = context;
+    const struct door *door = &own->server->doors[DOOR_PLAIN];
     struct sockaddr_storage address;
     socklen_t bytes = sizeof address;
     if (getpeername(fd, (struct sockaddr *)&address, &bytes) != 0) {
@@ -270,7 +271,14 @@ static void take_plain(void *context, int fd)
         listener_left(door->listener);
 }
 
-static struct tls_socket *secure(const struct door *door, struct MHD_Connection *connection, int fd)
+static bool park_connection(void *context)
+{
+    struct connection *own = context;
+    return parking_add(own->server->parking, &own->parked);
+}
+
+static struct tls_socket *secure(const struct door *door, struct MHD_Connection *connection, int fd,
+                                 struct connection *own)
 {
     static const char to_plain[] =
         "HTTP/1.1 400 Bad Request\r\nContent-Type: " PROBLEM_CONTENT_TYPE "\r\nConnection: close\r\n"
@@ -278,10 +286,15 @@ static struct tls_socket *secure(const struct door *door, struct MHD_Connection 
     _Static_assert(sizeof TO_PLAIN - 1 == 181, "its Content-Length");
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
-    const struct tls_plain plain = {
-        .answer = span_text(to_plain), .take = take_plain, .context = door->server};
+    const struct tls_server server = {.plain_answer = span_text(to_plain),
+                                      .take_plain = take_plain,
+                                      .park = park_connection,
+                                      .context = own};
+    own->server = door->server;
+    own->parked = (struct parked){.connection = connection, .fd = fd};
+    link_init(&own->parked.link);
     CHECK(info != NULL && info->tls_session != NULL, "a connection without its session");
-    return tls_socket_new(door->tls, info->tls_session, fd, &plain);
+    return tls_socket_new(door->tls, info->tls_session, fd, &server);
 }
 
 void server_connection_deadline(struct MHD_Connection *connection, uint64_t seconds)
@@ -311,8 +324,8 @@ static void on_connection(void *context, struct MHD_Connection *connection, void
         CHECK(info != NULL, "a connection without an address");
         fresh->ticket = admission_enter(self->admission, listener_number(door), fd, info->client_addr);
         if (door->tls != NULL)
-            fresh->tls = secure(door, connection, fd);
-        else /* a door with TLS polls, so it sees every end; and it may hand its socket over */
+            fresh->tls = secure(door, connection, fd, fresh);
+        else /* with TLS it reads until nothing is left, and so sees every end */
             guard_watch_end(self->guard, fresh->guarded);
         *socket_context = fresh;
         return;
@@ -537,51 +550,6 @@ static void fill_in(struct http_options *options)
         options->write_timeout_ms = WRITE_TIMEOUT_DEFAULT_MS;
 }
 
-/* Each listener may have connections_max. */
-static uint32_t count_listeners(const struct http_options *options)
-{
-    return options->own_tls != NULL ? 2 : 1;
-}
-
-static rlim_t descriptors_wanted(const struct http_options *options)
-{
-    return (rlim_t)options->connections_max * count_listeners(options) + DESCRIPTORS_RESERVED;
-}
-
-/* Clients must not take the descriptors that the stores need: the process gets enough of them, or fewer
- * clients are let in. */
-static void fit_descriptors(struct http_options *options)
-{
-    struct rlimit limit;
-    rlim_t wanted = descriptors_wanted(options);
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted)
-        return;
-    limit.rlim_cur = limit.rlim_max < wanted ? limit.rlim_max : wanted;
-    if (setrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur >= wanted)
-        return;
-    uint32_t fitting =
-        (uint32_t)(limit.rlim_cur >= 2 * DESCRIPTORS_RESERVED ? limit.rlim_cur - DESCRIPTORS_RESERVED
-                                                              : limit.rlim_cur / 2) /
-        count_listeners(options);
-    log_warn("http", "fewer connections than configured", "connections=%u configured=%u open_files=%llu",
-             fitting, options->connections_max, (unsigned long long)limit.rlim_cur);
-    options->connections_max = fitting;
-}
-
-/* The kernel widens a process's table of descriptors while one is opened, and holds up whoever opens it, the
- * loop too, until each processor has been through its scheduler: for 10 ms and more. So it is wide
- * from the start. */
-static void widen_descriptors(const struct http_server *self, int any)
-{
-    struct rlimit limit;
-    rlim_t wanted = descriptors_wanted(&self->options);
-    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < wanted)
-        wanted = limit.rlim_cur;
-    int last = fcntl(any, F_DUPFD_CLOEXEC, (int)wanted - 1);
-    if (last >= 0)
-        close(last);
-}
-
 /* libmicrohttpd wants some certificate; each session gets its own (base/crypto/tls.h). */
 static int no_certificate(void)
 {
@@ -595,8 +563,7 @@ int epoll_wait(int epfd, struct epoll_event *events, int maxevents, int timeout)
     return epoll_pwait(epfd, events, maxevents - (maxevents == LIBRARY_EVENTS_MAX), timeout, NULL);
 }
 
-/* With TLS it polls: on epoll a thread turns without pause while any handshake waits for its client.
- * It has no socket to listen at and no bound of connections, which are the listener's, and no timeout, which
+/* It has no socket to listen at and no bound of connections, which are the listener's, and no timeout, which
  * is the guard's. */
 static void open_door(struct door *door)
 {
@@ -608,7 +575,7 @@ static void open_door(struct door *door)
         more[count++] =
             (struct MHD_OptionItem){MHD_OPTION_THREAD_POOL_SIZE, (intptr_t)options->threads, NULL};
     if (door->tls != NULL) {
-        mode = MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_TLS;
+        mode |= MHD_USE_TLS;
         more[count++] =
             (struct MHD_OptionItem){MHD_OPTION_HTTPS_CERT_CALLBACK2, 0, (void *)(uintptr_t)no_certificate};
     }
@@ -701,7 +668,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
     self->options = *options;
     copy_texts(self, options);
     fill_in(&self->options);
-    fit_descriptors(&self->options);
+    descriptors_fit(&self->options);
     struct listen_sockets sockets, own = {.count = 0};
     enum error_code code = listen_open(options->listen_address, &sockets, error);
     if (code == ERROR_OK && options->own_tls != NULL) {
@@ -714,10 +681,11 @@ enum error_code http_server_open(const struct http_options *options, struct http
         return code;
     }
     self->port = sockets.port;
-    widen_descriptors(self, sockets.fds[0]);
+    descriptors_widen(&self->options, sockets.fds[0]);
     bytes_init(&self->openapi, 0);
     openapi_write(service_version(), self->options.body_bytes_max, &self->openapi);
     self->guard = guard_new();
+    self->parking = parking_new();
     self->admission = admission_new(self->options.connections_max, self->options.connections_per_address_max,
                                     options->proxies);
     self->count = http_count_new();
@@ -771,6 +739,7 @@ void http_server_close(struct http_server *self)
     while (atomic_load(&self->calls) > 0) /* libmicrohttpd can't stop while a connection is suspended */
         usleep(1000);
     service_subscribe(self->options.service, NULL, NULL);
+    parking_stop(self->parking);
     stream_hub_stop(self->streams); /* likewise: afterwards none is */
     for (size_t i = 0; i < DOOR_COUNT; i++)
         if (self->doors[i].daemon != NULL)
@@ -780,6 +749,7 @@ void http_server_close(struct http_server *self)
     stream_hub_free(self->streams);
     for (size_t i = 0; i < LANE_COUNT; i++)
         lane_free(self->lanes[i]);
+    parking_free(self->parking);
     guard_free(self->guard);
     admission_free(self->admission);
     http_count_free(self->count);

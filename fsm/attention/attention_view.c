@@ -34,7 +34,8 @@ struct attention_survey {
     struct fleet_counts hosts;
     uint64_t under_way, drill_passed_ms;
     bool is_pending;
-    json_t *releases; /* under way without a row; shared like the rows */
+    json_t *releases;    /* under way without a row; shared like the rows */
+    json_t *unconfirmed; /* the names of rollbacks that errors may outlast, or NULL; shared too */
 };
 
 /* --- rows --- */
@@ -126,6 +127,10 @@ enum error_code attention_survey_new(struct view *view, struct attention_time *t
     struct attention_survey *self = memory_zero(1, sizeof *self);
     self->releases = json_array();
     self->under_way = releases_find(view, time, keep_finding, self);
+    struct arena arena;
+    arena_init(&arena, SCRATCH_BYTES);
+    self->unconfirmed = json_string(monitor_name_unconfirmed(view, time, &arena));
+    arena_done(&arena);
     self->is_pending = settled_hosts_are_busy(view);
     self->hosts = fleet_find(view, time, keep_finding, self);
     cluster_find_recorded(view, time, keep_finding, self);
@@ -143,6 +148,7 @@ void attention_survey_free(struct attention_survey *self)
     if (self == NULL)
         return;
     json_decref(self->releases);
+    json_decref(self->unconfirmed);
     for (size_t rank = 0; rank < RANK_COUNT; rank++)
         for (uint32_t i = 0; i < self->groups[rank].kept; i++)
             json_decref(self->groups[rank].rows[i].json);
@@ -156,6 +162,7 @@ static struct attention_survey *survey_copy(const struct attention_survey *self)
         for (uint32_t i = 0; i < self->groups[rank].kept; i++)
             json_incref(self->groups[rank].rows[i].json);
     json_incref(self->releases);
+    json_incref(self->unconfirmed);
     return copy;
 }
 
@@ -240,11 +247,14 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
     const struct knowledge knows = judge_knowledge(self, cluster, now_ms);
     const uint64_t harm = self->groups[RANK_HARM].count, waits = self->groups[RANK_WAITS].count,
                    held = self->groups[RANK_HELD].count;
-    const char *verdict = harm > 0        ? words_count(harm, "problem", &arena)
-                          : knows.is_sure ? "No problems"
-                                          : "No known problems";
+    const char *verdict = harm > 0                                     ? words_count(harm, "problem", &arena)
+                          : knows.is_sure && self->unconfirmed == NULL ? "No problems"
+                                                                       : "No known problems";
     const char *basis = arena_printf(&arena, "%s %s", say_who_answers(self, cluster, &knows, now_ms, &arena),
                                      say_under_way(self, &arena));
+    if (self->unconfirmed != NULL)
+        basis = arena_printf(&arena, "It isn't known yet whether requests fail after the rollback of %s. %s",
+                             json_string_value(self->unconfirmed), basis);
     json_t *items = items_json(self);
     const uint64_t more = harm + waits + held - json_array_size(items);
     json_t *json = json_pack(
@@ -255,6 +265,7 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
         "total", (json_int_t)self->hosts.total, "silent", (json_int_t)self->hosts.silent, "known",
         knows.is_sure, "silent_known_at", json_of_time(knows.known_ms));
     json_object_set_new(json, "releases", json_deep_copy(self->releases));
+    json_object_set_new(json, "recovery_unconfirmed", json_boolean(self->unconfirmed != NULL));
     json_object_set_new(json, "pending", json_boolean(self->is_pending));
     arena_done(&arena);
     attention_survey_free(self);
@@ -342,6 +353,7 @@ static const struct field attention_fields[] = {
     SHAPE_LIST("releases", release_shape, .help = "under way, and without a row; at most 10"),
     SHAPE_YES_NO("pending",
                  .help = "hosts are changing or restarting, or the cluster is working out which will"),
+    SHAPE_YES_NO("recovery_unconfirmed", .help = "it isn't known yet whether requests fail after a rollback"),
     SHAPE_STRUCT("nodes", nodes_shape),
     SHAPE_STRUCT("hosts", hosts_shape),
 };

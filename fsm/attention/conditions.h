@@ -230,6 +230,11 @@ bool monitor_find_harm(struct view *view, const struct plan *plan, struct attent
 void monitor_explain_wait(struct view *view, const struct plan *plan, struct arena *arena,
                           struct finding *out);
 
+/** Have its hosts gone back, while it isn't known yet whether their requests still fail? */
+bool monitor_awaits_recovery(struct view *view, const struct plan *plan, struct attention_time *time);
+/** "web 2, db 7": all such plans. NULL: there is none */
+const char *monitor_name_unconfirmed(struct view *view, struct attention_time *time, struct arena *arena);
+
 /* --- fleet_conditions.c --- */
 
 #define RECOVERY_MS_MIN 20000u

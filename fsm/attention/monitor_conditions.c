@@ -4,7 +4,7 @@
 #include "fsm/attention/conditions.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/aftercare_store.h"
 #include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/trail/audit.h"
 
@@ -154,4 +154,32 @@ void monitor_explain_wait(struct view *view, const struct plan *plan, struct are
                                   is_stopped ? watch->ended_ms : watch->from_ms + watch->settings.watch_ms);
     out->why = is_stopped ? words_reason(monitor.ended_by, monitor.end_reason, arena)
                           : words_sentence(watch->reason, arena);
+}
+
+/* --- after a rollback --- */
+
+bool monitor_awaits_recovery(struct view *view, const struct plan *plan, struct attention_time *time)
+{
+    return (plan_stages_flags(plan) || plan_sum(plan, NODE_REVERTED) > 0) &&
+           time_is_before(time, aftercare_verdict_due_ms(view_reader(view), plan));
+}
+
+const char *monitor_name_unconfirmed(struct view *view, struct attention_time *time, struct arena *arena)
+{
+    const char *names[NAMES_SHOWN], *plan_id;
+    struct store_key after = {.length = 0};
+    uint64_t count = 0;
+    struct plan plan;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    while ((plan_id = aftercare_find_next(view, 0, &after, &one)) != NULL) {
+        if (plan_read_alone(view_reader(view), plan_id, &one, &plan) &&
+            monitor_awaits_recovery(view, &plan, time) && count++ < NAMES_SHOWN)
+            names[count - 1] =
+                arena_printf(arena, "%s %s", plan_stages_flags(&plan) ? "the change of" : plan.artifact.name,
+                             plan.artifact.version);
+        arena_clear(&one);
+    }
+    arena_done(&one);
+    return count == 0 ? NULL : words_names(names, count, arena);
 }

@@ -282,15 +282,15 @@ static bool find_regression(struct release *self)
     const struct plan *plan = self->plan;
     const struct plan_regression *regression = &plan->guard.regression;
     struct finding *found = &self->found;
-    if (regression->failing == 0 ||
-        (plan->guard.has_completed && !plan_stages_flags(plan) && plan_exposed(plan) == 0))
+    const bool is_released = !aftercare_follows_rollback(plan);
+    if (regression->failing == 0 || (is_released && !plan_stages_flags(plan) && plan_exposed(plan) == 0))
         return false;
-    found->condition = plan->guard.has_completed ? RELEASE_REGRESSED : RELEASE_OUTLASTED;
+    found->condition = is_released ? RELEASE_REGRESSED : RELEASE_OUTLASTED;
     found->count = regression->failing;
     found->total = regression->hosts;
     found->rate = words_percent(regression->error_rate_bps, self->arena);
     found->since_ms = regression->wall_ms;
-    if (plan->guard.has_completed && !follows_rollback(self))
+    if (is_released && !follows_rollback(self))
         offer_undo(self);
     return true;
 }
@@ -378,7 +378,7 @@ static void find_at_rest(struct release *self)
         found->condition = RELEASE_CANCELLED;
         return;
     }
-    if (!plan->guard.has_completed && find_regression(self))
+    if (aftercare_follows_rollback(plan) && find_regression(self))
         return;
     if (plan->guard.is_cause_uncertain)
         found->why = arena_printf(

@@ -59,6 +59,16 @@ static bool is_release_harmful(const struct service_survey *self)
            service_state_is_current(self->question->cluster);
 }
 
+/* The workers' own counters may tell sooner than the leader's watch; those in Prometheus don't. */
+static bool is_recovery_unconfirmed(const struct service_survey *self)
+{
+    struct attention_time time = self->time;
+    bool is_measured = true;
+    for (uint32_t i = 0; i < self->version_count; i++)
+        is_measured &= self->versions[i].unmeasured == NULL;
+    return !is_measured && self->plan != NULL && monitor_awaits_recovery(self->view, self->plan, &time);
+}
+
 static enum service_health judge_health(const struct service_survey *self)
 {
     const uint64_t *hosts = self->hosts, sick = hosts[SERVING_DOWN] + hosts[SERVING_CRASHING];
@@ -69,7 +79,7 @@ static enum service_health judge_health(const struct service_survey *self)
     if (self->total == 0)
         return SERVICE_ABSENT;
     return hosts[SERVING_SILENT] > 0 || count_serving(self) == 0 || say_doubt(self) != NULL ||
-                   service_may_have_errors(self)
+                   service_may_have_errors(self) || is_recovery_unconfirmed(self)
                ? SERVICE_UNKNOWN
                : SERVICE_HEALTHY;
 }

@@ -23,10 +23,10 @@ function group(name, all, rank, total) {
 }
 
 /** No row says that users are harmed. A missing node, or a service of unknown health, is still no reason for a tick. */
-function calmVerdict({ verdict: words, basis, nodes, hosts }, services) {
+function calmVerdict({ verdict: words, basis, nodes, hosts, recovery_unconfirmed: isUnconfirmed }, services) {
   const away = nodes.total - nodes.reachable;
   if (away > 0) return verdict({ text: link("cluster/", `${away} of ${count(nodes.total, "node")} ${away === 1 ? "doesn't" : "don't"} answer`), mark: "risk", detail: basis });
-  const isSure = services.every(service => service.health === "healthy");
+  const isSure = !isUnconfirmed && services.every(service => service.health === "healthy");
   return verdict({ text: isSure ? words : "No known problems", mark: isSure && hosts.known ? "done" : "unknown", detail: basis });
 }
 

@@ -54,18 +54,26 @@ static bool is_withdrawn_canary(const struct plan *plan, const char *host)
     return false;
 }
 
+/* Just after a host has gone back, its reading may still be that of the withdrawn version. */
+static bool counts_version(const struct plan *plan, const char *version)
+{
+    if (plan_stages_flags(plan))
+        return true;
+    const bool is_own = strcmp(version, plan->artifact.version) == 0;
+    return aftercare_follows_rollback(plan) ? !is_own || plan->guard.regression.failing > 0 : is_own;
+}
+
 static bool add_host(void *context, const char *host)
 {
     struct survey *self = context;
     const struct plan *plan = self->plan;
-    const bool takes_any_version = plan_stages_flags(plan) || !plan->guard.has_completed;
     bool is_affected = !plan_stages_flags(plan);
     for (size_t i = 0; i < self->artifact_count; i++) {
         const struct kept_reading *kept = readings_find(self->readings, host, self->artifacts[i]);
         is_affected |= kept != NULL;
         if (kept == NULL || plan->guard.spec.prometheus.errors != NULL ||
             self->now_ms >= kept->heard_ms + SILENCE_MS || kept->unmeasured[0] != '\0' ||
-            (!takes_any_version && strcmp(kept->version, plan->artifact.version) != 0))
+            !counts_version(plan, kept->version))
             continue;
         const struct usage lately = past_sum(&kept->past, self->window_ms);
         const struct monitor_counts counts = {lately.errors, lately.requests};
@@ -96,7 +104,7 @@ static uint64_t find_arrival_ms(const struct survey *self, const char *host)
         return plan->ended_ms;
     if (!plan_node_read(view_reader(self->view), plan, host, self->arena, &node))
         return 0;
-    if (plan->guard.has_completed)
+    if (!aftercare_follows_rollback(plan))
         return node.state == NODE_ACTIVATED && node.exposed ? node.activated_ms : 0;
     return node.state == NODE_REVERTED ? node.updated_ms : 0;
 }
@@ -132,14 +140,14 @@ static void count_hosts(struct survey *self)
 {
     const struct plan *plan = self->plan;
     const struct store_key fleet = host_key("");
-    if (plan->guard.has_completed && plan->phase != PLAN_COMPLETED)
+    if (!aftercare_follows_rollback(plan) && plan->phase != PLAN_COMPLETED)
         return;
     if (!plan_stages_flags(plan)) {
         self->artifacts[self->artifact_count++] = plan->artifact.name;
         view_monitor_hosts(self->view,
                            &(struct monitor_task){.plan_id = plan->plan_id,
                                                   .stage = PLAN_STAGE_NONE,
-                                                  .is_rolled_back = !plan->guard.has_completed},
+                                                  .is_rolled_back = aftercare_follows_rollback(plan)},
                            add_host, self);
         return;
     }
@@ -195,7 +203,7 @@ static bool find_news(const struct survey *self, struct regression_report *out)
         return is_measured && failing > 0 &&
                (differs_twofold(failing, known->failing) ||
                 differs_twofold(release_rate_bps(self->on_failing), known->error_rate_bps));
-    if (!self->plan->guard.has_completed) /* once the errors have ended, later ones excuse nothing */
+    if (aftercare_follows_rollback(self->plan)) /* once the errors have ended, later ones excuse nothing */
         return self->hosts > 0 &&
                (is_above ? (2 * failing > self->hosts || (canaries_fail && failing > 0 && is_measured)) &&
                                !is_left_to_successor(self)
@@ -213,10 +221,11 @@ static enum look look_at_plan(struct aftercare *self, struct survey *survey, uin
 {
     const struct plan *plan = survey->plan;
     const struct plan_guard *guard = &plan->guard;
-    const uint64_t check_ms = guard->has_completed ? plan->monitor.settings.interval_ms : 0;
+    const bool is_released = !aftercare_follows_rollback(plan);
+    const uint64_t check_ms = is_released ? plan->monitor.settings.interval_ms : 0;
     survey->window_ms = CHECKS * (check_ms > CHECK_MS_MIN ? check_ms : CHECK_MS_MIN);
-    survey->limit_bps = guard->has_completed ? release_score_final_limit_bps(&guard->score)
-                                             : release_limit_bps(guard->score.before);
+    survey->limit_bps =
+        is_released ? release_score_final_limit_bps(&guard->score) : release_limit_bps(guard->score.before);
     /* A reader's history runs on through the rollback of a flag. */
     if (!guard->has_completed && plan_stages_flags(plan) &&
         store_wall_ms(reader_meta(view_reader(survey->view)), time_ms) < plan->ended_ms + SILENCE_MS)

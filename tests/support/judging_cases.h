@@ -45,6 +45,18 @@ static void suspect_release_and_regression_name_their_undo(void **state)
     assert_row("rollout/p", "no row");
 }
 
+static void assert_recovery_is_unconfirmed(struct fixture *self)
+{
+    for (int repeat = 0; repeat < 2; repeat++) {
+        assert_string_equal(answer_at(self, "verdict"), "No known problems");
+        assert_string_equal(answer_at(self, "recovery_unconfirmed"), "true");
+        assert_non_null(strstr(answer_at(self, "basis"), "after the rollback of web 2."));
+        assert_in_range(holds_until_ms - self->log->wall_ms, 14 * MINUTE_MS, 16 * MINUTE_MS);
+        pass_time(self, 1000);
+        act(self, "p", "rollout.recover", ", \"strategy\": \"rollback\"");
+    }
+}
+
 static void errors_that_outlast_a_rollback_lift_its_finding(void **state)
 {
     static const char plan[] = "{\"plan_id\": \"%s\", \"artifact\": {\"name\": \"web\", \"version\": \"2\"}, "
@@ -67,6 +79,7 @@ static void errors_that_outlast_a_rollback_lift_its_finding(void **state)
                              number)));
     report_version(self, "2");
     report_version(self, "1");
+    assert_recovery_is_unconfirmed(self);
     assert_false(
         result_succeeded(run(self, "rollout.create", arena_printf(&self->arena, plan, "q", OPEN)).code));
     assert_done(run(self, "monitor.regression",
@@ -75,6 +88,7 @@ static void errors_that_outlast_a_rollback_lift_its_finding(void **state)
                            "harm: web 2 was rolled back, but 90 % of requests still fail on 1 of 1 host"));
     assert_done(run(self, "monitor.regression", "{\"plan_id\": \"p\", \"hosts\": 1}"));
     assert_row("rollout/p", "no row");
+    assert_string_equal(answer_at(self, "verdict"), "No problems");
     assert_non_null(strstr(plan_says(self, "p"), "their cause is uncertain"));
     assert_done(run(self, "rollout.create", arena_printf(&self->arena, plan, "q", OPEN)));
 }

@@ -12,6 +12,7 @@
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/aftercare_store.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
@@ -456,6 +457,25 @@ const char *plan_rollback_message(struct apply *apply, const struct plan *plan,
     return destinations_message(apply_reader(apply), plan, where, apply->arena);
 }
 
+/* A person may have seen errors that no monitor has, so the hosts that go back are watched if they had requests before.
+ * A monitor starts that watch itself, and a repeated rollback keeps it. */
+static void roll_back_and_watch(struct apply *apply, struct plan *plan, const struct plan_recover *request)
+{
+    struct plan_guard *guard = &plan->guard;
+    bool is_watched = false;
+    if (plan->level >= LEVEL_5 && plan->phase == PLAN_ROLLED_BACK) {
+        is_watched = aftercare_follows_rollback(plan) && aftercare_drop_watch(apply, plan);
+    } else if (plan->level >= LEVEL_5 && plan_is_guarded(plan) && !plan_stages_flags(plan)) {
+        (void)aftercare_drop_watch(apply, plan);
+        guard->regression = (struct plan_regression){0};
+        aftercare_file_regression(apply, plan);
+        is_watched = guard->harm == NULL && guard->score.before.requests > 0 && plan_exposed(plan) > 0;
+    }
+    roll_back(apply, plan, request);
+    if (is_watched)
+        aftercare_file(apply, plan);
+}
+
 bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan_recover *request,
                        struct plan_verdict *verdict)
 {
@@ -469,7 +489,7 @@ bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan
         request->wave_seconds != 0 ? request->wave_seconds : plan->revert.wave_seconds;
     take_overrides(apply, plan, request);
     if (request->strategy == RECOVER_ROLLBACK)
-        roll_back(apply, plan, request);
+        roll_back_and_watch(apply, plan, request);
     else
         plan_enter(apply, plan, event);
     if (request->strategy == RECOVER_ROLLBACK && plan->level >= LEVEL_4)

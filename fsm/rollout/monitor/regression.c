@@ -3,6 +3,7 @@
 #include "fsm/commands.h"
 #include "fsm/flags/staging.h"
 #include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/aftercare_store.h"
 
@@ -40,16 +41,16 @@ static void note_regression(struct apply *apply, const void *data)
     if (!plan_load(apply, report->plan_id, &plan))
         return;
     struct plan_regression *regression = &plan.guard.regression;
-    const bool was_rolled_back =
+    const bool was_blamed =
         !plan.guard.has_completed && plan.phase == PLAN_ROLLED_BACK && plan.guard.harm != NULL;
-    if (plan.guard.has_completed || was_rolled_back) {
+    if (plan.guard.has_completed || (plan_is_guarded(&plan) && plan.phase == PLAN_ROLLED_BACK)) {
         const bool is_first = regression->failing == 0;
         const uint64_t since_ms = is_first ? apply_wall_ms(apply) : regression->wall_ms;
         *regression = report->failing > 0
                           ? (struct plan_regression){report->failing, report->hosts,
                                                      release_rate_bps(report->counts), since_ms}
                           : (struct plan_regression){0};
-        if (was_rolled_back && is_first && may_be_outage(&plan, report) && !plan.guard.is_cause_uncertain)
+        if (was_blamed && is_first && may_be_outage(&plan, report) && !plan.guard.is_cause_uncertain)
             excuse_version(apply, &plan);
         aftercare_file_regression(apply, &plan);
         plan_save(apply, &plan);

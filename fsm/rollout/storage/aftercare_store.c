@@ -12,10 +12,30 @@ static struct store_key aftercare_key(uint64_t until_ms, const char *plan_id)
     return key;
 }
 
+bool aftercare_follows_rollback(const struct plan *plan)
+{
+    return !plan->guard.has_completed || (plan->phase == PLAN_ROLLED_BACK && !plan_stages_flags(plan));
+}
+
 static struct store_key watch_key(const struct plan *plan)
 {
-    return aftercare_key(plan->ended_ms + (plan->guard.has_completed ? WATCH_MS : ROLLBACK_MS),
+    return aftercare_key(plan->ended_ms + (aftercare_follows_rollback(plan) ? ROLLBACK_MS : WATCH_MS),
                          plan->plan_id);
+}
+
+bool aftercare_drop_watch(struct apply *apply, const struct plan *plan)
+{
+    const struct store_key key = watch_key(plan);
+    if (!reader_has(apply_reader(apply), &key))
+        return false;
+    store_delete(apply->store, &key);
+    return true;
+}
+
+uint64_t aftercare_verdict_due_ms(struct reader reader, const struct plan *plan)
+{
+    const struct store_key key = watch_key(plan);
+    return aftercare_follows_rollback(plan) && reader_has(reader, &key) ? plan->ended_ms + ROLLBACK_MS : 0;
 }
 
 static struct store_key latest_key(const char *artifact)
@@ -57,7 +77,7 @@ void aftercare_file(struct apply *apply, const struct plan *plan)
 {
     const struct store_key first = aftercare_key(0, ""), limit = aftercare_key(apply->time_ms, ""),
                            key = watch_key(plan);
-    if (plan->guard.has_completed)
+    if (!aftercare_follows_rollback(plan))
         note_latest(apply, plan);
     if (plan->guard.score.counts)
         store_put(apply->store, &key, span_of(NULL, 0));
@@ -72,7 +92,7 @@ void aftercare_file(struct apply *apply, const struct plan *plan)
 void aftercare_file_regression(struct apply *apply, const struct plan *plan)
 {
     const struct store_key key = aftercare_key(AFTERCARE_FAILING, plan->plan_id), watch = watch_key(plan);
-    if (!plan->guard.has_completed)
+    if (aftercare_follows_rollback(plan))
         store_delete(apply->store, &watch);
     if (plan->guard.regression.failing > 0)
         store_put(apply->store, &key, span_of(NULL, 0));

@@ -6,8 +6,14 @@
 
 #define AFTERCARE_FAILING (UINT64_MAX - 1) /* in place of the time at which the watch ends */
 
-/** The plan has just completed, or was rolled back for its errors. This also drops a few whose time is over. */
+/** The plan has just completed, or was rolled back. This also drops a few whose time is over. */
 void aftercare_file(struct apply *apply, const struct plan *plan);
+/** Call it before the plan gets another `ended_ms`. @return whether it was watched */
+bool aftercare_drop_watch(struct apply *apply, const struct plan *plan);
+/** Are the hosts watched that went back, instead of those that have the change? */
+bool aftercare_follows_rollback(const struct plan *plan);
+/** Until when the leader may report whether errors have outlasted its rollback. 0: no such report is due */
+uint64_t aftercare_verdict_due_ms(struct reader reader, const struct plan *plan);
 /** Has no change of this artifact, or of its flags, completed after the plan? */
 bool aftercare_is_latest(struct reader reader, const struct plan *plan, const char *artifact);
 /** The leader has reported on its errors. */

@@ -31,8 +31,12 @@ def cure(shop, command):
     wait_for("good answers from all workers", shop.serves)
 
 
+def attention(shop):
+    return shop.node.ask("GET", "/v1/attention").json()
+
+
 def conditions(shop):
-    return [row["condition"] for row in shop.node.ask("GET", "/v1/attention").json()["items"]]
+    return [row["condition"] for row in attention(shop)["items"]]
 
 
 def offers_no_undo(service):
@@ -49,6 +53,8 @@ def test_errors_after_completion():
         assert versions(shop.hosts, "shop") == ["1"] * 3
         shop.wait_until("health", lambda now: now["health"] == "healthy" and now["next"] is None)
         type_in(shop.cluster, "status", "shop")
+        wait_for("the confirmed recovery", lambda: not attention(shop)["recovery_unconfirmed"], 180)
+        assert not conditions(shop)
         leader = shop.cluster.wait_leader()
         leader.process.send_signal(signal.SIGSTOP)
         try:
@@ -87,8 +93,11 @@ def test_errors_that_outlast_an_undo():
         for version in "234":
             shop.set_fault(f"errors-{version}")
         run(shop.cluster, "rollout", "undo", "shop", "--wait")
+        assert "after the rollback of shop 3" in type_in(shop.cluster, "status").stdout or conditions(shop)
         now = shop.wait_until("a verdict", lambda now: now["hosts"]["errors"] == 3 or now["health"] == "healthy")
         assert now["health"] == "degraded" and offers_no_undo(now) and "after a rollback" in now["suspect"]["text"], now
+        wait_for("the leader's verdict", lambda: not attention(shop)["recovery_unconfirmed"], 180)
+        assert "shop 3 was rolled back, but" in type_in(shop.cluster, "status").stdout and offers_no_undo(shop.service())
         release(shop.cluster, shop.pack("4"), "--wait", prove="2s")  # its baseline has these errors
         now = shop.wait_until("a verdict", lambda now: now["health"] != "unknown")
         assert now["health"] == "degraded" and offers_no_undo(now), now

@@ -44,7 +44,8 @@ static bool is_in_group(struct cli *cli, const json_t *row, size_t group)
 
 static void print_verdict(struct cli *cli, const json_t *answer)
 {
-    const bool is_known = json_is_true(json_object_get(json_object_get(answer, "hosts"), "known"));
+    const bool is_known = json_is_true(json_object_get(json_object_get(answer, "hosts"), "known")) &&
+                          !json_is_true(json_object_get(answer, "recovery_unconfirmed"));
     padded_print(cli, arena_printf(&cli->arena, "%s.", shown(cli, answer, "verdict")), 0,
                  count_of(answer, 0) > 0 ? "31"
                  : is_known              ? "32"
@@ -251,8 +252,10 @@ static const struct command attention_row = {
         "Shows a verdict and what it rests on, then problems that may hurt users, what waits for a "
         "decision, and what is held on purpose: kill switches, freezes, pins and drills. It works "
         "without a quorum. \"No known problems\" "
-        "means that the cluster can't tell yet which hosts are silent. The exit code is 0 whatever the "
-        "verdict is; scripts read counts.harm and hosts.known of --output json, or an artifact's health.",
+        "means that the cluster can't tell yet which hosts are silent, or whether requests fail after a "
+        "rollback. The exit code is 0 whatever the "
+        "verdict is; scripts read counts.harm, hosts.known and recovery_unconfirmed of --output json, "
+        "or an artifact's health.",
     .example = "autonomy status checkout",
     .mcp = {.kind = MCP_READS, .has_both_names = true},
 };

@@ -98,6 +98,20 @@ def test_two_at_once_make_one_cluster_and_agents_are_remembered():
         shutil.rmtree(folder.parent, ignore_errors=True)
 
 
+def test_up_refuses_the_ports_of_another_cluster():
+    with tempfile.TemporaryDirectory(prefix="autonomy-tools-") as name:
+        first, second, base = pathlib.Path(name, "first"), pathlib.Path(name, "second"), free_base_port()
+        try:
+            tool("up", "--dir", str(first), "--base-port", str(base), "--nodes", "1", UP_BUILD)
+            for nodes in "12":
+                run = tool("up", "--dir", str(second), "--base-port", str(base), "--nodes", nodes, UP_BUILD, check=False)
+                assert run.returncode == 1 and f"port {base + 1}, which is in use" in run.stderr, run
+            assert has_voters(first, 1) and not list(second.iterdir()), "nothing has joined, and another port can still be chosen"
+        finally:
+            for folder in first, second:
+                tool("down", "--dir", str(folder), check=False)
+
+
 def test_wrong_usage_is_told_with_exit_2():
     for arguments in (["--nodes", "0"], ["--nodes"], ["--base-port", "80"], ["--what"]):
         with tempfile.TemporaryDirectory(prefix="autonomy-usage-") as folder:

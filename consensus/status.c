@@ -29,8 +29,12 @@ static void member_status(const struct consensus *self, const struct configurati
             out->fetching = peer->fetched_percent < MESSAGE_HAS_STATE;
             out->fetched_percent = out->fetching ? (uint32_t)peer->fetched_percent : 0;
         }
-        if (peer->heard_ms > 0)
-            out->heard_ms = consensus_now(self) - peer->heard_ms;
+        /* Followers send each other only pulses. Those are no contact for Raft, but they date a member's loss. */
+        const bool is_lost = !out->connected && member->node_id != self->seen.leader_id;
+        const uint64_t heard_ms =
+            is_lost && peer->pulse.heard_ms > peer->heard_ms ? peer->pulse.heard_ms : peer->heard_ms;
+        if (heard_ms > 0)
+            out->heard_ms = consensus_now(self) - heard_ms;
     }
 }
 

@@ -1,7 +1,9 @@
 """What needs someone, from real nodes and hosts: the routes, and the command line that says the same."""
+import datetime
 import json
 import socket
 import tempfile
+import time
 from typing import Any
 
 from edge import Archive, manifest
@@ -88,6 +90,18 @@ def test_from_calm_to_no_majority() -> None:
         a_release_waits_and_is_rolled_back(cluster, hosts, node)
         many_readers_see_their_own_change(cluster, node)
         nodes_die(cluster, node)
+
+
+def test_a_follower_dates_the_loss_of_another() -> None:
+    """Followers exchange no Raft messages, so their last one is from the election."""
+    with Cluster() as cluster:
+        leader = cluster.wait_leader()
+        node, lost = (n for n in cluster.nodes if n is not leader)
+        time.sleep(2)  # `since` has whole seconds
+        alive = time.time()
+        time.sleep(8)  # for several pulses
+        lost.kill()
+        assert datetime.datetime.fromisoformat(row(node, f"node/{lost.name}", "doesn't answer")["since"]).timestamp() > alive
 
 
 def test_a_worker_that_does_not_start_just_after_an_election() -> None:

@@ -54,12 +54,12 @@ const char *destinations_detail(const struct destinations *self, const struct pl
     return text;
 }
 
-/* "version 1 is back on 5 of 8 nodes", or "5 of 8 nodes left version 3 (6 hosts to 2, 2 hosts to 1)" */
+/* "version 1 is back on 5 of 8 hosts", or "5 of 8 hosts left version 3 (6 hosts to 2, 2 hosts to 1)" */
 static const char *say_reverted(const struct plan *plan, const struct destinations *where, uint64_t nodes,
                                 struct arena *arena)
 {
-    const char *count = arena_printf(arena, "%" PRIu64 " of %" PRIu64 " node%s",
-                                     plan_sum(plan, NODE_REVERTED), PLAN_NODES(nodes));
+    const char *count = arena_printf(arena, "%" PRIu64 " of %s", plan_sum(plan, NODE_REVERTED),
+                                     plan_revert_say_hosts(plan, nodes, arena));
     struct destinations moving = *where;
     moving.staying = 0; /* the message ends with those */
     const char *detail = destinations_detail(&moving, plan, arena);

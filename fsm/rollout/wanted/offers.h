@@ -27,6 +27,8 @@ const char *plan_revert_say_no_target(const struct plan *plan, uint64_t staying,
 /** @param reverted  the start of the sentence; NULL: no node had the version */
 const char *plan_revert_say_wave(const struct plan *plan, const char *reverted, uint64_t waiting,
                                  uint64_t staying, struct arena *arena);
+/** "2 hosts". Below level 5, stored answers call them nodes. */
+const char *plan_revert_say_hosts(const struct plan *plan, uint64_t count, struct arena *arena);
 /** The message that levels 1 to 3 store in their answers; it may name the wrong version. Use destinations_message(). */
 const char *plan_revert_message(const struct plan *plan, struct arena *arena);
 

@@ -5,6 +5,16 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/offers.h"
 
+static const char *say_host(const struct plan *plan)
+{
+    return plan->level < LEVEL_5 ? "node" : "host";
+}
+
+const char *plan_revert_say_hosts(const struct plan *plan, uint64_t count, struct arena *arena)
+{
+    return arena_printf(arena, "%" PRIu64 " %s%s", count, say_host(plan), count == 1 ? "" : "s");
+}
+
 static const char *say_who_stays(const struct plan *plan, uint64_t count, struct arena *arena)
 {
     return count == 0
@@ -20,9 +30,8 @@ const char *plan_revert_say_no_target(const struct plan *plan, uint64_t staying,
                             "no earlier version can be used, so version %s stays on %" PRIu64
                             " host%s; `fleet describe` says why",
                             plan->artifact.version, PLAN_NODES(staying));
-    return arena_printf(
-        arena, "the plan names no artifact.previous_version, so version %s stays on %" PRIu64 " node%s",
-        plan->artifact.version, PLAN_NODES(staying));
+    return arena_printf(arena, "the plan names no artifact.previous_version, so version %s stays on %s",
+                        plan->artifact.version, plan_revert_say_hosts(plan, staying, arena));
 }
 
 const char *plan_revert_say_wave(const struct plan *plan, const char *reverted, uint64_t waiting,
@@ -30,7 +39,7 @@ const char *plan_revert_say_wave(const struct plan *plan, const char *reverted, 
 {
     const char *stay = say_who_stays(plan, staying, arena);
     if (reverted == NULL)
-        return arena_printf(arena, "no node had activated the artifact%s", stay);
+        return arena_printf(arena, "no %s had activated the artifact%s", say_host(plan), stay);
     return arena_printf(
         arena, "%s; %" PRIu64 " have not answered yet, %" PRIu64 " wait for the offer, %" PRIu64 " failed%s",
         reverted, plan_sum(plan, NODE_REVERT_OFFERED), waiting, plan_sum(plan, NODE_REVERT_FAILED), stay);
@@ -43,8 +52,8 @@ const char *plan_revert_message(const struct plan *plan, struct arena *arena)
     const char *reverted = NULL;
     switch ((enum revert_state)revert->state) {
     case REVERT_KEPT:
-        return arena_printf(arena, "version %s stays on %" PRIu64 " node%s, as asked for",
-                            plan->artifact.version, PLAN_NODES(waiting));
+        return arena_printf(arena, "version %s stays on %s, as asked for", plan->artifact.version,
+                            plan_revert_say_hosts(plan, waiting, arena));
     case REVERT_NO_TARGET:
         return arena_printf(arena, "%s%s", plan_revert_say_no_target(plan, waiting, arena),
                             plan->level < LEVEL_3 ? ""

@@ -162,7 +162,8 @@ const char *undo_refusal(const struct undo *self, const char *asked)
     for (uint32_t i = 0; i < self->count; i++)
         if (asked == NULL || self->all[i].is_in_range)
             return NULL;
-    return arena_printf(self->arena, "no plan has brought %s%s", asked,
+    return arena_printf(self->arena,
+                        "none of the recent plans has brought %s%s; older ones can't be rolled back", asked,
                         self->label_count > 0 ? " to hosts with these labels" : "");
 }
 

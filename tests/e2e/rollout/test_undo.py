@@ -79,6 +79,17 @@ def test_several_releases_back_in_one_environment():
         assert cli(team, "rollout", "pause", "test-3", check=False).returncode == 4, "a pause holds every plan of the undo"
 
 
+def test_piped_undo_uses_the_manuals_words():
+    with open_shop("prod") as shop:
+        for version in "1234":
+            shop.ship(version)
+        said = shop.undo()
+        assert "of 1 host;" in said and "1 node" not in said and "autonomy rollout status --plan-id prod-4 --watch" in said, said
+        shop.undo("--version", "4", "--wait")
+        said = shop.undo("--to", "1")
+        assert "Older Plans: prod-2" in " ".join(said.split()) and "{" not in said, said
+
+
 def test_stalled_rollback_and_its_remedies():
     with open_shop("prod", "prod", "prod") as shop:
         shop.ship("1")

@@ -34,7 +34,7 @@ static void print_progress(struct cli *cli, const json_t *plan)
     }
     const bool failed = json_integer_value(json_object_get(revert, "failed")) > 0;
     if (!cli->wait && (failed || !json_is_true(json_object_get(revert, "converged"))))
-        hint_say(cli, "see the hosts that %s: autonomy rollout plan nodes --plan-id %s --state %s",
+        hint_say(cli, "see the hosts that %s: autonomy rollout hosts --plan-id %s --state %s",
                  failed ? "couldn't go back" : "haven't answered", member_text(cli, plan, "plan_id"),
                  failed ? "revert_failed" : "revert_offered");
 }
@@ -98,6 +98,18 @@ static enum cli_exit check_rollbacks(struct cli *cli, const json_t *plans)
     return exit;
 }
 
+/* Replaces their answers with their ids. */
+static void shorten_older_plans(struct cli *cli, json_t *answer)
+{
+    const json_t *older = json_object_get(answer, "older_plans");
+    const char *ids = "";
+    for (size_t i = 0; i < json_array_size(older); i++)
+        ids = arena_printf(&cli->arena, "%s%s%s", ids, i == 0 ? "" : ", ",
+                           member_text(cli, json_array_get(older, i), "plan_id"));
+    if (older != NULL)
+        json_object_set_new(answer, "older_plans", json_string(ids));
+}
+
 /* Asks before the plans are rolled back, the newest first. The answer to that one is printed; in JSON, it has those to the
  * others. */
 static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const json_t *plans,
@@ -122,10 +134,12 @@ static enum cli_exit roll_back_all(struct cli *cli, const char *artifact, const 
     if (exit == CLI_DONE && json_array_size(plans) > 1)
         json_object_set_new(first, "message", json_string(arena_printf(&cli->arena, "this %s", effect)));
     json_decref(older);
+    if (!cli->json && cli_typed(cli, "to")) /* without --to, a pipe gets what was released */
+        shorten_older_plans(cli, first);
     if (first != NULL)
         (void)answer_print(cli, CLI_DONE, first);
     for (size_t i = 0; exit == CLI_DONE && !cli->json && !cli->wait && i < json_array_size(plans); i++)
-        hint_say(cli, "watch the hosts go back: autonomy rollout plan describe --plan-id %s --watch",
+        hint_say(cli, "watch the hosts go back: autonomy rollout status --plan-id %s --watch",
                  json_string_value(json_array_get(plans, i)));
     return exit;
 }

@@ -353,7 +353,8 @@ static void no_way_back_is_refused(void **state)
     start(&fleet, *state);
     roll_out(&fleet, "2", NULL, ALL);
     assert_non_null(strstr(undo_says(&fleet, NULL, "refused"), "no host can leave 2"));
-    assert_string_equal(undo_says(&fleet, "7", "refused"), "\"no plan has brought 7\"");
+    assert_string_equal(undo_says(&fleet, "7", "refused"),
+                        "\"none of the recent plans has brought 7; older ones can't be rolled back\"");
 }
 
 /* Goal: a version that hosts refuse, or still install, is asked about as if it ran somewhere.

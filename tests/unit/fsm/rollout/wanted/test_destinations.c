@@ -98,6 +98,14 @@ static void assert_recorded(const struct fleet *fleet, const char *level_3, cons
                         stores_destinations(fleet) ? level_4 : level_3);
 }
 
+static const char *say_progress(struct fleet *fleet, unsigned back)
+{
+    return arena_printf(
+        &fleet->fixture->arena,
+        "version 2 is back on %u of 8 %s; %u have not answered yet, 0 wait for the offer, 0 failed", back,
+        fixture_describe(fleet->fixture).level < LEVEL_5 ? "nodes" : "hosts", 8 - back);
+}
+
 /* Goal: without previous_version hosts go to the older plan's version, and the rollback runs until they are there. */
 static void older_plan_supplies_the_destination(void **state)
 {
@@ -109,7 +117,7 @@ static void older_plan_supplies_the_destination(void **state)
     assert_string_equal(
         roll_back(&fleet, "p", ""),
         stores_destinations(&fleet)
-            ? "version 2 is back on 0 of 8 nodes; 8 have not answered yet, 0 wait for the offer, 0 failed"
+            ? say_progress(&fleet, 0)
             : "the plan names no artifact.previous_version, so version 3 stays on 8 nodes, but for "
               "hosts that an older plan has another one for");
     assert_recorded(&fleet, "Plan p was rolled back: r", "Plan p was rolled back to 2: r");
@@ -119,9 +127,7 @@ static void older_plan_supplies_the_destination(void **state)
     fleet.hosts[5].silent = true;
     fleet_settle(&fleet);
     assert_shown(&fleet, "revert.state", "running");
-    assert_shown(
-        &fleet, "revert.message",
-        "version 2 is back on 7 of 8 nodes; 1 have not answered yet, 0 wait for the offer, 0 failed");
+    assert_shown(&fleet, "revert.message", say_progress(&fleet, 7));
     fleet.hosts[5].silent = false;
     fleet_settle(&fleet);
     assert_int_equal(fleet_on(&fleet, "2"), 8);

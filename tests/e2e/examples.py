@@ -1,4 +1,4 @@
-"""The example files of docs/services.md and the tutorial's commands, as a reader would copy them."""
+"""The example files of docs/services.md and the guides' commands, as a reader would copy them."""
 import re
 
 from harness import ROOT
@@ -10,6 +10,19 @@ def example_files(prefix: str, version: str = "v1") -> dict[str, str]:
     files = {path: text.replace("v1", version) for path, text in found if path.startswith(prefix)}
     assert files, prefix
     return files
+
+
+def shown_examples(page: str) -> list[tuple[str, str]]:
+    """The commands of a guide that are followed by their output, each with that output."""
+    found = re.findall(r"^```sh\n([^`]*)```\n```text\n([^`]*)```", (ROOT / "docs" / page).read_text(), re.M)
+    assert found, page
+    return found
+
+
+def check_output(shown: str, printed: str) -> None:
+    """The lines of an example must be printed in that order. They may be wrapped differently, and `...` stands for any text."""
+    pattern = ".*".join(re.escape(" ".join(line.split())) for line in shown.splitlines() if line != "...")
+    assert re.search(pattern, " ".join(printed.split())), f"the guide has\n{shown}\nbut the command printed\n{printed}"
 
 
 def tutorial_script():

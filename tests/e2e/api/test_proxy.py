@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from edge import Host
+from examples import check_output, shown_examples
 from harness import PATIENCE_S, ROOT, Cluster, Node, cli, cli_env, main, wait_for
 from network import free_port
 from agent.test_edge_fleet import enrol
@@ -145,6 +146,8 @@ def test_each_proxy_serves_through_a_restart_of_each_node() -> None:
             program, port = heading.split(",")[0], free_port()
             stack.enter_context(proxy(program, site.localize(printed(heading, program), port), port, cluster.folder))
             people.append(log_in(site, port, "ending" in heading))
+            command, shown = shown_examples("proxy.md")[0]
+            check_output(shown, cli(people[-1], *command.replace("autonomy.example.net", f"{NAME}:{port}").split()[1:]).stdout)
             pages.append(web_client(cluster, f"https://127.0.0.1:{port}", stack, site.both))
             for host, status in ((NAME, 200), ("elsewhere.example.com", 403)):
                 page = {"Host": f"{host}:{port}", "Origin": f"https://{host}:{port}"}

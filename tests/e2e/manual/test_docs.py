@@ -4,13 +4,18 @@ A comment `<!-- test: COMMAND -->` before a block prepares what a reader would h
 hosts of its own: test_package.py runs it. One after `<!-- file: PATH -->` is written there. Blocks of another kind hold no commands:
 a line there that begins with one of the project's commands is an error. docs/reference/cli.md is generated, and checked by its own test.
 """
+import contextlib
 import os
 import pathlib
 import re
 import signal
 import subprocess
 
+from edge import Host
+from examples import check_output, shown_examples, tutorial_script
 from harness import BIN, ROOT, SECURE, Cluster, cli_env, curl_with_token, main
+from network import free_port
+from agent.test_edge_fleet import enrol
 from runbooks import in_a_checkout, unexplained_variables
 
 GENERATED = {"docs/reference/cli.md"}
@@ -103,6 +108,34 @@ def test_pages_explain_the_variables_in_their_commands():
     of_manifests = {"PORT"}  # the agent fills it in, not the shell
     found = {page.name: names for page in pages if (names := unexplained_variables(page.read_text()) - of_manifests)}
     assert pages and not found, found
+
+
+def test_guides_that_continue_the_tutorial_print_what_they_show():
+    """The opening examples of releases.md and waiting.md, with the tutorial's archives and three hosts."""
+    def run(script, code=0):
+        done = subprocess.run(["bash", "-ec", script], env=env, cwd=cluster.folder, text=True, stdin=subprocess.DEVNULL,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=300, check=False)
+        assert done.returncode == code, done
+        return done.stdout
+
+    def check(example, code=0):
+        varying = r"canary a\d|about \w+|\w+@[\w.]+"
+        check_output(re.sub(varying, "X", example[1]), re.sub(varying, "X", run(example[0], code)))
+
+    with Cluster(1) as cluster, contextlib.ExitStack() as stack:
+        cluster.make_people_admins()
+        env = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", AUTONOMY_TIMEOUT="30s", **cli_env(cluster))
+        for name in "a1", "a2", "a3":
+            stack.enter_context(Host([cluster.nodes[0].url], name=name, values={"PORT": str(free_port())}, **enrol(cluster, name)))
+        run("autonomy wait settled --hosts a1,a2,a3")
+        run("".join(re.findall(r"^cat >hello.*?^autonomy artifact build.*?\n", tutorial_script(), re.M | re.S)))
+        good, broken = shown_examples("releases.md")
+        check(good)
+        check(broken, 8)
+        run(good[0].replace("hello-1", "hello-3"))
+        (undo,) = shown_examples("waiting.md")
+        check(undo)
+        run(undo[0])  # the page says that a script can repeat it
 
 
 def test_every_command_in_the_documents_runs():

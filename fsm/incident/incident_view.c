@@ -1,6 +1,5 @@
 /* Incidents as readers see them, and as commands answer. */
 #include <jansson.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/schema/json_text.h"
@@ -34,32 +33,10 @@ static json_t *incident_json(const struct incident *self, const struct finding *
     return json;
 }
 
-/* The checks keep the wording that answers below level 5 store, since those are part of the state's digest. */
-static json_t *reword_checks(json_t *incident)
-{
-    static const struct {
-        const char *member, *start, *shown;
-    } texts[] = {
-        {"about", "A newer version has passed",
-         "A newer version has passed its monitor, or fix= names the fix"},
-        {"text", "No plan is attached,", "No plan and no fix is attached."},
-        {"text", "There is no alert target,", "There is no alert target, so the cluster has sent no alert."}};
-    const json_t *checks = json_object_get(incident, "checks");
-    for (size_t i = 0; i < json_array_size(checks); i++)
-        for (size_t j = 0; j < sizeof texts / sizeof texts[0]; j++) {
-            json_t *text = json_object_get(json_array_get(checks, i), texts[j].member);
-            if (json_is_string(text) &&
-                strncmp(json_string_value(text), texts[j].start, strlen(texts[j].start)) == 0)
-                json_string_set(text, texts[j].shown);
-        }
-    return incident;
-}
-
 void incident_answer(struct apply *apply, const struct incident *self, const struct finding *findings)
 {
     json_t *json = incident_json(self, findings, apply_wall_ms(apply));
-    const enum error_code code =
-        value_from_json(apply->level < LEVEL_5 ? json : reword_checks(json), apply_answer(apply), NULL);
+    const enum error_code code = value_from_json(json, apply_answer(apply), NULL);
     CHECK(code == ERROR_OK, "an incident is texts and numbers");
     json_decref(json);
 }
@@ -76,7 +53,7 @@ enum error_code view_incident(struct view *self, const char *id, bool cut_off,
         checks_evaluate(view_reader(self), &incident, cut_off, tally, &arena, findings);
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && found)
-        *out = reword_checks(incident_json(&incident, findings, view_wall_ms(self)));
+        *out = incident_json(&incident, findings, view_wall_ms(self));
     else if (code == ERROR_OK)
         code = error_set(error, ERROR_NOT_FOUND, "there is no incident %.128s", id);
     arena_done(&arena);

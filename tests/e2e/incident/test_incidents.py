@@ -98,16 +98,6 @@ def test_kill_switch_runbook_from_alarm_to_review() -> None:
     pager.stop()
 
 
-def test_checks_of_an_empty_incident_say_what_is_missing() -> None:
-    with Cluster(1) as cluster:
-        env = cli_env(cluster)
-        cli(env, "kill-switch", "activate", "DISABLE_NEW", "--reason", "test")
-        cli(env, "incident", "open", "errors")
-        for words in ["check"], ["close", "--reason", "test", "--output", "json"]:
-            said = " ".join(cli(env, "incident", *words).stdout.split())
-            assert "has sent no alert" in said and "no fix is attached" in said and "mended" not in said, said
-
-
 def test_open_looks_an_hour_back_and_commands_find_the_incident() -> None:
     """The client's clock says how late it is."""
     with Cluster(1) as cluster:

@@ -149,7 +149,7 @@ json_t *json_from_blob(struct span span)
 {
     char *text = memory_new(2 * span.bytes + 1);
     hex_encode(span.data, span.bytes, text);
-    json_t *json = json_string(text);
+    json_t *json = json_stringn_nocheck(text, 2 * span.bytes);
     free(text);
     return json;
 }

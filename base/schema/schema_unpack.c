@@ -275,6 +275,17 @@ static enum error_code unpack_field(struct schema_context *context, const struct
     }
 }
 
+/** @return the next field that has a value or needs one, or `end` */
+static const struct field *skip_absent(const struct field *field, const struct field *end,
+                                       struct reader *reader)
+{
+    struct reader ahead = *reader; /* stays in registers */
+    for (; field != end && is_absent(field, &ahead) && !field->required; field++)
+        ahead.at++;
+    reader->at = ahead.at;
+    return field;
+}
+
 /* A shorter array comes from an older level: what it lacks stays zero. */
 static enum error_code missing_fields(const struct schema_context *context, const struct schema_path *path,
                                       const struct schema *schema, size_t from)
@@ -300,14 +311,11 @@ static enum error_code unpack_record(struct schema_context *context, const struc
         return schema_fail(context, path,
                            "it has %u fields, but only %zu are known: it comes from a newer version",
                            token.count, schema->field_count);
-    memset(record, 0, schema->bytes);
-    for (uint32_t i = 0; i < token.count; i++) {
-        if (is_absent(&schema->fields[i], reader) && !schema->fields[i].required) {
-            reader->at++;
-            continue;
-        }
-        const struct schema_path here = {path, schema->fields[i].name, 0};
-        const enum error_code code = unpack_field(context, &here, &schema->fields[i], reader, depth, record);
+    const struct field *end = schema->fields + token.count;
+    for (const struct field *field = schema->fields; (field = skip_absent(field, end, reader)) != end;
+         field++) {
+        const struct schema_path here = {path, field->name, 0};
+        const enum error_code code = unpack_field(context, &here, field, reader, depth, record);
         if (code != ERROR_OK)
             return code;
     }
@@ -319,6 +327,7 @@ enum error_code schema_unpack(const struct schema *schema, struct span packed, s
 {
     struct schema_context context = {schema->name, ERROR_CORRUPT, arena, error, NULL};
     struct reader reader = reader_of(packed);
+    memset(record, 0, schema->bytes); /* and the arena clears the elements of lists */
     const enum error_code code = unpack_record(&context, NULL, schema, &reader, 0, record);
     if (code != ERROR_OK)
         return code;

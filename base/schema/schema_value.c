@@ -9,6 +9,8 @@
 
 /* Fuzzed by: schema, json */
 
+#define SHORT_TEXT_BYTES 24u
+
 /* --- reading
  * ------------------------------------------------------------------------------------------------------ */
 
@@ -170,7 +172,11 @@ bool reader_next(struct reader *self, struct token *out)
 
 bool text_clean(struct span text)
 {
-    if (text.bytes == 0)
+    const int8_t *data = text.data;
+    size_t plain = 0;
+    while (plain < text.bytes && plain < SHORT_TEXT_BYTES && data[plain] > 0)
+        plain++;
+    if (plain == text.bytes) /* most texts are short, and ASCII */
         return true;
     return memchr(text.data, 0, text.bytes) == NULL && utf8_valid(text.data, text.bytes);
 }

@@ -32,6 +32,7 @@
 #define WAIT_MS_MAX    2000u        /* between two looks while hosts are waited for */
 #define TASK_ARENA     (512u << 20) /* as many plans as there may be tasks; none comes near its bound */
 #define READINGS_ARENA (8u << 20)
+#define MSGPACK_BIN_32 0xc6
 
 struct monitors {
     struct service *service;
@@ -241,21 +242,20 @@ static bool add_news(void *context, struct kept_reading *kept)
     return news->found.reading_count < MONITOR_READINGS_MAX;
 }
 
-/** @return the body for the leader; NULL: there is no news */
-static json_t *collect_news(struct monitors *self, uint64_t now_ms)
+/* As msgpack, because reading JSON would be most of what samples cost the leader. @return false: they are too large */
+static bool pack_news(const struct monitor_readings *found, struct bytes *body)
 {
-    struct news news = {{.readings = memory_new(MONITOR_READINGS_MAX * sizeof *news.found.readings)}, now_ms};
     struct bytes packed;
+    uint8_t head[5] = {MSGPACK_BIN_32};
     bytes_init(&packed, MONITOR_PACKED_BYTES_MAX);
-    readings_each(self->readings, add_news, &news);
-    schema_pack(&monitor_readings_schema, &news.found, &packed);
-    struct monitor_readings body = news.found;
-    if (self->service->level >= LEVEL_5 && !packed.overflow)
-        body = (struct monitor_readings){.packed = bytes_span(&packed)};
-    json_t *json = news.found.reading_count > 0 ? schema_to_json(&monitor_readings_schema, &body) : NULL;
+    schema_pack(&monitor_readings_schema, found, &packed);
+    put_u32(head + 1, (uint32_t)packed.length);
+    value_map(body, 1);
+    value_packed(body, "packed", span_of(head, sizeof head));
+    bytes_append(body, packed.data, packed.length);
+    const bool fits = !packed.overflow;
     bytes_done(&packed);
-    free(news.found.readings);
-    return json;
+    return fits;
 }
 
 static bool make_news(void *context, struct kept_reading *kept)
@@ -273,12 +273,36 @@ static void on_sent(void *context, const struct client_answer *answer)
         readings_each(self->readings, make_news, NULL);
 }
 
+static void send_news(struct monitors *self, const char *url, const struct monitor_readings *found)
+{
+    struct client_request request = {.base = url,
+                                     .path = "/v1/internal/samples",
+                                     .timeout_ms = SEND_WAIT_MS,
+                                     .done = on_sent,
+                                     .context = self};
+    struct client_call *call = NULL;
+    struct error error = {0};
+    struct bytes body;
+    json_t *json = NULL;
+    bytes_init(&body, 0);
+    if (self->service->level >= LEVEL_5 && pack_news(found, &body)) {
+        request.body = bytes_span(&body);
+        request.headers[0] = "Content-Type: application/msgpack";
+    } else {
+        request.json = json = schema_to_json(&monitor_readings_schema, found);
+    }
+    if (client_send(self->service->client, &request, &call, &error) == ERROR_OK)
+        self->call = call;
+    else
+        readings_each(self->readings, make_news, NULL);
+    json_decref(json);
+    bytes_done(&body);
+}
+
 static void follow(struct monitors *self, uint64_t now_ms)
 {
     const struct service *service = self->service;
     const char *url = leader_elsewhere(service);
-    struct client_call *call = NULL;
-    struct error error = {0};
     if (self->leader_id != service->now.leader_id) {
         self->leader_id = service->now.leader_id;
         self->send_ms = 0;
@@ -290,20 +314,11 @@ static void follow(struct monitors *self, uint64_t now_ms)
     if (!url || self->call || now_ms < self->send_ms)
         return;
     self->send_ms = now_ms + SEND_MS;
-    json_t *body = collect_news(self, now_ms);
-    const struct client_request request = {.base = url,
-                                           .path = "/v1/internal/samples",
-                                           .json = body,
-                                           .timeout_ms = SEND_WAIT_MS,
-                                           .done = on_sent,
-                                           .context = self};
-    if (body != NULL) {
-        if (client_send(service->client, &request, &call, &error) == ERROR_OK)
-            self->call = call;
-        else
-            readings_each(self->readings, make_news, NULL);
-    }
-    json_decref(body);
+    struct news news = {{.readings = memory_new(MONITOR_READINGS_MAX * sizeof *news.found.readings)}, now_ms};
+    readings_each(self->readings, add_news, &news);
+    if (news.found.reading_count > 0)
+        send_news(self, url, &news.found);
+    free(news.found.readings);
 }
 
 /* --- what hosts say --- */

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "fsm/fleet/held_question.h"
 #include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
@@ -190,6 +191,7 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
 {
     uint64_t *exits = arena_new(apply->arena, (host->artifact_count + 1) * sizeof *exits);
     const bool has_restarted = !host_text_same(host->incarnation, report->incarnation);
+    const bool is_ahead = apply->level >= LEVEL_5 && report->followed != NULL;
     bool was_rolled_back = false;
     host->answers |= report->seen != 0;
     host->incarnation = apply->level >= LEVEL_4 ? report->incarnation : NULL;
@@ -214,7 +216,8 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         self->paused_ms = has_restarted ? 0 : self->paused_ms;
         self->exited_ms = was_rolled_back ? 0 : self->exited_ms;
         judge_version(host, &host->artifacts[i], exits, apply->time_ms);
-        if (self->asked != 0 && report->seen >= self->asked) {
+        if (self->asked != 0 && report->seen >= self->asked &&
+            (!is_ahead || held_question_find(apply_reader(apply), host, &host->artifacts[i]) != 0)) {
             self->asked = 0;
             self->answered_ms = self->asked_ms;
         }

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/schema/repeat.h"
 #include "base/semver.h"
+#include "fsm/fleet/held_question.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/result.h"
 #include "fsm/rollout/record/plan.h"
@@ -42,6 +43,7 @@ struct host_sync {
     struct host_sync_desk desk;
     const struct service_status *node; /* only during a look: it is too large to keep for each waiting host */
     uint64_t began_ms, until_ms, pause_ends_ms;
+    uint64_t began_index;      /* of the first look */
     uint64_t rollbacks_hash;   /* of those in the last look */
     struct host_memory memory; /* as the agent has sent it */
     enum host_sync_step step;  /* whose outcome comes next */
@@ -340,8 +342,19 @@ static void note_memory(struct host_sync *self)
     self->must_compare = compared != NULL && !memory->is_complete;
 }
 
+/* A question that is newer than the request ends its pause, so that the next one answers in time. @return the report's `seen` */
+static uint64_t answer_held_question(struct host_sync *self, struct view *view)
+{
+    const uint64_t question =
+        self->standing.is_refused ? 0 : held_question_find_newest(view_reader(view), self->report.host_id);
+    if (question <= self->began_index)
+        return question;
+    self->pause_ends_ms = 0;
+    return 0;
+}
+
 /* Adds what this node has found out to the host's report. The loop must hear a changed one again. */
-static void complete_report(struct host_sync *self)
+static void complete_report(struct host_sync *self, struct view *view)
 {
     struct host_report *report = &self->report;
     const bool is_ahead = self->standing.lost[0] != '\0';
@@ -356,8 +369,10 @@ static void complete_report(struct host_sync *self)
                        : 0;
     report->memory = (struct host_memory){0};
     self->must_compare = false;
-    if (is_ahead)
+    if (is_ahead) {
         note_memory(self);
+        report->seen = answer_held_question(self, view);
+    }
     bytes_clear(self->desk.packed);
     schema_pack(&host_report_schema, report, self->desk.packed);
 }
@@ -375,7 +390,7 @@ static void judge_ahead(struct host_sync *self, struct view *view, struct host_o
         return;
     self->is_freed = orders->differs = true;
     self->standing = (struct standing){0};
-    complete_report(self);
+    complete_report(self, view);
 }
 
 /* A request that has waited since before a removal may be that of a dead machine. An agent that lives asks again. */
@@ -388,6 +403,7 @@ static bool was_removed(const struct host_sync *self, struct view *view)
 static enum error_code read_state(struct host_sync *self, struct view *view, struct host_orders *orders,
                                   struct error *error)
 {
+    self->began_index = self->began_index != 0 ? self->began_index : view_index(view);
     self->standing =
         standing_find(view, &self->node->consensus, &self->report, &self->seen, self->is_current);
     if (self->is_freed)
@@ -395,7 +411,7 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     self->obstacle = NULL;
     if (read_flags(self, view, error) != ERROR_OK)
         return error->code;
-    complete_report(self);
+    complete_report(self, view);
     if (view_host_orders(view, &self->report, orders, error) != ERROR_OK)
         return error->code;
     self->was_recorded |= !orders->differs;

@@ -28,7 +28,7 @@ static struct wanted_plan plan_seen(const struct seats *self, const struct seat 
     const struct plan_node *node = &seat->node;
     const bool ran =
         seat->there && (node->ran || node->state == NODE_ACTIVATED || node->state == NODE_REVERT_OFFERED);
-    const bool is_automatic = plan->last_actor == NULL || strcmp(plan->last_actor, "system") == 0;
+    const bool is_automatic = plan_was_moved_automatically(plan);
     struct wanted_plan seen = {
         .plan_id = plan->plan_id,
         .version = plan->artifact.version,
@@ -204,4 +204,9 @@ bool seats_offered(const struct seats *self, const struct wanted *wanted)
            (leaves == NULL || row->offered_ms > leaves->repeated_ms) &&
            (action == HOST_REVERT ||
             host_end_of(row, &row->told) == HOST_UNDECIDED); /* else it has left it */
+}
+
+bool plan_was_moved_automatically(const struct plan *plan)
+{
+    return plan->last_actor == NULL || strcmp(plan->last_actor, "system") == 0;
 }

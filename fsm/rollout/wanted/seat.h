@@ -55,3 +55,5 @@ bool seats_offered(const struct seats *self, const struct wanted *wanted);
 enum host_action seats_action(const struct seats *self, const struct wanted *wanted);
 /** What the host would run in the end if it had never been ahead of the cluster. */
 struct wanted seats_find_planned(const struct seats *self, struct arena *arena);
+/** Was its last change the cluster's own, and not a person's? */
+bool plan_was_moved_automatically(const struct plan *plan);

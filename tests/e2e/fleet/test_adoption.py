@@ -182,6 +182,29 @@ def test_reverted_disks():
         assert versions(hosts, "shop") == ["2", "2"]
 
 
+def test_hosts_that_are_ahead_go_back_under_one_per():
+    """Their partners must answer first. The second pair has a dead member, so its other one stays."""
+    with fleet(0, nodes=1) as (cluster, _), contextlib.ExitStack() as stack:
+        hosts = [stack.enter_context(Host([cluster.nodes[0].url], name=f"db-{i}", labels={"shard": str(i // 2)}, **enrol(cluster, f"db-{i}")))
+                 for i in range(4)]
+        wait_for("the hosts", lambda: len(cluster.nodes[0].ask("GET", "/v1/hosts").json()["items"]) == 4)
+        for version in "1", "2":
+            release(cluster, pack(cluster, "shop", version), "--one-per", "shard")
+        copy_disks(cluster, cluster.nodes)
+        run(cluster, "flags", "define", "limit", "--type", "integer", "--default", "5", "--safe", "0")
+        wait_for("the flag", lambda: all(flags(host) == {"limit": 5} for host in hosts))
+        revert_disks(cluster, cluster.nodes)
+        cluster.nodes[0].start()
+        wait_differences(cluster, 4)
+        hosts[3].stop()
+        run(cluster, "rollout", "undo", "shop", "--yes")
+        wait_for("the first pair to go back", lambda: versions(hosts[:2], "shop") == ["1", "1"], 120)
+        assert steady(lambda: versions(hosts[2:], "shop") == ["2", "2"], 12)
+        hosts[3].start()
+        wait_for("the second pair", lambda: versions(hosts, "shop") == ["1"] * 4, 120)
+        assert all(flags(host) == {"limit": 5} for host in hosts)
+
+
 def test_forced_quorum():
     with fleet(2, secure=True) as (cluster, hosts):
         prepare(cluster, hosts)

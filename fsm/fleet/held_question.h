@@ -1,0 +1,12 @@
+/* Which questions (evidence.h) a host may answer while it is ahead (adoption.h). Since level 5.
+ *
+ * Such a host proves no release, but it does take the rollbacks that a person has ordered since. Those wait for answers, under one_per
+ * and after a slow switch. Its agent reports no index of this history, so the node counts the arrival of a request as the answer. */
+#pragma once
+
+#include "fsm/fleet/host.h"
+
+/** @return the row's open question, if such a rollback of its artifact is running; else 0 */
+uint64_t held_question_find(struct reader reader, const struct host *host, const struct host_artifact *row);
+/** @return the newest of them on this host; 0: none */
+uint64_t held_question_find_newest(struct reader reader, const char *host_id);

@@ -54,7 +54,11 @@ if(CCACHE)
   set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_BASEDIR=${CMAKE_SOURCE_DIR} ${CCACHE})
   file(RELATIVE_PATH source_from_build ${CMAKE_BINARY_DIR} ${CMAKE_SOURCE_DIR})
   string(REGEX REPLACE "/$" "" source_from_build "${source_from_build}")
-  target_compile_options(autonomy_flags INTERFACE -fmacro-prefix-map=${source_from_build}/= -fdebug-prefix-map=${CMAKE_SOURCE_DIR}=.)
+  set(debug_map ${CMAKE_SOURCE_DIR}=.)
+  if(CMAKE_BINARY_DIR STREQUAL "${CMAKE_SOURCE_DIR}/build/package") # the folder's name is part of ccache's key
+    set(debug_map ${CMAKE_BINARY_DIR}=./build/release)
+  endif()
+  target_compile_options(autonomy_flags INTERFACE -fmacro-prefix-map=${source_from_build}/= -fdebug-prefix-map=${debug_map})
 endif()
 
 find_package(PkgConfig REQUIRED)

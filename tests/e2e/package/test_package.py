@@ -26,6 +26,7 @@ from runbooks import HEALTHY, HOME, THREE_VOTERS, Shell, add_operator, follow_ru
 URL = "http://127.0.0.1:7101"
 CLI = {"AUTONOMY_ORCHESTRATOR_URL": URL, "AUTONOMY_OPERATOR": "tester@example.com", "AUTONOMY_ASSUME_YES": "1"}
 CONFIG = "/etc/autonomy/autonomyd.yaml"
+NODES = ("n1", "n2", "n3")
 
 
 @functools.cache
@@ -381,25 +382,45 @@ class Writer(threading.Thread):
         self.join()
 
 
+def split_at(page, words):
+    """(the blocks before the first one with these words, the rest)"""
+    at = next(i for i, (_, _, block) in enumerate(page) if words in block)
+    return page[:at], page[at:]
+
+
+def paste(page, pattern, said):
+    """Replaces the page's example of an invitation with the one that a command has printed."""
+    printed = re.search(pattern, said.replace("\\\n", " "))[0]
+    return [(on, before, re.sub(pattern, printed, block)) for on, before, block in page]
+
+
 def install_cluster(hosts):
-    """Follows install.md up to the removal of a node. @return the rest of the page"""
-    page = list(blocks("install.md"))
-    join_at = next(i for i, (_, _, block) in enumerate(page) if "autonomyd join" in block)
-    removal_at = next(i for i, (_, _, block) in enumerate(page) if "members remove" in block)
-    assert len(page) >= 8, page
+    """Follows install.md until the cluster runs. @return the rest of the page"""
+    page, rest = split_at(list(blocks("install.md")), "fleet invite")
+    first, others = split_at(page, "autonomyd join")
     download(hosts, page, packages()[0])
-    follow(hosts, page[:join_at], at_once=True)
-    invited = re.search(r"--invitation \S+ .*--pin \S+", hosts["n1"].run("autonomyd", "invite", "--nodes", "2").stdout.replace("\\\n", " "))[0]
-    on, before, block = page[join_at]
-    block, count = re.subn(r"--invitation \S+ --pin \S+", invited, block)
-    assert count == 1, block
-    follow(hosts, [(on, before, block)] + page[join_at + 1:removal_at], at_once=True)
-    return page[removal_at:]
+    said = follow(hosts, first, at_once=True)
+    follow(hosts, paste(others, r"--invitation \S+ +--pin \S+", said), at_once=True)
+    return rest
+
+
+def follow_first_release(hosts, page):
+    """Follows install.md from the hosts' invitation. @return the removal of a node"""
+    (invite, *page), removal = split_at(page, "members remove")
+    download(hosts, page, current_package("--edge"))
+    said = follow(hosts, paste(page, r"invite-aut_\S+", follow(hosts, [invite])))
+    assert "shop serves on 2 of 2 hosts" in said and "shop 2 runs on 2 of 2 hosts" in said, said
+    return removal
+
+
+def served_version(host):
+    """The example service serves its own folder."""
+    return re.search(r"version\W+(\d+)", host.run("curl", "-fsS", "http://127.0.0.1:8080/artifact.yaml").stdout)[1]
 
 
 def download(hosts, page, package):
     """Puts the package into the operator's home, under the name that the page uses."""
-    (name,) = set(re.findall(r"autonomy_\S+_amd64\.deb", "".join(block for _, _, block in page)))
+    (name,) = set(re.findall(r"autonomy\S+_amd64\.deb", "".join(block for _, _, block in page)))
     for host in hosts.values():
         shutil.copy(package, host.path(f"{HOME}/{name}"))
 
@@ -413,8 +434,9 @@ def test_the_runbooks_work_as_printed_on_installed_nodes():
 def test_the_pages_make_a_cluster_of_three_hosts_and_upgrade_it_under_writes():
     security, upgrade = list(blocks("security.md")), list(blocks("runbooks/upgrade.md"))
     assert len(security) >= 4, security
-    with three_hosts() as hosts:
-        removal = install_cluster(hosts)
+    with three_hosts("web-1", "web-2") as machines:
+        hosts = {name: machines[name] for name in NODES}
+        removal = follow_first_release(machines, install_cluster(hosts))
         download(hosts, upgrade, packages()[1])
         pin = hosts["n1"].run("autonomyd", "pin").stdout
         follow(hosts, security)
@@ -429,6 +451,7 @@ def test_the_pages_make_a_cluster_of_three_hosts_and_upgrade_it_under_writes():
             assert flag(hosts["n2"], key, {"HOME": HOME}) == key, f"{key} was acknowledged"
         follow(hosts, removal)
         check_gone(hosts["n3"])
+        assert served_version(machines["web-1"]) == served_version(machines["web-2"]) == "1"
 
 
 def test_unattended_from_the_last_release_and_back_under_writes():
@@ -468,9 +491,9 @@ def test_unattended_from_the_last_release_and_back_under_writes():
 
 
 @contextlib.contextmanager
-def three_hosts():
+def three_hosts(*more):
     with contextlib.ExitStack() as stack:
-        hosts = {name: stack.enter_context(machine(name, prepared=True)) for name in ("n1", "n2", "n3")}
+        hosts = {name: stack.enter_context(machine(name, prepared=True)) for name in (*NODES, *more)}
         connect(list(hosts.values()), "example.net")
         for host in hosts.values():
             add_operator(host)
@@ -478,11 +501,12 @@ def three_hosts():
 
 
 def follow(hosts, page, at_once=False):
-    shells = {name: Shell(host) for name, host in hosts.items()}
+    """@return what the blocks have printed"""
+    shells, said = {name: Shell(host) for name, host in hosts.items()}, []
 
     def on_host(name, before, block):
         for text in (*before, block):
-            shells[name].run(text)
+            said.append(shells[name].run(text))
 
     for on, before, block in page:
         if at_once:
@@ -490,6 +514,7 @@ def follow(hosts, page, at_once=False):
         else:
             for name in on:
                 on_host(name, before, block)
+    return "".join(said)
 
 
 main(globals(), own_network=False)

@@ -93,6 +93,16 @@ def test_the_installer_can_leave_the_same_files_alone():
         assert installs() and not installs()
 
 
+def test_waiting_hosts_stay_small_under_the_bundled_loader():
+    """node/http/pages.c has to find and rebind the bundled libmicrohttpd."""
+    with unpacked_tarball() as tree:
+        (tree / "sbin/autonomy").symlink_to("../bin/autonomy")
+        test = "test_room_for_large_headers_takes_no_memory"
+        said = run("env", f"AUTONOMY_BIN={tree}/sbin", ROOT / "tests/e2e/run", "test_waiting_cost", test)
+        assert f"ok - {test}" in said, said
+        print(*re.findall(r"^#.* KiB.*", said, re.M), sep="\n")
+
+
 @contextlib.contextmanager
 def empty_root():
     need("unshare", "chroot", "ip")

@@ -5,26 +5,20 @@ import functools
 import json
 import shutil
 import statistics
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from examples import example_files
-from harness import ROOT, main, wait_for
+from harness import main, wait_for
 from live_files import text_of
 from machine import Base, Machine, connect
-from package.test_edge_package import build
+from released_packages import current_package
 
 HOSTS = 20
 
 
 @functools.cache
-def node_package():
-    return ROOT / subprocess.run([ROOT / "tools/package"], stdout=subprocess.PIPE, text=True, check=True).stdout.split()[-1]
-
-
-@functools.cache
 def base_with(*packages):
-    base = Base(node_package(), ("curl", *packages))
+    base = Base(current_package(), ("curl", *packages))
     atexit.register(base.remove)
     return base
 
@@ -63,8 +57,8 @@ def site(node_count, host_count, *packages):
         shell(machine, f"dpkg -i {package.name}")
         return machine
     with contextlib.ExitStack() as stack:
-        laptop, *nodes = (boot(name, node_package()) for name in ["laptop", *(f"n{i + 1}" for i in range(node_count))])
-        hosts = [boot(f"web-{i}", build()) for i in range(host_count)]
+        laptop, *nodes = (boot(name, current_package()) for name in ["laptop", *(f"n{i + 1}" for i in range(node_count))])
+        hosts = [boot(f"web-{i}", current_package("--edge")) for i in range(host_count)]
         connect([laptop, *nodes, *hosts], "example.net")
         form_cluster(laptop, nodes)
         for host in hosts:

@@ -17,6 +17,7 @@ from network import free_port
 from unpacked import library_folders, unpacked
 from agent.test_edge_fleet import enrol
 
+PAGE = (ROOT / "docs/recipes.md").read_text()
 SHARED = "127.0.0.10"
 ADDRESSES = {f"a{number}": f"127.0.0.{number}" for number in (1, 2, 3)}
 COMMAND_S = 300
@@ -47,13 +48,13 @@ def repeating(*actions):
 class Recipe(contextlib.ExitStack):
     def __init__(self, heading, *ports):
         super().__init__()
-        text = (ROOT / "docs/recipes.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+        text = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
         self.ports = {port: free_port() for port in ports}
         text = re.sub(r"\b\d{4}\b", lambda found: str(self.ports.get(int(found[0]), found[0])), text.replace("10.0.0.", "127.0.0."))
         text = re.sub(r"(--prove |--healthy-for |healthy=)\d+m", r"\g<1>1s", text)
         self.blocks = re.findall(r"`(\S+)`:\n```\w+\n(.*?)```", text, re.S)
         self.commands = re.findall(r"^autonomy .*", text.replace("\\\n", ""), re.M)
-        self.hosts, self.version = [], ""
+        self.hosts, self.version, self.output = [], "", ""
 
     def __enter__(self):
         self.cluster = self.enter_context(Cluster(1))
@@ -123,6 +124,7 @@ class Recipe(contextlib.ExitStack):
     def run(self, verb, code=0):
         began = time.monotonic()
         said = self.finish(self.begin(verb), code)
+        self.output += said
         print(f"{verb}: {time.monotonic() - began:.0f} s")
         return said
 

@@ -18,14 +18,16 @@ static const char *find_harmed_by_files(const struct search *self, const struct 
                                         const struct host_artifact *files)
 {
     const struct store_meta *meta = reader_meta(view_reader(self->view));
+    const uint64_t opened_ms = self->plan->stages[0].opened_ms;
     for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
          row++) {
-        const uint64_t down_ms =
-            row->told.restarts > 0 ? row->told.restarts_since_ms : store_wall_ms(meta, row->since_ms);
+        /* A series of crashes lasts until an hour without one, so an older series doesn't say when the reader went down. */
+        const uint64_t down_ms = row->told.restarts > 0 && row->told.restarts_since_ms >= opened_ms
+                                     ? row->told.restarts_since_ms
+                                     : store_wall_ms(meta, row->since_ms);
         if (row->evidence.has_worker && row->on != NULL && !text_given(row->told.version) &&
             evidence_is_reader(&files->told, row->told.name) && evidence_was_failing(files, row->told.name) &&
-            down_ms >= self->plan->stages[0].opened_ms &&
-            down_ms < store_wall_ms(meta, files->since_ms) + RECOVERY_MS)
+            down_ms >= opened_ms && down_ms < store_wall_ms(meta, files->since_ms) + RECOVERY_MS)
             return row->told.name;
     }
     return NULL;

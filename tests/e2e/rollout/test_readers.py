@@ -1,6 +1,8 @@
 """Staged flags and released files are judged by their readers: with real agents, workers and clients."""
 import contextlib
 import json
+import os
+import signal
 import sys
 import threading
 import time
@@ -111,8 +113,18 @@ def await_unhealthy(cluster, host):
     wait_for("the report", lambda: not host.about("shop")["well"] and "shop 1 on" in status(cluster))
 
 
-def check_frozen_reader(change, has_neighbour=False):
+def crash_reader(host):
+    path = host.artifact("shop") / "data/story"
+    path.unlink()
+    os.kill(host.about("shop")["worker"]["pid"], signal.SIGKILL)
+    wait_for("its next start", lambda: text_of(path) == "start\nold\n")
+    host.wait_well("shop")
+
+
+def check_frozen_reader(change, has_neighbour=False, earlier_crashes=0):
     with shops(1) as (cluster, (host,)):
+        for _ in range(earlier_crashes):
+            crash_reader(host)
         if has_neighbour:
             release(cluster, Archive(cluster.folder, {"name": "mail", "version": "1", "worker": {"command": ["sleep", "600"]}}))
         plan = begin(change, cluster, "freezes")
@@ -128,6 +140,7 @@ def test_flag_is_rolled_back_only_once_its_reader_serves():
 def test_files_are_rolled_back_only_once_their_reader_serves():
     check_frozen_reader(by_files)
     check_frozen_reader(by_files, has_neighbour=True)
+    check_frozen_reader(by_files, has_neighbour=True, earlier_crashes=3)
 
 
 def test_reader_that_is_sick_for_another_reason_ends_the_wait():

@@ -84,6 +84,13 @@ static bool shares_home(const struct second_state *self, const struct sync_state
            (self->route == sync->route || sync->nodes.is_member[self->place]);
 }
 
+/* The home node has changed or come back since the stream was opened, and is in the same zone. */
+static bool shares_zone(const struct second_state *self, const struct sync_state *sync)
+{
+    return self->is_open && self->leave_ms == 0 && sync->in_touch && sync->lost_ms == 0 && self->zone[0] &&
+           strcmp(self->zone, sync->zone) == 0 && !shares_home(self, sync);
+}
+
 static bool is_wanted(const struct sync_state *sync, const struct sync_answer *last)
 {
     if (sync->in_touch)
@@ -256,7 +263,7 @@ enum second_action second_next(struct second_state *self, struct sync_state *syn
     if (self->was_unwritten != host->is_unwritten)
         outdate_report(self, sync, now_ms);
     self->was_unwritten = host->is_unwritten;
-    if ((!wants_stream && (self->is_asking || self->is_open)) ||
+    if ((!wants_stream && (self->is_asking || self->is_open)) || shares_zone(self, sync) ||
         (self->leave_ms != 0 && is_due(self, self->leave_ms, now_ms))) {
         self->addresses[self->place].failures++;
         close_stream(self);
@@ -342,6 +349,7 @@ void second_note_answer(struct second_state *self, struct sync_state *sync, cons
         self->closed_ms = 0;
     } else {
         self->is_open = true;
+        (void)text_print(self->zone, sizeof self->zone, "%s", is_poor ? "" : answer->zone);
         self->heartbeats = self->passed_over = 0;
         for (size_t place = 0; place < NODE_LIST_MAX; place++)
             self->addresses[place].failures = 0;

@@ -27,7 +27,8 @@ struct second_state {
     size_t place; /* in the node list */
     uint32_t route;
     bool is_asking;
-    bool is_open; /* that node has answered, so requests may wait */
+    bool is_open;                  /* that node has answered, so requests may wait */
+    char zone[NAME_BYTES_MAX + 1]; /* of that node; "": unknown, or no better node was found */
     uint32_t heartbeats, passed_over;
     uint64_t started_ms, answered_ms, paced_ms;
     uint64_t leave_ms;  /* the sync has come to this node, so the stream must be gone by then; 0: it hasn't */

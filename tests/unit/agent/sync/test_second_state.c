@@ -136,6 +136,24 @@ static void stream_prefers_another_zone_but_takes_any(void **state)
     }
 }
 
+static void stream_leaves_the_zone_of_a_new_home(void **state)
+{
+    (void)state;
+    for (unsigned status = 0; status <= 200; status += 200) {
+        start_host(3, 200, status);
+        host.zones[1] = "east";
+        host.zones[2] = "north";
+        run_for(100);
+        assert_int_equal(host.second.place, 1);
+        host.last.zone = "east";
+        answer_sync();
+        run_for(60000);
+        assert_true(host.second.is_open);
+        assert_int_equal(host.second.place, status == 200 ? 2 : 1);
+        assert_in_range(host.asked[1], 1, 6);
+    }
+}
+
 static void host_moves_only_for_a_rollback_that_it_lacks(void **state)
 {
     (void)state;
@@ -217,6 +235,7 @@ int main(void)
         cmocka_unit_test(single_node_gets_no_stream_and_no_warning),
         cmocka_unit_test(lone_host_warns_late_and_finds_a_returned_node_soon),
         cmocka_unit_test(stream_prefers_another_zone_but_takes_any),
+        cmocka_unit_test(stream_leaves_the_zone_of_a_new_home),
         cmocka_unit_test(host_moves_only_for_a_rollback_that_it_lacks),
         cmocka_unit_test(restarted_host_leaves_a_stale_home_for_its_rollback),
         cmocka_unit_test(slow_home_is_not_left_for_a_node_that_has_died_silently),

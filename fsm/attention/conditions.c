@@ -62,7 +62,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [RELEASE_REVERT_FAILED] = {"rollback_failed", RANK_HARM, false,
         "could not be rolled back on {of}", "{why}"},
     [RELEASE_NO_WAY_BACK]   = {"no_way_back", RANK_HARM, false,
-        "was rolled back, but {hosts} still {runs|run} it", "{why} Publish a version that works."},
+        "was rolled back, but {hosts} still {runs|run} it", "{why}"},
     [RELEASE_REVERTING]     = {"rolling_back", RANK_HARM, false,
         "is being rolled back: {of} still {runs|run} it", "{why}"},
     [CLUSTER_IS_RESTORED]   = {"restored", RANK_HARM, false,

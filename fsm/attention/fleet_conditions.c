@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/kept.h"
 #include "fsm/attention/suspects.h"
 #include "fsm/flags/flag.h"
-#include "fsm/fleet/adoption.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/plan.h"
@@ -262,17 +262,13 @@ static const char *say_adopted(const struct host *host, const struct version_dif
                             "%s lacks the staged change of %s. To end it, run autonomy flags undo KEY. To "
                             "continue it, run autonomy rollout retry %s.",
                             host->host_id, difference->planned, difference->plan_id);
-    const char *way =
-        difference->may_return     ? arena_printf(arena, "run autonomy rollout retry %s", difference->plan_id)
-        : difference->is_withdrawn ? arena_printf(arena, "run autonomy rollout undo %s", difference->artifact)
-                                   : "release theirs with --despite adopted, which may cross no_rollback";
     const char *keep = difference->has_plan && !difference->is_withdrawn
                            ? arena_printf(arena, "run autonomy rollout undo %s --version %s",
                                           difference->artifact, difference->planned)
                            : "release it again";
-    return arena_printf(arena,
-                        "%s has %s %s, and the plans have %s. To keep it, %s. To follow the plans, %s.",
-                        host->host_id, difference->artifact, difference->has, difference->planned, keep, way);
+    return arena_printf(
+        arena, "%s has %s %s, and the plans have %s. To keep it, %s. To follow the plans, %s.", host->host_id,
+        difference->artifact, difference->has, difference->planned, keep, kept_say_remedy(difference, arena));
 }
 
 static void survey_adopted(struct fleet_survey *self, const struct host *host, struct arena *arena)

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "fsm/attention/kept.h"
 #include "fsm/attention/search.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/budget.h"
@@ -225,7 +226,64 @@ static bool is_superseded(const struct search *self)
                          plan->plan_id);
 }
 
-/* Hosts that a guarded plan has left out are named, and not waited for. */
+static bool find_kept_host(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    struct version_difference difference;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const bool is_kept = kept_find_difference(view_reader(self->view), node->node_id,
+                                              self->plan->artifact.name, &one, &difference) &&
+                         version_same(difference.plan_id, self->plan->plan_id);
+    const bool continues =
+        note_match(self, is_kept ? arena_printf(&one, "%s (has kept %s since the recovery)", node->node_id,
+                                                difference.has)
+                                 : NULL);
+    arena_done(&one);
+    return continues;
+}
+
+/* @return whether there are any */
+static bool name_kept_hosts(struct search *self)
+{
+    const uint32_t before = self->count;
+    if (!plan_stages_flags(self->plan) && adoption_has_kept_versions(view_reader(self->view)))
+        release_hosts(self->view, self->plan, NODE_SUPERSEDED, find_kept_host, self);
+    return self->count > before;
+}
+
+static bool find_available_host(void *context, const struct plan_node *node)
+{
+    struct search *self = context;
+    struct host host;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const bool answers =
+        host_read(view_reader(self->view), node->node_id, &one, &host) && host.silent_ms == 0;
+    const struct host_artifact *row = answers ? host_artifact(&host, self->plan->artifact.name) : NULL;
+    const bool is_available = answers && (row == NULL || host_waits(row) == NULL);
+    arena_done(&one);
+    return note_match(self, is_available ? node->node_id : NULL);
+}
+
+/* No gate judges the offers of a plan that has completed, so the outcome has to wait for their answers. */
+static enum release_outcome judge_late_offers(const struct search *self, bool has_kept_hosts)
+{
+    const struct plan *plan = self->plan;
+    struct search available = {.view = self->view, .arena = self->arena, .plan = plan};
+    if (budget_find_stall(plan, self->now.wall_ms) != STALL_NONE)
+        return RELEASE_OUTCOME_FAILED;
+    release_hosts(self->view, plan, NODE_OFFERED, find_available_host, &available);
+    release_hosts(self->view, plan, NODE_PENDING, find_available_host, &available);
+    if (available.count > 0 || available.looks >= LOOKS_MAX || awaits_switch(self))
+        return RELEASE_OUTCOME_NONE;
+    if (has_kept_hosts || plan_sum(plan, NODE_FAILED) + budget_count_unserved(plan) > 0)
+        return RELEASE_OUTCOME_FAILED;
+    return plan_exposed(plan) == 0 && count_unanswered(plan) > 0 ? RELEASE_OUTCOME_NONE
+                                                                 : RELEASE_OUTCOME_COMPLETED;
+}
+
+/* Hosts that a guarded plan has left out are named, and not waited for, unless it was retried since or no host runs it. */
 static enum release_outcome judge_release(struct search *self)
 {
     const struct plan *plan = self->plan;
@@ -234,12 +292,15 @@ static enum release_outcome judge_release(struct search *self)
     if (2 * plan_sum(plan, NODE_SUPERSEDED) >
         guard_count_scope(plan) + 2 * plan->outside.state[NODE_SUPERSEDED])
         return RELEASE_OUTCOME_SUPERSEDED;
+    const bool has_kept_hosts = name_kept_hosts(self);
     name_unserved(self);
     release_hosts(self->view, plan, NODE_FAILED, find_host, self);
     release_hosts(self->view, plan, NODE_OFFERED, find_host, self);
     release_hosts(self->view, plan, NODE_PENDING, find_host, self);
     release_hosts(self->view, plan, NODE_SUPERSEDED, find_superseded_host, self);
-    return RELEASE_OUTCOME_COMPLETED;
+    const bool is_reopened = plan->retried_ms > plan->ended_ms || plan_exposed(plan) == 0;
+    return is_reopened && !plan_stages_flags(plan) ? judge_late_offers(self, has_kept_hosts)
+                                                   : RELEASE_OUTCOME_COMPLETED;
 }
 
 static enum release_outcome judge_rollout(struct search *self)
@@ -255,7 +316,7 @@ static enum release_outcome judge_rollout(struct search *self)
         return RELEASE_OUTCOME_SUPERSEDED;
     if (plan->phase != PLAN_COMPLETED || plan_halted(plan))
         return RELEASE_OUTCOME_NONE;
-    if (plan_sum(plan, NODE_FAILED) > 0)
+    if (plan_sum(plan, NODE_FAILED) > 0 || name_kept_hosts(self))
         return RELEASE_OUTCOME_FAILED;
     if (plan_exposed(plan) == 0)
         (void)note_match(self, "no host runs its version, so check which hosts its stages select");

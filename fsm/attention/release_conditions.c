@@ -4,6 +4,7 @@
 
 #include "base/limits.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/kept.h"
 #include "fsm/fleet/host_leave.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
@@ -536,6 +537,36 @@ static uint32_t count_stranded(struct release *self, enum node_state state)
     return stranded.count;
 }
 
+static bool explain_kept(void *context, const struct plan_node *node)
+{
+    struct stranded *self = context;
+    struct release *release = self->release;
+    struct version_difference difference;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const bool is_kept = kept_find_difference(view_reader(release->view), node->node_id,
+                                              release->plan->artifact.name, &one, &difference);
+    if (is_kept)
+        release->found.why =
+            arena_printf(release->arena, "%s has kept it since the recovery. To move that host, %s.",
+                         node->node_id, kept_say_remedy(&difference, &one));
+    arena_done(&one);
+    return !is_kept && ++self->looks < SAMPLE_MAX;
+}
+
+static void explain_staying(struct release *self, bool sends)
+{
+    const struct plan *plan = self->plan;
+    const char *why = plan->artifact.no_rollback
+                          ? "It has no_rollback, which `rollout recover --despite no_rollback` overrides."
+                      : plan_is_guarded(plan)
+                          ? "No earlier version can be used there; `fleet describe` says why."
+                      : sends ? "It was put there by hand, or no other version is known for them."
+                              : "Its plan names no previous version.";
+    self->found.why = arena_printf(self->arena, "%s Publish a version that works.", why);
+    release_hosts(self->view, plan, NODE_ACTIVATED, explain_kept, &(struct stranded){.release = self});
+}
+
 static void find_taken_back(struct release *self)
 {
     const struct plan *plan = self->plan;
@@ -577,12 +608,7 @@ static void find_taken_back(struct release *self)
     } else {
         found->condition = RELEASE_NO_WAY_BACK;
         found->count = staying;
-        found->why = plan->artifact.no_rollback
-                         ? "It has no_rollback, which `rollout recover --despite no_rollback` overrides."
-                     : plan_is_guarded(plan)
-                         ? "No earlier version can be used there; `fleet describe` says why."
-                     : sends ? "It was put there by hand, or no other version is known for them."
-                             : "Its plan names no previous version.";
+        explain_staying(self, sends);
     }
 }
 

@@ -63,6 +63,7 @@ struct version_difference {
     const char *artifact;
     const char *has, *planned, *plan_id; /* HOST_NO_VERSION stands for none */
     bool may_return;                     /* `rollout retry` moves it; no_rollback can't be in the way */
+    bool may_cross_barrier;              /* a lost no_rollback may be in the way, so no rollback moves it */
     bool has_plan;                       /* that brings `has` */
     bool is_withdrawn;                   /* the plans have rolled `has` back */
     bool is_ordered;                     /* since the recovery, so the host does move */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/schema/json_text.h"
-#include "fsm/fleet/host.h"
+#include "fsm/fleet/adoption.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/pending.h"
@@ -23,6 +23,10 @@ static const char *detail_of(struct view *view, const struct plan *plan, const s
     if ((node->state != NODE_OFFERED && node->state != NODE_REVERT_OFFERED && !is_late) ||
         !host_read(view_reader(view), node->node_id, arena, &host))
         return node->detail;
+    if (host.followed != NULL && adoption_read(view_reader(view), host.followed).is_adopted)
+        return host.memory.flags_differ
+                   ? "it is adopted, but its flags differ: autonomy fleet adopt --dry-run"
+                   : "it is adopted, but still ahead of the cluster: autonomy fleet adopt --dry-run";
     if (host.followed != NULL)
         return arena_printf(
             arena, "it follows another cluster: autonomy fleet adopt %s --reason \"restored from a backup\"",

@@ -115,6 +115,8 @@ static json_t *undo_json(struct undo *self, const struct undo_request *request)
                                            undo_say_misreading(self, asked), "missing_archives",
                                            missing_archives_json(self, request), "together",
                                            reader_meta(self->reader)->level >= LEVEL_5));
+    self->despite_one_per = true;
+    json_object_set_new(json, "if_despite_one_per", json_of_text(undo_say_pace(self, REVERT_STAGED)));
     if (undo_default_pace(self) == REVERT_STAGED)
         json_object_set_new(json, "pace", json_string(revert_pace_names[REVERT_STAGED]));
     return view_shown(self->reader.view, json, "what undo does to", self->artifact);
@@ -205,6 +207,7 @@ static const struct field undo_fields[] = {
     SHAPE_LIST("taken_back", taken_back_shape, .help = "plans whose hosts go back, and the last rollback"),
     SHAPE_TEXTS("scopes", .help = "of the plans, in words"),
     SHAPE_TEXT("if_staged", .help = "the pace and the expected time, in words", OR_NULL),
+    SHAPE_TEXT("if_despite_one_per", .help = "the same, if one_per is overridden", OR_NULL),
     SHAPE_TEXT("if_immediate", .help = "likewise", OR_NULL),
     SHAPE_TEXT("old_agents", .help = "hosts whose agent is too old for the rules of rollbacks, in words",
                OR_NULL),

@@ -33,6 +33,9 @@ static const char *say_why(const struct seats *seats, const struct wanted *wante
     case WANTED_NO_WAY_BACK:
         return arena_printf(arena, "%s was taken back, and no plan names what came before it", seats->is.on);
     case WANTED_NO_ROLLBACK:
+        if (!wanted->by->no_rollback)
+            return "a no_rollback that was lost in the recovery may bar its way back; `autonomy status` says "
+                   "what moves it";
         return arena_printf(arena, "it stays on %s, because %s has no_rollback",
                             seats->is.on != NULL ? seats->is.on : HOST_NO_VERSION, wanted->by->version);
     case WANTED_WAY_BACK_FAILED:
@@ -137,6 +140,7 @@ bool plan_find_difference(struct reader reader, const char *host_id, const char 
                 .plan_id = arena_printf(arena, "%s", planned.by->plan_id),
                 .may_return = planned.why == WANTED_OFFERED &&
                               wanted_may_return(seats.plans, seats.count, &seats.is, planned.version),
+                .may_cross_barrier = !wanted_may_return(seats.plans, seats.count, &seats.is, planned.version),
                 .has_plan = its_plan != NULL,
                 .is_withdrawn =
                     planned.why == WANTED_TAKEN_BACK || (its_plan != NULL && wanted_taken_back(its_plan)),

@@ -99,15 +99,19 @@ static bool find_agent(struct undo *self, struct undo_plan *plan, const char *no
     return !self->has_agents;
 }
 
-static bool count_by_hand(struct undo *self, struct undo_plan *plan, const char *node_id, struct arena *one)
+/* Only a repeated rollback moves a host that got the version by hand, or has kept it through a later recovery. */
+static bool count_missed(struct undo *self, struct undo_plan *plan, const char *node_id, struct arena *one)
 {
     struct seats seats;
-    if (seats_read(self->reader, one, self->artifact, self->plans, self->count, node_id, &seats) &&
-        wanted_decider(seats.plans, seats.count, seats.is.on) == &seats.plans[plan - self->all] &&
-        !wanted_adrift(seats.plans, seats.count, &seats.is)) {
-        plan->by_hand = true;
-        plan->hosts++;
-    }
+    if (!seats_read(self->reader, one, self->artifact, self->plans, self->count, node_id, &seats))
+        return true;
+    const struct wanted_plan *seen = &seats.plans[plan - self->all];
+    if (wanted_decider(seats.plans, seats.count, seats.is.on) != seen)
+        return true;
+    const bool by_hand = !wanted_adrift(seats.plans, seats.count, &seats.is);
+    plan->by_hand |= by_hand;
+    plan->hosts += by_hand || (version_same(seats.is.on, seats.is.adopted.version) &&
+                               seen->repeated_ms <= seats.is.adopted.since_ms);
     return true;
 }
 
@@ -148,7 +152,7 @@ static void look_at_hosts(struct undo *self)
         struct undo_plan *plan = &self->all[i];
         if (!plan->ended)
             continue;
-        visit_state(self, plan, NODE_ACTIVATED, count_by_hand);
+        visit_state(self, plan, NODE_ACTIVATED, count_missed);
         visit_state(self, plan, NODE_REVERT_OFFERED, find_answering);
         plan->goes_on |= plan->plan->revert.state == REVERT_RUNNING && plan_exposed(plan->plan) > 0;
     }
@@ -352,6 +356,7 @@ static bool forecast(struct undo *self, struct undo_plan *plan, const char *node
         self->stray = arena_printf(self->arena, "%s", to != NULL ? to : seats.is.on);
     const struct wanted wanted = decide(&seats);
     self->meets_barrier |= wanted.why == WANTED_NO_ROLLBACK;
+    self->is_barrier_lost |= wanted.why == WANTED_NO_ROLLBACK && !wanted.by->no_rollback;
     if (wanted.why == WANTED_WAY_BACK_FAILED)
         self->failed_plan = seat_of(&seats, wanted.by)->plan;
     return true;

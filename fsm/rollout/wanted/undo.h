@@ -62,6 +62,8 @@ struct undo {
     uint32_t count, looks;
     bool has_agents;                /* hosts with an agent have to do with the artifact */
     bool meets_barrier;             /* some stay because of no_rollback */
+    bool is_barrier_lost;           /* or rather because a lost history may have had one */
+    bool despite_one_per;           /* undo_say_pace() supposes that override */
     const struct plan *failed_plan; /* some stay because they failed to go back to its version */
     bool is_cut;                    /* there were more hosts than were looked at */
 

@@ -108,12 +108,12 @@ static const char *say_staged(const struct undo *self)
     const char *one_per = NULL;
     uint64_t limit = 0, rounds = 0;
     for (const struct undo_plan *one = self->all; one < self->all + self->count; one++) {
-        if (!one->is_meant)
+        if (!one->is_meant && !(one->is_in_range && one->goes_on))
             continue;
         if (has_budget || one->plan->rules >= LEVEL_4)
             limit = plan_earlier(limit, budget_limit(one->plan, one->plan->current));
-        one_per =
-            one->plan->one_per != NULL && !one->plan->budget.despite_one_per ? one->plan->one_per : one_per;
+        if (one->plan->one_per != NULL && !one->plan->budget.despite_one_per && !self->despite_one_per)
+            one_per = one->plan->one_per;
         rounds += one->plan->current + 1;
     }
     rounds = limit == 0 ? rounds + has_budget : 1 + (self->outlook.hosts - 1 + limit - 1) / limit;

@@ -87,7 +87,10 @@ const char *undo_effect(const struct undo *self)
         text = arena_printf(self->arena, "%s; not all of the others were looked at", text);
     text = arena_printf(self->arena, "%s%s", text,
                         undo_say_flags(self->reader, self->artifact, self->moves, self->arena));
-    if (self->meets_barrier)
+    if (self->is_barrier_lost)
+        text = arena_printf(self->arena,
+                            "%s; a no_rollback that was lost in the recovery may bar their way back", text);
+    else if (self->meets_barrier)
         text =
             arena_printf(self->arena, "%s; no_rollback bars their way back, so only the offers stop", text);
     return offered == 0 ? text
@@ -146,6 +149,11 @@ const char *undo_question(const struct undo *self)
 
 const char *undo_refusal(const struct undo *self, const char *asked)
 {
+    if (self->stays != NULL && self->is_barrier_lost)
+        return arena_printf(self->arena,
+                            "no host can leave %s: a no_rollback that was lost in the recovery may bar the "
+                            "way back. To go back anyway, release the earlier version with --despite adopted",
+                            self->stays);
     if (self->stays != NULL && self->meets_barrier)
         return arena_printf(self->arena,
                             "no host can leave %s: the way back crosses a version with no_rollback. Release "

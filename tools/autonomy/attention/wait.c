@@ -213,7 +213,8 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
     if (json_is_true(json_object_get(plan, "pending")))
         detail = PENDING_TEXT;
     else if (member_is(cli, plan, "condition", "completed"))
-        detail = member_is(cli, plan, "outcome", "failed") ? "It failed on the remaining hosts." : "";
+        detail =
+            member_is(cli, plan, "outcome", "failed") && !*hosts ? "It failed on the remaining hosts." : "";
     const char *text = arena_printf(&cli->arena, "%s %s.%s%s", subject, member_text(cli, plan, "text"),
                                     *detail ? " " : "", detail);
     const bool is_late = exit == CLI_HOSTS_FAILED && (member_is(cli, plan, "condition", "rolling_back") ||

@@ -166,6 +166,29 @@ static void print_flag(const struct printer *self, const json_t *row)
     json_decref(value);
 }
 
+static void print_effect(const struct printer *self, const json_t *history)
+{
+    const json_t *versions = json_object_get(history, "versions");
+    bool moves = false;
+    for (size_t i = 0; i < json_array_size(versions); i++)
+        moves |= has(json_array_get(versions, i), "is_ordered");
+    fputs(moves ? "Adoption lets hosts make the moves that were ordered since the recovery. It changes no "
+                  "other version"
+                : "Adoption changes no version",
+          self->out);
+    if (!has(history, "hosts_with_other_flags"))
+        say(self, " and no flag.", history);
+    else if (cli_on(self->cli, "accept-flags"))
+        say(self,
+            ". The {hosts_with_other_flags#host} with other flags get the cluster's flags and kill switches.",
+            history);
+    else
+        say(self,
+            ". The {hosts_with_other_flags#host} with other flags then get only kill switches and rollbacks, "
+            "until the flags are the same, or you add --accept-flags.",
+            history);
+}
+
 static void print_history(const struct printer *self, const json_t *preview, const json_t *history)
 {
     json_t *row,
@@ -202,20 +225,8 @@ static void print_history(const struct printer *self, const json_t *preview, con
             "held. Run "
             "`autonomy ha level raise` first, or let them change with --despite differences.",
             history);
-    else if (has(history, "hosts_with_other_flags") && !cli_on(self->cli, "accept-flags"))
-        say(self,
-            "Adoption changes no version. The {hosts_with_other_flags#host} with other flags then get only "
-            "kill switches "
-            "and rollbacks, until the flags are the same, or you add --accept-flags.",
-            history);
-    else if (has(history, "hosts_with_other_flags"))
-        say(self,
-            "Adoption changes no version. The {hosts_with_other_flags#host} with other flags get the "
-            "cluster's flags and "
-            "kill switches.",
-            history);
     else
-        say(self, "Adoption changes no version and no flag.", history);
+        print_effect(self, history);
 }
 
 /* @param id  NULL: all @return how many there are */

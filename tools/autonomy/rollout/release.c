@@ -150,11 +150,17 @@ static bool is_same_release(const struct release *self, const json_t *plan)
                         json_object_get(json_object_get(plan, "artifact"), "sha256"));
 }
 
+/* A retry or a recovery can change the outcome of such a plan afterwards. */
+static bool has_completed(struct cli *cli, const json_t *plan)
+{
+    return member_is(cli, plan, "phase", "completed") && !member_is(cli, plan, "outcome", "superseded");
+}
+
 /* A plan that has ended without success is tried again with --despite, or if it started on no host, or may be blameless. */
 static bool is_to_be_repeated(struct cli *cli, const json_t *plan)
 {
     const char *outcome = member_text(cli, plan, "outcome");
-    if (*outcome == '\0' || strcmp(outcome, "completed") == 0)
+    if (*outcome == '\0' || has_completed(cli, plan))
         return false;
     return cli_typed(cli, "despite") || release_is_rehearsal(plan) ||
            (cli_on(cli, "remove") && strcmp(outcome, "superseded") == 0) ||
@@ -235,7 +241,7 @@ static enum cli_exit check_kept_version(struct cli *cli, struct release *self, c
     const bool may_stay = json_is_true(json_object_get(kept, "is_compared"))
                               ? member_is(cli, kept, "plan_id", self->plan_id)
                               : !has_version;
-    if (!member_is(cli, self->existing, "outcome", "completed") || !(may_stay || is_older))
+    if (!has_completed(cli, self->existing) || !(may_stay || is_older))
         return CLI_DONE;
     if (!is_overridden)
         return cli_fail(cli, CLI_FAILED,
@@ -274,7 +280,7 @@ static enum cli_exit check_kept_versions(struct cli *cli, struct release *self)
                         "can't check for versions that hosts have kept since a recovery: %s. Try again, or "
                         "add --despite " ADOPTED,
                         why_unknown);
-    else if (why_unknown != NULL && member_is(cli, self->existing, "outcome", "completed"))
+    else if (why_unknown != NULL && has_completed(cli, self->existing))
         choose_new_plan(self);
     const json_t *rows = json_object_get(answer.json, "kept");
     for (size_t i = 0; exit == CLI_DONE && i < json_array_size(rows); i++)

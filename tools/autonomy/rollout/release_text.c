@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/limits.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/rollout/release.h"
 #include "tools/autonomy/rollout/release_compare.h"
 
@@ -157,6 +158,8 @@ static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit ex
         return arena_printf(&cli->arena, "%s.%s%s%s", member_text(cli, plan, "text"),
                             *hosts ? arena_printf(&cli->arena, " Check %s.", hosts) : "",
                             *why ? " The reason: " : "", why);
+    if (member_is(cli, plan, "phase", "completed"))
+        return voice_fill(cli, "{text}.[ Not finished: {awaited}.]", plan);
     if (*hosts && !member_is(cli, plan, "condition", "rollback_stalled") &&
         !member_is(cli, plan, "condition", "not_serving"))
         return arena_printf(&cli->arena, "was rolled back, but may still run on %s. The reason: %s", hosts,

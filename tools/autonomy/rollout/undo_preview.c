@@ -31,7 +31,8 @@ void undo_print_outlook(struct cli *cli, const json_t *undo, FILE *out)
                        : undo_overrides(cli, "down") || undo_overrides(cli, "one_per")
                            ? "staged"
                            : member_text(cli, undo, "pace");
-    const char *says = member_text(cli, undo, strcmp(pace, "staged") == 0 ? "if_staged" : "if_immediate"),
+    const char *staged = undo_overrides(cli, "one_per") ? "if_despite_one_per" : "if_staged";
+    const char *says = member_text(cli, undo, strcmp(pace, "staged") == 0 ? staged : "if_immediate"),
                *old_agents = member_text(cli, undo, "old_agents");
     for (size_t i = 0; i < json_array_size(scopes); i++)
         fprintf(out, "%s%s%s", i == 0 ? "Scope: " : "; ",

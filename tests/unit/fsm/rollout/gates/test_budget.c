@@ -374,6 +374,23 @@ static void undo_asks_about_a_release_that_is_held_up(void **state)
     json_decref(answer);
 }
 
+static void undo_names_the_pace_of_a_running_rollback(void **state)
+{
+    (void)state;
+    struct error error = {0};
+    json_t *answer = NULL;
+    ship(2, PAIRS);
+    steer(STAGED);
+    assert_int_equal(strlen(find_turns()), 1);
+    struct view *view = view_open(fixture->fsm);
+    assert_int_equal(view_undo(view, "web", "2", &answer, &error), ERROR_OK);
+    view_close(view);
+    assert_non_null(
+        strstr(json_string_value(json_at(answer, "if_staged")), "2 hosts at a time, but only one per pair."));
+    assert_non_null(strstr(json_string_value(json_at(answer, "if_despite_one_per")), "2 hosts at a time."));
+    json_decref(answer);
+}
+
 static void fail_canary(enum end end)
 {
     ship(2, "");
@@ -747,6 +764,7 @@ int main(void)
         TEST(destination_that_dies_at_once_takes_one_host),
         TEST(half_of_a_dead_fleet_tries_first),
         TEST(timeout_frees_only_a_host_that_does_not_answer),
+        TEST(undo_names_the_pace_of_a_running_rollback),
         TEST(plans_of_one_undo_share_pace_and_pause),
         TEST(restart_and_release_wait_for_each_other),
         TEST(stopped_restart_keeps_its_slot_until_the_host_answers),

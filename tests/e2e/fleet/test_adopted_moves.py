@@ -90,6 +90,15 @@ def test_undo_repeats_a_rollback_from_before_the_restore():
         assert versions(hosts, "shop") == ["1", "1"]
 
 
+def test_undo_of_two_plans_reports_both():
+    with fleet(1) as (cluster, _):
+        for version in "123":
+            release(cluster, pack(cluster, "shop", version))
+        said = run(cluster, "rollout", "undo", "shop", "--to", "1", "--wait")
+        expect("Plan shop-2: shop 2 was", said)
+        expect("Plan shop-3: shop 3 was", said)
+
+
 def test_lost_barrier_is_named():
     with fleet(1, secure=True) as (cluster, hosts):
         first, third = pack(cluster, "shop", "1"), pack(cluster, "shop", "3")

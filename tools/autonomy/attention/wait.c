@@ -422,10 +422,14 @@ static enum cli_exit await_goals(struct cli *cli, uint64_t timeout_ms, json_t **
     cli->client->give_up_ms = POLL_MS; /* the wait repeats a refused request itself, and says why */
     fflush(cli->out);
     interrupt_catch();
+    const char *all = ""; /* each plan of an undo counts and names only its own hosts */
     for (const struct awaited *next = self->first; next != NULL && exit == CLI_DONE; next = next->next) {
         self->current = next;
         exit = await_goal(cli);
+        all = arena_printf(&cli->arena, "%s%sPlan %s: %s", all, *all ? " " : "", next->name, self->message);
     }
+    if (exit == CLI_DONE && self->current->goal == WAIT_ROLLBACK && self->current != self->first)
+        (void)note_state(cli, exit, all);
     (void)interrupt_release();
     *out = report_outcome(cli, exit);
     json_decref(self->remedies);

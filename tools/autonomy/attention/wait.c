@@ -213,7 +213,8 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
     if (json_is_true(json_object_get(plan, "pending")))
         detail = PENDING_TEXT;
     else if (member_is(cli, plan, "condition", "completed"))
-        detail = member_is(cli, plan, "outcome", "failed") ? "It failed on the remaining hosts." : "";
+        detail =
+            member_is(cli, plan, "outcome", "failed") && !*hosts ? "It failed on the remaining hosts." : "";
     const char *text = arena_printf(&cli->arena, "%s %s.%s%s", subject, member_text(cli, plan, "text"),
                                     *detail ? " " : "", detail);
     const bool is_late = exit == CLI_HOSTS_FAILED && (member_is(cli, plan, "condition", "rolling_back") ||
@@ -421,10 +422,14 @@ static enum cli_exit await_goals(struct cli *cli, uint64_t timeout_ms, json_t **
     cli->client->give_up_ms = POLL_MS; /* the wait repeats a refused request itself, and says why */
     fflush(cli->out);
     interrupt_catch();
+    const char *all = ""; /* each plan of an undo counts and names only its own hosts */
     for (const struct awaited *next = self->first; next != NULL && exit == CLI_DONE; next = next->next) {
         self->current = next;
         exit = await_goal(cli);
+        all = arena_printf(&cli->arena, "%s%sPlan %s: %s", all, *all ? " " : "", next->name, self->message);
     }
+    if (exit == CLI_DONE && self->current->goal == WAIT_ROLLBACK && self->current != self->first)
+        (void)note_state(cli, exit, all);
     (void)interrupt_release();
     *out = report_outcome(cli, exit);
     json_decref(self->remedies);

@@ -163,6 +163,17 @@ bool plan_wanted(struct reader reader, const char *host_id, const char *artifact
     return there;
 }
 
+/* The record lags behind a host that fails one switch after another. Its way off a withdrawn version is a rollback all the same. */
+static bool leaves_unrecorded_bad(const struct seats *seats, const char *installed,
+                                  const struct wanted *wanted)
+{
+    const struct wanted_plan *left = wanted_decider(seats->plans, seats->count, installed);
+    struct wanted_host really = seats->is;
+    really.on = installed;
+    return left != NULL && wanted_taken_back(left) && !version_same(installed, seats->is.on) &&
+           wanted_is_rollback(seats->plans, seats->count, &really, wanted);
+}
+
 void plan_wanted_by_facts(struct reader reader, const struct host *host, const char *artifact,
                           const struct host_facts *facts, struct arena *arena, struct plan_wish *out)
 {
@@ -197,6 +208,7 @@ void plan_wanted_by_facts(struct reader reader, const struct host *host, const c
     if (out->is_rollback && left != NULL)
         keep_from_dead_end(reader, &seats, seat_of(&seats, left)->plan, arena, out);
     if (facts != NULL) {
+        out->is_rollback |= leaves_unrecorded_bad(&seats, facts->installed, &wanted);
         keep_behind_barrier(&seats, facts->installed, out);
         add_retry(&seats, facts->installed, arena, out);
     }

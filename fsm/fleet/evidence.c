@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "fsm/fleet/held_question.h"
 #include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
@@ -187,11 +186,10 @@ static bool has_dropped_change(const struct host_artifact *row)
 }
 
 void evidence_take_report(struct apply *apply, struct host *host, const struct host_report *report,
-                          bool *changed)
+                          const bool *may_answer, bool *changed)
 {
     uint64_t *exits = arena_new(apply->arena, (host->artifact_count + 1) * sizeof *exits);
     const bool has_restarted = !host_text_same(host->incarnation, report->incarnation);
-    const bool is_ahead = apply->level >= LEVEL_5 && report->followed != NULL;
     bool was_rolled_back = false;
     host->answers |= report->seen != 0;
     host->incarnation = apply->level >= LEVEL_4 ? report->incarnation : NULL;
@@ -216,8 +214,7 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         self->paused_ms = has_restarted ? 0 : self->paused_ms;
         self->exited_ms = was_rolled_back ? 0 : self->exited_ms;
         judge_version(host, &host->artifacts[i], exits, apply->time_ms);
-        if (self->asked != 0 && report->seen >= self->asked &&
-            (!is_ahead || held_question_find(apply_reader(apply), host, &host->artifacts[i]) != 0)) {
+        if (self->asked != 0 && report->seen >= self->asked && may_answer[i]) {
             self->asked = 0;
             self->answered_ms = self->asked_ms;
         }

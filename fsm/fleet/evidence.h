@@ -15,9 +15,11 @@ extern const struct schema evidence_schema;
 
 /** Is the worker with this name one by which the files are judged? */
 bool evidence_is_reader(const struct host_told *files, const char *worker);
-/** Updates all rows, which already have what the report says. @param changed  gets true for each row whose plans must look again */
+/** Updates all rows, which already have what the report says.
+ * @param may_answer  for each row, whether the report can answer its question
+ * @param changed  gets true for each row whose plans must look again */
 void evidence_take_report(struct apply *apply, struct host *host, const struct host_report *report,
-                          bool *changed);
+                          const bool *may_answer, bool *changed);
 /** The row has a new offer. */
 void evidence_begin_trial(struct apply *apply, const struct host *host, struct host_artifact *row);
 /** Asks the host for a fresh report. */

@@ -7,6 +7,7 @@
 #include "fsm/commands.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/evidence.h"
+#include "fsm/fleet/held_question.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_leave.h"
 #include "fsm/fleet/machine.h"
@@ -286,6 +287,16 @@ static void take_description(struct host *host, const struct host_report *report
     host->label_count = report->label_count;
 }
 
+static void take_evidence(struct apply *apply, struct host *host, const struct host_report *report,
+                          bool *changed)
+{
+    const bool is_ahead = apply->level >= LEVEL_5 && report->followed != NULL;
+    bool *may_answer = arena_new(apply->arena, host->artifact_count + 1);
+    for (size_t i = 0; i < host->artifact_count; i++)
+        may_answer[i] = !is_ahead || held_question_find(apply_reader(apply), host, &host->artifacts[i]) != 0;
+    evidence_take_report(apply, host, report, may_answer, changed);
+}
+
 static void take_report(struct apply *apply, const struct host_report *report, struct noted *noted)
 {
     struct host host;
@@ -332,7 +343,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         if (known && news[i].by_hand)
             note_by_hand(apply, report->host_id, row, news[i].had, &noted->changes);
     }
-    evidence_take_report(apply, &host, report, has_evidence);
+    take_evidence(apply, &host, report, has_evidence);
     for (size_t i = 0; i < count; i++)
         news[i].free = has_evidence[i] ? host.artifacts[i].told.name : news[i].free;
     restart_hear(apply, &host, report, was_pending);

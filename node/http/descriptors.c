@@ -37,9 +37,7 @@ void descriptors_fit(struct http_options *options)
     options->connections_max = fitting;
 }
 
-/* The kernel widens a process's table of descriptors while one is opened, and holds up whoever opens it, the
- * loop too, until each processor has been through its scheduler: for 10 ms and more. So it is wide
- * from the start. */
+/* The kernel grows the table on demand. That blocks the thread which opens a descriptor for 10 ms or more, and it might be the loop. */
 void descriptors_widen(const struct http_options *options, int any)
 {
     struct rlimit limit;

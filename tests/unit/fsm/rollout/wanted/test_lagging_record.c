@@ -21,9 +21,9 @@ static void installed_version_decides(void **state)
     struct fleet fleet;
     fixture_found(fixture, FSM_LEVEL);
     fleet_start(&fleet, fixture);
-    publish(fixture, "p2", "2", "1", "[{}]");
+    publish(fixture, "p2", "2", NULL, "[{}]");
     fleet_prove(&fleet);
-    publish(fixture, "p3", "3", "2", "[{}]");
+    publish(fixture, "p3", "3", NULL, "[{}]");
     fleet_prove(&fleet);
     act(fixture, "p3", "rollout.recover", ROLLBACK);
     fleet_settle(&fleet);

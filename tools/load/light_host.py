@@ -105,7 +105,8 @@ class Link:
         return status, text
 
     def shorten(self, request: Json) -> Json:
-        short = {"repeats": digest(self.sent)[:16], **{key: value for key, value in request.items() if self.remembered.get(key) != value}}
+        short: Json = {"repeats": digest(self.sent)[:16]}
+        short.update({key: value for key, value in request.items() if self.remembered.get(key) != value})
         if len(self.answer) <= REMEMBERED_BYTES_MAX:
             short["has"] = digest(self.answer)[:16]
         if "artifacts" in short:

@@ -5,7 +5,6 @@
 const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
     {"stays-up/level-4", 200, "at level 4, plans, rollbacks, restarts and late hosts share no budget"},
     {"stays-up/cut-off", 20000, "a host that loses contact for over a minute in its switch stops counting, so that it locks out no fix"},
-    {"destination/unreported", 20000, "a host that couldn't report its first version leaves it by an ordinary update, and returns if that fails"},
     {"stop/stall-at-level-4", 20000, "at level 4, a host gets a rollback that the nodes had withheld only when it next asks"},
     {"recovery/old-agent", 20000, "an agent before 0.5.0 follows reverted disks if the log is as long as before when it returns, and it names no lost offer"},
 };

@@ -15,9 +15,8 @@ static struct journey {
     bool was_serving, was_steady; /* when that began; and it had never exited, and wasn't drained */
     bool was_well;                /* in its report before this action */
     bool has_applied, has_arrived;
-    bool was_unreported; /* its first version, so the offer was made for an empty host */
-    bool was_disturbed;  /* by read errors, or by another order */
-    bool has_restored;   /* in a return */
+    bool was_disturbed; /* by read errors, or by another order */
+    bool has_restored;  /* in a return */
     uint64_t moved_ms, served_ms;
     uint64_t served; /* versions, as bits */
 } journeys[FLEET_HOSTS_MAX];
@@ -104,8 +103,6 @@ static void check_switch(const struct sim_program *program)
                                 .to = to,
                                 .is_ordered = is_ordered,
                                 .is_rollback = is_rollback,
-                                .was_unreported = program->core.offer.direction != DIRECTION_ROLLBACK &&
-                                                  strcmp(program->core.offer.from, HOST_NO_VERSION) == 0,
                                 .was_serving = worker_serves(program) || program->core.report.unreadable,
                                 .was_steady = is_serving(program) && program->keeper.status.exits == 0 &&
                                               journey->was_well,
@@ -127,8 +124,7 @@ static void check_link(const struct sim_program *program)
         return;
     PROMISE(!journey->has_arrived, "destination/left-again",
             "%s was back on 1.%u, and returns to the withdrawn 1.%u", name, from, to);
-    PROMISE(journey->was_serving,
-            journey->was_unreported ? "destination/unreported" : "destination/dead-host",
+    PROMISE(journey->was_serving, "destination/dead-host",
             "%s returns to the withdrawn 1.%u, which didn't serve either", name, to);
     PROMISE(!journey->has_applied, "destination/restored", "%s returns to 1.%u with the data of 1.%u", name,
             to, from);

@@ -225,13 +225,13 @@ static bool is_shipped(const struct fleet_look *look, const char *version)
     return false;
 }
 
-/* In a rollback stage by stage, does it wait for the others? */
+/* Has the operator paused its rollback? Or does it wait for the others, in one that goes stage by stage? */
 static bool waits_for_wave(const struct fleet_look *look, const char *version)
 {
     for (uint32_t i = 0; i < look->plan_count; i++) {
         const struct plan *plan = &look->plans[i];
         if (version_same(plan->artifact.version, version) && plan->revert.state == REVERT_RUNNING &&
-            plan->revert.pace == REVERT_STAGED && plan_wave_limit_ms(plan) != 0)
+            (plan->budget.is_paused || (plan->revert.pace == REVERT_STAGED && plan_wave_limit_ms(plan) != 0)))
             return true;
     }
     return fleet_has_dead_end(version);

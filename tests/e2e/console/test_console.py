@@ -17,15 +17,30 @@ MARKUP = "<img src=x onerror=alert(1)><b>bold</b>"
 CANARY = [{"stage_id": "canary", "target": {"labels": {"site": "lab"}}, "gates": [{"kind": "manual"}]}, {"stage_id": "all"}]
 PATIENT = {"interval_ms": 900, "watch_ms": 3600000, "error_rate_bps": 6000, "degraded_bps": 500, "consecutive_failures": 100, "switch": "none"}
 
-# Counts for two of the sheet's pauses. The page's timers fire in order, however slow the machine is.
-ASKED = """const [part, hidden, done] = arguments, real = fetch, asked = [];
+# Runs before the page's own scripts.
+NOTE_REQUESTS = """window.requests = {asked: [], open: 0};
+const counted = call => function (...given) {
+  requests.open++;
+  return call.apply(this, given).finally(() => requests.open--);
+};
+const realFetch = counted(fetch.bind(window));
+window.fetch = (url, options) => (requests.asked.push(url), realFetch(url, options));
+Response.prototype.json = counted(Response.prototype.json);"""
+
+# A reading takes several requests, and one that has begun is finished. After that, this counts for two of the sheet's pauses.
+# The page's timers fire in order, however slow the machine is.
+ASKED = """const [part, hidden, done] = arguments;
 const hide = value => {
   Object.defineProperty(document, "hidden", {value, configurable: true});
   document.dispatchEvent(new Event("visibilitychange"));
 };
-window.fetch = (url, options) => (asked.push(url), real(url, options));
+function count() {
+  if (requests.open > 0) return setTimeout(count, 10);
+  requests.asked = [];
+  setTimeout(() => { done(requests.asked.filter(url => url.includes(part))); hide(false); }, 1500);
+}
 hide(hidden);
-setTimeout(() => { window.fetch = real; hide(false); done(asked.filter(url => url.includes(part))); }, 1500);"""
+count();"""
 
 
 def change(cluster: Cluster, method: str, path: str, **body: Any) -> Any:
@@ -215,6 +230,7 @@ def failures_and_the_record_are_shown(browser: Browser, cluster: Cluster, fleet:
 def test_a_day_with_a_bad_release() -> None:
     with Cluster(1) as cluster, Fleet(cluster, 4, "2.4.0") as fleet, Browser() as browser:
         change(cluster, "PUT", "/v1/cluster", name="shop-eu", colour="blue", reason="a name")
+        browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=NOTE_REQUESTS)
         enter(browser, cluster.nodes[0])
         browser.sees("4 hosts")
         browser.verdict("No known problems")  # so soon after an election nobody knows which hosts are silent

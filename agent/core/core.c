@@ -177,6 +177,14 @@ bool core_is_outdated(const struct journal *journal, const struct offer *offer)
     return journal->is_one_way && version[0] && offer->from[0] && strcmp(offer->from, version) != 0;
 }
 
+bool core_awaits_next_answer(const struct unit_core *self, const struct unit_wishes *wishes)
+{
+    const struct offer *offer = wishes_first(wishes);
+    const char *installed = self->journal.now.version;
+    return offer && offer->direction != DIRECTION_ROLLBACK && installed[0] && offer->from[0] &&
+           strcmp(offer->from, installed) != 0 && (offer->is_blind || wishes->heard_ms <= self->up_ms);
+}
+
 static bool is_hurried(const struct journal *journal, const struct unit_wishes *wishes)
 {
     return journal->step == STEP_SWITCHING && journal->is_rollback && wishes->offer.is_immediate &&
@@ -222,7 +230,8 @@ bool unit_must_cancel(struct unit_core *self, const struct unit_wishes *wishes)
 bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishes)
 {
     const struct offer *first = wishes_first(wishes);
-    return wishes->is_stopping || (first && !report_is_waiting(&self->report, first));
+    return wishes->is_stopping ||
+           (first && !report_is_waiting(&self->report, first) && !core_awaits_next_answer(self, wishes));
 }
 
 bool unit_awaits_time(const struct unit_core *self)

@@ -33,6 +33,9 @@ bool core_is_wanted(const struct unit_core *self, const struct unit_wishes *wish
 bool core_is_aborted(const struct unit_core *self, const struct unit_wishes *wishes);
 /** Was the offer made before the node knew of the host's version with no_rollback? */
 bool core_is_outdated(const struct journal *journal, const struct offer *offer);
+/** Is it an update that the node made without knowing the installed version? That may have been withdrawn, and then the next
+ * answer makes the update a rollback. */
+bool core_awaits_next_answer(const struct unit_core *self, const struct unit_wishes *wishes);
 
 /* --- report.c --- */
 

@@ -27,6 +27,7 @@ struct offer {
     bool is_immediate;                         /* a rollback that neither drains nor returns */
     bool has_run;  /* the destination of a rollback has been healthy on this host */
     bool is_retry; /* the answer to the report's `wants_retry` */
+    bool is_blind; /* the answer to a report without facts, which names only a healthy version */
     bool aborts;   /* only the news that `release`, which the host is switching to, was rolled back */
     bool remove;   /* no version at all */
     bool restart;  /* the worker of the version in use, and nothing else is wanted; only from this host */

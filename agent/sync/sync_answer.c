@@ -290,6 +290,8 @@ enum error_code sync_read_with_base(struct span text, struct flags_base *base, s
     for (size_t i = 0; i < record.offer_count; i++)
         if (!record.hold || record.offers[i].action == 1) /* the way back is always open */
             offer_of(&record.offers[i], &out->offers[out->offer_count++]);
+    for (uint32_t i = 0; i < out->offer_count; i++)
+        out->offers[i].is_blind = out->node_level < LEVEL_5 && record.node_level >= LEVEL_5;
     take_restarts(&record, out);
     take_bearings(&record, out);
     out->node_level = record.node_level;

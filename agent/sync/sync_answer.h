@@ -60,7 +60,8 @@ struct sync_answer {
 };
 
 /** Members that this version doesn't know are left aside; what it knows must be as it should.
- * @param arena  gets all that the answer points to */
+ * @param arena  gets all that the answer points to
+ * @param out    has the last answer, for whose level the request was written; or zeros */
 enum error_code sync_read(struct span text, struct arena *arena, struct sync_answer *out,
                           struct error *error) MUST_USE;
 /** The same for an answer that may have a difference, with the errors of flags_base_expand(). */

@@ -61,8 +61,8 @@ static void keep_worker(struct unit_event *event)
     if (event->loaded.has_worker && !event->loaded.is_kept)
         note_deed("start", release->version);
     host.keeper = *release;
-    event->look.worker =
-        is_dead ? (struct keeper_status){.exits = 3, .restarts = 3} : (struct keeper_status){.worker = 7};
+    event->look.worker = is_dead ? (struct keeper_status){.exits = 3, .restarts = 3, .began_ms = host.now_ms}
+                                 : (struct keeper_status){.worker = 7};
     event->look.is_healthy = event->probe.passed =
         !is_dead && !is_among(host.hanging, "start", release->version);
 }
@@ -221,6 +221,41 @@ static void update_that_becomes_a_rollback_gets_no_trial(void **state)
     take_steps(5);
     host.broken = "start1 ";
     EXPECT("", false);
+}
+
+static void update_waits_until_the_node_knows_the_new_version(void **state)
+{
+    (void)state;
+    host.hanging = "start3 ";
+    UPDATE('3');
+    EXPECT("stop2 start3 ", false);
+    send_offer('1', (struct offer){.from = "2"});
+    host.hanging = NULL;
+    EXPECT("", true);
+    assert_false(unit_has_work(&host.core, &host.wishes));
+    send_offer('1', (struct offer){.from = "2"}); /* the record may still lag */
+    EXPECT("stop3 start1 ", true);
+}
+
+static void failed_trial_ends_while_an_update_waits_for_the_node(void **state)
+{
+    (void)state;
+    UPDATE('3');
+    while (host.core.state != STATE_RECORDING)
+        take_step();
+    send_offer('1', (struct offer){.from = HOST_NO_VERSION});
+    host.broken = "start3 ";
+    EXPECT("stop2 start3 stop3 start2 ", true);
+}
+
+static void first_answer_sends_no_dead_host_there_and_back(void **state)
+{
+    (void)state;
+    host.broken = "start1 start2 ";
+    send_offer('1', (struct offer){.from = HOST_NO_VERSION, .is_blind = true});
+    EXPECT("", false);
+    ROLL_BACK('1');
+    EXPECT("stop2 start1 ", false);
 }
 
 static void restored_data_bars_the_return(void **state)
@@ -388,6 +423,9 @@ int main(void)
         cmocka_unit_test_setup(dead_host_stays_and_arrives_later, set_up),
         cmocka_unit_test_setup(own_return_to_a_dead_version_is_no_arrival, set_up),
         cmocka_unit_test_setup(update_that_becomes_a_rollback_gets_no_trial, set_up),
+        cmocka_unit_test_setup(update_waits_until_the_node_knows_the_new_version, set_up),
+        cmocka_unit_test_setup(failed_trial_ends_while_an_update_waits_for_the_node, set_up),
+        cmocka_unit_test_setup(first_answer_sends_no_dead_host_there_and_back, set_up),
         cmocka_unit_test_setup(restored_data_bars_the_return, set_up),
         cmocka_unit_test_setup(immediate_pace_ends_the_drain_and_bars_the_return, set_up),
         cmocka_unit_test_setup(only_a_first_version_is_uninstalled, set_up),

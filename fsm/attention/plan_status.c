@@ -1,14 +1,17 @@
 #include "fsm/attention/plan_status.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 #include "fsm/attention/kept.h"
 #include "fsm/attention/search.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/unheard.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/view/pending.h"
@@ -337,6 +340,25 @@ static void name_other_down_hosts(struct search *self, enum release_outcome outc
         release_hosts(self->view, self->plan, states[i], find_down_host, self);
 }
 
+static bool is_named(const struct search *self, const char *host_id)
+{
+    for (uint32_t i = 0; i < self->count; i++)
+        if (strcspn(self->names[i], " ") == strlen(host_id) &&
+            strncmp(self->names[i], host_id, strlen(host_id)) == 0)
+            return true;
+    return false;
+}
+
+static bool find_unheard_host(void *context, const struct host *host)
+{
+    struct search *self = context;
+    const struct candidate who = candidate_host(self->plan, host);
+    const bool is_news = plan_stage_of(self->plan, &who) != PLAN_STAGE_NONE && !is_named(self, host->host_id);
+    return note_match(
+        self,
+        is_news ? arena_printf(self->arena, "%s (hasn't reported since the restore)", host->host_id) : NULL);
+}
+
 static void find_outcome(struct search *search, struct plan_status *status)
 {
     const struct plan *plan = search->plan;
@@ -352,6 +374,8 @@ static void find_outcome(struct search *search, struct plan_status *status)
                       : plan_is_guarded(plan) ? judge_release(search)
                                               : judge_rollout(search);
     name_other_down_hosts(search, status->outcome);
+    if (status->outcome <= RELEASE_OUTCOME_KEPT)
+        unheard_each(search->view, find_unheard_host, search);
     status->awaited = plan_awaited_names(search->view, plan, &looks, search->arena);
     if (status->awaited == NULL && search->count > 0)
         status->awaited = words_names(search->names, search->count, search->arena);

@@ -6,6 +6,7 @@
 #include "fsm/commands.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/unheard.h"
 #include "fsm/fsm_internal.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/storage/storage.h"
@@ -169,6 +170,7 @@ enum error_code adoption_prepare_restore(struct fsm *fsm, struct error *error)
     schema_pack(&restored_schema, &restored, &packed);
     view_scan(view, &adopted, false, delete_key, batch);
     kv_batch_put(batch, store_key_span(&key), bytes_span(&packed));
+    unheard_mark_all(view, batch);
     enum error_code code = view_result(view, error);
     view_close(view);
     if (code == ERROR_OK)
@@ -311,6 +313,7 @@ bool adoption_take_report(struct apply *apply, struct host *host, const struct h
     host->followed = report->followed;
     if (apply->level < LEVEL_5)
         return false;
+    unheard_unmark(apply, host->host_id);
     host->memory = report->memory;
     if (is_new)
         host->ahead_ms = host->shown_index = 0;

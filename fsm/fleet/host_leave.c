@@ -7,6 +7,7 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/fleet/unheard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/older/older.h"
 #include "fsm/rollout/policy/enforce.h"
@@ -168,6 +169,7 @@ static void leave_fleet(struct apply *apply, struct host *host, bool is_by_perso
     plan_host_leaves(apply, host->host_id);
     store_delete(apply->store, &key);
     host_uncount(apply, host);
+    unheard_unmark(apply, host->host_id);
     for (size_t i = 0; i < host->artifact_count && apply->level < LEVEL_3; i++)
         if (host->artifacts[i].plan_id != NULL)
             plan_host_gone(apply, host->artifacts[i].plan_id, host->host_id);

@@ -11,7 +11,7 @@ from rollout.test_release import describe, release, run, versions
 
 
 @contextlib.contextmanager
-def lost_history(cluster, hosts):
+def lost_history(cluster, returning_hosts):
     backup = json.loads(cli(cli_env(cluster), "backup", "create", "--output", "json").stdout)
     copy = shutil.copytree(backup["path"], cluster.folder / backup["backup_id"])
     yield
@@ -20,7 +20,7 @@ def lost_history(cluster, hosts):
         shutil.rmtree(node.data)
     offline(cluster.nodes[0], "backup", "restore", copy, "--confirm")
     cluster.nodes[0].start()
-    wait_differences(cluster, len(hosts))
+    wait_differences(cluster, len(returning_hosts))
 
 
 def adopt(cluster):
@@ -88,6 +88,26 @@ def test_undo_repeats_a_rollback_from_before_the_restore():
         expect("Adoption lets hosts make the moves", adopt(cluster))
         run(cluster, "rollout", "undo", "shop", "--version", "2", "--wait")
         assert versions(hosts, "shop") == ["1", "1"]
+
+
+def test_undo_names_hosts_that_have_not_reported_since_the_restore():
+    with fleet(3, secure=True) as (cluster, hosts):
+        second = pack(cluster, "shop", "2")
+        release(cluster, pack(cluster, "shop", "1"))
+        with lost_history(cluster, hosts[:1]):
+            release(cluster, second)
+            for host in hosts[1:]:
+                host.stop()
+        adopt(cluster)
+        release(cluster, second, "--wait", "0s", code=11)
+        wait_for("the host in the new plan", lambda: describe(cluster, "shop-2")["guard"]["running"] == 1)
+        said = run(cluster, "rollout", "undo", "shop", "--version", "2", "--wait")
+        assert versions(hosts, "shop") == ["1", "2", "2"]
+        expect("web-1 (hasn't reported since the restore), web-2 (hasn't", said)
+        run(cluster, "fleet", "remove", "web-2")
+        hosts[1].start()
+        wait_for("the late host's rollback", lambda: versions(hosts, "shop")[1] == "1")
+        assert "Not finished" not in run(cluster, "rollout", "undo", "shop", "--version", "2", "--wait")
 
 
 def test_undo_of_two_plans_reports_both():

@@ -1,0 +1,63 @@
+#include "fsm/fleet/unheard.h"
+
+#include "fsm/fleet/host_internal.h"
+#include "fsm/fsm_internal.h"
+
+#define ARENA_BYTES (16u * 1024u * 1024u)
+
+struct host_walk {
+    struct view *view;
+    bool (*visit)(void *context, const struct host *host);
+    void *context;
+    size_t prefix_bytes; /* of each key, before the host's name */
+};
+
+static struct store_key unheard_key(const char *host_id)
+{
+    struct store_key key = store_key1('m', span_text("unheard/"));
+    store_key_append(&key, span_text(host_id));
+    return key;
+}
+
+static bool visit_key(void *context, struct span key, struct span value)
+{
+    const struct host_walk *walk = context;
+    struct host host;
+    struct arena arena;
+    (void)value;
+    arena_init(&arena, ARENA_BYTES);
+    const char *host_id =
+        arena_text(&arena, (const char *)key.data + walk->prefix_bytes, key.bytes - walk->prefix_bytes);
+    const bool continues =
+        !host_read(view_reader(walk->view), host_id, &arena, &host) || walk->visit(walk->context, &host);
+    arena_done(&arena);
+    return continues;
+}
+
+static bool mark_agent(void *batch, const struct host *host)
+{
+    const struct store_key key = unheard_key(host->host_id);
+    if (host->answers) /* other clients report only what has changed on them */
+        kv_batch_put(batch, store_key_span(&key), span_text(""));
+    return true;
+}
+
+void unheard_mark_all(struct view *view, struct kv_batch *batch)
+{
+    const struct store_key all = host_key("");
+    if (reader_meta(view_reader(view))->level >= LEVEL_5)
+        view_scan(view, &all, false, visit_key, &(struct host_walk){view, mark_agent, batch, all.length});
+}
+
+void unheard_unmark(struct apply *apply, const char *host_id)
+{
+    const struct store_key key = unheard_key(host_id);
+    if (apply->level >= LEVEL_5 && reader_has(apply_reader(apply), &key))
+        store_delete(apply->store, &key);
+}
+
+void unheard_each(struct view *view, bool (*visit)(void *context, const struct host *host), void *context)
+{
+    const struct store_key all = unheard_key("");
+    view_scan(view, &all, false, visit_key, &(struct host_walk){view, visit, context, all.length});
+}

@@ -65,11 +65,12 @@ static void add_returns(void *returns, const struct unit_report *report)
     artifact_report_returns(report, returns);
 }
 
-static json_t *describe_memory(struct agent *agent)
+static json_t *describe_memory(struct agent *agent, const struct sync_answer *last)
 {
     json_t *memory = edge_flags_compare(agent_flags(agent)), *returns = json_array();
     (void)agent_each(agent, add_returns, returns);
     put(memory, "returns", returns);
+    put(memory, "heard_index", json_integer((json_int_t)last->seen.index));
     return memory;
 }
 
@@ -89,7 +90,7 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     if (state->seen.cluster_id)
         put(json, "seen", sync_describe_seen(state, !state->omits_history));
     if (last->is_ahead)
-        put(json, "memory", describe_memory(agent));
+        put(json, "memory", describe_memory(agent, last));
     put(json, "artifacts", artifacts);
     add_flags(agent, json);
     if (sync_takes_differences(state, last))

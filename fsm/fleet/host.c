@@ -125,6 +125,8 @@ static const struct field memory_fields[] = {
                   .help = "SHA-256 of the cluster's file that the agent has compared with its own"),
     ROW(host_memory, flags_differ, FIELD_BOOL, .hidden = true),
     ROW(host_memory, is_complete, FIELD_BOOL, .hidden = true),
+    ROW(host_memory, heard_index, FIELD_U64, .omit_empty = true,
+        .help = "`index` of the last answer, which shows that the host was alive after that"),
 };
 const struct schema host_memory_schema = SCHEMA("host memory", struct host_memory, memory_fields);
 

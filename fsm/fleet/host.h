@@ -152,6 +152,7 @@ struct host_memory {
     struct host_return *returns;
     size_t return_count;
     const char *compared; /* the SHA-256 of the cluster's file; never in the log */
+    uint64_t heard_index; /* of the last answer; likewise */
     /* Set by the node: */
     bool flags_differ;
     bool is_complete; /* the agent has said all that it can */

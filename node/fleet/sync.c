@@ -336,6 +336,7 @@ static void note_memory(struct host_sync *self)
     if (has_file)
         memory->difference_count = memory->flag_count = memory->switch_count = memory->lack_count = 0;
     memory->compared = NULL;
+    memory->heard_index = 0;
     memory->flags_differ =
         !(has_file || (has_compared && memory->difference_count == 0)) || has_other_staged(self);
     memory->is_complete = compared != NULL ? has_file || has_compared : !text_given(self->seen.history);
@@ -347,7 +348,8 @@ static uint64_t answer_held_question(struct host_sync *self, struct view *view)
 {
     const uint64_t question =
         self->standing.is_refused ? 0 : held_question_find_newest(view_reader(view), self->report.host_id);
-    if (question <= self->began_index)
+    const bool is_older_agent = self->memory.heard_index == 0 && !text_given(self->seen.history);
+    if (question <= (is_older_agent ? self->began_index : self->memory.heard_index))
         return question;
     self->pause_ends_ms = 0;
     return 0;

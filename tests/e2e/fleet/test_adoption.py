@@ -6,11 +6,13 @@ import os
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import types
 
 from edge import Archive, Host, steady, text_of
 from harness import BIN, ROOT, cli, cli_env, main, make_records, wait_for
+from relay import Link
 from agent.test_edge_fleet import enrol, fleet
 from cluster.test_download import balancer
 from rollout.test_release import release, run, versions
@@ -203,6 +205,38 @@ def test_hosts_that_are_ahead_go_back_under_one_per():
         hosts[3].start()
         wait_for("the second pair", lambda: versions(hosts, "shop") == ["1"] * 4, 120)
         assert all(flags(host) == {"limit": 5} for host in hosts)
+
+
+def test_delayed_request_does_not_vouch_for_a_partner():
+    """The partner's request waits in a proxy while its agent is frozen, and arrives after the rollback has begun."""
+    with fleet(0, nodes=1) as (cluster, _), contextlib.ExitStack() as stack:
+        link = Link(cluster.nodes[0].port)
+        stack.callback(link.down)
+        partner, mover = (stack.enter_context(Host([url], name=name, labels={"shard": "0"}))
+                          for name, url in (("db-0", f"http://127.0.0.1:{link.port}"), ("db-1", cluster.nodes[0].url)))
+        wait_for("the hosts", lambda: len(cluster.nodes[0].ask("GET", "/v1/hosts").json()["items"]) == 2)
+        release(cluster, pack(cluster, "shop", "1"), "--one-per", "shard")
+        run(cluster, "fleet", "pin", "db-0", "shop")  # so it needs no turn itself
+        release(cluster, pack(cluster, "shop", "2"), "--one-per", "shard")
+        copy_disks(cluster, cluster.nodes)
+        run(cluster, "flags", "define", "limit", "--type", "integer", "--default", "5", "--safe", "0")
+        wait_for("the flag", lambda: all(flags(host) == {"limit": 5} for host in (partner, mover)))
+        revert_disks(cluster, cluster.nodes)
+        cluster.nodes[0].start()
+        wait_differences(cluster, 2)
+        partner.stop()
+        (partner.state / "nodes").unlink()  # it has learned a way around the proxy
+        link.rate, earlier = 1e9, set(link.senders)
+        with link.lock:  # with a rate, no byte passes meanwhile
+            partner.start()
+            wait_for("the connection", lambda: link.senders - earlier)
+            assert steady(lambda: versions([partner, mover], "shop") == ["1", "2"], 1)
+            partner.process.send_signal(signal.SIGSTOP)
+            run(cluster, "rollout", "undo", "shop", "--version", "2")
+            assert steady(lambda: versions([mover], "shop") == ["2"], 3)
+        assert steady(lambda: versions([mover], "shop") == ["2"], 8)
+        partner.process.send_signal(signal.SIGCONT)
+        wait_for("the rollback", lambda: versions([mover], "shop") == ["1"], 120)
 
 
 def test_forced_quorum():

@@ -143,6 +143,7 @@ static json_t *describe_memory(const struct sim_host *host)
     for (uint32_t i = 0; i < SIM_PROGRAMS; i++)
         artifact_report_returns(&host->programs[i].core.report, returns);
     json_object_set_new(memory, "returns", returns);
+    json_object_set_new(memory, "heard_index", json_integer((json_int_t)host->answer.seen.index));
     return memory;
 }
 

@@ -5,6 +5,7 @@
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
@@ -39,7 +40,8 @@ static bool may_have_silenced(const struct plan *plan, const struct plan_node *n
                : node->unproven;
 }
 
-/* The last host of an artifact stays too, so that `status` shows the loss and `undo` finds the version. */
+/* The last host of an artifact stays too, so that `status` shows the loss and `undo` finds the version. Only plans that cover it
+ * count: staging is no substitute for production. */
 static bool is_needed_for(struct apply *apply, const struct host *host, const struct host_artifact *row,
                           uint32_t *budget)
 {
@@ -58,7 +60,9 @@ static bool is_needed_for(struct apply *apply, const struct host *host, const st
                         may_have_silenced(&plan, &node, host, row);
             is_needed |= (i == 0 || node.exposed || is_under_way(&plan)) && group_of(host, plan.one_per) != 0;
             is_running |= node.exposed && !plan_stages_flags(&plan);
-            running += plan_exposed(&plan);
+            const struct candidate who = candidate_host(&plan, host);
+            if (node.exposed || plan_stage_of(&plan, &who) != PLAN_STAGE_NONE)
+                running += plan_exposed(&plan);
         }
         apply_part_end(apply, &part);
     }

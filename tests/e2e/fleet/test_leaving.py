@@ -110,19 +110,20 @@ def test_invited_host_is_forgotten_and_returns_or_is_erased():
 
 
 def test_service_that_loses_all_its_hosts_stays_a_problem():
-    """The hosts of `rules` fall silent together, while web-0 answers. The end of vm-late's token shows that both were due."""
+    """The hosts of plan p fall silent together, while web-0 has `rules` by another plan. The end of vm-late's token shows that both were due."""
     with (fleet(1, nodes=1, secure=True, extra=QUICK) as (cluster, _),
           invited_host(cluster, "vm-1", "1s") as first, invited_host(cluster, "vm-2", "1s") as second):
         wait_for("the invited hosts", lambda: len(names(cluster)) == 3)
-        run(cluster, "rollout", "create", "--plan-id", "p", "--artifact-file", pack_rules(first, "1").path,
-            "--stage", "all:nodes=vm-1,vm-2", "--publish", "--wait")
+        for plan_id, version, scope in ("p", "1", "vm-1,vm-2"), ("staging", "2", "web-0"):
+            run(cluster, "rollout", "create", "--plan-id", plan_id, "--artifact-file", pack_rules(first, version).path,
+                "--stage", f"all:nodes={scope}", "--publish", "--wait")
         first.kill()
         second.kill()
         wait_for("forgetting", lambda: len(names(cluster)) < 3, 120)
         join(cluster, "vm-late", "50ms", cluster.folder / "late/edged.yaml")
         wait_for("a later timer", lambda: "host:vm-late" not in token_owners(cluster), 120)
         assert cli(cli_env(cluster), "status").stdout.startswith("1 problem.")
-        assert "serves on 0 of 1 host; 1 is silent" in cli(cli_env(cluster), "status", "rules").stdout
+        assert "serves on 1 of 2 hosts; 1 is silent" in cli(cli_env(cluster), "status", "rules").stdout
 
 
 def test_new_machine_inherits_no_pin_and_keeps_its_token_in_a_restore():

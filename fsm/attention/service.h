@@ -34,6 +34,7 @@ struct pulse {
     struct pulse_version *versions;
     struct pulse_worker *workers;
     size_t version_count, worker_count;
+    uint64_t heard; /* workers, in trouble or not */
 };
 extern const struct schema pulse_schema;
 
@@ -81,6 +82,7 @@ struct service_survey {
     struct arena *arena;
     struct attention_time time;
     uint64_t total, hosts[SERVING_COUNT];
+    uint64_t healthy_workers; /* by their records */
     struct service_version versions[SERVICE_VERSIONS_MAX];
     struct sick_host sick[SERVICE_SICK_MAX];
     uint32_t version_count, sick_count;

@@ -42,15 +42,21 @@ bool service_may_have_errors(const struct service_survey *self)
 static const char *say_doubt(const struct service_survey *self)
 {
     const struct attention_cluster *cluster = self->question->cluster;
+    const struct pulse *pulse = &self->question->pulse;
     if (!service_state_is_current(cluster))
         return arena_printf(self->arena, "%s, so this is current only for hosts that report to node %s.",
                             cluster->has_majority ? "The records may be out of date" : "There is no quorum",
                             cluster->name);
-    return self->question->pulse.is_from_leader
-               ? NULL
-               : arena_printf(self->arena,
-                              "The leader sent no signals, so these cover only the hosts of node %s.",
-                              cluster->name);
+    if (!pulse->is_from_leader)
+        return arena_printf(self->arena,
+                            "The leader sent no signals, so these cover only the hosts of node %s.",
+                            cluster->name);
+    /* Until the cluster can tell which hosts are silent, a dead one keeps its healthy record. */
+    if (self->time.now_ms < cluster_silence_known_ms(cluster) && pulse->heard < self->healthy_workers)
+        return arena_printf(self->arena,
+                            "The leader has heard from %s lately, and can't tell yet which hosts are silent.",
+                            words_of(pulse->heard, self->healthy_workers, "worker", self->arena));
+    return NULL;
 }
 
 static bool is_release_harmful(const struct service_survey *self)
@@ -328,5 +334,6 @@ static const struct field pulse_fields[] = {
         .count_offset = offsetof(struct pulse, version_count), .max = SERVICE_VERSIONS_MAX),
     ROW(pulse, workers, FIELD_LIST, .schema = &pulse_worker_schema,
         .count_offset = offsetof(struct pulse, worker_count), .max = PULSE_WORKERS_MAX),
+    ROW(pulse, heard, FIELD_U64),
 };
 const struct schema pulse_schema = SCHEMA("pulse", struct pulse, pulse_fields);

@@ -61,6 +61,7 @@ static bool add_reading(void *context, struct kept_reading *kept)
         return true;
     const struct usage lately = readings_sum_lately(kept);
     add_usage(&self->pulse, kept, &lately);
+    self->pulse.heard++;
     if (kept->trouble.began_ms != 0 || kept->output[0] != '\0')
         add_worker(
             self,

@@ -5,6 +5,8 @@ import time
 import outages
 from harness import Cluster, cli, cli_env, hinted_commands, main, wait_for
 from terminal import Terminal
+from agent.test_edge_fleet import fleet
+from fleet.test_adoption import pack
 from rollout.test_release import release, run, versions
 
 
@@ -42,6 +44,22 @@ def conditions(shop):
 def offers_no_undo(service):
     assert not service["next"] or "undo" not in service["next"]["command"], service
     return True
+
+
+def test_new_leader_shows_no_tick_for_hosts_that_it_has_not_heard():
+    with fleet(2, nodes=1) as (cluster, hosts):
+        def service():
+            return cluster.wait_leader().ask("GET", "/v1/services/mail").json()
+
+        release(cluster, pack(cluster, "mail", "1"))
+        assert service()["health"] == "healthy"
+        hosts[1].stop()
+        cluster.nodes[0].kill()
+        cluster.nodes[0].start()
+        now = wait_for("the first host", lambda: "heard from 1 of 2 workers" in ((now := service()).get("doubt") or "") and now)
+        assert now["health"] == "unknown", now
+        hosts[1].start()
+        wait_for("the tick", lambda: service()["health"] == "healthy")
 
 
 def test_errors_after_completion():

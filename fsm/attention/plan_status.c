@@ -378,7 +378,9 @@ static void find_outcome(struct search *search, struct plan_status *status)
         unheard_each(search->view, find_unheard_host, search);
     status->awaited = plan_awaited_names(search->view, plan, &looks, search->arena);
     if (status->awaited == NULL && search->count > 0)
-        status->awaited = words_names(search->names, search->count, search->arena);
+        status->awaited =
+            arena_printf(search->arena, "%s%s", words_names(search->names, search->count, search->arena),
+                         search->has_more ? " and others" : "");
 }
 
 static uint64_t count_may_run(const struct plan *plan, const struct finding *finding)

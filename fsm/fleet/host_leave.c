@@ -169,7 +169,6 @@ static void leave_fleet(struct apply *apply, struct host *host, bool is_by_perso
     plan_host_leaves(apply, host->host_id);
     store_delete(apply->store, &key);
     host_uncount(apply, host);
-    unheard_unmark(apply, host->host_id);
     for (size_t i = 0; i < host->artifact_count && apply->level < LEVEL_3; i++)
         if (host->artifacts[i].plan_id != NULL)
             plan_host_gone(apply, host->artifacts[i].plan_id, host->host_id);
@@ -225,6 +224,7 @@ static void erase_host(struct apply *apply, const struct host *host, uint32_t *b
         if (found->credential.terms.invitation != NULL && found->credential.added_ms < left_ms)
             credential_delete(apply, found);
     host_erase_from_plans(apply, host, budget);
+    unheard_unmark(apply, host->host_id);
     store_delete(apply->store, &key);
     record_host(apply, EVENT_HOST_ERASED, "erase", host->host_id);
 }
@@ -254,6 +254,7 @@ static void remove_host(struct apply *apply, const void *body)
         return;
     drop_pins(&host); /* only silence keeps them */
     leave_fleet(apply, &host, true);
+    unheard_unmark(apply, host.host_id);
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 1);
     value_text(answer, "host_id", request->host_id);

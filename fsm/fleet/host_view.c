@@ -14,6 +14,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/machine.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/fleet/unheard.h"
 #include "fsm/rollout/older/older.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
@@ -280,6 +281,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     orders.differs = !known || (!orders.is_twin && differs_from(&host, report, reader_meta(reader)->level)) ||
                      (reader_meta(reader)->level >= LEVEL_4 &&
                       machine_needs_report(&host, report, reader_meta(reader)->time_ms));
+    orders.differs = orders.differs || (!orders.is_twin && unheard_is_marked(reader, report->host_id));
     for (size_t i = 0; known && !orders.is_twin && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         const struct host_told *now = host_told_of(report, row->told.name);

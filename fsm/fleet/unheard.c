@@ -1,6 +1,7 @@
 #include "fsm/fleet/unheard.h"
 
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_leave.h"
 #include "fsm/fsm_internal.h"
 
 #define ARENA_BYTES (16u * 1024u * 1024u)
@@ -28,17 +29,18 @@ static bool visit_key(void *context, struct span key, struct span value)
     arena_init(&arena, ARENA_BYTES);
     const char *host_id =
         arena_text(&arena, (const char *)key.data + walk->prefix_bytes, key.bytes - walk->prefix_bytes);
-    const bool continues =
-        !host_read(view_reader(walk->view), host_id, &arena, &host) || walk->visit(walk->context, &host);
+    const struct reader reader = view_reader(walk->view);
+    const bool has_record =
+        host_read(reader, host_id, &arena, &host) || host_read_forgotten(reader, host_id, &arena, &host);
+    const bool continues = !has_record || walk->visit(walk->context, &host);
     arena_done(&arena);
     return continues;
 }
 
-static bool mark_agent(void *batch, const struct host *host)
+static bool mark_host(void *batch, const struct host *host)
 {
     const struct store_key key = unheard_key(host->host_id);
-    if (host->answers) /* other clients report only what has changed on them */
-        kv_batch_put(batch, store_key_span(&key), span_text(""));
+    kv_batch_put(batch, store_key_span(&key), span_text(""));
     return true;
 }
 
@@ -46,13 +48,19 @@ void unheard_mark_all(struct view *view, struct kv_batch *batch)
 {
     const struct store_key all = host_key("");
     if (reader_meta(view_reader(view))->level >= LEVEL_5)
-        view_scan(view, &all, false, visit_key, &(struct host_walk){view, mark_agent, batch, all.length});
+        view_scan(view, &all, false, visit_key, &(struct host_walk){view, mark_host, batch, all.length});
+}
+
+bool unheard_is_marked(struct reader reader, const char *host_id)
+{
+    const struct store_key key = unheard_key(host_id);
+    return reader_meta(reader)->level >= LEVEL_5 && reader_has(reader, &key);
 }
 
 void unheard_unmark(struct apply *apply, const char *host_id)
 {
     const struct store_key key = unheard_key(host_id);
-    if (apply->level >= LEVEL_5 && reader_has(apply_reader(apply), &key))
+    if (unheard_is_marked(apply_reader(apply), host_id))
         store_delete(apply->store, &key);
 }
 

@@ -6,9 +6,10 @@
 
 struct kv_batch;
 
-/** Marks every agent in a backup's state. */
+/** Marks every host in a backup's state. */
 void unheard_mark_all(struct view *view, struct kv_batch *batch);
-/** The host has reported, or has left the fleet. */
+bool unheard_is_marked(struct reader reader, const char *host_id);
+/** The host has reported, or was removed or erased. */
 void unheard_unmark(struct apply *apply, const char *host_id);
-/** Visits the marked hosts until `visit` returns false. */
+/** Visits the marked hosts, forgotten ones too, until `visit` returns false. */
 void unheard_each(struct view *view, bool (*visit)(void *context, const struct host *host), void *context);

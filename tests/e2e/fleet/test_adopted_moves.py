@@ -91,7 +91,7 @@ def test_undo_repeats_a_rollback_from_before_the_restore():
 
 
 def test_undo_names_hosts_that_have_not_reported_since_the_restore():
-    with fleet(3, secure=True) as (cluster, hosts):
+    with fleet(5, secure=True) as (cluster, hosts):
         second = pack(cluster, "shop", "2")
         release(cluster, pack(cluster, "shop", "1"))
         with lost_history(cluster, hosts[:1]):
@@ -102,12 +102,22 @@ def test_undo_names_hosts_that_have_not_reported_since_the_restore():
         release(cluster, second, "--wait", "0s", code=11)
         wait_for("the host in the new plan", lambda: describe(cluster, "shop-2")["guard"]["running"] == 1)
         said = run(cluster, "rollout", "undo", "shop", "--version", "2", "--wait")
-        assert versions(hosts, "shop") == ["1", "2", "2"]
-        expect("web-1 (hasn't reported since the restore), web-2 (hasn't", said)
-        run(cluster, "fleet", "remove", "web-2")
-        hosts[1].start()
-        wait_for("the late host's rollback", lambda: versions(hosts, "shop")[1] == "1")
+        assert versions(hosts, "shop") == ["1", "2", "2", "2", "2"]
+        expect("web-2 (hasn't reported since the restore), web-3 (hasn't reported since the restore) and others", said)
+        for name in "web-1", "web-3", "web-4":
+            run(cluster, "fleet", "remove", name)
+        hosts[2].start()
+        wait_for("the late host's rollback", lambda: versions(hosts, "shop")[2] == "1")
         assert "Not finished" not in run(cluster, "rollout", "undo", "shop", "--version", "2", "--wait")
+
+
+def test_report_after_a_second_restore_counts_although_it_has_no_news():
+    with fleet(1, nodes=1, secure=True) as (cluster, hosts):
+        release(cluster, pack(cluster, "shop", "1"))
+        for _ in range(2):
+            with lost_history(cluster, hosts):
+                pass
+        wait_for("the host's report", lambda: not describe(cluster, "shop-1").get("awaited"))
 
 
 def test_undo_of_two_plans_reports_both():

@@ -110,7 +110,7 @@ def test_invited_host_is_forgotten_and_returns_or_is_erased():
 
 
 def test_service_that_loses_all_its_hosts_stays_a_problem():
-    """The hosts of plan p fall silent together, while web-0 has `rules` by another plan. The end of vm-late's token shows that both were due."""
+    """The hosts of plan p die together, while web-0 has `rules` by another plan. The end of vm-late's token shows that both were due."""
     with (fleet(1, nodes=1, secure=True, extra=QUICK) as (cluster, _),
           invited_host(cluster, "vm-1", "1s") as first, invited_host(cluster, "vm-2", "1s") as second):
         wait_for("the invited hosts", lambda: len(names(cluster)) == 3)
@@ -120,6 +120,8 @@ def test_service_that_loses_all_its_hosts_stays_a_problem():
         first.kill()
         second.kill()
         wait_for("forgetting", lambda: len(names(cluster)) < 3, 120)
+        # A dead host counts as heard until its open poll ends.
+        wait_for("the other's silence", lambda: set(names(cluster)) - set(names(cluster, silent=True)) == {"web-0"}, 120)
         join(cluster, "vm-late", "50ms", cluster.folder / "late/edged.yaml")
         wait_for("a later timer", lambda: "host:vm-late" not in token_owners(cluster), 120)
         assert cli(cli_env(cluster), "status").stdout.startswith("1 problem.")

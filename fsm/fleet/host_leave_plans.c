@@ -41,14 +41,14 @@ static bool may_have_silenced(const struct plan *plan, const struct plan_node *n
 }
 
 /* The last host of an artifact stays too, so that `status` shows the loss and `undo` finds the version. Only plans that cover it
- * count: staging is no substitute for production. */
+ * count, and none from before the completed one that it runs: staging is no substitute for production. */
 static bool is_needed_for(struct apply *apply, const struct host *host, const struct host_artifact *row,
                           uint32_t *budget)
 {
     const struct reader reader = apply_reader(apply);
     const char *plan_ids[PLAN_STARTED_MAX];
     const uint32_t count = plan_started(reader, row->told.name, apply->arena, PLAN_STARTED_MAX, plan_ids);
-    bool is_needed = false, is_running = false;
+    bool is_needed = false, is_running = false, is_replaced = false;
     uint64_t running = 0;
     for (uint32_t i = 0; i < count && !is_needed; i++) {
         struct apply_part part;
@@ -61,8 +61,9 @@ static bool is_needed_for(struct apply *apply, const struct host *host, const st
             is_needed |= (i == 0 || node.exposed || is_under_way(&plan)) && group_of(host, plan.one_per) != 0;
             is_running |= node.exposed && !plan_stages_flags(&plan);
             const struct candidate who = candidate_host(&plan, host);
-            if (node.exposed || plan_stage_of(&plan, &who) != PLAN_STAGE_NONE)
+            if (!is_replaced && (node.exposed || plan_stage_of(&plan, &who) != PLAN_STAGE_NONE))
                 running += plan_exposed(&plan);
+            is_replaced |= node.exposed && plan.phase == PLAN_COMPLETED; /* the older plans, which follow */
         }
         apply_part_end(apply, &part);
     }

@@ -110,22 +110,23 @@ def test_invited_host_is_forgotten_and_returns_or_is_erased():
 
 
 def test_service_that_loses_all_its_hosts_stays_a_problem():
-    """The hosts of plan p die together, while web-0 has `rules` by another plan. The end of vm-late's token shows that both were due."""
-    with (fleet(1, nodes=1, secure=True, extra=QUICK) as (cluster, _),
+    """The hosts of plan p die together, while others have `rules` by an older and a newer plan. The end of vm-late's token shows that
+    both were due."""
+    with (fleet(2, nodes=1, secure=True, extra=QUICK) as (cluster, _),
           invited_host(cluster, "vm-1", "1s") as first, invited_host(cluster, "vm-2", "1s") as second):
-        wait_for("the invited hosts", lambda: len(names(cluster)) == 3)
-        for plan_id, version, scope in ("p", "1", "vm-1,vm-2"), ("staging", "2", "web-0"):
+        wait_for("the invited hosts", lambda: len(names(cluster)) == 4)
+        for plan_id, version, scope in ("old", "0", "web-0,web-1,vm-1,vm-2"), ("p", "1", "vm-1,vm-2"), ("staging", "2", "web-0"):
             run(cluster, "rollout", "create", "--plan-id", plan_id, "--artifact-file", pack_rules(first, version).path,
                 "--stage", f"all:nodes={scope}", "--publish", "--wait")
         first.kill()
         second.kill()
-        wait_for("forgetting", lambda: len(names(cluster)) < 3, 120)
+        wait_for("forgetting", lambda: len(names(cluster)) < 4, 120)
         # A dead host counts as heard until its open poll ends.
-        wait_for("the other's silence", lambda: set(names(cluster)) - set(names(cluster, silent=True)) == {"web-0"}, 120)
+        wait_for("the other's silence", lambda: set(names(cluster)) - set(names(cluster, silent=True)) == {"web-0", "web-1"}, 120)
         join(cluster, "vm-late", "50ms", cluster.folder / "late/edged.yaml")
         wait_for("a later timer", lambda: "host:vm-late" not in token_owners(cluster), 120)
         assert cli(cli_env(cluster), "status").stdout.startswith("1 problem.")
-        assert "serves on 1 of 2 hosts; 1 is silent" in cli(cli_env(cluster), "status", "rules").stdout
+        assert "serves on 2 of 3 hosts; 1 is silent" in cli(cli_env(cluster), "status", "rules").stdout
 
 
 def test_new_machine_inherits_no_pin_and_keeps_its_token_in_a_restore():

@@ -82,7 +82,7 @@ struct service_survey {
     struct arena *arena;
     struct attention_time time;
     uint64_t total, hosts[SERVING_COUNT];
-    uint64_t healthy_workers; /* by their records */
+    uint64_t expected_workers; /* healthy or switching, by their records */
     struct service_version versions[SERVICE_VERSIONS_MAX];
     struct sick_host sick[SERVICE_SICK_MAX];
     uint32_t version_count, sick_count;

@@ -244,7 +244,7 @@ void service_count_host(void *context, const struct host *host, struct arena *ar
     }
     self->total++;
     self->hosts[sick.state]++;
-    self->healthy_workers += sick.state == SERVING_YES && row->evidence.has_worker;
+    self->expected_workers += sick.state >= SERVING_CHANGING && row->evidence.has_worker;
     if (sick.state == SERVING_SILENT) {
         sick.reason = "its agent is silent, so its health is unknown";
         sick.since_ms = store_wall_ms(reader_meta(view_reader(self->view)), host->silent_ms);

@@ -52,10 +52,10 @@ static const char *say_doubt(const struct service_survey *self)
                             "The leader sent no signals, so these cover only the hosts of node %s.",
                             cluster->name);
     /* Until the cluster can tell which hosts are silent, a dead one keeps its healthy record. */
-    if (self->time.now_ms < cluster_silence_known_ms(cluster) && pulse->heard < self->healthy_workers)
+    if (self->time.now_ms < cluster_silence_known_ms(cluster) && pulse->heard < self->expected_workers)
         return arena_printf(self->arena,
                             "The leader has heard from %s lately, and can't tell yet which hosts are silent.",
-                            words_of(pulse->heard, self->healthy_workers, "worker", self->arena));
+                            words_of(pulse->heard, self->expected_workers, "worker", self->arena));
     return NULL;
 }
 

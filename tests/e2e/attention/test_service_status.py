@@ -62,6 +62,23 @@ def test_new_leader_shows_no_tick_for_hosts_that_it_has_not_heard():
         wait_for("the tick", lambda: service()["health"] == "healthy")
 
 
+def test_switching_worker_does_not_stand_in_for_one_that_a_new_leader_has_not_heard():
+    with fleet(2, nodes=1) as (cluster, hosts):
+        def service():
+            return cluster.wait_leader().ask("GET", "/v1/services/mail").json()
+
+        release(cluster, pack(cluster, "mail", "1"))
+        hosts[1].stop()
+        cluster.nodes[0].kill()
+        cluster.nodes[0].start()
+        wait_for("the first host", lambda: "heard from 1 of 2 workers" in (service().get("doubt") or ""))
+        never_ready = {"command": ["sleep", "3000"], "probe": {"command": ["false"]}, "start_within": "10m"}
+        run(cluster, "rollout", "create", "--plan-id", "p", "--artifact-file", pack(cluster, "mail", "2", worker=never_ready).path,
+            "--stage", "all:nodes=web-0", "--publish")
+        now = wait_for("its switch", lambda: (now := service())["hosts"]["changing"] == 1 and now)
+        assert now["health"] == "unknown", now
+
+
 def test_errors_after_completion():
     with outages.shop(nodes=3) as shop:
         outages.errors_after_completion(shop)

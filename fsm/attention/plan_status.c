@@ -48,7 +48,7 @@ static bool find_down_host(void *context, const struct plan_node *node)
     const bool is_down = row != NULL && !text_given(row->told.version) &&
                          (host_last_status(row).version != NULL || may_be_installing(self, node, row));
     arena_done(&one);
-    return note_match(self, is_down ? arena_printf(self->arena, "%s (not serving)", node->node_id) : NULL);
+    return note_host(self, node->node_id, is_down ? "not serving" : NULL);
 }
 
 /* A pin or a new label can take a host out of the stages in the middle of its switch. */
@@ -56,9 +56,9 @@ static bool find_superseded_host(void *context, const struct plan_node *node)
 {
     struct search *self = context;
     if (node->stage != PLAN_STAGE_NONE)
-        return note_match(self, arena_printf(self->arena, "%s (a later plan has it)", node->node_id));
+        return note_host(self, node->node_id, "a later plan has it");
     if (node->budget.slot == SLOT_RECALLED)
-        return note_match(self, arena_printf(self->arena, "%s (may be switching)", node->node_id));
+        return note_host(self, node->node_id, "may be switching");
     const bool is_named = node->budget.slot >= SLOT_DOWN && node->budget.slot <= SLOT_EXCUSED;
     return is_named ? note_match(self, NULL) : find_down_host(self, node);
 }
@@ -88,9 +88,7 @@ static bool find_unproven_host(void *context, const struct plan_node *node)
     struct search *self = context;
     struct arena one;
     arena_init(&one, PLAN_ARENA_BYTES);
-    const char *doubt = name_doubt(self, node, &one);
-    const bool continues =
-        note_match(self, doubt != NULL ? arena_printf(&one, "%s (%s)", node->node_id, doubt) : NULL);
+    const bool continues = note_host(self, node->node_id, name_doubt(self, node, &one));
     arena_done(&one);
     return continues;
 }
@@ -112,8 +110,7 @@ static void name_unserved(struct search *self)
         const struct slot_hosts hosts =
             slot_find_hosts(view_reader(self->view), self->plan, slot, self->arena);
         for (uint32_t i = 0; i < hosts.count; i++)
-            (void)note_match(self, arena_printf(self->arena, "%s (%s)", hosts.ids[i],
-                                                slot == SLOT_LOST ? "silent" : "down"));
+            (void)note_host(self, hosts.ids[i], slot == SLOT_LOST ? "silent" : "down");
     }
 }
 
@@ -153,8 +150,7 @@ static void name_down_canaries(struct search *self)
         arena_init(&one, PLAN_ARENA_BYTES);
         if (host_row_is_unhealthy(
                 host_read_artifact(view_reader(self->view), canary->host_id, canary->reader, &one)))
-            (void)note_match(self,
-                             arena_printf(&one, "%s (%s is unhealthy)", canary->host_id, canary->reader));
+            (void)note_host(self, canary->host_id, arena_printf(&one, "%s is unhealthy", canary->reader));
         arena_done(&one);
     }
 }
@@ -239,9 +235,8 @@ static bool find_kept_host(void *context, const struct plan_node *node)
                                               self->plan->artifact.name, &one, &difference) &&
                          version_same(difference.plan_id, self->plan->plan_id);
     const bool continues =
-        note_match(self, is_kept ? arena_printf(&one, "%s (has kept %s since the recovery)", node->node_id,
-                                                difference.has)
-                                 : NULL);
+        note_host(self, node->node_id,
+                  is_kept ? arena_printf(&one, "has kept %s since the recovery", difference.has) : NULL);
     arena_done(&one);
     return continues;
 }
@@ -343,8 +338,7 @@ static void name_other_down_hosts(struct search *self, enum release_outcome outc
 static bool is_named(const struct search *self, const char *host_id)
 {
     for (uint32_t i = 0; i < self->count; i++)
-        if (strcspn(self->names[i], " ") == strlen(host_id) &&
-            strncmp(self->names[i], host_id, strlen(host_id)) == 0)
+        if (strcmp(self->ids[i], host_id) == 0)
             return true;
     return false;
 }
@@ -354,9 +348,16 @@ static bool find_unheard_host(void *context, const struct host *host)
     struct search *self = context;
     const struct candidate who = candidate_host(self->plan, host);
     const bool is_news = plan_stage_of(self->plan, &who) != PLAN_STAGE_NONE && !is_named(self, host->host_id);
-    return note_match(
-        self,
-        is_news ? arena_printf(self->arena, "%s (hasn't reported since the restore)", host->host_id) : NULL);
+    return note_host(self, host->host_id, is_news ? "hasn't reported since the restore" : NULL);
+}
+
+/* Hosts of other scopes may use up the search, and then an empty list would be no answer. */
+static void name_unheard_hosts(struct search *self)
+{
+    self->looks = 0;
+    unheard_each(self->view, find_unheard_host, self);
+    if (self->looks >= LOOKS_MAX)
+        (void)note_match(self, "perhaps hosts that haven't reported since the restore (too many to check)");
 }
 
 static void find_outcome(struct search *search, struct plan_status *status)
@@ -375,7 +376,7 @@ static void find_outcome(struct search *search, struct plan_status *status)
                                               : judge_rollout(search);
     name_other_down_hosts(search, status->outcome);
     if (status->outcome <= RELEASE_OUTCOME_KEPT)
-        unheard_each(search->view, find_unheard_host, search);
+        name_unheard_hosts(search);
     status->awaited = plan_awaited_names(search->view, plan, &looks, search->arena);
     if (status->awaited == NULL && search->count > 0)
         status->awaited =

@@ -11,7 +11,8 @@ struct search {
     struct arena *arena;
     const struct plan *plan;
     struct wall_time now;
-    const char *names[NAMES_SHOWN];
+    const char *names[NAMES_SHOWN]; /* as shown */
+    const char *ids[NAMES_SHOWN];   /* without their remarks */
     uint32_t count, looks;
     bool has_more; /* than `names` has room for */
 };
@@ -20,7 +21,19 @@ struct search {
 static inline bool note_match(struct search *self, const char *name)
 {
     self->has_more |= name != NULL && self->count == NAMES_SHOWN;
-    if (name != NULL && self->count < NAMES_SHOWN)
-        self->names[self->count++] = arena_printf(self->arena, "%s", name);
+    if (name != NULL && self->count < NAMES_SHOWN) {
+        self->names[self->count] = self->ids[self->count] = arena_printf(self->arena, "%s", name);
+        self->count++;
+    }
     return !self->has_more && ++self->looks < LOOKS_MAX;
+}
+
+/* Names a host as "web-1 (silent)".  @param remark  NULL: this one doesn't match */
+static inline bool note_host(struct search *self, const char *host_id, const char *remark)
+{
+    const uint32_t at = self->count;
+    const bool continues = note_match(self, remark != NULL ? host_id : NULL);
+    if (self->count > at)
+        self->names[at] = arena_printf(self->arena, "%s (%s)", host_id, remark);
+    return continues;
 }

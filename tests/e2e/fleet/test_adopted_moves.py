@@ -5,6 +5,7 @@ import shutil
 
 from edge import Archive, edgectl
 from harness import cli, cli_env, main, wait_for
+from hosts import Host
 from agent.test_edge_fleet import fleet
 from fleet.test_adoption import conditions, flags, offline, pack, wait_differences, wait_followed
 from rollout.test_release import describe, release, run, versions
@@ -109,6 +110,34 @@ def test_undo_names_hosts_that_have_not_reported_since_the_restore():
         hosts[2].start()
         wait_for("the late host's rollback", lambda: versions(hosts, "shop")[2] == "1")
         assert "Not finished" not in run(cluster, "rollout", "undo", "shop", "--version", "2", "--wait")
+
+
+def enrol_and_leave(cluster, *names):
+    """These hosts run nothing, and are outside region=eu."""
+    for name in names:
+        assert Host(cluster, name, labels={"region": "us"}).ask(cluster.nodes[0], "0s").status == 200
+    wait_for("the last one's record", lambda: cluster.nodes[0].ask("GET", f"/v1/hosts/{names[-1]}").status == 200)
+
+
+def test_undo_names_an_unheard_host_that_was_empty_in_the_backup():
+    with fleet(1, nodes=1, secure=False) as (cluster, hosts):
+        release(cluster, pack(cluster, "shop", "1"), "--labels", "region=eu")
+        enrol_and_leave(cluster, "empty")
+        with lost_history(cluster, hosts):
+            release(cluster, second := pack(cluster, "shop", "2"), "--labels", "region=eu")
+        adopt(cluster)
+        release(cluster, second, "--all-hosts", "--wait", "0s", code=11)
+        wait_for("the host in the new plan", lambda: describe(cluster, "shop-2")["guard"]["running"] == 1)
+        expect("empty (hasn't reported since the restore)", run(cluster, "rollout", "undo", "shop", "--version", "2", "--wait"))
+
+
+def test_wait_says_when_too_many_hosts_are_unheard_to_check_them():
+    with fleet(1, nodes=1, secure=False) as (cluster, hosts):
+        release(cluster, pack(cluster, "shop", "1"), "--labels", "region=eu")
+        enrol_and_leave(cluster, *(f"a{number}" for number in range(1030)))
+        with lost_history(cluster, hosts):
+            pass
+        expect("too many to check", describe(cluster, "shop-1")["awaited"] or "")
 
 
 def test_report_after_a_second_restore_counts_although_it_has_no_news():

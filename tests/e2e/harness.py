@@ -336,11 +336,12 @@ class Cluster:
 
         records = wait_for("the index of each node", lambda: all(found := [n.record() for n in living()]) and found)
         newest = max(record["index"] for record in records)
+        seen = {}  # a watched release keeps the log moving, so the nodes may show an index in different rounds
 
         def equal():
-            statuses = self.statuses().values()
-            seen = {(s["applied_index"], s["state_digest"]) for s in statuses}
-            return len(seen) == 1 and len(statuses) == len(living()) and min(seen)[0] >= newest
+            for node, status in self.statuses().items():
+                seen.setdefault((status["applied_index"], status["state_digest"]), set()).add(node)
+            return any(index >= newest and nodes >= set(living()) for (index, _), nodes in seen.items())
         wait_for("equal digests on all nodes", equal)
 
     def wait_settled(self):

@@ -137,14 +137,18 @@ def upgrade(node: Node) -> None:
 
 
 def change_side_by_side(follower: Node, leader: Node) -> None:
-    """The released leader takes forwarded changes one at a time, and is asked for nothing else."""
+    """The released leader takes forwarded changes one at a time: it has no route for several."""
+    def count_unknown_routes() -> list[str]:
+        return re.findall(r'route="none",code="404"} (\d+)', leader.ask("GET", "/metrics").body.decode())
+
     def work(_: int) -> None:
         for _ in range(4):
             answer = follower.cluster.client().change("PUT", "/v1/flags/PROMPT_MODE", {"value": "full", "reason": "r"},
                                                       start=follower.number - 1)
             assert answer.status == 200, answer
+    before = count_unknown_routes()  # a node that took long to find the leader has asked where the members are
     in_parallel(16, work)
-    assert not re.search(r'route="none",code="404"} [1-9]', leader.ask("GET", "/metrics").body.decode())
+    assert count_unknown_routes() == before
 
 
 def raise_level(cluster: Cluster) -> None:

@@ -213,6 +213,16 @@ static bool find_failed_arrival(void *context, const struct plan_node *node)
     return note_match(&self->search, has_failed ? node->node_id : NULL);
 }
 
+/* A host that has just come up again keeps its slot until a later tick trusts it. */
+static uint64_t find_patience_end(struct reader reader, const struct plan *plan, const char *host_id,
+                                  struct arena *arena)
+{
+    const uint64_t state_ms = reader_meta(reader)->time_ms;
+    return budget_host_is_shaky(host_read_artifact(reader, host_id, plan->artifact.name, arena), state_ms)
+               ? store_wall_ms(reader_meta(reader), state_ms) + 2 * (uint64_t)BUDGET_ANSWER_MS
+               : plan->budget.changed_ms + BUDGET_ANSWER_MS;
+}
+
 void stall_find_unserved(struct view *view, const struct plan *plan, struct attention_time *time,
                          struct arena *arena, struct finding *found)
 {
@@ -236,5 +246,5 @@ void stall_find_unserved(struct view *view, const struct plan *plan, struct atte
     found->why = quote_host(reader, plan, host_id, arena);
     found->kept = found->count > 1 ? "Other hosts have failed, too." : NULL;
     found->may_recover =
-        arrivals.search.count == 0 && time_is_before(time, plan->budget.changed_ms + BUDGET_ANSWER_MS);
+        arrivals.search.count == 0 && time_is_before(time, find_patience_end(reader, plan, host_id, arena));
 }

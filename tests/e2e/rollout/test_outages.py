@@ -122,6 +122,23 @@ def check_outage_keeps_a_proven_first_release(release_of):
         wait_for("the uninstall that a person has asked for", lambda: not any(host.processes() for host in shop.hosts))
 
 
+def test_undo_waits_for_a_host_that_has_just_come_up_again():
+    with open_shop(crash_seconds=1) as shop:
+        def serves(name):
+            return shop.cluster.nodes[0].ask("GET", f"/v1/hosts/{name}").json()["artifacts"][0]["version"] == "2"
+
+        release_into_an_outage(shop, code=9)
+        late = wait_for("a third start of 2", lambda: [i for i, starts in enumerate(shop.starts()) if starts[-3:] == ["2"] * 3])[0]
+        shop.hosts[late].process.send_signal(signal.SIGSTOP)
+        shop.outage.unlink()
+        run(shop.cluster, "rollout", "undo", "shop", "--version", "3", "--pace", "immediate", "--yes")
+        wait_for("the other host", lambda: serves(f"a{1 - late}"))
+        wait_for("the wait's patience to end", lambda: describe(shop.cluster, "shop-3")["outcome"] == "failed")
+        shop.hosts[late].process.send_signal(signal.SIGCONT)
+        wait_for("the late host", lambda: serves(f"a{late}"))
+        shop.undo("3")
+
+
 def test_rollbacks_do_no_harm(release_of=""):
     check_outage_during_a_release(release_of)
     check_outage_after_an_undo(release_of)

@@ -47,6 +47,7 @@ struct monitors {
     uint64_t term, led_ms;
     bool proposing;
     char plan_id[NAME_BYTES_MAX + 1]; /* the command under way is about */
+    bool had_passed;                  /* its watch, which goes on until the stage is left */
     uint64_t look_ms;
     struct aftercare aftercare;
     uint64_t idle_index; /* of the state at the last look, if no plan needed a monitor then; else 0 */
@@ -73,7 +74,8 @@ static void tell(const struct monitors *self, const struct outcome *outcome)
     else if (strcmp(state, "escalated") == 0)
         log_error("monitor", "Escalation: Setting kill-switch", "plan=%s effect=\"the plan is paused\"",
                   self->plan_id);
-    else if (strcmp(state, "watching") != 0 && state[0] != '\0')
+    else if (strcmp(state, "watching") != 0 && state[0] != '\0' &&
+             !(self->had_passed && strcmp(state, "passed") == 0))
         log_info("monitor", "the watch is over", "plan=%s state=%s", self->plan_id, state);
     if (value_get_text(outcome->body, "activated_switch", &arena, &name))
         log_warn("monitor",
@@ -108,6 +110,7 @@ static void propose(struct monitors *self, const struct monitor_task *task, stru
                     service_done_fn *done)
 {
     self->proposing = true;
+    self->had_passed = task->passed;
     snprintf(self->plan_id, sizeof self->plan_id, "%s", task->plan_id);
     change_by_node(self->service, command, "", done, self);
 }

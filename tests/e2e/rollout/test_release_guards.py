@@ -94,6 +94,18 @@ def test_canary_without_contact_reverts_and_is_offered_it_again():
         cluster.nodes[0].start()
 
 
+def test_passed_watch_is_logged_once_while_it_awaits_an_approval():
+    with fleet(1, nodes=1) as (cluster, hosts):
+        def count_checks():
+            return cluster.nodes[0].ask("GET", "/v1/monitors/other-1").json()["checks"]
+
+        release(cluster, Archive(hosts[0].folder, manifest("other", "1")), *write_plan(cluster, "guard: {approve_after: [canary]}"), code=11)
+        wait_for("the watch to pass", lambda: "state=passed" in cluster.nodes[0].log())
+        before = count_checks()
+        wait_for("further checks", lambda: count_checks() > before + 2)
+        assert cluster.nodes[0].log().count("state=passed") == 1
+
+
 def test_download_that_is_retried_is_shown():
     with fleet(1, nodes=1) as (cluster, hosts):
         release(cluster, pack_rules(hosts[0], "1"), "--url", f"http://127.0.0.1:{free_port()}/rules.tar", "--wait", "1s", code=11)

@@ -176,5 +176,19 @@ def test_lost_barrier_is_named():
         assert versions(hosts, "shop") == ["1"]
 
 
+def test_advice_for_a_lost_first_release_works():
+    with fleet(1, nodes=1) as (cluster, hosts):
+        first = pack(cluster, "shop", "1")
+        with lost_history(cluster, hosts):
+            release(cluster, first)
+        adopt(cluster)
+        release(cluster, first, "--wait", "0s", code=11, prove="1h")
+        wait_for("the host in the new plan", lambda: describe(cluster, "shop-1")["guard"]["running"] == 1)
+        expect("run edgectl uninstall shop on it", run(cluster, "rollout", "recover", "shop-1", "rollback", "--wait", code=9))
+        edgectl(hosts[0], "uninstall", "shop")
+        wait_for("the end of the rollback", lambda: describe(cluster, "shop-1")["outcome"] == "rolled_back")
+        assert versions(hosts, "shop") == [None]
+
+
 if __name__ == "__main__":
     main(globals())

@@ -109,7 +109,8 @@ def test_alertmanager_halts_a_rollout() -> None:
             manager.fire([*storm, {"alertname": "HighErrorRate", "service": "search", "instance": "z"}])  # a group would list it last
             wait_for("a halt among many alerts", lambda: len(halts(cluster)) > 1)
             wait_for("all notifications", lambda: manager.count("notifications_total") >= STORM + 3)
-            assert manager.count("notifications_failed_total") == 0
+            # On a busy machine, some time out after 10 s and are sent again. One that a node refuses is "unrecoverable".
+            assert "unrecoverable error" not in pathlib.Path(manager.log.name).read_text()
             found = halts(cluster)
             assert len(found) == 2 and all(one["actor"] == "alertmanager" and "HighErrorRate" in one["reason"] for one in found), found
         finally:

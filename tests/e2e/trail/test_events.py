@@ -2,6 +2,7 @@
 import http.client
 import json
 import os
+import pathlib
 import resource
 import socket
 import subprocess
@@ -222,7 +223,8 @@ def idle_streams(node, count):
 
 
 def thread_count(node):
-    return len(os.listdir(f"/proc/{node.process.pid}/task"))
+    """Without RocksDB's, which start with the first scrub, after a minute."""
+    return sum(not name.read_text().startswith("rocksdb") for name in pathlib.Path(f"/proc/{node.process.pid}/task").glob("*/comm"))
 
 
 def test_two_thousand_idle_streams_leave_others_served():

@@ -122,6 +122,10 @@ enum error_code placement_check_successor(const struct consensus *self, uint64_t
         return error_set(error, ERROR_CONFLICT,
                          "node %016" PRIx64 " lacks %" PRIu64 " entries; at most %u are allowed", node_id,
                          last - match, CONSENSUS_LAG_ENTRIES_MAX);
+    if (match + 1 < log_first_index(self->log))
+        return error_set(
+            error, ERROR_CONFLICT,
+            "node %016" PRIx64 " must fetch the state first; the log no longer has what it lacks", node_id);
     return ERROR_OK;
 }
 

@@ -84,12 +84,14 @@ def test_a_killed_leader_that_was_the_source_loses_nobody():
 
 
 def test_a_leader_change_does_not_disturb_a_transfer():
+    """The receiver would be the best successor, if it had the state."""
     with Cluster(3, extra=SMALL) as cluster:
-        third = behind(cluster)
+        third = behind(cluster, SLOW + "leader_priority: 5\n")
         third.start()
         wait_for("a part of the state", lambda: (received(third) or 0) > 1 << 20)
         old = cluster.wait_leader()
-        assert old.ask("POST", "/v1/ha/failover", {"reason": "test"}).status == 200
+        answer = old.ask("POST", "/v1/ha/failover", {"reason": "test"})
+        assert answer.status == 200, answer
         assert cluster.wait_leader() is not old
         whole(cluster, third)
         assert len(attempts(third)) == 1, attempts(third)

@@ -171,6 +171,38 @@ static void successor_has_applied_what_it_has(void **state)
     done(cluster);
 }
 
+/* Goal: a voter that must fetch the state first is no successor, however few entries it lacks.
+ * Method: it has the highest priority, returns after the log was cut, and never gets a state. */
+static void successor_needs_no_state_transfer(void **state)
+{
+    struct cluster_options options = {.seed = 7,
+                                      .snapshot_entries = 20,
+                                      .trailing_entries = 5,
+                                      .fetch_fails = true,
+                                      .leader_priorities = {1, 1, 5}};
+    struct cluster *cluster = cluster_new(&options);
+    const uint32_t behind = 2;
+
+    (void)state;
+    cluster_form(cluster, 3);
+    cluster_crash(cluster, behind);
+    const uint32_t leader = cluster_await_leader(cluster, 2000);
+    for (int i = 0; i < 100; i++) {
+        cluster_propose(cluster, leader);
+        cluster_run(cluster, 5);
+    }
+    assert_int_equal(cluster_restart(cluster, behind, NULL), ERROR_OK);
+    cluster_run(cluster, ELECTION_TIMEOUT_MS / 2);
+    struct error error = {0};
+    assert_int_equal(
+        consensus_transfer(cluster_node(cluster, leader), cluster_id(cluster, behind), NULL, NULL, &error),
+        ERROR_CONFLICT);
+    assert_non_null(strstr(error.message, "must fetch the state"));
+    assert_int_equal(cluster_transfer(cluster, -1, 2000), ERROR_OK);
+    assert_int_equal(cluster_await_leader(cluster, 1000), other_than(leader));
+    done(cluster);
+}
+
 /* Goal: a handover to nobody, to oneself, to a stranger or to a silent voter is refused at once.
  * Method: each of them. */
 static void handover_needs_a_reachable_successor(void **state)
@@ -207,6 +239,7 @@ int main(void)
         cmocka_unit_test(successor_that_is_not_elected_refuses_what_it_took),
         cmocka_unit_test(failed_handover_leaves_the_leader_in_office),
         cmocka_unit_test(successor_has_applied_what_it_has),
+        cmocka_unit_test(successor_needs_no_state_transfer),
         cmocka_unit_test(handover_needs_a_reachable_successor),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -166,16 +166,16 @@ def one(arguments, drill, where, cluster, progress):
 def inner(arguments):
     """In the namespaces: the drills themselves."""
     progress, results, out = Progress(), [], pathlib.Path(arguments.out)
-    world.end_with_the_input()
     cluster = None
     try:
-        where = world.Network() if arguments.inner == "network" else world.Loopback()
-        cluster = Cluster(where, out / "nodes", pathlib.Path(arguments.bin) / "autonomyd", arguments.nodes, "", arguments.secure)
-        for drill in (DRILLS[name] for name in arguments.drills):
-            for need in drill.needs:
-                if not (where.isolated if need == "namespaces" else shutil.which(need)):
-                    raise Environment(f"{drill.name} needs {need}")
-            results.append(one(arguments, drill, where, cluster, progress))
+        with world.ending_with_the_input():
+            where = world.Network() if arguments.inner == "network" else world.Loopback()
+            cluster = Cluster(where, out / "nodes", pathlib.Path(arguments.bin) / "autonomyd", arguments.nodes, "", arguments.secure)
+            for drill in (DRILLS[name] for name in arguments.drills):
+                for need in drill.needs:
+                    if not (where.isolated if need == "namespaces" else shutil.which(need)):
+                        raise Environment(f"{drill.name} needs {need}")
+                results.append(one(arguments, drill, where, cluster, progress))
     except KeyboardInterrupt:
         return 130
     except Environment as error:

@@ -94,13 +94,13 @@ def names_of(text, parser):
 
 def inner(arguments):
     """In the namespaces: the run itself. Its words for the outer process go to OUT/outcome.json."""
-    world.end_with_the_input()
     outcome = {"count": None, "environment": None, "interrupted": False, "failures": [], "violations": [], "notes": [], "damages": 0,
                "fleet": None, "promises": [], "comparisons": 0}
     run = None
     try:
-        run = Run(arguments, world.Network() if arguments.inner == "network" else world.Loopback())
-        outcome["count"] = run.go()
+        with world.ending_with_the_input():
+            run = Run(arguments, world.Network() if arguments.inner == "network" else world.Loopback())
+            outcome["count"] = run.go()
     except KeyboardInterrupt:
         outcome["interrupted"] = True
     except Violation as violation:

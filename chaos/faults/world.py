@@ -12,6 +12,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from contextlib import contextmanager
 from typing import Iterator
 
@@ -71,13 +72,26 @@ def run_inside(prefix, words):
     return code
 
 
-def end_with_the_input():
-    """Inside: the end of standard input is a Ctrl-C."""
-    def wait():
+@contextmanager
+def ending_with_the_input() -> Iterator[None]:
+    """Inside: the end of standard input is a Ctrl-C for this block. It is repeated, because Python drops an exception that is raised in a
+    finalizer, and each HTTP response has one."""
+    def interrupt(*_: object) -> None:
+        if not isinstance(sys.exc_info()[1], KeyboardInterrupt):  # otherwise the block is cleaning up already
+            raise KeyboardInterrupt
+
+    def wait() -> None:
         sys.stdin.read()
-        os.kill(os.getpid(), signal.SIGINT)
+        while True:
+            os.kill(os.getpid(), signal.SIGINT)
+            time.sleep(1)
+
+    signal.signal(signal.SIGINT, interrupt)
     threading.Thread(target=wait, daemon=True).start()
-    signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        yield
+    finally:
+        signal.signal(signal.SIGINT, signal.SIG_IGN)
 
 
 class Loopback:

@@ -170,6 +170,32 @@ def test_an_interrupted_or_killed_run_leaves_nothing():
                 assert (out / "history.jsonl").exists()
 
 
+def test_an_interrupt_that_python_drops_still_ends_the_run():
+    """The first one lands in a finalizer. The cleanup outlasts the next one, and isn't cut short."""
+    program = """
+import time, world
+class Slow:
+    def __del__(self):
+        print("in a finalizer", flush=True)
+        time.sleep(600)
+with world.ending_with_the_input():
+    try:
+        Slow()
+        time.sleep(600)
+    finally:
+        time.sleep(2.5)
+        print("cleaned up")
+"""
+    with subprocess.Popen([sys.executable, "-c", program], cwd=ROOT / "chaos/faults", stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE, text=True) as run:
+        try:
+            assert run.stdout.readline() == "in a finalizer\n"
+            out, errors = run.communicate(timeout=60)
+        finally:
+            run.kill()
+    assert out == "cleaned up\n" and "Exception ignored" in errors, (out, errors)
+
+
 def test_wrong_usage_is_told_from_a_violation():
     with Folder() as folder:
         for more in (["--nodes", "1"], ["--faults", "nonsense"], ["--minutes", "x"], ["--nodes"]):

@@ -4,8 +4,6 @@ All kinds are read by the same loop, which only looks for a marker, so that the 
 import contextlib
 import hashlib
 import json
-import pathlib
-import re
 import resource
 import select
 import socket
@@ -14,6 +12,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import PATIENCE_S, wait_for
+from resident import read_kib
 
 AT_ONCE = 100  # new connections; more would overflow a listener's queue
 REFRESH_S = 20  # a node closes a connection that is idle for a minute, and thousands of handshakes can take longer
@@ -72,7 +71,7 @@ class Watchers:
 
 
 def resident_kb(system):
-    return sum(int(re.search(r"RssAnon:\s+(\d+)", pathlib.Path(f"/proc/{pid}/status").read_text())[1]) for pid in system.pids.values())
+    return sum(read_kib(pid, "RssAnon") for pid in system.pids.values())
 
 
 def ask(node, method, path, body):

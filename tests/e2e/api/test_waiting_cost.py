@@ -3,6 +3,7 @@ import contextlib
 import email.utils
 
 from harness import Cluster, main
+from resident import without_huge_pages
 from rivals import Autonomy
 from watchers import Hosts, Streams, resident_kb
 
@@ -10,7 +11,7 @@ COUNT = 900
 
 
 def measure_kib(kind, header_bytes):
-    with contextlib.ExitStack() as stack:
+    with without_huge_pages(), contextlib.ExitStack() as stack:
         system = Autonomy(stack, api=f"  header_bytes: {header_bytes}\n")
         before_kb = resident_kb(system)
         watchers = kind(stack, system, COUNT)

@@ -22,6 +22,7 @@ from typing import Any
 from edge import Host, Json
 from harness import BIN, PATIENCE_S, SEED, Answer, Cluster, Node, cli, cli_env, main, wait_for
 from released import releases, unpack
+from resident import peak_mib, without_huge_pages
 from runbooks import Page
 from agent.test_edge_fleet import enrol, fleet, on_record
 from cluster.test_backup import define, has, offline, records
@@ -347,12 +348,9 @@ def test_level_4_records_a_download_with_its_own_commands() -> None:
 
 
 def test_memory_does_not_grow_with_the_file() -> None:
-    def peak_mib(process: "subprocess.Popen[Any]") -> int:
-        return int(re.findall(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text())[0]) // 1024
-
     meddle: list[Meddler] = [lambda _, answer: answer]
     small = {"ASAN_OPTIONS": "quarantine_size_mb=1"}  # freed memory would count as growth
-    with Cluster(2, "files: {bytes_per_s: 1GiB}\n", secure=False) as cluster, balancer(cluster, meddle) as env:
+    with without_huge_pages(), Cluster(2, "files: {bytes_per_s: 1GiB}\n", secure=False) as cluster, balancer(cluster, meddle) as env:
         file, peaks = cluster.folder / "b.tar", []
         upload(cluster, 80)
         for node in cluster.nodes:
@@ -360,17 +358,17 @@ def test_memory_does_not_grow_with_the_file() -> None:
             node.start(environment=small)
         cluster.wait_ready()
         download(env, file)
-        before = [peak_mib(node.process) for node in cluster.nodes]
+        before = [peak_mib(node.process.pid) for node in cluster.nodes]
 
         def measure(path: str, answer: Answer) -> Answer:
             if "/content" in path:
-                peaks.append(peak_mib(job))
+                peaks.append(peak_mib(job.pid))
             return answer
 
         meddle[0] = measure
         with subprocess.Popen([BIN / "autonomy", "backup", "download", file, "--archives"], env={**env, **small}) as job:
             assert job.wait(5 * PATIENCE_S) == 0 and len(peaks) > 80
-        grown = [peaks[-1] - peaks[0], *(peak_mib(node.process) - mib for node, mib in zip(cluster.nodes, before))]
+        grown = [peaks[-1] - peaks[0], *(peak_mib(node.process.pid) - mib for node, mib in zip(cluster.nodes, before))]
         print(f"# peak memory grew by {grown} MiB")
         assert max(grown) < 48
 

@@ -4,23 +4,19 @@ The peak is the kernel's count of resident memory, libraries included, of the re
 AUTONOMY_MEMORY_SECONDS is how long each load lasts; AUTONOMY_MEMORY_BYTES tries another limit, and only prints the peaks.
 """
 import os
-import pathlib
 import re
 import shutil
 import subprocess
 
-from harness import ROOT, Cluster, Node, Skip, main, wait_for
+from harness import ROOT, Cluster, Skip, main, wait_for
 from live_files import size_of
 from replicas import wait_joined
+from resident import peak_mib
 
 RELEASE = ROOT / "build/release/bin"
 SECONDS = int(os.environ.get("AUTONOMY_MEMORY_SECONDS", "1"))
 OTHER_LIMIT = os.environ.get("AUTONOMY_MEMORY_BYTES")
 LOADS = (("flag-set", "--value-bytes", "8192"), ("fleet", "--hosts", "10000"), ("plan-create",), ("mixed", "--connections", "256"))
-
-
-def peak_mib(node: Node) -> int:
-    return int(re.findall(r"VmHWM:\s*(\d+) kB", pathlib.Path(f"/proc/{node.process.pid}/status").read_text())[0]) // 1024
 
 
 def is_answered(urls: str, load: tuple[str, ...]) -> bool:
@@ -62,7 +58,7 @@ def test_nodes_stay_within_the_smallest_limit() -> None:
         for load in LOADS:
             wait_for(f"answers to {load[0]}", lambda load=load: is_answered(urls, load))
         assert cluster.client().change("POST", "/v1/ha/backups", {}, patience_s=600).status in (200, 201)
-        peaks = [peak_mib(node) for node in cluster.nodes]
+        peaks = [peak_mib(node.process.pid) for node in cluster.nodes]
         leader = cluster.wait_leader()
         node = next(node for node in cluster.nodes if node is not leader)
         size = sum(size_of(file) for file in node.data.glob("state.*/*.sst")) >> 20
@@ -71,7 +67,7 @@ def test_nodes_stay_within_the_smallest_limit() -> None:
             shutil.rmtree(folder)
         node.start()
         wait_for("its state", lambda: node.ask("GET", "/v1/health/joined").status == 200 if node.status() else False, 600)
-        peaks += [peak_mib(node) for node in cluster.nodes]
+        peaks += [peak_mib(node.process.pid) for node in cluster.nodes]
     print(f"# peaks of {peaks} MiB, with a state of {size} MiB")
     assert OTHER_LIMIT or max(peaks) < limit, peaks
 

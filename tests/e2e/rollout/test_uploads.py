@@ -11,6 +11,7 @@ import time
 
 from edge import Archive, Host, add_file, manifest
 from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
+from resident import peak_mib, without_huge_pages
 from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import pack_rules, release, run, versions
 
@@ -243,16 +244,14 @@ def test_rights():
 
 
 def test_memory_does_not_grow_with_the_file():
-    def peak_mib(process):
-        return int(re.search(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text())[1]) // 1024
-    with fleet(1, nodes=2, extra="files: {bytes_per_s: 1GiB}\n") as (cluster, hosts):
-        processes = [each.process for each in (*cluster.nodes, *hosts)]
+    with without_huge_pages(), fleet(1, nodes=2, extra="files: {bytes_per_s: 1GiB}\n") as (cluster, hosts):
+        pids = [each.process.pid for each in (*cluster.nodes, *hosts)]
         release(cluster, pack_large(cluster, "1", 8))
-        before = list(map(peak_mib, processes))
+        before = list(map(peak_mib, pids))
         with start_release(cluster, pack_large(cluster, "2", 128)) as job:
             wait_for("the plan", lambda: cluster.wait_leader().ask("GET", "/v1/rollouts/rules-2").status == 200)
-            assert peak_mib(job) < 64
-        grown = [peak_mib(process) - mib for process, mib in zip(processes, before)]
+            assert peak_mib(job.pid) < 64
+        grown = [peak_mib(pid) - mib for pid, mib in zip(pids, before)]
         print(f"# peak memory grew by {grown} MiB")
         assert job.returncode == 0 and max(grown) < 32
 

@@ -339,9 +339,10 @@ class Cluster:
         seen = {}  # a watched release keeps the log moving, so the nodes may show an index in different rounds
 
         def equal():
-            for node, status in self.statuses().items():
+            statuses, needed = self.statuses(), set(living())
+            for node, status in statuses.items():
                 seen.setdefault((status["applied_index"], status["state_digest"]), set()).add(node)
-            return any(index >= newest and nodes >= set(living()) for (index, _), nodes in seen.items())
+            return needed <= set(statuses) and any(index >= newest and needed <= nodes for (index, _), nodes in seen.items())
         wait_for("equal digests on all nodes", equal)
 
     def wait_settled(self):

@@ -9,8 +9,13 @@ from network import free_base_port
 
 def demo(*words: str) -> str:
     with tempfile.TemporaryDirectory(prefix="autonomy-demo-") as folder:
-        done = subprocess.run([str(ROOT / "tools/demo"), "--debug", "--agents", "6", "--dir", str(pathlib.Path(folder) / "run"),
-                               "--base-port", str(free_base_port()), *words], capture_output=True, text=True, timeout=400, check=False)
+        where = ["--dir", str(pathlib.Path(folder) / "run")]
+        try:
+            done = subprocess.run([ROOT / "tools/demo", "--debug", "--agents", "6", *where, "--base-port", str(free_base_port()), *words],
+                                  capture_output=True, text=True, check=False)
+        except BaseException:  # at the program's deadline, the demo is killed before it can stop its cluster
+            subprocess.run([ROOT / "tools/down", *where], check=False)
+            raise
     assert done.returncode == 0, done.stdout[-3000:] + done.stderr[-3000:]
     return done.stdout
 

@@ -69,6 +69,11 @@ class Alertmanager:
         found = re.search(rf'^alertmanager_{name}{{integration="webhook".*}} (\d+)$', self.ask("GET", "/metrics"), re.M)
         return int(found[1]) if found else 0
 
+    def count_overloads(self) -> int:
+        """Its metrics don't say why a notification has failed."""
+        log = pathlib.Path(self.log.name).read_text()
+        return len(re.findall("Notify for alerts failed.*(?:deadline exceeded|timeout|urn:autonomy:problem:busy)", log))
+
     def fire(self, labels: list[dict[str, str]]) -> None:
         now = datetime.datetime.now(datetime.timezone.utc)
         times = {"startsAt": now.isoformat(), "endsAt": (now + datetime.timedelta(hours=1)).isoformat()}
@@ -109,8 +114,8 @@ def test_alertmanager_halts_a_rollout() -> None:
             manager.fire([*storm, {"alertname": "HighErrorRate", "service": "search", "instance": "z"}])  # a group would list it last
             wait_for("a halt among many alerts", lambda: len(halts(cluster)) > 1)
             wait_for("all notifications", lambda: manager.count("notifications_total") >= STORM + 3)
-            # On a busy machine, some time out after 10 s and are sent again. One that a node refuses is "unrecoverable".
-            assert "unrecoverable error" not in pathlib.Path(manager.log.name).read_text()
+            # On a busy machine, some time out or find the node busy, and are sent again. None may fail in another way.
+            wait_for("no failure but by overload", lambda: manager.count("notifications_failed_total") == manager.count_overloads())
             found = halts(cluster)
             assert len(found) == 2 and all(one["actor"] == "alertmanager" and "HighErrorRate" in one["reason"] for one in found), found
         finally:

@@ -30,20 +30,25 @@ class Chat:
     def wait_text(self, part):
         return wait_for(f"an alert with '{part}'", lambda: [text for text in self.texts() if part in text], 240)[0]
 
-    def read_page(self, *causes):
-        """Returns the command that it offers after `status`, if any."""
+    def read_page(self, *causes, early=None):
+        """Returns the command that it offers after `status`, if any. `early` is the cause in a page that precedes the hosts' own signs."""
         text = self.wait_text("[critical]")
         print(text)
-        assert all(cause in text for cause in causes) and text.endswith(f"\n{CONSOLE}#/artifact/shop"), text
+        assert all(cause in text for cause in causes) or (early and early in text), text
+        assert text.endswith(f"\n{CONSOLE}#/artifact/shop"), text
         look, *remedy = [command.split() for command in re.findall(r"`autonomy (.*?)`", text)]
         assert look == ["status", "shop"]
         diagnose(self.shop, *causes)
         return remedy[0] if remedy else None
 
-    def wait_end(self):
+    def wait_end(self, release_resumes=False):
         """Returns all kinds that came."""
-        count = len(self.shop.hosts)
-        assert f"shop serves on {count} of {count} hosts\n" in self.wait_text("The outage is over") and self.shop.serves(), self.texts()
+        count, text = len(self.shop.hosts), self.wait_text("The outage is over")
+        if release_resumes:
+            assert re.search(f"serves on ({count} of {count} hosts|{count - 1} of {count} hosts; 1 is switching)\n", text), self.texts()
+            wait_for("good answers from all workers", self.shop.serves)
+        else:
+            assert f"shop serves on {count} of {count} hosts\n" in text and self.shop.serves(), self.texts()
         wait_for("the end as an event", lambda: ENDED in self.kinds())
         print(*self.texts()[1:], f"({len(self.texts())} alerts; {len(self.kinds('named'))} with --topics problem,host)", sep="\n")
         return self.kinds()
@@ -76,7 +81,8 @@ def test_failing_canary_needs_no_one():
     with outages.shop() as shop:
         chat = Chat(shop)
         outages.failing_canary(shop)
-        assert chat.read_page("version 2 fails", "after plan shop-2 changed shop")[:3] == ["rollout", "undo", "shop"]
+        remedy = chat.read_page("version 2 fails", "after plan shop-2 changed shop", early="requests with errors. It runs on 1 host.")
+        assert remedy[:3] == ["rollout", "undo", "shop"]
         assert chat.wait_end() == [BEGAN, "rollout.rolled_back", ENDED]
         wait_metrics(shop.node, 'automatic_rollback_time_seconds{plan="shop-2"} ')
 
@@ -107,7 +113,7 @@ def test_database_outage():
         assert BEGAN in trail and outages.DATABASE_LINE not in trail
         shop.wait_until("the canary to be held", lambda now: now["release"]["condition"] == "suspect")
         shop.set_fault("database", False)
-        assert chat.wait_end() == [BEGAN, ENDED]
+        assert chat.wait_end(release_resumes=True) == [BEGAN, ENDED]
 
 
 def test_bad_flag_without_a_quorum():

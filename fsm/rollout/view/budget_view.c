@@ -72,7 +72,7 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
     if (status.borrowed_hook_failed)
         return arena_printf(arena, "the apply hook failed on the way back on %s", host_id);
     if (arrival == ARRIVAL_ARRIVED && budget_host_is_shaky(row, reader_meta(reader)->time_ms))
-        return arena_printf(arena, "%s is up again, but not for long yet", host_id);
+        return arena_printf(arena, "%s has only just come up again", host_id);
     return arena_printf(arena, "%s %s", host_id,
                         host_activity_is_switch(status.activity) ? "is switching"
                         : budget_host_is_down(&host, row)        ? "is down"

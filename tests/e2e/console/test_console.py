@@ -332,7 +332,7 @@ def test_an_automatic_rollback_offers_an_incident_and_a_silent_host_is_seen() ->
     with Cluster(1, "fleet:\n  stale_after: 2s\n") as cluster, Fleet(cluster, 3, "2.4.0") as fleet, Browser() as browser:
         enter(browser, cluster.nodes[0])
         wait_for("the hosts", lambda: len(get(cluster, "/v1/hosts")["items"]) == 3)
-        publish(cluster, "2.5.0", monitor={"interval_ms": 900})
+        publish(cluster, "2.5.0", monitor={"interval_ms": 900, "consecutive_failures": 60})  # or a late first sample would pause it
         wait_for("the canary", lambda: fleet.on("2.5.0") == 2)
         counter = Counter(cluster, "web-2.5.0", "h0", error_percent=60)
         browser.tap("Open an incident…")

@@ -107,7 +107,8 @@ def await_baseline(cluster, host, plan=PLAN):
 
 
 def judge(cluster, host, version, plan=PLAN, prove="5s", code=0):
-    return release(cluster, pack_rules(host, version), *write_plan(cluster, plan), "--wait", prove=prove, code=code)
+    """The wait is bounded, so that a release which hangs says what it waits for."""
+    return release(cluster, pack_rules(host, version), *write_plan(cluster, plan), "--wait", "170s", prove=prove, code=code)
 
 
 def test_errors_roll_back_and_silence_never_passes():

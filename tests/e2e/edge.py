@@ -235,6 +235,10 @@ class Host:
     def log(self) -> str:
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
+    def wait_logged(self, words: str) -> bool:
+        """As Node.wait_logged()."""
+        return bool(wait_for(f"{words!r} in the agent's log", lambda: words in self.log()))
+
     def artifact(self, name: str) -> pathlib.Path:
         return self.state / "artifacts" / name
 

@@ -187,6 +187,10 @@ class Node:
     def log(self):
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
+    def wait_logged(self, words: str) -> bool:
+        """A thread of its own writes the log, so a line may follow the answer that it explains."""
+        return bool(wait_for(f"{words!r} in the log of {self.name}", lambda: words in self.log()))
+
     def connect(self, timeout_s=30, as_node=""):
         if self.security:
             return http.client.HTTPSConnection("127.0.0.1", self.port, timeout=timeout_s, context=self.security.context(as_node))

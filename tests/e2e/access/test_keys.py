@@ -64,7 +64,7 @@ def test_check_opens_the_keys_that_a_start_opens() -> None:
         assert f"chmod o-r {key}" in autonomyd(*check)
         node.start()
         cluster.wait_leader()
-        assert f"chmod o-r {key}" in node.log()
+        assert node.wait_logged(f"chmod o-r {key}")
         node.stop()
         (node.folder / "data/node.key").write_text("damaged")
         assert "node.key is damaged" in autonomyd(*check, code=1)
@@ -121,7 +121,7 @@ def test_host_that_is_added_again_keeps_its_settings() -> None:
         token.chmod(0o644)
         with Host([cluster.nodes[0].url], token_file=str(token)) as host:
             wait_for("the host", lambda: cluster.wait_leader().ask("GET", "/v1/hosts/web-1").status == 200)
-            assert f"chmod o-r {token}" in edgectl(host, "doctor") and f"chmod o-r {token}" in host.log()
+            assert f"chmod o-r {token}" in edgectl(host, "doctor") and host.wait_logged(f"chmod o-r {token}")
 
 
 if __name__ == "__main__":

@@ -885,7 +885,7 @@ def test_lost_key_files():
         authority.rename(authority.with_suffix(".away"))
         node.start()
         assert node.process.wait(60) == 1
-        assert "authority.key" in node.log() and "autonomyd join" in node.log(), node.log()[-600:]
+        assert node.wait_logged("authority.key") and node.wait_logged("autonomyd join")
         authority.with_suffix(".away").rename(authority)
         key.write_text("half a ke")
         node.start()

@@ -365,7 +365,7 @@ def faulty_issuers(world: World) -> None:
             assert why in run.stderr and ("has no keys" in run.stderr) == bool(why), run
             world.assign(f"{name}:job", "viewer")
             answer = log_in(world.nodes[0], {"jwt": signer.sign(iss=f"{base}/{name}", aud="a", sub="job")})
-            assert answer.status == (503 if why else 200) and why in world.nodes[0].log(), (name, answer)
+            assert answer.status == (503 if why else 200) and world.nodes[0].wait_logged(why), (name, answer)
         server.shutdown()
 
 

@@ -109,7 +109,7 @@ def test_version_taken_back_while_it_comes_up_goes_at_once() -> None:
         back = first.offer("3", action="revert", url=None, sha256=None)
         plane.want(back)
         plane.wait_dealt(back)
-        assert "another version was requested during its startup" in host.log(), host.log()
+        assert host.wait_logged("another version was requested during its startup")
         plane.wait_runs("checkout", "1")
 
 

@@ -85,12 +85,12 @@ def test_its_failure_is_said_and_holds_nothing_up() -> None:
         assert "after_stop failed: exit code 7" in edgectl(host, "status")
         assert "its last run failed: exit code 7" in edgectl(host, "doctor", code=1)
         log = (host.artifact("web") / "worker/log.before").read_text()
-        assert "no such container" in log and "after_stop failed: exit code 7" in log and "after_stop failed" in host.log(), log
+        assert "no such container" in log and "after_stop failed: exit code 7" in log and host.wait_logged("after_stop failed"), log
         (host.artifact("web") / "data/mended").touch()
         activate(host, "2", "trap '' TERM; setsid sleep 100001 & exec sleep 100002", stop_after="300ms")
         assert failure(host) is None
         edgectl(host, "uninstall", "web")
-        assert "took longer than stop_after" in host.log() and not host.processes()
+        assert host.wait_logged("took longer than stop_after") and not host.processes()
         activate(host, "3", after=None)
         assert failure(host) is None
 

@@ -273,7 +273,7 @@ def test_old_versions_make_room_for_a_new_one() -> None:
             plane.want(archive.offer(number))
             said = plane.wait_dealt({"offer_id": number, "name": "tools"})
             assert not said["failed"], said
-        assert "an old version makes room" in host.log()
+        assert host.wait_logged("an old version makes room")
         plane.catch_up()  # `revert` counts from the offer until the host has dropped that
         edgectl(host, "revert", "tools")
         plane.wait_runs("tools", "4")

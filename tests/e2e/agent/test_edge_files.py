@@ -188,7 +188,7 @@ def test_what_cannot_be_put_back_is_named() -> None:
         shutil.rmtree(host.artifact("tools") / "archives")
         (current / "etc/limits").unlink()
         said = edgectl(host, "doctor", "--repair", code=1)
-        assert f"can't be put back: {current}/etc/limits; the agent's log says why" in said and "why=" in host.log(), said
+        assert f"can't be put back: {current}/etc/limits; the agent's log says why" in said and host.wait_logged("why="), said
         shutil.rmtree(host.artifact("tools") / "seals")
         for words in (["verify"], ["run", "tools", "--", "/bin/true"], ["doctor", "--manifest"]):
             assert "there is no record of the files of tools 1" in edgectl(host, *words, code=1)

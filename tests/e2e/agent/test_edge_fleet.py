@@ -44,7 +44,7 @@ def on_record(cluster: Cluster, host: str = "web-0") -> Json:
 def wait_doubt(host: Host, words: str) -> None:
     """The log has it first, and then edgectl."""
     wait_for("its doubt", lambda: words in (host.read("/v1/status")["control_plane"]["note"] or ""))
-    assert words in host.log()
+    assert host.wait_logged(words)
 
 
 @contextlib.contextmanager

@@ -253,7 +253,7 @@ def test_fault_of_the_disk_names_the_url_and_logs_the_path() -> None:
         shutil.rmtree(host.artifact("tools") / "seals")
         said = refusal(plane, offer_of(write(host.folder / "2.zip", zipped(about("2"))), "2"))
         assert said.startswith(f"file://{host.folder}/2.zip: this host can't store it") and str(host.state) not in said, said
-        assert "No such file" in said and f"{host.artifact('tools')}/seals/" in host.log()
+        assert "No such file" in said and host.wait_logged(f"{host.artifact('tools')}/seals/")
 
 
 def test_signed_files_run_on_a_host_with_keys() -> None:

@@ -201,7 +201,7 @@ def test_hold_that_hangs_is_ended_and_passed_over() -> None:
         plane.want(version(host.folder, "2").offer("o2"))
         wait_runs(host, "2")
         assert len(lines(host, "asks")) == 3
-        assert "gives no answer: took longer than" in host.log()
+        assert host.wait_logged("gives no answer: took longer than")
         assert host.processes() == [status(host)["worker"]["pid"]]
 
 

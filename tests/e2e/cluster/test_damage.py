@@ -108,7 +108,7 @@ def test_follower_that_applies_into_damage_fetches_its_state_anew() -> None:
         victim = restart_damaged(node)
         assert define(cluster.wait_leader(), victim, "another") == 200
         comes_back(cluster, node, victim)
-        assert "transfer" in node.log()
+        assert node.wait_logged("transfer")
 
 
 def test_reader_that_meets_damage_is_enough() -> None:
@@ -348,7 +348,7 @@ def test_flipped_bit_in_the_newest_entry_of_every_log_is_corrected() -> None:
             damage_log(node, "*.log", "kept-002", 1)
             node.start()
         keeps_flags_and_works(cluster, 3)
-        assert all("corrected a flipped bit" in node.log() for node in cluster.nodes)
+        assert all(node.wait_logged("corrected a flipped bit") for node in cluster.nodes)
 
 
 def test_applied_entries_that_are_damaged_on_every_node_are_dropped() -> None:
@@ -363,7 +363,7 @@ def test_applied_entries_that_are_damaged_on_every_node_are_dropped() -> None:
             before = {name: (status["member_id"], status["term"]) for name, status in cluster.statuses().items()}
             restart_all(cluster, lambda node, p=pattern: damage_log(node, p, "kept-002", 8))
             keeps_flags_and_works(cluster, 6)
-            assert all("the damaged log was repaired" in node.log() for node in cluster.nodes)
+            assert all(node.wait_logged("the damaged log was repaired") for node in cluster.nodes)
             for name, status in cluster.statuses().items():
                 assert status["member_id"] == before[name][0] and status["term"] > before[name][1], (before, status)
             assert not list(cluster.nodes[0].data.glob("log.[mr]*"))
@@ -401,7 +401,7 @@ def test_follower_that_needs_a_dropped_entry_gets_the_state() -> None:
             node.start()
         cluster.wait_ready()
         keeps_flags_and_works(cluster, 6)
-        assert "fetched and verified" in behind.log()
+        assert behind.wait_logged("fetched and verified")
 
 
 if __name__ == "__main__":

@@ -267,7 +267,7 @@ def test_leader_with_a_full_disk_hands_over_and_the_cluster_writes_on():
         assert "INCIDENT" in switched.stdout, switched
         cli(cli_env(cluster), "kill-switch", "reset", "DISABLE_NEW", "--reason", "over", "--approver", "second@example.com", "--root-cause", "none")
         assert node.ask("GET", "/v1/flags/before?consistency=stale").status == 200
-        assert "the disk is full" in node.log()
+        assert node.wait_logged("the disk is full")
         filler.unlink()
         wait_for("the full one to take writes again", lambda: define(node, "after").status in (200, 201))
         cluster.wait_equal()

@@ -172,7 +172,7 @@ def test_a_frozen_source_does_not_hold_the_state_up():
             wait_for("the store from the other source",
                      lambda: (s := third.status()) and s["applied_index"] >= second.status()["applied_index"], patience_s=30)
             assert time.monotonic() - began < 30, "a checkpoint that takes its time is given 60 s"
-            assert "stopped answering" in third.log()
+            assert third.wait_logged("stopped answering")
         finally:
             first.kill(signal.SIGCONT)
         cluster.wait_equal()

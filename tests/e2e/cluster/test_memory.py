@@ -40,7 +40,7 @@ def test_the_limit_of_the_control_group_is_found() -> None:
             node.configure(setting)
             node.start(prefix)
             wait_joined(node)
-            assert told in node.log(), node.log()
+            assert node.wait_logged(told)
             assert f" write_buffer_size={buffer_mib << 20}\n" in max(node.data.glob("state.0/OPTIONS-*")).read_text()
 
 

@@ -184,7 +184,7 @@ def test_equal_states_agree_when_idle_under_load_and_after_a_transfer():
             over.set()
             for writer in writers:
                 writer.join()
-        assert "installed" in away.log()
+        assert away.wait_logged("installed")
         assert_no_alarm(cluster)
 
 

@@ -121,7 +121,7 @@ def test_a_node_that_was_not_told_is_fenced() -> None:
         wait_for("a leader without the one that was forgotten", cluster.leader)
         forgotten.start()
         wait_for("the fence", lambda: "this node is fenced" in forgotten.log())
-        assert f"entry {index} was skipped on n" in forgotten.log()
+        assert forgotten.wait_logged(f"entry {index} was skipped on n")
         leader = wait_for("the others to go on", cluster.leader)
         assert leader in (told, behind) and leader.ask("GET", f"/v1/flags/{DEADLY}").status == 404
 

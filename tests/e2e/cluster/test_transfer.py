@@ -38,7 +38,7 @@ def attempts(node):
 def whole(cluster, node):
     cluster.wait_ready()
     cluster.wait_equal()
-    assert "state installed" in node.log()
+    assert node.wait_logged("state installed")
     assert node.ask("GET", f"/v1/flags/big{FLAGS - 1}?consistency=stale").status == 200
     wait_for("one store to be left", lambda: [p.name for p in node.data.glob("state.*")] == ["state.1"])
     assert not (node.data / "state.1/SOURCE").exists()
@@ -64,7 +64,7 @@ def test_a_killed_receiver_goes_on_where_it_was():
         third.configure(SMALL)
         third.start()
         whole(cluster, third)
-        assert "kept what was fetched in part" in third.log()
+        assert third.wait_logged("kept what was fetched in part")
         size, again = attempts(third)[-1]  # all of it only where the source has merged its tables since: test_transfer.c counts the bytes
         assert 5 << 20 < size and again <= size, (size, again, before)
 

@@ -65,7 +65,7 @@ def test_switch_and_reset_pass_a_frozen_home_node():
         wait_for_two_nodes(host)
         with stopped(cluster.nodes[2]):
             press_and_reset(cluster, cluster.nodes[0], host)
-        assert "moved to the second node" in host.log() and "Timeout" not in host.log()
+        assert host.wait_logged("moved to the second node") and "Timeout" not in host.log()
         change(cluster, cluster.nodes[0], "POST", f"{SWITCH}/activate", {"reason": "test"})
         cli(cli_env(cluster), "kill-switch", "status", "STOP", "--wait", "60s", timeout_s=90)
 
@@ -263,7 +263,7 @@ def test_rollback_passes_a_frozen_home_node():
             began = time.monotonic()
             wait_for("the old version", lambda: versions([host]) == ["1"])
             print(f"# the rollback was done after {time.monotonic() - began:.2f} s")
-        assert "moved to the second node" in host.log()
+        assert host.wait_logged("moved to the second node")
 
 
 def test_two_waiting_syncs_of_one_host_do_not_fill_the_log():

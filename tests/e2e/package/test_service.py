@@ -160,7 +160,7 @@ def test_a_disk_that_keeps_a_write_ends_the_pings_while_reads_go_on():
             writer.start()
             pings_end(supervisor)
             assert node.ask("GET", "/v1/flags?consistency=stale").status == 200, "the loop turns"
-            assert "a disk write hangs" in node.log()
+            assert node.wait_logged("a disk write hangs")
         pings_come_back(supervisor)
         writer.join()
         assert answers[0] in (200, 201, 504), answers

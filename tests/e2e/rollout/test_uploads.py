@@ -65,7 +65,7 @@ def test_corrupt_and_lost_files_come_back():
             file.write(b"rot")
         with late_host(cluster, "late-1", node) as host:
             wait_for("the version", lambda: versions([host]) == ["1"])
-        assert "a stored archive is corrupt" in node.log() and stored(node, archive).read_bytes() == archive.path.read_bytes()
+        assert node.wait_logged("a stored archive is corrupt") and stored(node, archive).read_bytes() == archive.path.read_bytes()
         for each in cluster.nodes:
             shutil.rmtree(each.data / "files")  # as after a restore
         with late_host(cluster, "late-2", node) as host:

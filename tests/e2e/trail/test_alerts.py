@@ -376,7 +376,7 @@ def test_a_copy_to_look_at_acts_on_nobody() -> None:
         with copy:
             client, env = copy.client(), cli_env(copy, AUTONOMY_TIMEOUT="30s")
             assert client.change("POST", "/v1/kill-switches/DISABLE_NEW/activate", {"reason": "in the copy"}).status == 200
-            assert "COPY: this cluster is a copy to look at" in cli(env, "ha", "status").stdout and "is a copy to look at" in node.log()
+            assert "COPY: this cluster is a copy to look at" in cli(env, "ha", "status").stdout and node.wait_logged("is a copy to look at")
             host = node.ask("POST", "/v1/hosts/web-1/sync", {"artifacts": []})
             assert "is a copy to look at" in host.json()["hold"], host
             copy.grow()

@@ -238,7 +238,7 @@ def check_after_restart(cluster, env):
     cluster.wait_ready()
     health = wait_for("the damage is told", lambda: (h := audit_health(victim)) and h["mirror_damage"] and h)
     assert health["status"] == "damaged" and f"before {kept[2].name}" in health["mirror_damage"], health
-    assert "remedy=" in victim.log(), "the way out"
+    assert victim.wait_logged("remedy="), "the way out"
     victim.stop()
     (victim.data / "audit").rename(victim.folder / "audit.damaged")
     victim.start()

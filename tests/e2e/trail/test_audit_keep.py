@@ -41,7 +41,7 @@ def read(node: Node, path: str) -> typing.Any:
 def wait_for_reason(node: Node, reason: str) -> None:
     health = wait_for(reason, lambda: (h := read(node, "/v1/health/audit")) and reason in (h["prune_wait"] or "") and h)
     assert health["prune_waiting"] >= 100 and health["status"] in ("ok", "behind"), health
-    assert reason in node.log()
+    assert node.wait_logged(reason)
 
 
 def check_copy_prunes_nothing(clock: Clock, backup_id: str) -> None:

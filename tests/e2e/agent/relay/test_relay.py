@@ -272,7 +272,7 @@ def test_two_agents_of_one_name_lose_nothing() -> None:
                 twin.drop(f"report-{i}", b"mine %d" % i if i % 2 else b"of the twin %d" % i)
                 twin.wait_delivered(i + 1)
             assert len(there.arrived()) == 8, there.arrived()
-            assert "two agents send under one name" in there.log()
+            assert there.wait_logged("two agents send under one name")
 
 
 def test_damaged_copy_is_a_dead_letter_and_dropping_it_again_mends_it() -> None:
@@ -342,7 +342,7 @@ def test_damaged_ledger_is_made_anew_and_nothing_comes_twice() -> None:
         link.open = True
         wait_for("the late ones", lambda: len(there.arrived()) == 40)
         wait_for("an empty queue", lambda: (q := here.queue())["acked"] == q["total"])
-        assert "is rebuilt" in here.log()
+        assert here.wait_logged("is rebuilt")
         assert steady(lambda: len(there.arrived()) == 40)
         assert not here.copies()
 
@@ -375,7 +375,7 @@ def test_endpoint_that_refuses_is_slow_to_decide_or_lies() -> None:
         endpoint.early = True
         here.drop("early", bytes(5_000_000))
         wait_for("a third dead letter", lambda: here.queue()["deadletter"] == 3)
-        assert "acknowledges what it hasn't got" in here.log()
+        assert here.wait_logged("acknowledges what it hasn't got")
         assert here.queue()["acked"] == 2, "an answer before the file is no acknowledgement"
 
 

@@ -78,7 +78,7 @@ serves 1
 echo "  metrics: {url: 'http://127.0.0.1:8080/', requests: all, errors: 'all{code=~\"5..\"}'}" >>hello/artifact.yaml
 rm hello-3.tar.gz
 autonomy artifact build hello
-autonomy cluster drill --fault isolate --node leader --for 3s --max-gap 1m --max-switch 2m --reason test
+autonomy cluster drill --fault isolate --node leader --for 10s --max-gap 1m --max-switch 2m --reason test
 
 # No process inherits a variable that leads to the bundled libraries.
 cat /proc/[0-9]*/environ | tr '\0' '\n' >variables

@@ -14,6 +14,7 @@
 #include "node/client/canvass.h"
 #include "node/client/client.h"
 #include "node/node_internal.h"
+#include "node/requests/change.h"
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
 #include "node/security/identity.h"
@@ -72,6 +73,7 @@ struct asked {
 struct renewal { /* operation_own() */
     struct operation *operation;
     char pin[AUTHORITY_PIN_BYTES]; /* of what is offered */
+    uint64_t term;                 /* in which it is; a later leader may offer another in its place */
     struct canvass canvass;
     struct asked asked[NODES_MAX];
     uint32_t count;
@@ -151,6 +153,10 @@ static void decide(struct renewal *self)
         refuse_for_good(operation, self->obstacle);
         return;
     }
+    if (operation->service->now.term != self->term) {
+        operation_refuse(operation, 503, "not_leader", "leadership moved during the renewal");
+        return;
+    }
     if (have_it * 2 <= voters) {
         operation_refuse(
             operation, 503, "unavailable",
@@ -167,8 +173,10 @@ static void commit_pin(struct operation *operation)
     uint8_t pin[DIGEST_BYTES];
     CHECK(hex_decode(self->pin + strlen("sha256:"), pin, sizeof pin), "%s is no pin", self->pin);
     const struct authority_renew body = {.pin = span_of(pin, sizeof pin), .reason = reason};
+    const struct command_origin origin = operation_origin(operation);
     operation_hold(operation);
-    operation_change(operation, OWN_COMMAND(authority_renew_command, body), on_committed);
+    change_as_leader(operation->service, OWN_COMMAND(authority_renew_command, body), &origin, on_committed,
+                     operation);
 }
 
 static void note_obstacle(struct renewal *self, const struct asked *asked, const json_t *json)
@@ -274,6 +282,7 @@ static void offer_authority(struct operation *operation)
     }
     cancel(operation);
     self->obstacle[0] = '\0';
+    self->term = service->now.term;
     self->operation = node->renewing = operation;
     operation->end = end;
     struct authority *fresh = authority_successor(identity_authority(node->identity));
@@ -318,6 +327,14 @@ void renewal_run(struct operation *operation)
     operation_begin(operation, steps);
 }
 
+static bool is_deposed(const struct service *service, const char *name)
+{
+    for (const struct member_row *row = NULL; (row = members_next(&service->members, row));)
+        if (strcmp(row->name, name) == 0)
+            return service->now.leader_id != 0 && row->node_id != service->now.leader_id;
+    return false;
+}
+
 void renewal_offer_run(struct operation *operation)
 {
     struct node *node = operation_room(operation);
@@ -327,7 +344,10 @@ void renewal_offer_run(struct operation *operation)
         operation_refuse(operation, 409, "conflict", "this node takes no authority");
         return;
     }
-    if (check_folder(node, &error) != ERROR_OK) {
+    if (is_deposed(operation->service, operation->principal)) { /* it would replace the leader's offer */
+        authority_free(offered);
+        operation_refuse(operation, 503, "unavailable", "%s doesn't lead", operation->principal);
+    } else if (check_folder(node, &error) != ERROR_OK) {
         authority_free(offered);
         operation_refuse(operation, 409, "conflict", "%s", error.message);
     } else if (keep_offer(node, offered, &error) == ERROR_OK) {

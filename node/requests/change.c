@@ -12,7 +12,7 @@
  *   (1) `done` runs once. The memory is freed when consensus has let go of it, too.
  *   (2) `maybe` is set before a command leaves for a log. Only a certain "not in the log" about the attempt
  *       that set it clears it again.
- *   (3) A change that came from another node is never forwarded again.
+ *   (3) A change that came from another node, or from change_as_leader(), is never forwarded.
  *   (4) While an earlier attempt may be in a log, the only certain refusal is one that the state machine remembers. */
 #include "node/requests/change.h"
 
@@ -38,6 +38,7 @@ struct changes {
 };
 
 enum step { STEP_IDLE, STEP_PROPOSED, STEP_FORWARDED, STEP_APPLYING, STEP_MIRRORING };
+enum sender { SENDER_CLIENT, SENDER_NODE, SENDER_LEADER };
 
 struct change {
     struct waiter waiter;
@@ -48,6 +49,7 @@ struct change {
     size_t command_bytes;
     uint64_t date_ms; /* see struct service_call */
     bool forwarded;
+    bool stays;             /* it fails when another node leads */
     bool own;               /* the node's own command, not a client's */
     bool maybe;             /* it may be in a log */
     bool maybe_before;      /* it, before the attempt under way */
@@ -257,8 +259,7 @@ static void on_proposed(void *context, const struct result *result, const struct
     /* Whatever isn't "unknown" is a certain "not in the log": it never left the queue. */
     if (error->code != ERROR_UNKNOWN)
         change->maybe = change->maybe_before;
-    bool over =
-        change->forwarded || is_final(error->code); /* the node that sent it looks for the next leader */
+    bool over = change->stays || is_final(error->code); /* whoever sent it looks for the next leader */
     if (over && change->maybe)
         change_fail_unknown(change, error->message);
     else if (over)
@@ -404,7 +405,7 @@ static void change_advance(struct waiter *waiter)
         snprintf(waiter->last, sizeof waiter->last, "this node is about to lead");
         return; /* elected, its first command is on the way: on_change comes */
     }
-    if (change->forwarded) {
+    if (change->stays) {
         change_fail(change, change->maybe ? ERROR_UNKNOWN : ERROR_NOT_LEADER, "another node leads");
         return;
     }
@@ -412,7 +413,7 @@ static void change_advance(struct waiter *waiter)
         change_forward(change);
 }
 
-static void change_begin(struct service *self, const struct service_call *call, bool own)
+static void change_begin(struct service *self, const struct service_call *call, enum sender sender)
 {
     struct change *change = memory_zero(1, sizeof *change);
     change->service = self;
@@ -422,7 +423,8 @@ static void change_begin(struct service *self, const struct service_call *call, 
     change->waiter.deadline_ms = call->deadline_ms;
     change->date_ms = call->date_ms;
     change->forwarded = call->forwarded;
-    change->own = own;
+    change->stays = call->forwarded || sender == SENDER_LEADER;
+    change->own = sender != SENDER_CLIENT;
     change->done = call->done;
     change->context = call->context;
     link_init(&change->mirror_link);
@@ -442,7 +444,7 @@ static void change_begin(struct service *self, const struct service_call *call, 
 
 void change_start(struct service *self, const struct service_call *call)
 {
-    change_begin(self, call, false);
+    change_begin(self, call, SENDER_CLIENT);
 }
 
 /** A change that was forwarded to a former leader would wait for a dead connection. */
@@ -482,8 +484,8 @@ void change_by_node(struct service *self, struct own_command command, const char
     change_from(self, command, &origin, done, context);
 }
 
-void change_from(struct service *self, struct own_command own, const struct command_origin *origin,
-                 service_done_fn *done, void *context)
+static void begin_own(struct service *self, struct own_command own, const struct command_origin *origin,
+                      enum sender sender, service_done_fn *done, void *context)
 {
     struct bytes command;
     struct error error = {0};
@@ -495,11 +497,23 @@ void change_from(struct service *self, struct own_command own, const struct comm
                                             .deadline_ms = clock_now_ms(&self->clock) + SYSTEM_DEADLINE_MS,
                                             .done = done,
                                             .context = context},
-                     true);
+                     sender);
     } else {
         change_fail_unsent(code, error.message, done, context);
     }
     bytes_done(&command);
+}
+
+void change_from(struct service *self, struct own_command own, const struct command_origin *origin,
+                 service_done_fn *done, void *context)
+{
+    begin_own(self, own, origin, SENDER_NODE, done, context);
+}
+
+void change_as_leader(struct service *self, struct own_command own, const struct command_origin *origin,
+                      service_done_fn *done, void *context)
+{
+    begin_own(self, own, origin, SENDER_LEADER, done, context);
 }
 
 /* --- life --- */

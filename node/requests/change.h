@@ -38,3 +38,7 @@ void change_by_node(struct service *self, struct own_command command, const char
 /** The same on behalf of somebody. */
 void change_from(struct service *self, struct own_command own, const struct command_origin *origin,
                  service_done_fn *done, void *context);
+/** The same for a command that only this leader may propose. When another node leads, it fails with ERROR_NOT_LEADER, or with
+ * ERROR_UNKNOWN if it is in the log; the next leader has then applied it before it takes office, or never will. */
+void change_as_leader(struct service *self, struct own_command own, const struct command_origin *origin,
+                      service_done_fn *done, void *context);

@@ -2,6 +2,7 @@
 
 The other tests run with it, too: tools/test --secure.
 """
+import concurrent.futures
 import contextlib
 import functools
 import gzip
@@ -855,6 +856,27 @@ def test_a_new_authority_while_it_serves():
         assert kept.read_text().count("BEGIN CERTIFICATE") == 1, "a replaced authority would still be believed"
         ssl.create_default_context(cafile=str(kept)).wrap_socket(
             socket.create_connection(("127.0.0.1", cluster.nodes[0].port), 10), server_hostname="127.0.0.1").close()
+
+
+def test_a_deposed_leader_leaves_the_renewal_to_its_successor():
+    """The leader freezes after its offer, and wakes when the next one has offered another under the same request id."""
+    def offered(node):
+        return bytes_of(node.folder / "security/offered/authority.key").split(b"-----END")[0]
+
+    with Cluster(5) as cluster, concurrent.futures.ThreadPoolExecutor() as pool:
+        old = cluster.wait_leader()
+        silent, *others = (node for node in cluster.nodes if node is not old)
+        silent.kill(signal.SIGSTOP)  # each leader waits for its answer before it commits
+        asked = pool.submit(cluster.client().change, "POST", "/v1/authority", {"reason": "r"}, start=others[0].number - 1)
+        wait_for("the first offer", lambda: asked.done() or all(map(offered, others)))
+        old.status()  # by now it has read their answers
+        old.kill(signal.SIGSTOP)
+        first = offered(old)
+        wait_for("the second offer", lambda: asked.done() or all(offered(node) not in (b"", first) for node in others))
+        old.kill(signal.SIGCONT)
+        assert asked.result().status == 200, asked.result()
+        silent.kill(signal.SIGCONT)
+        believe(cluster, asked.result().json()["pin"])
 
 
 def test_a_new_authority_outlives_a_crash_of_all():

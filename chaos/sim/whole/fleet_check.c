@@ -128,7 +128,9 @@ static bool takes_turn(struct reader reader, const struct sim_host *host, struct
     struct plan_node node;
     const char *host_id = host->name;
     const struct offer *offer = &host->programs[PROGRAM_WEB].wishes.offer;
-    if (offer->name[0] == '\0' || offer->direction == DIRECTION_ROLLBACK ||
+    const struct unit_report *report = &host->programs[PROGRAM_WEB].core.report;
+    const bool has_refused = report->failed && version_same(report->offer_id, offer->offer_id);
+    if (offer->name[0] == '\0' || offer->direction == DIRECTION_ROLLBACK || has_refused ||
         !host_read(reader, host_id, arena, &known))
         return false;
     const struct host_artifact *row = host_artifact(&known, fleet_program_names[PROGRAM_WEB]);
@@ -421,13 +423,22 @@ void fleet_read_orders(const struct sim_host *host, struct arena *arena, struct 
     json_decref(said);
 }
 
+/* A host stays on a rollback's destination, and keeps restarting it, even if it can never start. */
+static bool restarts_for_good(const struct sim_program *program)
+{
+    return program->core.report.rollback_has_failed && wishes_first(&program->wishes) == NULL &&
+           !program_is_switching(program) &&
+           program_version(program, program->keeper.version).flaw == FLAW_NO_START;
+}
+
 static bool has_work(const struct sim_host *host, struct arena *arena)
 {
     struct host_orders orders;
     fleet_read_orders(host, arena, &orders);
     const bool has_orders = orders.differs || json_array_size(orders.offers) > 0;
     host_orders_done(&orders);
-    return has_orders || program_is_busy(&host->programs[PROGRAM_WEB]) ||
+    const struct sim_program *web = &host->programs[PROGRAM_WEB];
+    return has_orders || (program_is_busy(web) && !restarts_for_good(web)) ||
            program_is_busy(&host->programs[PROGRAM_APP]) || !host->sync.in_touch;
 }
 

@@ -2,6 +2,7 @@
 #include "chaos/sim/mutants.h"
 
 #include "agent/sync/artifact_report.h"
+#include "chaos/sim/whole/bad_day/bad_day.h"
 #include "chaos/sim/whole/fleet.h"
 #include "chaos/sim/whole/wrap.h"
 #include "fsm/fleet/adoption.h"
@@ -62,7 +63,9 @@ WRAP(artifact_report, json_t *, const struct unit_report *report, uint64_t node_
      bool flags_are_outdated, uint64_t now_ms)
 {
     struct unit_report told = *report;
-    if (mutant_is("sickness-untold") && told.doing == UNIT_RESTING && told.now.version[0] != '\0') {
+    /* With one_per, a partner would stop because of it, before a view could mislead anyone. */
+    if (mutant_is("sickness-untold") && !day.has_one_per && told.doing == UNIT_RESTING &&
+        told.now.version[0] != '\0') {
         told.well = true;
         told.worker.restarts = 0;
     }

@@ -73,7 +73,7 @@ struct asked {
 struct renewal { /* operation_own() */
     struct operation *operation;
     char pin[AUTHORITY_PIN_BYTES]; /* of what is offered */
-    uint64_t term;                 /* in which it is; a later leader may offer another in its place */
+    uint64_t term;                 /* of the offer; a later leader may replace that offer */
     struct canvass canvass;
     struct asked asked[NODES_MAX];
     uint32_t count;

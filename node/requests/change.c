@@ -259,7 +259,7 @@ static void on_proposed(void *context, const struct result *result, const struct
     /* Whatever isn't "unknown" is a certain "not in the log": it never left the queue. */
     if (error->code != ERROR_UNKNOWN)
         change->maybe = change->maybe_before;
-    bool over = change->stays || is_final(error->code); /* whoever sent it looks for the next leader */
+    bool over = change->stays || is_final(error->code); /* its sender retries at the next leader */
     if (over && change->maybe)
         change_fail_unknown(change, error->message);
     else if (over)

@@ -47,9 +47,9 @@ static const char *get_outcome(uint64_t number)
 
 void expect_outcome(uint64_t number, const char *expected)
 {
-    AWAIT(has_ended(number) && *get_outcome(number) != '\0', END_MS, "release",
+    const char *outcome; /* read once, as a wait does: a late report can reopen it for a moment */
+    AWAIT(has_ended(number) && *(outcome = get_outcome(number)) != '\0', END_MS, "release",
           "plan h%" PRIu64 " doesn't end", number);
-    const char *outcome = get_outcome(number);
     REQUIRE(strcmp(outcome, expected) == 0, "release", "plan h%" PRIu64 " ends as %s, not %s", number,
             outcome, expected);
 }

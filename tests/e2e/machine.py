@@ -5,6 +5,7 @@ systemd as its first process. Every mount lives in a namespace: when its first p
 The network has no way out: packages are fetched while the base is made. What the environment lacks is told as Skip, loudly.
 """
 import contextlib
+import fcntl
 import os
 import pathlib
 import re
@@ -20,6 +21,15 @@ CACHE = pathlib.Path(os.environ.get("AUTONOMY_DEBIAN_CACHE", pathlib.Path.home()
 BEYOND_THE_PACKAGE = ["systemd", "man-db"]  # what a server has and debootstrap's least variant doesn't
 NOT_MET = ("Failed getting release", "Couldn't download", "Couldn't retrieve", "Could not resolve", "Temporary failure resolving", "Unable to fetch",
            "Failed to fetch", "Invalid Release", "Unknown error", "Cannot create device", "No space left", "does not have a Release file", "NO_PUBKEY")
+
+
+@contextlib.contextmanager
+def lock_cache():
+    """Tests that run side by side share it."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with open(CACHE / "lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield
 
 
 def need(*programs):
@@ -91,12 +101,12 @@ class Base:
         depends = subprocess.run(["dpkg-deb", "-f", str(package), "Depends"], capture_output=True, text=True, check=True).stdout
         self.depends = [word.split()[0] for word in depends.split(",")]
         uri, codename = mirror()
-        CACHE.mkdir(parents=True, exist_ok=True)
         tarball = CACHE / f"{codename}.tar"
         arguments = ["debootstrap", "--variant=minbase", "--include=adduser"]
-        if not tarball.exists():
-            fetch([*arguments, f"--make-tarball={tarball}.new", codename, str(self.folder / "fetched"), uri], "fetching Debian")
-            os.rename(f"{tarball}.new", tarball)
+        with lock_cache():
+            if not tarball.exists():
+                fetch([*arguments, f"--make-tarball={tarball}.new", codename, str(self.folder / "fetched"), uri], "fetching Debian")
+                os.rename(f"{tarball}.new", tarball)
         # Without a sync of each file, from the first package on: that takes minutes, and holds up the disk for the tests beside this one.
         (self.root / "etc/dpkg/dpkg.cfg.d").mkdir(parents=True)
         (self.root / "etc/dpkg/dpkg.cfg.d/quick").write_text("force-unsafe-io\n")
@@ -115,15 +125,17 @@ class Base:
 
     def fetch_packages(self, package):
         archives = self.root / "var/cache/apt/archives"
-        for kept in CACHE.glob("*.deb"):
-            shutil.copy(kept, archives)
+        with lock_cache():
+            for kept in CACHE.glob("*.deb"):
+                shutil.copy(kept, archives)
         shutil.copy(package, self.root / "tmp")
         chroot = ["chroot", str(self.root), "env", "DEBIAN_FRONTEND=noninteractive"]
         fetch([*chroot, "apt-get", "-q", "update"], "fetching the lists of packages")
         fetch([*chroot, "apt-get", "-q", "install", "-y", "--download-only", *self.installed, f"/tmp/{package.name}"],
               "fetching what the package depends on")
-        for fetched in archives.glob("*.deb"):
-            shutil.copy(fetched, CACHE)
+        with lock_cache():
+            for fetched in archives.glob("*.deb"):
+                shutil.copy(fetched, CACHE)
         (self.root / "tmp" / package.name).unlink()
 
     def layers(self, prepared):

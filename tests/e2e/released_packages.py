@@ -3,10 +3,12 @@
 The earlier ones are compiled without optimisation, which takes a fraction of the time, and kept in build/released/.
 """
 import functools
+import os
 import pathlib
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 
 from harness import ROOT, Skip
@@ -23,7 +25,8 @@ def current_package(*options: str) -> pathlib.Path:
     """The file that tools/package builds from this tree."""
     if not shutil.which("dpkg-shlibdeps") or not shutil.which("cpack"):
         raise Skip("NOT CHECKED: building a package needs cpack and dpkg-dev")
-    run = subprocess.run([str(ROOT / "tools/package"), *options], capture_output=True, text=True, timeout=1800, check=False)
+    folder = ROOT / "build/package/for-tests" / pathlib.Path(sys.argv[0]).stem  # so that no other test rewrites a file in use
+    run = subprocess.run([ROOT / "tools/package", *options, "--to", folder], capture_output=True, text=True, timeout=1800, check=False)
     if run.returncode == 3:
         raise Skip(f"NOT CHECKED: {run.stderr.strip().splitlines()[-1]}")
     assert run.returncode == 0, run.stderr[-4000:]
@@ -53,7 +56,7 @@ def released_package(release: pathlib.Path, name: str) -> pathlib.Path:
                                check=False)
         assert built.returncode == 0, built.stdout[-3000:] + built.stderr[-3000:]
         (made,) = pathlib.Path(tree, "build").glob("*.deb")
-        pathlib.Path(shutil.copy(made, package.with_suffix(".new"))).rename(package)
+        pathlib.Path(shutil.copy(made, package.with_suffix(f".{os.getpid()}.new"))).rename(package)
     return package
 
 

@@ -16,6 +16,7 @@ DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer tha
 CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
 SLOTS_PER_CORE = 6
 BUSY_FACTOR = 2  # on the slots of a short job that hardly waits
+HEAVY_SLOTS, HEAVY_COST = 4, 100_000  # the cost is above that of any other job
 COMPUTING = ("sim/", "fuzz/", "tidy/", "unit/fsm/")  # jobs that never wait, and read no real clock
 NETWORK = [sys.executable, "-S", str(ROOT / "tests/e2e/network.py")]
 SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
@@ -89,6 +90,8 @@ def schedule_job(job: Job, row: Row, slots: int) -> Job:
     is_alone = "alone" in row.marks
     timing = {"COST": 0 if is_alone else row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": is_alone,
               "PROCESSORS": slots * BUSY_FACTOR if row.program.startswith("unit/") and row.seconds < 10 else slots}
+    if "heavy" in row.marks:  # their builds would starve the tests that run in real time
+        timing |= {"COST": HEAVY_COST + row.seconds, "PROCESSORS": HEAVY_SLOTS}
     is_isolated = row.program.startswith("unit/") and has_namespaces()  # an end-to-end test isolates itself
     command = ["nice"] * row.program.startswith(COMPUTING) + NETWORK * is_isolated + job.command
     return job._replace(command=command, properties={**job.properties, **timing})

@@ -25,7 +25,7 @@ RELEASE_TIERS = {
 }
 COSTLY_TIERS = ("packages", "containers", "recipes")  # too slow to join every run until the next release
 SCHEDULED_TIERS = ("sizes", "machines")
-MARKS = {"plain", "alone", "optimised"}
+MARKS = {"plain", "alone", "heavy", "optimised"}
 
 
 class Row(NamedTuple):

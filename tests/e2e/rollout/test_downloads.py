@@ -37,20 +37,21 @@ def count_chunks(nodes):
     return [sum(map(int, re.findall(pattern, node.ask("GET", "/metrics").body.decode(), re.M))) for node in nodes]
 
 
-def has_downloaded(host, archive):
+def has_downloaded(host, sha256, size):
     with contextlib.suppress(FileNotFoundError):
-        return (host.artifact("rules") / f"{archive.sha256}.part").stat().st_size == archive.path.stat().st_size
+        return (host.artifact("rules") / f"{sha256}.part").stat().st_size == size
     return versions([host]) == ["1"]
 
 
 def download(nodes, hosts, archive):
     """Offers it to all hosts at once. Returns each node's share of the chunks."""
     before = count_chunks(nodes)
-    artifact = {"name": "rules", "version": "1", "url": f"cluster://{archive.sha256}", "sha256": archive.sha256}
+    sha256, size = archive.sha256, archive.path.stat().st_size  # hashing at each look would take a core from the downloads
+    artifact = {"name": "rules", "version": "1", "url": f"cluster://{sha256}", "sha256": sha256}
     plan = {"plan_id": "p-1", "artifact": artifact, "stages": [{"stage_id": "all"}], "publish": True}
     answer = nodes[0].cluster.client().change("POST", "/v1/rollouts", plan)
     assert answer.status == 201, answer
-    wait_for("all downloads", lambda: all(has_downloaded(host, archive) for host in hosts), 300)
+    wait_for("all downloads", lambda: all(has_downloaded(host, sha256, size) for host in hosts), 300)
     chunks = [now - then for now, then in zip(count_chunks(nodes), before)]
     return [count / sum(chunks) for count in chunks]
 

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "chaos/sim/whole/bad_day/bad_day.h"
 #include "fsm/rollout/record/plan_table.h"
 
 const char *name_version(uint32_t number)
@@ -47,11 +48,14 @@ static const char *get_outcome(uint64_t number)
 
 void expect_outcome(uint64_t number, const char *expected)
 {
-    const char *outcome; /* read once, as a wait does: a late report can reopen it for a moment */
+    const char *outcome;
     AWAIT(has_ended(number) && *(outcome = get_outcome(number)) != '\0', END_MS, "release",
           "plan h%" PRIu64 " doesn't end", number);
     REQUIRE(strcmp(outcome, expected) == 0, "release", "plan h%" PRIu64 " ends as %s, not %s", number,
             outcome, expected);
+    outcome = get_outcome(number);
+    PROMISE(strcmp(outcome, expected) == 0, *outcome == '\0' ? "truth/late-report" : "release",
+            "plan h%" PRIu64 " had ended as %s, and now has the outcome \"%s\"", number, expected, outcome);
 }
 
 uint32_t count_tried(uint32_t version)

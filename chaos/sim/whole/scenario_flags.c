@@ -74,10 +74,9 @@ static bool check_key(void *context, struct span key, struct span value)
 
 static void expect_end(const char *outcome, int64_t value)
 {
-    const char *shown;
-    for (uint32_t i = 0; *(shown = ask_plan("outcome")) == '\0' && i < 200; i++)
+    for (uint32_t i = 0; i < 200 && *ask_plan("outcome") == '\0'; i++)
         world_run(3 * SECOND_MS);
-    REQUIRE(strcmp(shown, outcome) == 0, "staging", "the plan doesn't end as %s", outcome);
+    REQUIRE(strcmp(ask_plan("outcome"), outcome) == 0, "staging", "the plan doesn't end as %s", outcome);
     expect_value(value);
     world_run(5 * SECOND_MS);
     for (const char *kind = "hnNstXVxye"; *kind != '\0'; kind++) {

@@ -90,7 +90,7 @@ def schedule_job(job: Job, row: Row, slots: int) -> Job:
     is_alone = "alone" in row.marks
     timing = {"COST": 0 if is_alone else row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": is_alone,
               "PROCESSORS": slots * BUSY_FACTOR if row.program.startswith("unit/") and row.seconds < 10 else slots}
-    if "heavy" in row.marks:  # their builds would starve the tests that run in real time
+    if "heavy" in row.marks:  # fewer tests run beside their builds
         timing |= {"COST": HEAVY_COST + row.seconds, "PROCESSORS": HEAVY_SLOTS}
     is_isolated = row.program.startswith("unit/") and has_namespaces()  # an end-to-end test isolates itself
     command = ["nice"] * row.program.startswith(COMPUTING) + NETWORK * is_isolated + job.command

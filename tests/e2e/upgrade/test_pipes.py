@@ -127,17 +127,23 @@ def compare(proxy: Proxy, old: pathlib.Path, path: str, line: str, has_json: boo
     return code
 
 
+def report_hosts(cluster: Cluster) -> bool:
+    """Returns whether both are on record."""
+    report = {"agent_version": "0.3.0", "labels": {"rack_id": "7"}, "artifacts": [{"name": "web", "version": "1"}]}
+    return all(cluster.nodes[0].ask("POST", f"/v1/hosts/{host}/sync?wait=0s", report) and
+               cluster.nodes[0].ask("GET", f"/v1/hosts/{host}").status == 200 for host in ("h0", "h1"))
+
+
 def compare_script(cluster: Cluster, script: str, chapters: dict[str, str]) -> set[str]:
     old, seen = last_released("autonomy", "0.3.0"), set()
     with cluster, contextlib.chdir(cluster.folder), Proxy(cluster) as proxy:
         pathlib.Path("hello").write_text("#!/bin/sh\n")
         pathlib.Path("flags.json").write_text('{"flags": {"G": {"state": "ENABLED", "variants": {"off": false}, "defaultVariant": "off"}}}')
         pathlib.Path("keys.json").write_text(json.dumps({"keys": [{"kty": "RSA", "kid": "k", "e": "AQAB", "n": "_" * 341 + "w"}]}))
-        if not cluster.security:
-            report = {"agent_version": "0.3.0", "labels": {"rack_id": "7"}, "artifacts": [{"name": "web", "version": "1"}]}
-            wait_for("both hosts", lambda: all(cluster.nodes[0].ask("POST", f"/v1/hosts/{host}/sync?wait=0s", report) and
-                                               cluster.nodes[0].ask("GET", f"/v1/hosts/{host}").status == 200 for host in ("h0", "h1")))
         for entry in re.split(r"; |\n", script.strip()):
+            # Commands for kill switches ask each node past the proxy, and a node stops counting a host that it hasn't heard for a while.
+            if not cluster.security and entry.startswith(("rollout plan create --plan-id p ", "kill-switch")):
+                wait_for("both hosts", lambda: report_hosts(cluster))
             line = re.sub(" R$", " --reason r", entry.lstrip("!")).replace("PROXY", proxy.url).replace("COPY", str(cluster.folder / "copy"))
             if "BACKUP" in line:
                 line = line.replace("BACKUP", json.loads(cli(cli_env(cluster), "backup", "list", "--output", "json").stdout)[0]["backup_id"])

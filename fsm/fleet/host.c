@@ -148,6 +148,7 @@ static const struct field report_fields[] = {
     ROW(host_report, ahead_ms, FIELD_U64, .omit_empty = true, .level = LEVEL_5),
     ROW(host_report, memory, FIELD_STRUCT, .schema = &host_memory_schema, .omit_empty = true,
         .level = LEVEL_5),
+    ROW(host_report, seq, FIELD_U64, .omit_empty = true, .level = LEVEL_5),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -211,6 +212,8 @@ static const struct field host_fields[] = {
     ROW(host, ahead_ms, FIELD_U64, .level = LEVEL_5),
     ROW(host, memory, FIELD_STRUCT, .schema = &host_memory_schema, .level = LEVEL_5),
     ROW(host, shown_index, FIELD_U64, .level = LEVEL_5),
+    ROW(host, seq, FIELD_U64, .level = LEVEL_5),
+    ROW(host, reported_index, FIELD_U64, .level = LEVEL_5),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 

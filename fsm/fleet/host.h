@@ -173,6 +173,7 @@ struct host_report {
     bool flags_unwritten; /* it can't write flags.json. Since level 5 */
     uint64_t ahead_ms; /* what was ordered later is no part of the lost history; 0: unknown. Since level 5 */
     struct host_memory memory;
+    uint64_t seq; /* counts the requests of this incarnation. In the log since level 5 */
 };
 struct host_silent { /* host.silent */
     const char **hosts;
@@ -278,6 +279,7 @@ struct host {
     uint64_t ahead_ms;                  /* likewise, but never 0 while it is ahead */
     struct host_memory memory;          /* likewise */
     uint64_t shown_index;               /* from which on previews have shown how it differs */
+    uint64_t seq, reported_index;       /* of the report on record, and of its entry. Since level 5 */
 
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
     struct host_summary stored;

@@ -307,7 +307,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
                              .enrolled_ms = apply->level < LEVEL_3 ? apply->time_ms : host_moment(apply)};
     if (machine_is_replaced(&host, report) && report->is_twin)
         note_twin(apply, &host, report);
-    if (machine_is_replaced(&host, report) || report->is_twin)
+    if (machine_is_replaced(&host, report) || report->is_twin || machine_is_overtaken(&host, report))
         return;
     const bool is_other_machine = machine_take_report(apply, &host, report);
     const bool is_back = apply->level >= LEVEL_3 && host.silent_ms != 0; /* who was away had no turn */

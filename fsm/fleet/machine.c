@@ -21,6 +21,17 @@ bool machine_is_replaced(const struct host *host, const struct host_report *repo
            !host_text_same(host->incarnation, report->incarnation);
 }
 
+bool machine_is_overtaken(const struct host *host, const struct host_report *report)
+{
+    /* An agent that has seen the entry speaks after it, whatever its count: its machine may run from a snapshot. */
+    if (report->seen >= host->reported_index)
+        return false;
+    if (host_text_same(host->incarnation, report->incarnation))
+        return text_given(report->incarnation) && report->seq < host->seq;
+    /* Once the host is silent, a replaced agent may take the name, but not with words from before. */
+    return count_replacements(host, report) > 0 && report->seen != 0 && report->followed == NULL;
+}
+
 static bool has_twin_gone(const struct host *host, uint64_t now_ms)
 {
     return host->twin_ms != 0 && (now_ms >= host->twin_ms + TWIN_GONE_MS || host->silent_ms != 0);
@@ -54,6 +65,7 @@ void machine_take_twin(struct apply *apply, struct host *host, const struct host
         return;
     note_restart(apply, host);
     host->incarnation = report->incarnation;
+    host->seq = 0;
 }
 
 /* A replaced machine's empty report may be overtaken by its next one. If that names a failure and no version, the version on record
@@ -84,6 +96,10 @@ bool machine_take_report(struct apply *apply, struct host *host, const struct ho
     const bool is_new = !host->there || (has_restarted && report->seen == 0 && report->artifact_count == 0);
     if (has_restarted && text_given(host->incarnation))
         note_restart(apply, host);
+    if (apply->level >= LEVEL_5) {
+        host->seq = report->seq;
+        host->reported_index = apply->index;
+    }
     host->twin_ms = was_twin ? 0 : host->twin_ms;
     host->machine_ms = is_new ? host_moment(apply) : host->machine_ms;
     for (size_t i = 0; is_new && i < host->artifact_count; i++) {

@@ -7,6 +7,8 @@
 #include "fsm/fleet/host.h"
 
 bool machine_is_replaced(const struct host *host, const struct host_report *report);
+/** Is it older than the report on record? A node that was frozen or cut off passes on what it has held. Since level 5 */
+bool machine_is_overtaken(const struct host *host, const struct host_report *report);
 /** Must the report go into the log for the sake of these rules? Each is limited in rate, so that clones can't fill the log. */
 bool machine_needs_report(const struct host *host, const struct host_report *report, uint64_t now_ms);
 /** For a report that isn't from a replaced incarnation. @return whether its plans must look at the host again */

@@ -364,7 +364,7 @@ static void keep_lasting(struct host_report *report, uint32_t level)
     }
     if (level < LEVEL_5) {
         report->lacks_second = report->flags_unwritten = false;
-        report->ahead_ms = 0;
+        report->ahead_ms = report->seq = 0;
         report->memory = (struct host_memory){0};
     }
     if (level < LEVEL_3)

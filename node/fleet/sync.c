@@ -30,7 +30,6 @@
 
 struct host_sync {
     struct host_report report;
-    uint64_t number;
     struct host_seen seen;
     struct repeat repeat;
     const char *flags, *flags_seen; /* NULL: the agent wants none */
@@ -70,7 +69,7 @@ static const struct field sync_fields[] = {
     ROW_AS(host_sync, report.host_id, "host_id", FIELD_NAME, .required = true),
     ROW_AS(host_sync, report.incarnation, "incarnation", FIELD_TEXT, .max = HOST_AGENT_BYTES - 1,
            .help = "of the agent: new at each of its starts"),
-    ROW_AS(host_sync, number, "seq", FIELD_U64, .help = "counts the agent's requests"),
+    ROW_AS(host_sync, report.seq, "seq", FIELD_U64, .help = "counts the agent's requests"),
     REPEAT_ROWS(host_sync),
     ROW_AS(host_sync, report.agent_version, "agent_version", FIELD_TEXT, .max = HOST_AGENT_BYTES - 1),
     ROW_AS(host_sync, report.labels, "labels", FIELD_MAP,
@@ -739,7 +738,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
             .command = bytes_span(self->desk.packed),
             .index = out->index,
             .differs = orders.differs,
-            .number = self->number,
+            .number = self->report.seq,
             .is_repeat = is_repeat,
             .flags = next.flags == SYNC_FLAGS_HAD && (self->report.flags_unwritten || self->holds_lost_act)
                          ? SYNC_FLAGS_LACKING

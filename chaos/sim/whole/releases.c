@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "chaos/sim/whole/bad_day/bad_day.h"
 #include "fsm/rollout/record/plan_table.h"
 
 const char *name_version(uint32_t number)
@@ -54,7 +53,7 @@ void expect_outcome(uint64_t number, const char *expected)
     REQUIRE(strcmp(outcome, expected) == 0, "release", "plan h%" PRIu64 " ends as %s, not %s", number,
             outcome, expected);
     outcome = get_outcome(number);
-    PROMISE(strcmp(outcome, expected) == 0, *outcome == '\0' ? "truth/late-report" : "release",
+    REQUIRE(strcmp(outcome, expected) == 0, "release",
             "plan h%" PRIu64 " had ended as %s, and now has the outcome \"%s\"", number, expected, outcome);
 }
 

@@ -279,6 +279,33 @@ def test_two_waiting_syncs_of_one_host_do_not_fill_the_log():
         assert max(sync(second, "3s"), abandoned.result()) < before + 15
 
 
+def test_report_that_a_frozen_node_has_held_replaces_no_newer_one():
+    def sync(node, host, seq, version, seen):
+        report = {"incarnation": "a", "seq": seq, "seen": seen, "artifacts": [{"name": "web", "version": version}]}
+        answer = node.ask("POST", f"/v1/hosts/{host}/sync?wait=0s", report, timeout_s=60).json()
+        return {key: answer[key] for key in ("cluster_id", "generation", "index")}
+
+    def on_record(host):
+        return [row["version"] for row in leader.ask("GET", f"/v1/hosts/{host}").json().get("artifacts", [])]
+
+    with Cluster(3, secure=False) as cluster, ThreadPoolExecutor() as pool:
+        leader = cluster.wait_leader()
+        frozen, third = (node for node in cluster.nodes if node is not leader)
+        seen = sync(leader, "h", 1, "1", {})
+        wait_for("the first report", lambda: on_record("h") == ["1"])
+        with stopped(frozen):
+            held = pool.submit(sync, frozen, "h", 2, "2", seen)
+            sync(leader, "h", 3, "3", seen)
+            wait_for("the newest report", lambda: on_record("h") == ["3"])
+        held.result()
+        sync(frozen, "other", 1, "1", seen)  # a node passes reports on in their order
+        wait_for("the report behind the late one", lambda: on_record("other") == ["1"])
+        assert on_record("h") == ["3"]
+
+        # A machine that runs from a snapshot counts from there, and is heard once it has had an answer.
+        wait_for("the report of a snapshot", lambda: sync(third, "h", 2, "2", sync(third, "h", 2, "2", seen)) and on_record("h") == ["2"])
+
+
 def test_host_behind_nginx_holds_two_nodes():
     site, port = Site(3), free_port()
     with cluster_with_switch(cluster=site.cluster) as (cluster, token), \

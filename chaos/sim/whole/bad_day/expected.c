@@ -7,7 +7,6 @@ const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
     {"stays-up/cut-off", 20000, "a host that loses contact for over a minute in its switch stops counting, so that it locks out no fix"},
     {"stop/stall-at-level-4", 20000, "at level 4, a host gets a rollback that the nodes had withheld only when it next asks"},
     {"recovery/old-agent", 20000, "an agent before 0.5.0 follows reverted disks if the log is as long as before when it returns, and it names no lost offer"},
-    {"truth/late-report", 100000, "a host's old report that a node passes on late replaces its newer ones, and can reopen a finished rollback"},
 };
 /* clang-format on */
 

@@ -1,4 +1,4 @@
-/* Goal: no late report locks the only agent of a host out.
+/* Goal: no late report locks the only agent of a host out, or replaces a newer one.
  * Method: reports are applied to one record by hand, in the orders that a slow node can cause. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -64,6 +64,45 @@ static void new_agent_that_names_only_a_failure_may_have_nothing_installed(void 
     assert_string_equal(row.on, "unknown");
 }
 
+#define RECORDED_INDEX 50u
+
+/** The record after the 9th request of the agent "new", which has replaced "old". */
+static bool is_overtaken(uint32_t level, struct host_report report)
+{
+    struct arena arena;
+    struct apply apply = {.arena = &arena, .level = level, .index = RECORDED_INDEX};
+    struct host host = {.there = true, .incarnation = "old"};
+    arena_init(&arena, 1u << 20);
+    (void)machine_take_report(&apply, &host,
+                              &(struct host_report){.incarnation = "new", .seq = 9, .seen = 40});
+    host.incarnation = "new";
+    const bool is = machine_is_overtaken(&host, &report);
+    arena_done(&arena);
+    return is;
+}
+
+static void earlier_request_is_overtaken_from_level_5(void **state)
+{
+    (void)state;
+    assert_true(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "new", .seq = 8, .seen = 40}));
+    assert_false(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "new", .seq = 9, .seen = 40}));
+    assert_false(is_overtaken(LEVEL_4, (struct host_report){.incarnation = "new", .seq = 8, .seen = 40}));
+}
+
+static void only_a_replaced_agent_is_overtaken_by_another(void **state)
+{
+    (void)state;
+    assert_true(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "old", .seq = 99, .seen = 40}));
+    assert_false(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "next", .seq = 1, .seen = 40}));
+}
+
+static void agent_that_has_seen_the_record_is_never_overtaken(void **state)
+{
+    (void)state;
+    assert_false(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "new", .seen = RECORDED_INDEX}));
+    assert_false(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "old", .seen = RECORDED_INDEX}));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -71,6 +110,9 @@ int main(void)
         cmocka_unit_test(report_from_before_the_level_was_raised_replaces_no_agent),
         cmocka_unit_test(agent_gets_its_name_back_from_a_dead_one),
         cmocka_unit_test(one_of_two_live_agents_stays_refused),
+        cmocka_unit_test(earlier_request_is_overtaken_from_level_5),
+        cmocka_unit_test(only_a_replaced_agent_is_overtaken_by_another),
+        cmocka_unit_test(agent_that_has_seen_the_record_is_never_overtaken),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -213,7 +213,7 @@ static const struct field host_fields[] = {
     ROW(host, memory, FIELD_STRUCT, .schema = &host_memory_schema, .level = LEVEL_5),
     ROW(host, shown_index, FIELD_U64, .level = LEVEL_5),
     ROW(host, seq, FIELD_U64, .level = LEVEL_5),
-    ROW(host, reported_index, FIELD_U64, .level = LEVEL_5),
+    ROW(host, seen, FIELD_U64, .level = LEVEL_5),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 

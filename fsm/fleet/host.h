@@ -279,7 +279,7 @@ struct host {
     uint64_t ahead_ms;                  /* likewise, but never 0 while it is ahead */
     struct host_memory memory;          /* likewise */
     uint64_t shown_index;               /* from which on previews have shown how it differs */
-    uint64_t seq, reported_index;       /* of the report on record, and of its entry. Since level 5 */
+    uint64_t seq, seen; /* as in its report, but `seen` is before that report's entry. Since level 5 */
 
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
     struct host_summary stored;

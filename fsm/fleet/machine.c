@@ -21,15 +21,18 @@ bool machine_is_replaced(const struct host *host, const struct host_report *repo
            !host_text_same(host->incarnation, report->incarnation);
 }
 
+/* An agent's requests are ordered by their count. Those of different starts are ordered by what they have seen, which is on the
+ * host's disk. One answer is enough to be heard again, so a machine that runs from a snapshot isn't locked out. */
 bool machine_is_overtaken(const struct host *host, const struct host_report *report)
 {
-    /* An agent that has seen the entry speaks after it, whatever its count: its machine may run from a snapshot. */
-    if (report->seen >= host->reported_index)
+    const bool is_same = host_text_same(host->incarnation, report->incarnation);
+    if (report->seen > host->seen || !text_given(report->incarnation))
         return false;
-    if (host_text_same(host->incarnation, report->incarnation))
-        return text_given(report->incarnation) && report->seq < host->seq;
-    /* Once the host is silent, a replaced agent may take the name, but not with words from before. */
-    return count_replacements(host, report) > 0 && report->seen != 0 && report->followed == NULL;
+    if (is_same && host->seq != 0)
+        return report->seq < host->seq;
+    if (report->seq == 0 || report->seen == 0 || report->followed != NULL)
+        return false; /* nothing to order it by */
+    return report->seen < host->seen || (!is_same && count_replacements(host, report) > 0);
 }
 
 static bool has_twin_gone(const struct host *host, uint64_t now_ms)
@@ -98,7 +101,7 @@ bool machine_take_report(struct apply *apply, struct host *host, const struct ho
         note_restart(apply, host);
     if (apply->level >= LEVEL_5) {
         host->seq = report->seq;
-        host->reported_index = apply->index;
+        host->seen = report->seen < apply->index ? report->seen : apply->index - 1;
     }
     host->twin_ms = was_twin ? 0 : host->twin_ms;
     host->machine_ms = is_new ? host_moment(apply) : host->machine_ms;

@@ -64,43 +64,47 @@ static void new_agent_that_names_only_a_failure_may_have_nothing_installed(void 
     assert_string_equal(row.on, "unknown");
 }
 
-#define RECORDED_INDEX 50u
-
-/** The record after the 9th request of the agent "new", which has replaced "old". */
-static bool is_overtaken(uint32_t level, struct host_report report)
+/** After the 9th request of the agent "new", which has replaced "old" and has seen index 40. */
+static bool is_overtaken(uint32_t level, uint64_t index, const char *incarnation, uint64_t seq, uint64_t seen)
 {
     struct arena arena;
-    struct apply apply = {.arena = &arena, .level = level, .index = RECORDED_INDEX};
+    struct apply apply = {.arena = &arena, .level = level, .index = index};
     struct host host = {.there = true, .incarnation = "old"};
+    const struct host_report recorded = {.incarnation = "new", .seq = 9, .seen = 40},
+                             report = {.incarnation = incarnation, .seq = seq, .seen = seen};
     arena_init(&arena, 1u << 20);
-    (void)machine_take_report(&apply, &host,
-                              &(struct host_report){.incarnation = "new", .seq = 9, .seen = 40});
-    host.incarnation = "new";
-    const bool is = machine_is_overtaken(&host, &report);
+    (void)machine_take_report(&apply, &host, &recorded);
+    host.incarnation = recorded.incarnation;
+    const bool is_late = machine_is_overtaken(&host, &report);
     arena_done(&arena);
-    return is;
+    return is_late;
 }
 
 static void earlier_request_is_overtaken_from_level_5(void **state)
 {
     (void)state;
-    assert_true(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "new", .seq = 8, .seen = 40}));
-    assert_false(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "new", .seq = 9, .seen = 40}));
-    assert_false(is_overtaken(LEVEL_4, (struct host_report){.incarnation = "new", .seq = 8, .seen = 40}));
+    assert_true(is_overtaken(LEVEL_5, 50, "new", 8, 40));
+    assert_false(is_overtaken(LEVEL_5, 50, "new", 9, 40));
+    assert_false(is_overtaken(LEVEL_4, 50, "new", 8, 40));
+    assert_false(is_overtaken(LEVEL_4, 50, "old", 8, 39));
 }
 
-static void only_a_replaced_agent_is_overtaken_by_another(void **state)
+static void earlier_start_is_overtaken_and_a_later_one_is_not(void **state)
 {
     (void)state;
-    assert_true(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "old", .seq = 99, .seen = 40}));
-    assert_false(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "next", .seq = 1, .seen = 40}));
+    assert_true(is_overtaken(LEVEL_5, 50, "old", 99, 40));
+    assert_true(is_overtaken(LEVEL_5, 50, "never on record", 1, 39));
+    assert_false(is_overtaken(LEVEL_5, 50, "restarted", 1, 40));
+    assert_false(is_overtaken(LEVEL_5, 50, "new machine", 1, 0));
 }
 
-static void agent_that_has_seen_the_record_is_never_overtaken(void **state)
+static void one_answer_is_enough_to_be_heard(void **state)
 {
     (void)state;
-    assert_false(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "new", .seen = RECORDED_INDEX}));
-    assert_false(is_overtaken(LEVEL_5, (struct host_report){.incarnation = "old", .seen = RECORDED_INDEX}));
+    assert_false(is_overtaken(LEVEL_5, 50, "new", 1, 50));
+    assert_false(is_overtaken(LEVEL_5, 50, "old", 1, 50));
+    assert_false(
+        is_overtaken(LEVEL_5, 30, "restarted", 1, 30)); /* the log is shorter than the host has seen it */
 }
 
 int main(void)
@@ -111,8 +115,8 @@ int main(void)
         cmocka_unit_test(agent_gets_its_name_back_from_a_dead_one),
         cmocka_unit_test(one_of_two_live_agents_stays_refused),
         cmocka_unit_test(earlier_request_is_overtaken_from_level_5),
-        cmocka_unit_test(only_a_replaced_agent_is_overtaken_by_another),
-        cmocka_unit_test(agent_that_has_seen_the_record_is_never_overtaken),
+        cmocka_unit_test(earlier_start_is_overtaken_and_a_later_one_is_not),
+        cmocka_unit_test(one_answer_is_enough_to_be_heard),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

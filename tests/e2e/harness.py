@@ -23,7 +23,9 @@ import traceback
 import uuid
 
 from network import free_base_port, isolate
+from settings import drop_inherited
 
+drop_inherited()
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BIN = pathlib.Path(os.environ.get("AUTONOMY_BIN", ROOT / "build/dev/bin"))
 PATIENCE_S = 60  # for anything that must happen; only a hang takes that long

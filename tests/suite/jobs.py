@@ -12,6 +12,9 @@ from typing import Any, NamedTuple
 
 from tiers import ROOT, Row, function_arguments
 
+sys.path.append(str(ROOT / "tests/e2e"))
+import settings  # noqa: E402
+
 DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer than usual
 CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
 SLOTS_PER_CORE = 6
@@ -161,7 +164,7 @@ def run_jobs(jobs: list[Job], name: str) -> dict[str, str]:
     folder.mkdir(parents=True)
     write_ctest_file(jobs, folder)
     at_once = SLOTS_PER_CORE * len(os.sched_getaffinity(0))
-    with subprocess.Popen(["ctest", "--verbose", "-j", str(at_once)], cwd=folder, stdout=subprocess.PIPE) as ctest:
+    with subprocess.Popen(["ctest", "--verbose", "-j", str(at_once)], cwd=folder, env=settings.make_environment(), stdout=subprocess.PIPE) as ctest:
         follow_ctest((line.decode(errors="replace") for line in ctest.stdout or ()), jobs, folder)
     path = folder / "Testing/Temporary/LastTest.log"
     call_shell("show_failures", str(path))

@@ -139,6 +139,17 @@ def timed(what: str, begin: float) -> float:
     return now
 
 
+def type_commands(where: Machine, commands: list[str]) -> list[str]:
+    """Types them into one shell, where each must exit with 0. Returns the lines that they printed."""
+    began = time.monotonic()
+    print(*(f"$ {command}" for command in commands), sep="\n", flush=True)
+    ended = run_in_tree(where, "\n".join(["exec 2>&1", *commands]))
+    print(*(f"  | {line}" for line in ended.stdout.splitlines()), sep="\n")
+    assert ended.returncode == 0, f"exit {ended.returncode} from the commands above"
+    timed("that took", began)
+    return ended.stdout.splitlines()
+
+
 def test_the_readme_and_the_tutorial() -> None:
     """.ci/run runs this. The machine has this one's Debian release, so that their compilers are the same."""
     up, quick = re.findall(r"^```sh\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S)[0].splitlines()
@@ -148,16 +159,13 @@ def test_the_readme_and_the_tutorial() -> None:
         with base.machine("new") as where:
             clone_tree(where)
             now = timed("a minimal root", now)
-            said = {}
-            for command in up, quick:
-                print(f"$ {command}", flush=True)
-                ended = run_in_tree(where, f"exec 2>&1\n{command}")
-                said[command] = ended.stdout.splitlines()
-                print(*(f"  | {line}" for line in said[command]), sep="\n")
-                assert ended.returncode == 0, f"exit {ended.returncode} from {command}"
-                now = timed("it took", now)
-            assert len(said[up]) < 40, "the first command's output doesn't fit on a screen"
-            assert re.fullmatch(r"[1-9]\d* passed, 0 failed, 0 skipped", said[quick][-1]), said[quick][-1]
+            said = type_commands(where, [up])
+            assert len(said) < 40, "the first command's output doesn't fit on a screen"
+            advice = [line.strip() for line in said[said.index(""):] if line.startswith("  ")]
+            assert advice[0].startswith(f". {ROOT}/run/env"), advice
+            said = type_commands(where, [*advice, quick])
+            assert re.fullmatch(r"[1-9]\d* passed, 0 failed, 0 skipped", said[-1]), said[-1]
+            now = time.monotonic()
             assert not where.path("/usr/include/systemd").exists(), "libsystemd-dev can force an upgrade of systemd"
             print(shell(where, "ccache --show-log-stats"), end="")
             check_tutorial(run_in_tree(where, tutorial_script()))

@@ -4,6 +4,7 @@ import io
 import json
 import os
 import pathlib
+import select
 import socket
 import subprocess
 import sys
@@ -81,7 +82,7 @@ def checkout():
         with (mock.patch.object(changes, "ROOT", root), mock.patch.object(jobs, "ROOT", root),
               mock.patch.object(suite, "GATE_PASSED", root / "build/gate-passed")):
             subprocess.run(["git", "init", "-q", folder], check=True)
-            write("tools/lib.sh", "show_failures() { true; }; need_test_tools() { true; }")
+            write("tools/lib.sh", "show_failures() { true; }; need_test_tools() { true; }; need_packages() { true; }")
             write(".gitignore", "build\n")
             commit()
             for version, built_from in ("0.9.0", "0" * 12), ("0.10.0", changes.committed_head()):
@@ -179,6 +180,31 @@ def test_silence_is_no_pass():
 def test_hang_ends_at_the_deadline_and_says_where():
     ended = run_program("def test_hangs(): signal.pause()", AUTONOMY_DEADLINE_S="1")
     assert ended.returncode == 1 and "in test_hangs" in ended.stdout and "not ok - test_hangs: still running" in ended.stdout, ended
+
+
+def test_shell_settings_reach_no_test():
+    """The shell names a cluster in each way that the command line knows. Nothing but this test keeps the programs from its socket."""
+    with tempfile.TemporaryDirectory() as home, socket.create_server(("127.0.0.1", 0)) as own_cluster:
+        url, config = f"http://127.0.0.1:{own_cluster.getsockname()[1]}", pathlib.Path(home, ".config")
+        for name, text in ("autonomy/config.yaml", f"orchestrator:\n  url: {url}\n"), ("git/config", "[user]\nname = Kept\n"):
+            (config / name).parent.mkdir(parents=True)
+            (config / name).write_text(text)
+        ask = f"{BIN}/autonomy ha status --timeout 1s 2>&1 | grep 'no server configured'"
+        check = f"{ask} && [ -z $AUTONOMY_OPERATOR$EDGED_SOCKET ] && echo 'ok - a'"
+        shell = {"AUTONOMY_OPERATOR": "me", "EDGED_SOCKET": f"{home}/ctl.sock", "AUTONOMY_ORCHESTRATOR_URL": url}
+        for variables in shell, {"HOME": home}, {"XDG_CONFIG_HOME": str(config)}:
+            git = "" if variables is shell else "git config --global user.name | grep Kept && "
+            program = f"import os, sys, harness; sys.exit(bool(os.system({git + check!r})))"
+            ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT / "tests/e2e", env={**os.environ, **variables}, check=False)
+            assert ended.returncode == 0, variables
+            with checkout(), mock.patch.dict(os.environ, variables):
+                assert run_scripts([git + check], "--quick") == 0, variables
+        assert not select.select([own_cluster], [], [], 0)[0]
+        for variables in shell, {"HOME": home}:  # without the harness, they do reach it
+            subprocess.run(ask, shell=True, env={**os.environ, **variables}, check=False)
+            assert select.select([own_cluster], [], [], 0)[0], variables
+            while select.select([own_cluster], [], [], 0)[0]:
+                own_cluster.accept()[0].close()
 
 
 def test_programs_share_no_port():

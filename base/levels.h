@@ -25,5 +25,8 @@
  * - A request whose id is too old to be remembered is refused. */
 #define LEVEL_4 4u
 
-/** Release 0.5.0, in development: all new behaviour belongs here. docs/reference/versions.md lists it. */
+/** Release 0.5.0. docs/reference/versions.md lists what it added. */
 #define LEVEL_5 5u
+
+/** Release 0.6.0, in development: all new behaviour belongs here. */
+#define LEVEL_6 6u

@@ -54,9 +54,13 @@ def parse_row(line: str) -> Row:
     return Row(program, function, words[1], int(words[2]), marks, tuple(word for word in words[3:] if "=" in word))
 
 
+def read_rows(text: str) -> list[Row]:
+    return [parse_row(line) for line in text.splitlines() if line.strip() and not line.startswith("#")]
+
+
 def assign_tiers(text: str, programs: list[str]) -> list[Row]:
     """The rows with patterns expanded. Raises ValueError if a program has no row, or a row has no program."""
-    written = [parse_row(line) for line in text.splitlines() if line.strip() and not line.startswith("#")]
+    written = read_rows(text)
     if unused := [row.name for row in written if not fnmatch.filter(programs, row.program)]:
         raise ValueError(f"no such test: {', '.join(unused)}")
     rows = [row for row in written if row.function or row.variables]

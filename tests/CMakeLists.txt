@@ -11,6 +11,12 @@ set(unit_libs_node autonomy_node)
 set(unit_libs_tools autonomy_cli)
 set(unit_libs_chaos autonomy_check)
 
+# Hundreds of programs are linked here, and lld needs less than half the time for each.
+find_program(LLD ld.lld)
+if(LLD AND NOT CMAKE_CROSSCOMPILING)
+  add_link_options(-fuse-ld=lld)
+endif()
+
 # Engines without disk and network, for measuring. (The fakes and whole nodes in virtual time are chaos/sim's.)
 add_library(autonomy_engine_bench OBJECT support/engine_bench.c)
 target_link_libraries(autonomy_engine_bench PUBLIC autonomy_consensus)

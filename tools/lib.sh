@@ -2,6 +2,9 @@
 # shellcheck shell=bash
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+# The preset that the scripts build. Link-time optimisation takes minutes, so only packages, benchmarks and the gate use `release`.
+# shellcheck disable=SC2034 # the scripts use it
+default_preset=${AUTONOMY_PRESET:-optimised}
 
 say() { printf '%s\n' "$*" >&2; }
 # Exit codes of the developer commands: 1 a violation, 2 wrong usage, 3 the environment (a package, a port, a right).
@@ -51,7 +54,7 @@ packages() {
             man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle puma ruby-sd-notify tzdata sudo \
             rsync openssh-client openssh-sftp-server python3-pyftpdlib python3-venv \
             chromium chromium-driver python3-selenium fonts-dejavu-core \
-            clang-tidy cppcheck shellcheck flake8 mypy
+            clang-tidy cppcheck shellcheck flake8 mypy lld
         command -v npm >/dev/null || printf 'npm\n' # some packages of nodejs bring it along
     fi
     # libsystemd-dev can force an upgrade of systemd, and only a node that runs as a service needs it.

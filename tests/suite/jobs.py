@@ -68,7 +68,7 @@ def list_simulator_jobs(seed: int) -> dict[str, Job]:
                 "sim/whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1 --each",
                 "sim/whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2 --each",
                 "sim/whole_fresh_seeds": f"sim-whole --seeds {first}..{first + 49} --minutes 3 --each"}
-    return {name: Job(name, [str(ROOT / "build/release/bin" / line.split()[0]), *line.split()[1:]], {}) for name, line in commands.items()}
+    return {name: Job(name, [str(ROOT / "build/optimised/bin" / line.split()[0]), *line.split()[1:]], {}) for name, line in commands.items()}
 
 
 def list_end_to_end_programs() -> list[str]:

@@ -64,7 +64,7 @@ def choose_secure_rows(run: Run, chosen: list[Row], seed: int) -> list[Row]:
 def choose_preset(run: Run, row: Row, secure: bool) -> str:
     """Sanitizers multiply a test's processor time, so the ordinary run keeps them for the quick tests and the secure quarter."""
     saves_time = run.secure == "quarter" and row.tier == "ordinary" and not secure
-    return "release" if saves_time or "optimised" in row.marks else run.preset
+    return "optimised" if saves_time or "optimised" in row.marks else run.preset
 
 
 def choose_slots(run: Run, row: Row) -> int:
@@ -73,14 +73,14 @@ def choose_slots(run: Run, row: Row) -> int:
 
 
 def build_for(run: Run, chosen: list[Row]) -> None:
-    if run.preset == "release":
-        call_shell("build", "release", *QUICK_PROGRAMS, *(row.program.replace("/", "_") for row in chosen if row.program.startswith("unit/")))
+    if run.preset == "optimised":
+        call_shell("build", "optimised", *QUICK_PROGRAMS, *(row.program.replace("/", "_") for row in chosen if row.program.startswith("unit/")))
         return
     for tier, packages in ("containers", "containers"), ("machines", "containers"), ("packages", "lintian"), ("speed", "zookeeper"):
         if tier in run.tiers:
             call_shell("need_packages", packages)
     if not run.only or any("optimised" in row.marks for row in chosen):
-        call_shell("build", "release", *RELEASE_PROGRAMS)
+        call_shell("build", "optimised", *RELEASE_PROGRAMS)
     call_shell("build", "dev")
     if run.tsan:
         call_shell("build", "tsan", "tsan_tests")
@@ -161,7 +161,7 @@ def print_status() -> None:
 def choose_run(options: argparse.Namespace) -> tuple[str, Run]:
     base = os.environ.get("AUTONOMY_TEST_BASE", "")
     if options.quick:
-        return "quick", Run(("quick",), preset="release", only=options.only)
+        return "quick", Run(("quick",), preset="optimised", only=options.only)
     if options.part:
         return options.part, PARTS[options.part]._replace(only=options.only, slow=options.slow_calls)
     if options.only:

@@ -8,12 +8,12 @@ import re
 import shutil
 import subprocess
 
-from harness import ROOT, Cluster, Skip, main, wait_for
+from harness import BIN, PRESET, ROOT, Cluster, Skip, main, wait_for
 from live_files import size_of
 from replicas import wait_joined
 from resident import peak_mib
 
-RELEASE = ROOT / "build/release/bin"
+RELEASE = ROOT / "build/optimised/bin" if PRESET == "dev" else BIN
 SECONDS = int(os.environ.get("AUTONOMY_MEMORY_SECONDS", "1"))
 OTHER_LIMIT = os.environ.get("AUTONOMY_MEMORY_BYTES")
 LOADS = (("flag-set", "--value-bytes", "8192"), ("fleet", "--hosts", "10000"), ("plan-create",), ("mixed", "--connections", "256"))
@@ -47,7 +47,7 @@ def test_the_limit_of_the_control_group_is_found() -> None:
 def test_nodes_stay_within_the_smallest_limit() -> None:
     """Under load, while one makes a backup and another fetches the whole state."""
     if not (RELEASE / "autonomyd").exists() or not (RELEASE / "autonomy_bench").exists():
-        raise Skip("NOT CHECKED: no release build; cmake --preset release && ninja -C build/release autonomyd autonomy_bench")
+        raise Skip("NOT CHECKED: no optimised build; cmake --preset optimised && ninja -C build/optimised autonomyd autonomy_bench")
     limit = int(re.findall(r"at least (\d+) MiB", (ROOT / "docs/install.md").read_text())[0])
     settings = f"memory_bytes: {OTHER_LIMIT or f'{limit}MiB'}\nsnapshot_entries: {min(65536, 500 * SECONDS)}\ntrailing_entries: 100\n"
     cluster = Cluster(3, settings, secure=False)

@@ -250,7 +250,7 @@ def test_the_first_command_and_the_package_on_a_clean_debian_13() -> None:
 
 # --- one cluster on two Debian releases, whose libraries differ ---
 
-PROGRAMS = f"{ROOT}/build/release/bin"
+PROGRAMS = f"{ROOT}/build/optimised/bin"
 SMALL = {"insecure": True, "snapshot_entries": 64, "trailing_entries": 16, "reserve_bytes": "1MiB", "split_brain_search_ms": 0}
 WRITES = 150  # so many that the log no longer reaches back to its beginning
 
@@ -369,7 +369,7 @@ def test_each_debian_reads_what_the_other_writes() -> None:
             for where in (older, newer):
                 copy_tree(where)
             with concurrent.futures.ThreadPoolExecutor() as both:
-                build = ". tools/lib.sh && need_packages && build release autonomyd autonomy edged edgectl"
+                build = ". tools/lib.sh && need_packages && build optimised autonomyd autonomy edged edgectl"
                 list(both.map(lambda where: shell(where, build, patience_s=3600), (older, newer)))
             now = timed("a build on both", now)
             connect([older, newer], "example.net")

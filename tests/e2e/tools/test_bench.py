@@ -12,11 +12,10 @@ import tempfile
 import threading
 import urllib.request
 
-from harness import BIN, ROOT, Cluster, Skip, main, wait_for
+from harness import BIN, PRESET, ROOT, Cluster, Skip, main, wait_for
 from network import free_port
 
 WORKLOADS = ("flag-set", "plan-create", "read", "stale-read", "mixed")
-PRESET = "release" if "/release/" in str(BIN) else "dev"
 
 
 def bench(*arguments, check=True):

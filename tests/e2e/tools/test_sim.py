@@ -23,7 +23,7 @@ def test_a_seed_plays_the_same_again():
 
 
 def test_a_seed_plays_the_same_in_every_build():
-    others = [p for p in (ROOT / "build/release/bin/sim", ROOT / "build/dev/bin/sim") if p.exists() and p != BIN / "sim"]
+    others = [p for p in (ROOT / "build/optimised/bin/sim", ROOT / "build/dev/bin/sim") if p.exists() and p != BIN / "sim"]
     if not others:
         raise Skip("there is one build only")
     for seed in ("7", "11"):

@@ -5,7 +5,8 @@
   tests/tidy/lint.py --changed PATH...    only new files that are among these paths; all of them if .clang-tidy is
   tests/tidy/lint.py --all                all new files
 
-Without arguments, it checks all new files, but clang's analyzer follows fewer paths through each function, in a third of the time.
+Without arguments, it checks all new files. Then, and with --changed, clang's analyzer follows fewer paths through each function,
+in a third of the time.
 
 A C file that passed isn't looked at again until it, a header of the tree that it includes, the linter or its settings change.
 What passed is noted in ~/.cache/autonomy/lint, so that a fresh clone knows it, too.
@@ -52,7 +53,7 @@ class Linter(NamedTuple):
 
 
 LINTERS = [
-    Linter("clang-tidy", "C", ["--quiet", f"-p={BUILD}", *([] if sys.argv[1:] else FEWER_PATHS)],
+    Linter("clang-tidy", "C", ["--quiet", f"-p={BUILD}", *([] if ARGUMENTS else FEWER_PATHS)],
            '#include <string.h>\nint f(const char *a);\nint f(const char *a)\n{\n    return strcmp(a, "b") == -1;\n}\n',
            "bugprone-suspicious-string-compare"),
     # It reads no headers from outside the tree, and must be told which of their macros are loops.

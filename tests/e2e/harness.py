@@ -34,7 +34,7 @@ DEADLINE_S = int(os.environ.get("AUTONOMY_DEADLINE_S", "0"))  # of the whole pro
 UNHURRIED = {"election_timeout_ms": 1500}
 LEAD = "lead@example.com"  # who approves
 PEOPLE = ("tester@example.com", "oncall@example.com", LEAD)  # who asks in tests
-SEED = int(os.environ.get("AUTONOMY_SEED") or random.randrange(10**6))  # of what tests draw; tools/test takes it from the tree
+SEED = int(os.environ.get("AUTONOMY_SEED") or random.randrange(10**6))  # of what tests draw; tools/test takes it from the base
 PRESET = BIN.parent.name if BIN.parent.name in ("optimised", "release") else "dev"
 UP_BUILD = "--checked" if PRESET == "dev" else f"--{PRESET}"  # makes tools/up start the build under test
 SECURE = os.environ.get("AUTONOMY_SECURITY") == "on"  # the same tests with encryption and proven identities
@@ -52,15 +52,16 @@ def find_libfaketime() -> str:
 
 
 def wait_for(what, condition, patience_s=PATIENCE_S):
-    """Polls until condition() is true (and returns that), fails loudly otherwise."""
-    end = time.monotonic() + patience_s
+    """Polls until condition() is true (and returns that), fails loudly otherwise. A long wait polls less often, to spare the processors."""
+    began = time.monotonic()
+    end = began + patience_s
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() > end:
             raise AssertionError(f"waited {patience_s} s in vain for: {what}")
-        time.sleep(0.02)
+        time.sleep(min(max(0.02, (time.monotonic() - began) / 40), 0.25))
 
 
 class Answer:

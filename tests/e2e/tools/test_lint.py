@@ -9,7 +9,8 @@ import tempfile
 from harness import BIN, ROOT, main
 from npm import node_modules
 
-COPIED = ".clang-tidy base/arena.c tools/lib.sh node/console tests/tidy tests/npm tests/e2e/npm.py tests/e2e/harness.py tests/e2e/network.py"
+COPIED = ".clang-tidy base/arena.c tools/lib.sh node/console tests/tidy tests/npm " + " ".join(
+    f"tests/e2e/{name}.py" for name in ("npm", "harness", "network", "settings"))
 UNTYPED = "export const twice = (n) => 2 * n;\n"
 NEW = {
     "node/console/good.js": 'import { clock } from "./words.js";\n/** @param {number} ms */\nexport const at = (ms) => clock(ms) + origin;\n',

@@ -2,19 +2,25 @@
 
 content.json is what the release itself answered over its data: populate.py took it by look(), and test_released.py takes another one
 from the build under test. A member that is new is fine; one that is gone or has another value is a difference.
+
+Run as a script, this file builds the programs of the releases that its arguments name, and prints their folders. "" is the last release.
 """
 import fcntl
+import hashlib
 import json
 import pathlib
 import re
-import shutil
 import subprocess
+import sys
 import tarfile
+import tempfile
 from typing import Any, Dict, Iterator, List
 
 from harness import ROOT, Node, Skip, cli, cli_env, wait_for
 
 RELEASED = ROOT / "tests/released"
+CACHE = (pathlib.Path.home() / ".cache/autonomy/released").resolve()
+PROGRAMS = ("autonomyd", "autonomy", "edged")
 # What names one of a list's objects, so that others may come between them.
 NAMES = ("host_id", "plan_id", "key", "backup_id", "seq", "term", "node_id", "stage_id", "kind", "name")
 # Commands that only look; scripts read what they print with --output json.
@@ -51,31 +57,30 @@ def last_release(version: str = "") -> str:
     return build[1]
 
 
-def build_program(commit: str, program: pathlib.Path) -> None:
-    """Builds where `tools/bench against` does, so that the compiler's cache serves both."""
-    tree = ROOT / f"build/against/{commit}"
-    git("worktree", "remove", "--force", str(tree))  # of a run that was killed
-    added = git("worktree", "add", "--quiet", "--detach", str(tree), commit)
-    assert added.returncode == 0, added.stderr
-    try:
-        build = ["bash", "-c", f". tools/lib.sh; build release {program.name}"]
-        built = subprocess.run(build, cwd=tree, capture_output=True, text=True, check=False)
-        assert built.returncode == 0, built.stderr[-3000:]
-        shutil.copy(tree / f"build/release/bin/{program.name}", program)
-    finally:
-        git("worktree", "remove", "--force", str(tree))
+def build_programs(commit: str, preset: str, folder: pathlib.Path) -> None:
+    """The build folder has the preset's name, so the compiler's cache has most objects of the last release already."""
+    with tempfile.TemporaryDirectory(prefix="autonomy-release-") as tree:
+        script = f"""git clone --quiet --shared --no-checkout "$1" .
+            git checkout --quiet --detach {commit}
+            cmake --preset release -B build/{preset} -DAUTONOMY_LTO={'ON' if preset == 'release' else 'OFF'}
+            cmake --build build/{preset} --target {' '.join(PROGRAMS)}
+            cd build/{preset}/bin
+            install -D -t "$2.new" {' '.join(PROGRAMS)}
+            mv "$2.new" "$2" """
+        built = subprocess.run(["bash", "-ec", script, "build", ROOT, folder], cwd=tree, capture_output=True, text=True, check=False)
+        assert built.returncode == 0, built.stdout[-3000:] + built.stderr[-3000:]
 
 
-def last_released(name: str = "autonomyd", version: str = "") -> pathlib.Path:
-    """A program (autonomyd or edged) of the last release, or of the one with this version. It is built once."""
-    commit = git("rev-parse", "--short", last_release(version)).stdout.strip()
-    program = ROOT / f"build/released/{commit}/{name}"
-    program.parent.mkdir(parents=True, exist_ok=True)
-    with open(program.parent / "lock", "w", encoding="utf-8") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)  # tests that run side by side share the build's folder
-        if not program.exists():
-            build_program(commit, program)
-    return program
+def last_released(name: str = "autonomyd", version: str = "", preset: str = "optimised") -> pathlib.Path:
+    """A program of the last release, or of the one with this version. All checkouts share it. A comparison of speed needs `release`."""
+    compiler = hashlib.sha256(subprocess.check_output(["cc", "--version"])).hexdigest()[:8]
+    folder = CACHE / f"{last_release(version)}-{preset}-{compiler}"
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with open(f"{folder}.lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests run side by side
+        if not folder.exists():
+            build_programs(last_release(version), preset, folder)
+    return folder / name
 
 
 def unpack(release: pathlib.Path, archive: str, data: pathlib.Path) -> None:
@@ -198,3 +203,12 @@ def differences(was: Any, now: Any, where: str = "") -> Iterator[str]:
                 yield f"{where}/{item[name]} is gone"
     elif was != now or type(was) is not type(now):
         yield f"{where} was {was!r}, and is {now!r}"
+
+
+if __name__ == "__main__":
+    for wanted in sys.argv[1:] or [""]:
+        print(f"programs of release {wanted or releases()[-1].name} ... ", end="", flush=True)
+        try:
+            print(last_released(version=wanted).parent)
+        except Skip as skip:  # the tests that need it will say so, too
+            print(skip)

@@ -161,8 +161,7 @@ def find_programs(options: argparse.Namespace) -> dict[str, pathlib.Path]:
         subprocess.run(["bash", "-ec", build, "bench"], cwd=ROOT, stdout=sys.stderr, check=True)
         options.bin = ROOT / "build/release/bin"
     if "released" in options.sides and not options.released_bin:
-        released.last_released("autonomyd", "0.4.0")
-        options.released_bin = released.last_released("edged", "0.4.0").parent
+        options.released_bin = released.last_released("edged", "0.4.0", "release").parent
     return {side: options.bin if side == "tree" else options.released_bin for side in options.sides}
 
 

@@ -90,7 +90,7 @@ def test_archive():
             print(f"# {label}: {rate:.1f} MiB/s; MiB from each node: {[round(share * total_mib) for share in shares]}")
             return rate
 
-    old = measure_rate("0.4.0, agents list three nodes", 3, [last_released(name, "0.4.0") for name in ("autonomyd", "edged")])
+    old = measure_rate("0.4.0, agents list three nodes", 3, [last_released(name, "0.4.0", "release") for name in ("autonomyd", "edged")])
     assert measure_rate("agents list three nodes", 3) > 2 * old
     assert measure_rate("agents list one node", 1) > 2 * old
 
@@ -137,7 +137,7 @@ def handover_gap_ms(system):
 
 def test_handover():
     with contextlib.ExitStack() as stack:
-        now, old, theirs = Autonomy(stack), Autonomy(stack, program=last_released(version="0.2.0")), Etcd(stack)
+        now, old, theirs = Autonomy(stack), Autonomy(stack, program=last_released(version="0.2.0", preset="release")), Etcd(stack)
         gap, old_gap, _ = take_turns("ms", **{"this build": lambda: handover_gap_ms(now), "0.2.0": lambda: handover_gap_ms(old),
                                               "etcd": lambda: handover_gap_ms(theirs)})
         assert gap < 3 * old_gap

@@ -1,4 +1,5 @@
-# Tests each push and pull request, runs the scheduled tier weekly, and builds a release on request. It publishes nothing.
+# Tests each push and pull request, runs all jobs and fresh seeds nightly and the scheduled parts weekly, and builds a release on request.
+# It publishes nothing.
 name: CI
 
 on:
@@ -6,20 +7,21 @@ on:
     branches: [main]
   pull_request:
   schedule:
+    - cron: "17 1 * * *"
     - cron: "17 2 * * 6"
   workflow_dispatch:
     inputs:
       task:
         description: What to run
         type: choice
-        options: [test, scheduled, release]
+        options: [test, nightly, scheduled, release]
 
 permissions:
   contents: read
 
 jobs:
   run:
-    name: ${{ inputs.task || (github.event_name == 'schedule' && 'scheduled') || 'test' }}
+    name: ${{ inputs.task || (github.event.schedule == '17 1 * * *' && 'nightly') || (github.event.schedule && 'scheduled') || 'test' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
@@ -28,7 +30,7 @@ jobs:
       # The tests make namespaces and mounts, leave orphans to be reaped, and keep whole systems in /tmp.
       options: --privileged --init --volume /tmp
     env:
-      TASK: ${{ inputs.task || (github.event_name == 'schedule' && 'scheduled') || 'test' }}
+      TASK: ${{ inputs.task || (github.event.schedule == '17 1 * * *' && 'nightly') || (github.event.schedule && 'scheduled') || 'test' }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -43,6 +45,7 @@ jobs:
           path: |
             ~/.cache/ccache
             ~/.cache/autonomy/lint
+            ~/.cache/autonomy/released
           key: debian12-${{ env.TASK }}-${{ github.sha }}
           restore-keys: debian12-
 
@@ -50,6 +53,11 @@ jobs:
         run: .ci/run
         env:
           AUTONOMY_TEST_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+
+      - if: env.TASK == 'nightly'
+        run: AUTONOMY_SEED=$GITHUB_RUN_NUMBER .ci/run --all
+      - if: ${{ env.TASK == 'nightly' && !cancelled() }}
+        run: AUTONOMY_SEED=$GITHUB_RUN_NUMBER tools/test --release sweeps
 
       - if: env.TASK == 'scheduled'
         run: tools/test --scheduled

@@ -7,7 +7,7 @@ import re
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
 from tiers import ROOT, Row, function_arguments
@@ -23,6 +23,7 @@ HEAVY_SLOTS, HEAVY_COST = 4, 100_000  # the cost is above that of any other job
 COMPUTING = ("sim/", "fuzz/", "tidy/", "unit/fsm/")  # jobs that never wait, and read no real clock
 NETWORK = [sys.executable, "-S", str(ROOT / "tests/e2e/network.py")]
 SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
+CTEST_LOG = "Testing/Temporary/LastTest.log"
 SKIPPED = re.compile(r"^(?:skip - |\[ +SKIPPED +\] (?=\w+$))(.*)", re.M)
 FAILED = re.compile(r"not ok - |\[ +FAILED +\] \w+$")
 
@@ -40,8 +41,9 @@ class Counts(NamedTuple):
 
 
 def call_shell(*words: str) -> None:
-    """Calls a function of tools/lib.sh, and exits as it does if it fails."""
-    if code := subprocess.run(["bash", "-euo", "pipefail", "-c", '. tools/lib.sh; "$@"', "test", *words], cwd=ROOT, check=False).returncode:
+    """Calls a function of tools/lib.sh, and exits as it does if it fails. A build gives way to the tests that run beside it."""
+    command = ["nice", "bash", "-euo", "pipefail", "-c", '. tools/lib.sh; "$@"', "test", *words]
+    if code := subprocess.run(command, cwd=ROOT, check=False).returncode:
         sys.exit(code)
 
 
@@ -50,25 +52,6 @@ def list_cmake_jobs(preset: str) -> dict[str, Job]:
     listed = subprocess.run(["ctest", "--show-only=json-v1"], cwd=ROOT / "build" / preset, capture_output=True, check=True).stdout
     return {test["name"]: Job(test["name"], test.get("command", []), {item["name"]: item["value"] for item in test["properties"]})
             for test in json.loads(listed)["tests"]}
-
-
-def list_simulator_jobs(seed: int) -> dict[str, Job]:
-    first = 1000 + seed * 50
-    commands = {"sim/few_seeds": "sim --seeds 1..8 --minutes 1 --each", "sim/fixed_seeds": "sim --seeds 1..130 --minutes 2 --each",
-                "sim/fresh_seeds": f"sim --seeds {first}..{first + 49} --minutes 3 --each", "sim/mutants": "sim --mutants",
-                "sim/whole_seeds": "sim-whole --seeds 1..150 --minutes 2 --each", "sim/whole_mutants": "sim-whole --mutants",
-                "sim/whole_bad_days": "sim-whole --scenario bad-day --seeds 1..400 --minutes 2 --each",
-                "sim/whole_recoveries": "sim-whole --scenario recovery --seeds 1..150 --each",
-                "sim/whole_lost_uninstall": "sim-whole --scenario recovery --seeds 17986850930057..17986850930057 --each",
-                "sim/whole_kept_version_fails": "sim-whole --scenario recovery --seeds 17986854161917..17986854161917 --each",
-                "sim/whole_churn": "sim-whole --scenario churn --seeds 1..2 --minutes 35 --each",
-                "sim/whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1 --each",
-                "sim/whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20 --each",
-                "sim/whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20 --each",
-                "sim/whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1 --each",
-                "sim/whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2 --each",
-                "sim/whole_fresh_seeds": f"sim-whole --seeds {first}..{first + 49} --minutes 3 --each"}
-    return {name: Job(name, [str(ROOT / "build/optimised/bin" / line.split()[0]), *line.split()[1:]], {}) for name, line in commands.items()}
 
 
 def list_end_to_end_programs() -> list[str]:
@@ -131,6 +114,10 @@ def has_passed(log: str) -> bool:
     return "\nTest Passed.\n" in log.rpartition("<end of output>")[2] and "\nnot ok - " not in log
 
 
+def is_flawless(output: str) -> bool:
+    return count_cases(output, False)[1:] == (0, 0) and not SKIPPED.search(output)
+
+
 def count_all(jobs: list[Job], logs: dict[str, str]) -> Counts:
     """Also prints what was skipped. A job without a log has failed."""
     skips = [f"skip - {name}: {case}\n" for name, log in logs.items() for case in dict.fromkeys(SKIPPED.findall(log))]
@@ -139,7 +126,7 @@ def count_all(jobs: list[Job], logs: dict[str, str]) -> Counts:
     return counts._replace(skipped=max(counts.skipped, len(skips)))
 
 
-def follow_ctest(lines: Iterable[str], jobs: list[Job], folder: pathlib.Path) -> None:
+def follow_ctest(lines: Iterable[str], jobs: list[Job], folder: pathlib.Path, on_pass: Callable[[Job], None]) -> None:
     """Prints results, failed cases and skips as they happen. Each job's output, which ctest prefixes with its number, goes to its own file."""
     def log_of(number: str) -> pathlib.Path:
         return folder / (re.sub("[/:]", ".", jobs[int(number) - 1].name) + ".log")
@@ -154,9 +141,11 @@ def follow_ctest(lines: Iterable[str], jobs: list[Job], folder: pathlib.Path) ->
             print(re.sub(r"\.{4,}", "...", line), end="")
             if " Passed " not in line:
                 print(f"!! see {log_of(result[1])}")
+            elif is_flawless(log_of(result[1]).read_text()):
+                on_pass(jobs[int(result[1]) - 1])
 
 
-def run_jobs(jobs: list[Job], name: str) -> dict[str, str]:
+def run_jobs(jobs: list[Job], name: str, on_pass: Callable[[Job], None] = lambda _: None) -> dict[str, str]:
     """Prints each job's result and time, then why anything failed. Returns each job's log; they also stay in build/suite/NAME."""
     assert len({job.name for job in jobs}) == len(jobs), "two jobs have the same name, so one log would hide the other"
     folder = ROOT / "build/suite" / name
@@ -164,8 +153,16 @@ def run_jobs(jobs: list[Job], name: str) -> dict[str, str]:
     folder.mkdir(parents=True)
     write_ctest_file(jobs, folder)
     at_once = SLOTS_PER_CORE * len(os.sched_getaffinity(0))
-    with subprocess.Popen(["ctest", "--verbose", "-j", str(at_once)], cwd=folder, env=settings.make_environment(), stdout=subprocess.PIPE) as ctest:
-        follow_ctest((line.decode(errors="replace") for line in ctest.stdout or ()), jobs, folder)
-    path = folder / "Testing/Temporary/LastTest.log"
-    call_shell("show_failures", str(path))
+    command = ["ctest", "--verbose", "-j", str(at_once)]
+    with subprocess.Popen(command, cwd=folder, env=settings.make_environment(), stdout=subprocess.PIPE) as ctest:
+        follow_ctest((line.decode(errors="replace") for line in ctest.stdout or ()), jobs, folder, on_pass)
+    call_shell("show_failures", str(folder / CTEST_LOG))
+    return read_logs(folder / CTEST_LOG)
+
+
+def read_seconds(log: str) -> float:
+    return float(re.findall(r"^Test time = +([\d.]+)", log, re.M)[-1])
+
+
+def read_logs(path: pathlib.Path) -> dict[str, str]:
     return {log.split()[0]: log for log in re.split(r"^\d+/\d+ Testing: ", path.read_text(errors="replace"), flags=re.M)[1:]}

@@ -1,198 +1,192 @@
-"""Chooses the tests of a run, builds what they need and runs them. tools/test has the help."""
+"""Runs the tests: the checks first, then the builds, then the rest. tools/test has the help."""
 import argparse
+import collections
+import contextlib
 import os
-import random
 import re
+import signal
+import subprocess
 import sys
 import time
-import zlib
-from typing import NamedTuple
+from collections.abc import Iterator
 
+import budget
 import changes
+import gate
 import jobs
+import plan
 from jobs import Counts, Job, call_shell
-from tiers import ORDINARY, RELEASE_TIERS, ROOT, SCHEDULED_TIERS, TABLE, Row, assign_tiers, list_pulled_in
+from plan import GATE_PARTS, MERGE, PARTS, SCHEDULED_PARTS, Plan, Run
+from tiers import COSTLY_TIERS, MERGE_TIERS, ORDINARY, RELEASE_TIERS, ROOT, Row
 
-SEED_FOLDERS = ["agent", "base", "consensus", "fsm", "node", "tools/autonomy"]
-QUICK_PROGRAMS = ["autonomyd", "autonomy", "edged", "edgectl", "sample-worker", "sim"]
-RELEASE_PROGRAMS = [*QUICK_PROGRAMS, "sim-whole", "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench",
-                    "state_edit", "slow-disk", "failing-calls"]
-GATE_PASSED = ROOT / "build/gate-passed"  # holds the commit, for tools/release
-
-
-class Run(NamedTuple):
-    tiers: tuple[str, ...]
-    secure: str = "none"  # which end-to-end tests have security on: none, quarter or all
-    slow: bool = False
-    tsan: bool = False
-    preset: str = "dev"
-    only: str = ""
-    lint_all: bool = False
-    base: str = ""  # the commit that changes are counted from; "" is the newest release
+README_TEST = [str(ROOT / "tests/e2e/run"), "test_clean_machine", "test_the_readme_and_the_tutorial"]
+README_LOG = ROOT / "build/suite/readme.log"
+LEFT_OUT = ROOT / "build/suite/left-out.txt"
 
 
-GATE = Run((*ORDINARY, *RELEASE_TIERS), secure="quarter", tsan=True)
-GATE_PARTS = {"ordinary": GATE._replace(tiers=ORDINARY), **{tier: Run((tier,)) for tier in RELEASE_TIERS}}
-SCHEDULED_PARTS = {
-    "secure": Run((*ORDINARY, "console", "interop", "long", "upgrades"), secure="all"),
-    "slow-calls": Run((*ORDINARY, "console", "interop", "long", "chaos"), slow=True),
-    **{tier: Run((tier,)) for tier in SCHEDULED_TIERS},
-    "lint": Run(ORDINARY, only="^tidy/lint$", lint_all=True),
-}
-PARTS = GATE_PARTS | SCHEDULED_PARTS
+def add_counts(*results: Counts) -> Counts:
+    return Counts(*map(sum, zip(Counts(0, 0, 0), *results)))
 
 
-def choose_rows(run: Run, rows: list[Row]) -> list[Row]:
-    chosen = [row for row in rows if row.tier in run.tiers and re.search(run.only, row.name)]
-    if run.secure == "all":
-        return [row for row in chosen if can_be_secure(row)]
-    if run.slow:
-        return [row for row in chosen if row.program.startswith("e2e/")]
-    return chosen
+def count_processor_s() -> float:
+    """Of this process and the children that it has waited for."""
+    return sum(os.times()[:4])
 
 
-def can_be_secure(row: Row) -> bool:
-    return row.program.startswith("e2e/") and "plain" not in row.marks
+@contextlib.contextmanager
+def timed(part: str, times: list[str]) -> Iterator[None]:
+    print(f"== {part}")
+    began, used = time.monotonic(), count_processor_s()
+    yield
+    times.append(f"{(time.monotonic() - began) / 60:7.1f} {(count_processor_s() - used) / 60:10.1f}  {part}")
 
 
-def choose_secure_rows(run: Run, chosen: list[Row], seed: int) -> list[Row]:
-    able = [row for row in chosen if can_be_secure(row) and (run.secure == "all" or row.tier in ORDINARY)]
-    able.sort(key=lambda row: random.Random(f"{seed} {row.name}").random())
-    return {"none": [], "quarter": able[:(len(able) + 3) // 4], "all": able}[run.secure]
-
-
-def choose_preset(run: Run, row: Row, secure: bool) -> str:
-    """Sanitizers multiply a test's processor time, so the ordinary run keeps them for the quick tests and the secure quarter."""
-    saves_time = run.secure == "quarter" and row.tier == "ordinary" and not secure
-    return "optimised" if saves_time or "optimised" in row.marks else run.preset
-
-
-def choose_slots(run: Run, row: Row) -> int:
-    """An end-to-end test computes for half of its time under the sanitizers, and for less than a quarter on the optimised build."""
-    return jobs.SLOTS_PER_CORE // (3 if run.secure == "quarter" and row.tier in ORDINARY else 2)
-
-
-def build_for(run: Run, chosen: list[Row]) -> None:
-    if run.preset == "optimised":
-        call_shell("build", "optimised", *QUICK_PROGRAMS, *(row.program.replace("/", "_") for row in chosen if row.program.startswith("unit/")))
+@contextlib.contextmanager
+def readme_beside(is_wanted: bool, results: list[Counts], times: list[str]) -> Iterator[None]:
+    """Has the README's commands and the tutorial run in a clean root meanwhile. A skip is a failure there."""
+    if not is_wanted:
+        yield
         return
-    for tier, packages in ("containers", "containers"), ("machines", "containers"), ("packages", "lintian"), ("speed", "zookeeper"):
-        if tier in run.tiers:
-            call_shell("need_packages", packages)
-    if not run.only or any("optimised" in row.marks for row in chosen):
-        call_shell("build", "optimised", *RELEASE_PROGRAMS)
-    call_shell("build", "dev")
-    if run.tsan:
-        call_shell("build", "tsan", "tsan_tests")
+    print(f"== the README and the tutorial run on a new machine meanwhile; see {README_LOG}")
+    README_LOG.parent.mkdir(parents=True, exist_ok=True)
+    with README_LOG.open("w") as log, subprocess.Popen(README_TEST, stdin=subprocess.DEVNULL, stdout=log, stderr=log) as test:
+        try:
+            yield
+            with timed("waiting for the new machine, with all its processor time", times):
+                test.wait()
+        finally:
+            test.send_signal(signal.SIGINT)  # if it still runs
+            test.wait()
+    said = README_LOG.read_text(errors="replace")
+    has_passed = test.returncode == 0 and re.search("^ok - ", said, re.M) is not None
+    print(*(line for line in said.splitlines()[-80:] if not has_passed or re.match(r"[$a-z]", line)), sep="\n")
+    print(f"== the new machine {'passed' if has_passed else 'FAILED'}")
+    results.append(Counts(int(has_passed), int(not has_passed), 0))
 
 
-def narrow_lint(job: Job, run: Run) -> Job:
-    if run.lint_all:
-        return job._replace(command=[*job.command, "--all"])
-    changed = changes.changed_since(run.base)
-    return job if changed is None else job._replace(command=[*job.command, "--changed", *changed])
+def run_jobs(name: str, made: list[Job], record: gate.Record | None) -> Counts:
+    due = [job for job in made if not (record and record.has_passed(job))]
+    if len(due) < len(made):
+        print(f"== {len(made) - len(due)} of {len(made)} jobs have passed on this source already; remove {gate.MARKS} to repeat them")
+    if not due:
+        return Counts(0, 0, 0)
+    plan.add_fixtures(due, jobs.list_cmake_jobs("dev") if any("FIXTURES_REQUIRED" in job.properties for job in due) else {})
+    logs = jobs.run_jobs(due, name, record.note_pass if record else lambda _: None)
+    seconds: dict[str, float] = collections.defaultdict(float)
+    for job, log in logs.items():
+        seconds[job.split("/")[0]] += jobs.read_seconds(log)
+    print(f"== {len(due)} jobs; test-seconds:", ", ".join(f"{kind} {total:.0f}" for kind, total in sorted(seconds.items())))
+    return jobs.count_all(due, logs)
 
 
-def add_fixtures(made: list[Job], known: dict[str, Job]) -> None:
-    """Adds the jobs that prepare something for the chosen ones."""
-    for job in made:
-        needed, names = set(job.properties.get("FIXTURES_REQUIRED", [])), {other.name for other in made}
-        made += [other for other in known.values() if other.name not in names and needed & set(other.properties.get("FIXTURES_SETUP", []))]
+def report_left_out(left_out: list[Row]) -> None:
+    LEFT_OUT.parent.mkdir(parents=True, exist_ok=True)
+    LEFT_OUT.write_text("".join(sorted(f"{row.name}\n" for row in left_out)))
+    print(f"== left out {len(left_out)} jobs of {budget.count_seconds(left_out)} test-seconds, listed in {LEFT_OUT}; tools/test --all runs them")
 
 
-def prepare_jobs(run: Run, seed: int) -> list[Job]:
+def run_parts(name: str, run: Run, whole: Plan, base: str, seed: int, record: gate.Record | None, times: list[str]) -> Counts:
+    """The checks and the generated references come first, and a failure there ends the run. A run of named tests is one part."""
+    def run_rows(part: str, rows: list[Row], more: list[Job]) -> Counts:
+        return run_jobs(part, plan.make_jobs(run, whole._replace(chosen=rows), base, seed) + more, record)
+
+    checks = [row for row in whole.chosen if row.program.startswith("tidy/") and not run.only]
+    references = [row for row in whole.chosen if row.program in plan.REFERENCES and not run.only]
+    results = []
+    for part, rows in ("checks", checks), ("references", references):
+        if rows:
+            with timed(part, times):
+                call_shell("build", run.preset, "build.ninja", *(row.program.replace("/", "_") for row in rows if row in references))
+                results.append(run_rows(part, rows, []))
+            if results[-1].failed:
+                print(f"== nothing else was run, because the {part} failed. tools/regenerate formats the source and rewrites the references")
+                return add_counts(*results)
+    with readme_beside(run.has_readme, results, times):
+        with timed("builds", times):
+            plan.build_for(run, whole.chosen)
+        with timed("tests", times):
+            rest = [row for row in whole.chosen if row not in checks + references]
+            results.append(run_rows(name, rest, plan.make_tsan_jobs(run, whole) if run.tsan else []))
+    if run.choice == "budget":
+        report_left_out(whole.left_out)
+    return add_counts(*results)
+
+
+def run_tests(name: str, run: Run, refuses_skips: bool = False) -> Counts:
+    began, times = time.monotonic(), ["minutes  processor"]
+    is_gate = refuses_skips and name in ("release", *GATE_PARTS)
+    base, why = (changes.find_release_commit(), "the last release") if is_gate else changes.find_base()
+    seed = changes.choose_seed(base)
+    print(f"== {name}, with seed {seed}")
+    if "ordinary" in run.tiers:
+        print(f"== changes count from {base[:12]} ({why})" if base else f"== every file counts as changed, because {why}")
     call_shell("build", run.preset, "build.ninja")  # only configures
-    simulations = jobs.list_simulator_jobs(seed)
-    try:
-        rows = assign_tiers(TABLE.read_text(), [*jobs.list_cmake_jobs(run.preset), *simulations, *jobs.list_end_to_end_programs()])
-    except ValueError as error:
-        sys.exit(f"test: {TABLE.relative_to(ROOT)}: {error}")
-    if not (chosen := choose_rows(run, rows)):
-        sys.exit(f"test: no test of this run matches {run.only}; {TABLE.relative_to(ROOT)} has the names")
-    build_for(run, chosen)
-    known, secure = {**jobs.list_cmake_jobs(run.preset), **simulations}, choose_secure_rows(run, chosen, seed)
-    known["tidy/lint"] = narrow_lint(known["tidy/lint"], run)
-    made = []
-    for row in chosen:
-        preset = choose_preset(run, row, row in secure)
-        job = known.get(row.program) or jobs.make_end_to_end_job(row, rows, preset, row in secure, run.slow)
-        made.append(jobs.schedule_job(job, row, choose_slots(run, row)))
-    add_fixtures(made, known)
-    if run.tsan:
-        threaded = [job for job in jobs.list_cmake_jobs("tsan").values() if "tsan" in job.properties.get("LABELS", [])]
-        assert threaded, "no test has the label tsan"
-        row_of = {row.program: row for row in rows}
-        made += [jobs.schedule_job(job._replace(name=f"tsan/{job.name}"), row_of[job.name], choose_slots(run, row_of[job.name]))
-                 for job in threaded]
-    return made
-
-
-def run_tests(name: str, run: Run, seed: int, refuses_skips: bool = False) -> Counts:
-    print(f"== {name}: building")
-    began = time.monotonic()
-    made = prepare_jobs(run, seed)
-    print(f"== {name}: built in {(time.monotonic() - began) / 60:.1f} minutes; running {len(made)} programs with seed {seed}")
-    counts = jobs.count_all(made, jobs.run_jobs(made, name))
+    record = gate.Record(seed) if is_gate else None
+    counts = run_parts(name, run, plan.make_plan(run, base, seed), base, seed, record, times)
     if refuses_skips and counts.skipped:
         print(f"== {name}: a skipped check fails this run. Provide what the lines above ask for, and run it again")
         counts = counts._replace(failed=counts.failed or 1)
-    print(f"== {name}: {'FAILED after' if counts.failed else 'passed in'} {(time.monotonic() - began) / 60:.1f} minutes")
-    return counts
-
-
-def run_gate(seed: int) -> Counts:
-    GATE_PASSED.unlink(missing_ok=True)
-    if not (commit := changes.committed_head()):
-        print("== release: tools/release won't accept this run, because the tree has changes that aren't committed")
-    counts = run_tests("release", GATE, seed, refuses_skips=True)
-    if commit and commit != changes.committed_head():
-        print("== release: tools/release won't accept this run, because the tree changed during it")
-    elif commit and not counts.failed:
-        GATE_PASSED.write_text(f"{commit}\n")
+    if record and name == "release":
+        record.close(not counts.failed)
+    print(*times, sep="\n")
+    print(f"== {name}: {'FAILED after' if counts.failed else 'passed in'} {(time.monotonic() - began) / 60:.1f} minutes, with seed {seed}")
     return counts
 
 
 def print_status() -> None:
     print("the parts of --release:  ", *GATE_PARTS)
     print("the parts of --scheduled:", *SCHEDULED_PARTS)
-    print(f"the gate passed on {GATE_PASSED.read_text()[:12]}" if GATE_PASSED.exists() else "the gate hasn't passed in this checkout")
+    print(f"the gate passed on {gate.PASSED.read_text()[:12]}" if gate.PASSED.exists() else "the gate hasn't passed in this checkout")
 
 
 def choose_run(options: argparse.Namespace) -> tuple[str, Run]:
-    base = os.environ.get("AUTONOMY_TEST_BASE", "")
+    named_tiers = (*ORDINARY, *(tier for tier in RELEASE_TIERS if tier != "containers"), "benchmarks")
     if options.quick:
         return "quick", Run(("quick",), preset="optimised", only=options.only)
     if options.part:
         return options.part, PARTS[options.part]._replace(only=options.only, slow=options.slow_calls)
+    if options.stress:
+        return "stress", Run(named_tiers, only=options.only, slow=True, choice="stress")
     if options.only:
-        tiers = (*ORDINARY, *(tier for tier in RELEASE_TIERS if tier != "containers"))
-        return "only", Run(tiers, only=options.only, slow=options.slow_calls, base=base)
+        return "only", Run(MERGE_TIERS if options.all else named_tiers, only=options.only, slow=options.slow_calls)
     if options.slow_calls:
-        return "slow-calls", Run(ORDINARY, secure="quarter", slow=True)
-    changed = changes.changed_since(base)
-    if pulled := list_pulled_in(changed, with_costly=bool(base)):
-        why = "git can't tell what has changed" if changed is None else "the code that they test has changed"
-        print(f"== also running {', '.join(pulled)}: {why} since {base or 'the last release'}")
-    return "ordinary", Run((*ORDINARY, *pulled), secure="quarter", tsan=not options.no_tsan, base=base)
+        return "slow-calls", Run(MERGE_TIERS if options.all else ORDINARY, sanitized="quarter", slow=True)
+    if options.all:
+        return "all", Run(MERGE_TIERS, sanitized="quarter", tsan=not options.no_tsan)
+    costly = COSTLY_TIERS if os.environ.get("AUTONOMY_TEST_BASE") else ()
+    return "merge", MERGE._replace(tiers=(*MERGE_TIERS, *costly), tsan=not options.no_tsan)
+
+
+def list_runs(options: argparse.Namespace) -> list[tuple[str, Run]]:
+    if options.release or options.scheduled:
+        return [(part, PARTS[part]) for part in options.release or SCHEDULED_PARTS]
+    return [choose_run(options) if options.release is None else ("release", plan.GATE)]
+
+
+def print_plan(run: Run) -> None:
+    base, _ = changes.find_base()
+    call_shell("build", run.preset, "build.ninja")
+    print(*(f"{row.name} {row.seconds}" for row in plan.make_plan(run, base, changes.choose_seed(base)).chosen), sep="\n")
 
 
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="tools/test", usage="see tools/test --help", add_help=False, allow_abbrev=False)
     kinds = parser.add_mutually_exclusive_group()
-    kinds.add_argument("--quick", action="store_true")
+    for kind in "quick", "all", "stress", "scheduled", "status":
+        kinds.add_argument(f"--{kind}", action="store_true")
     kinds.add_argument("--release", nargs="*", choices=list(PARTS), metavar="PART")
-    kinds.add_argument("--scheduled", action="store_true")
-    kinds.add_argument("--status", action="store_true")
     for part in ("secure", "machines", "containers"):
         kinds.add_argument(f"--{part}", dest="part", action="store_const", const=part)
     parser.add_argument("--only", default="")
-    parser.add_argument("--slow-calls", action="store_true")
-    parser.add_argument("--no-tsan", action="store_true")
+    for option in "slow-calls", "no-tsan", "readme", "dry-run":
+        parser.add_argument(f"--{option}", action="store_true")
     options = parser.parse_args()
     if (options.release is not None or options.scheduled) and (options.only or options.slow_calls or options.no_tsan):
         parser.error("--release and --scheduled run whole parts, and take no other option")
     if options.quick and options.slow_calls:
         parser.error("--quick can't be combined with --slow-calls")
+    if not re.fullmatch(r"[0-9]{0,12}", os.environ.get("AUTONOMY_SEED", "")):
+        parser.error("AUTONOMY_SEED needs a number of at most 12 digits")
     try:
         re.compile(options.only)
     except re.error as error:
@@ -203,28 +197,23 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def choose_seed() -> int:
-    """The seed follows from the product's committed source, so each change to it meets new cases, and a corrected test meets the same."""
-    trees = changes.git_lines("rev-parse", *(f"HEAD:{folder}" for folder in SEED_FOLDERS))
-    seed = int(os.environ.get("AUTONOMY_SEED") or (zlib.crc32("".join(trees).encode()) >> 4 if trees else random.randrange(1 << 28)))
-    os.environ["AUTONOMY_SEED"] = str(seed)
-    return seed
-
-
 def main() -> int:
     options = parse_options()
     if options.status:
         print_status()
         return 0
-    call_shell("need_packages" if options.quick else "need_test_tools")
-    seed = choose_seed()
-    if options.release or options.scheduled:
-        results = [run_tests(part, PARTS[part], seed, refuses_skips=True) for part in options.release or SCHEDULED_PARTS]
-    elif options.release is not None:
-        results = [run_gate(seed)]
-    else:
-        results = [run_tests(*choose_run(options), seed)]
-    total = Counts(*map(sum, zip(Counts(0, 0, 0), *results)))
+    call_shell("need_packages" if options.quick or options.dry_run else "need_test_tools")
+    runs = [(name, run._replace(has_readme=options.readme and number == 0)) for number, (name, run) in enumerate(list_runs(options))]
+    try:
+        if options.dry_run:
+            for _, run in runs:
+                print_plan(run)
+            return 0
+        if options.release == []:
+            gate.PASSED.unlink(missing_ok=True)
+        total = add_counts(*(run_tests(name, run, options.release is not None or options.scheduled) for name, run in runs))
+    except (ValueError, SyntaxError) as error:
+        sys.exit(f"test: {error}")
     print(f"{total.passed} passed, {total.failed} failed, {total.skipped} skipped")
     return 1 if total.failed else 0
 

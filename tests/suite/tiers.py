@@ -1,30 +1,18 @@
 """Reads tiers.txt, which gives every test its tier, and checks it against the tests that exist."""
 import fnmatch
 import pathlib
+from collections.abc import Iterable
 from typing import NamedTuple
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TABLE = ROOT / "tests/suite/tiers.txt"
 ORDINARY = ("quick", "ordinary")
-CORE = ["consensus/*", "fsm/*", "agent/*"]
-# Each of these is a part of --release. A change to one of its paths pulls it into the ordinary run.
-RELEASE_TIERS = {
-    "console": ["node/console/*", "tests/e2e/browser.py", "tests/e2e/console/test_console*"],
-    "interop": ["docs/metrics/*", "docs/examples/client.*", "docs/proxy.md", "docs/sso.md", "node/api/openapi*"],
-    "recipes": ["docs/recipes.md", "tests/e2e/*recipes.py", "agent/core/drain.c", "agent/confine/*"],
-    "long": [],
-    "chaos": CORE,
-    "failing-calls": CORE,
-    "upgrades": CORE,
-    "speed": [],
-    "packages": ["cmake/debian/*", "cmake/*package*", "cmake/install.cmake", "tools/package", "tests/e2e/package/test_*package.py",
-                 "cmake/portable/*", "tools/portable.sh", "base/process/portable.*", "tests/e2e/package/test_tarball.py",
-                 "tests/e2e/package/bare_root.sh"],
-    "containers": ["tools/Containerfile", "tools/image", "docs/examples/containers/*", "tests/e2e/package/test_containers*"],
-    "sites": [],
-}
-COSTLY_TIERS = ("packages", "containers", "recipes")  # too slow to join every run until the next release
-SCHEDULED_TIERS = ("sizes", "machines")
+ROTATING_TIERS = ("console", "interop", "chaos", "failing-calls", "upgrades")
+COSTLY_TIERS = ("recipes", "packages", "containers")  # join a merge run only for a change to them since a named base
+MERGE_TIERS = (*ORDINARY, *ROTATING_TIERS)
+RELEASE_TIERS = (*ROTATING_TIERS, *COSTLY_TIERS, "long", "speed", "sites")  # each is a part of --release
+SCHEDULED_TIERS = ("sweeps", "benchmarks", "sizes", "machines")
+SPLIT_S = 150  # a longer program of MERGE_TIERS runs as one job for each function
 MARKS = {"plain", "alone", "heavy", "optimised"}
 
 
@@ -62,13 +50,13 @@ def assign_tiers(text: str, programs: list[str]) -> list[Row]:
     """The rows with patterns expanded. Raises ValueError if a program has no row, or a row has no program."""
     written = read_rows(text)
     if unused := [row.name for row in written if not fnmatch.filter(programs, row.program)]:
-        raise ValueError(f"no such test: {', '.join(unused)}")
+        raise ValueError(f"tests/suite/tiers.txt names no such test: {', '.join(unused)}")
     rows = [row for row in written if row.function or row.variables]
     whole = [row for row in written if row not in rows]
     for program in programs:
         found = next((row for row in whole if fnmatch.fnmatch(program, row.program)), None)
         if found is None:
-            raise ValueError(f"{program} has no tier; add a row for it")
+            raise ValueError(f"{program} has no tier; add a row for it to tests/suite/tiers.txt")
         rows.append(found._replace(program=program))
     return rows
 
@@ -80,7 +68,13 @@ def function_arguments(row: Row, rows: list[Row]) -> list[str]:
     return [f"-{other.function}" for other in rows if other.program == row.program and other.function and not other.variables]
 
 
-def list_pulled_in(changed: list[str] | None, with_costly: bool) -> list[str]:
-    """The tiers that these paths add to the ordinary run. None means that any path may have changed."""
-    return [tier for tier, patterns in RELEASE_TIERS.items() if (with_costly or tier not in COSTLY_TIERS)
-            and any(changed is None or fnmatch.filter(changed, pattern) for pattern in patterns)]
+def list_own_functions(row: Row, rows: list[Row], functions: Iterable[str]) -> list[str]:
+    """Those of its program's functions that this row runs."""
+    return [row.function] if row.function else [name for name in functions if f"-{name}" not in function_arguments(row, rows)]
+
+
+def split_row(row: Row, functions: list[str], apart: list[str]) -> list[Row]:
+    """Gives some of a row's functions rows of their own, each with an equal share of the seconds."""
+    share = max(1, round(row.seconds / max(1, len(functions))))
+    own = [row._replace(function=name, seconds=share) for name in apart]
+    return own if own and len(own) == len(functions) else [*own, row._replace(seconds=max(1, row.seconds - share * len(own)))]

@@ -76,7 +76,7 @@ def test_planted_bugs_are_listed_and_found():
     _, out, _ = sim("--help")
     mutants = re.findall(r"^  ([a-z-]+) {2,}\S", out[out.index("Mutants:"):], re.M)
     assert len(mutants) >= 18 and not set(NAMED) - set(mutants), mutants
-    for name in ("ack-before-sync", "rule-one-change"):  # all of them: tools/test, in the release build
+    for name in ("ack-before-sync", "rule-one-change"):  # all of them: the tier long
         code, out, err = sim("--mutants", "--mutant", name)
         assert code == 0 and f"ok - {name}" in out, out + err
 

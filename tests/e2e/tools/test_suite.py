@@ -1,7 +1,4 @@
 """The suite loses no test, takes no failure for a pass, and keeps test programs apart."""
-import contextlib
-import io
-import json
 import os
 import pathlib
 import select
@@ -13,12 +10,7 @@ from unittest import mock
 
 from harness import BIN, ROOT, Skip, main
 from network import can_isolate, free_port
-
-sys.path.insert(0, str(ROOT / "tests/suite"))
-import changes  # noqa: E402
-import jobs  # noqa: E402
-import main as suite  # noqa: E402
-import tiers  # noqa: E402
+from suite_fixture import by_name, changes, checkout, commit, gate, jobs, plan, plan_jobs, run_scripts, tiers, write
 
 TABLE = "unit/* ordinary 1\ne2e/test_a quick 5\ne2e/test_a:test_slow long 50\ne2e/test_a:test_big sizes 90 N=9\n"
 PROGRAMS = ["unit/test_u", "e2e/test_a"]
@@ -38,16 +30,6 @@ def run_program(text, *arguments, **variables):
                           capture_output=True, text=True, timeout=60, check=False)
 
 
-def write(path, text="# new\n"):
-    (changes.ROOT / path).parent.mkdir(parents=True, exist_ok=True)
-    (changes.ROOT / path).write_text(text)
-
-
-def commit():
-    for words in ("add .", "-c user.name=Test -c user.email=test@example.com commit --allow-empty -m change"):
-        assert changes.git_lines(*words.split()) is not None, words
-
-
 def test_table_and_tests_must_agree():
     assert refusal(TABLE, PROGRAMS) == ""
     assert "e2e/test_new has no tier" in refusal(TABLE, [*PROGRAMS, "e2e/test_new"])
@@ -64,110 +46,72 @@ def test_each_function_runs_in_its_tier():
            for row in rows if row.program == "e2e/test_a"}
     assert ran == {"quick": ["test_fast", "test_big"], "long": ["test_slow"], "sizes": ["test_big"]}, ran
     assert run_program(text, "-test_renamed").returncode == 1
-    assert {row for run in suite.PARTS.values() for row in suite.choose_rows(run, rows)} == set(rows)
+    assert {row for run in plan.PARTS.values() for row in plan.choose_rows(run, rows)} == set(rows)
 
 
-def test_seed_chooses_the_secure_quarter():
+def test_seed_chooses_the_sanitized_quarter():
     rows = [tiers.parse_row(f"e2e/test_{number} ordinary 1 {'plain' * (number >= 20)}") for number in range(24)]
-    drawn = [suite.choose_secure_rows(suite.Run(tiers.ORDINARY, secure="quarter"), rows, seed) for seed in (0, *range(40))]
+    drawn = [plan.choose_sanitized_rows(plan.GATE, rows, seed) for seed in (0, *range(40))]
     assert drawn[0] == drawn[1] and all(len(some) == 5 for some in drawn)
     assert {row for some in drawn for row in some} == set(rows[:20])
 
 
-@contextlib.contextmanager
-def checkout():
-    """A repository whose first commit is its newest release."""
-    with tempfile.TemporaryDirectory() as folder:
-        root = pathlib.Path(folder)
-        with (mock.patch.object(changes, "ROOT", root), mock.patch.object(jobs, "ROOT", root),
-              mock.patch.object(suite, "GATE_PASSED", root / "build/gate-passed")):
-            subprocess.run(["git", "init", "-q", folder], check=True)
-            write("tools/lib.sh", "show_failures() { true; }; need_test_tools() { true; }; need_packages() { true; }")
-            write(".gitignore", "build\n")
-            commit()
-            for version, built_from in ("0.9.0", "0" * 12), ("0.10.0", changes.committed_head()):
-                write(f"tests/released/{version}/content.json", json.dumps({"build": f"autonomyd {version} ({built_from})"}))
-            commit()
-            yield root
-
-
-def call_suite(*arguments, base="", output=None):
-    with (mock.patch.object(sys, "argv", ["test", *arguments]), mock.patch.dict(os.environ, AUTONOMY_TEST_BASE=base, AUTONOMY_SEED="7"),
-          contextlib.redirect_stdout(output or io.StringIO())):
-        return suite.main()
-
-
-def run_scripts(scripts, *arguments, output=None):
-    """Has the real ctest run shell scripts instead of the tests."""
-    made = [jobs.Job(f"e2e/test_{number}", ["sh", "-c", script], {"TIMEOUT": 60}) for number, script in enumerate(scripts)]
-    with mock.patch.object(suite, "prepare_jobs", return_value=made):
-        return call_suite(*arguments, output=output)
-
-
-def plan_runs(*arguments):
-    """The jobs of each ctest run, from the real table. Nothing is built or run, and the build under test stands in for each preset."""
-    known = jobs.list_cmake_jobs(BIN.parent.name)
-    with (mock.patch.object(suite, "call_shell"), mock.patch.object(suite, "GATE_PASSED"),
-          mock.patch.object(jobs, "list_cmake_jobs", return_value=known), mock.patch.object(jobs, "run_jobs", return_value={}) as run_jobs):
-        call_suite(*arguments)
-    return [call.args[0] for call in run_jobs.call_args_list]
-
-
 def test_gate_is_its_parts_in_one_run():
-    gate, = plan_runs("--release")
-    parts = [job for run in plan_runs("--release", *suite.GATE_PARTS) for job in run]
-    assert len(gate) == len(parts) and {job.name: job for job in gate} == {job.name: job for job in parts}
-    assert {job.name.split("/")[0] for job in gate} == {"unit", "tsan", "fuzz", "tidy", "sim", "e2e"}
-    assert not [job.name for job in gate if job.name == "e2e/package/test_clean_machine" or "LD_PRELOAD" in str(job.properties)]
+    whole, parts = by_name(plan_jobs("--release")[0]), by_name(plan_jobs("--release", *plan.GATE_PARTS)[0])
+    assert whole == parts and {name.split("/")[0] for name in whole} == {"unit", "tsan", "fuzz", "tidy", "sim", "e2e"}
+    assert "e2e/package/test_clean_machine" not in whole and "LD_PRELOAD" not in str(whole)
 
 
 def test_every_kind_of_run_has_unique_names_and_its_fixtures():
-    for line in "", "--quick", "--release", "--scheduled", "--secure", "--slow-calls", "--machines", "--containers", "--only fuzz/decoders":
-        runs = plan_runs(*line.split())
-        assert len(runs) == (len(suite.SCHEDULED_PARTS) if line == "--scheduled" else 1), line
-        for run in runs:
+    for line in ("", "--all", "--quick", "--release", "--scheduled", "--secure", "--slow-calls", "--machines", "--containers",
+                 "--only fuzz/decoders"):
+        runs, _ = plan_jobs(*line.split())
+        assert runs and (line != "--scheduled" or [name for name, _ in runs] == list(plan.SCHEDULED_PARTS)), line
+        for _, run in runs:
             needed, made = ({name for job in run for name in job.properties.get(f"FIXTURES_{key}", [])} for key in ("REQUIRED", "SETUP"))
             assert len({job.name for job in run}) == len(run) > 0 and needed <= made, line
-
-
-def test_changes_pull_parts_in():
-    def pulled(base=""):
-        with mock.patch.object(suite, "run_tests", return_value=jobs.Counts(1, 0, 0)) as run_tests:
-            call_suite(base=base)
-        return set(run_tests.call_args.args[1].tiers) - set(tiers.ORDINARY)
-
-    core = {"chaos", "upgrades", "failing-calls"}
-    with checkout() as root:
-        assert pulled() == set()
-        for folder in "consensus", "fsm/rollout", "agent":
-            write(f"{folder}/new.c")
-            assert pulled("HEAD") == core
-            commit()
-        write("tools/package")
-        commit()
-        assert (pulled(), pulled("HEAD^"), pulled("HEAD")) == (core, {"packages"}, set())
-        assert pulled("0" * 40) == core | {"console", "interop", "recipes", "packages", "containers"}
-        (root / ".git").rename(root / "history")
-        assert pulled() == core | {"console", "interop"}
 
 
 def test_gate_passes_only_whole_and_on_one_commit():
     good = "echo 'ok - a'"
     with checkout() as root:
-        for bad, ordinary_code in ("echo 'skip - b: why'", 0), ("echo '[  SKIPPED ] b'", 0), ("echo 'not ok - b'", 1), ("kill -9 $$", 1):
-            assert run_scripts([good], "--release") == 0 and suite.GATE_PASSED.read_text().strip() == changes.committed_head()
-            assert run_scripts([good, bad], "--release") == 1 and not suite.GATE_PASSED.exists(), bad
-            assert run_scripts([good, bad]) == ordinary_code, bad
-        assert run_scripts([good], "--release", "chaos") == 0 and not suite.GATE_PASSED.exists()
+        for bad, merge_code in ("echo 'skip - b: why'", 0), ("echo '[  SKIPPED ] b'", 0), ("echo 'not ok - b'", 1), ("kill -9 $$", 1), ("true", 1):
+            assert run_scripts([good], "--release") == 0 and gate.PASSED.read_text().strip() == changes.committed_head()
+            for _ in range(2):
+                assert run_scripts([good, bad], "--release") == 1 and not gate.PASSED.exists(), bad
+            assert run_scripts([good, bad]) == merge_code, bad
+        assert run_scripts([good], "--release", "chaos") == 0 and not gate.PASSED.exists()
         for change in "touch", "rm":
-            assert run_scripts([good, f"{change} {root}/stray"], "--release") == 0 and not suite.GATE_PASSED.exists()
+            assert run_scripts([good, f"{change} {root}/stray; {good}"], "--release") == 0 and not gate.PASSED.exists()
+
+
+def test_gate_repeats_only_what_a_commit_concerns():
+    def run_gate(*parts):
+        (root / "build/ran").write_text("")
+        assert run_scripts({name: f"echo {name} >>{root}/build/ran; echo 'ok - a'" for name in names}, "--release", *parts) == 0
+        return sorted((root / "build/ran").read_text().split())
+
+    with checkout() as root:
+        write("tests/e2e/test_code.py")
+        write("tests/e2e/test_page.py", 'PAGE = ROOT / "docs/page.md"')
+        write("build/ran")
+        commit()
+        names = ["e2e/test_code"]
+        assert run_gate("chaos") == names and not gate.PASSED.exists()
+        names += ["e2e/test_page", "tidy/docs"]
+        assert run_gate() == names[1:] and run_gate() == []
+        for path, repeated in ("docs/page.md", names[1:]), ("docs/runbooks/quorum-loss.md", names), ("fsm/fsm.c", names):
+            write(path)
+            assert run_gate() == names and not gate.PASSED.exists(), "a change that isn't committed"
+            head = commit()
+            assert run_gate() == repeated and gate.PASSED.read_text().strip() == head, path
 
 
 def test_failure_shows_while_its_program_runs():
     with checkout() as root, open(root / "shown", "w", buffering=1) as shown:
         script = f"printf 'the reason \\377\\nnot ok - b\\n'; until grep -q 'test_1: not ok - b' {shown.name}; do sleep 0.1; done; echo seen"
         assert run_scripts(["true", script], output=shown) == 1
-        assert (root / "build/suite/ordinary/e2e.test_1.log").read_text().endswith("the reason \ufffd\nnot ok - b\nseen\n")
+        assert (root / "build/suite/merge/e2e.test_1.log").read_text().endswith("the reason \ufffd\nnot ok - b\nseen\n")
 
 
 def test_silence_is_no_pass():

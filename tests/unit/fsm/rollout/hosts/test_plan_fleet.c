@@ -1,5 +1,6 @@
 /* A fleet whose nodes do as they are told, under plans that come, stop and go back at random. */
 #include "fsm/rollout/storage/storage.h"
+#include "support/histories.h"
 #include "support/plan_fixture.h"
 
 #define SEEDS      60u
@@ -291,7 +292,11 @@ static void nobody_stays_on_what_was_taken_back(void **state)
     struct fleet all = {0};
     const char *more = getenv("PLAN_FLEET_SEEDS"); /* for a long search */
     const uint64_t seeds = more != NULL ? strtoull(more, NULL, 10) : SEEDS;
+    uint64_t played = 0;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
+        if (!history_is_played(seed))
+            continue;
+        played++;
         struct fleet fleet = {.fixture = fixture_new(), .seed = seed * 7919};
         fleet.raised_at = seed % 3 == 0 ? 1 + draw(&fleet, STEPS) : 0;
         if (fleet.raised_at == 0)
@@ -305,7 +310,7 @@ static void nobody_stays_on_what_was_taken_back(void **state)
         all.superseded += fleet.superseded;
         all.promoted += fleet.promoted;
     }
-    assert_true(all.returned > seeds && all.superseded > 0 && all.promoted > 0);
+    assert_true(all.returned > played && all.superseded > 0 && all.promoted > 0);
 }
 
 int main(void)

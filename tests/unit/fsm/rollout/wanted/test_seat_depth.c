@@ -5,6 +5,7 @@
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "support/fleet_fixture.h"
+#include "support/histories.h"
 
 #define HOSTS     4u
 #define SEEDS     8u /* SEAT_DEPTH_SEEDS=N searches longer */
@@ -328,6 +329,8 @@ static void unread_plans_change_nothing(void **state)
     (void)state;
     for (uint64_t seed = 1; seed <= (asked != NULL ? strtoull(asked, NULL, 10) : SEEDS); seed++) {
         uint32_t heard[2][STEPS];
+        if (!history_is_played(seed))
+            continue;
         for (int reads_all = 0; reads_all < 2; reads_all++) {
             play(seed, reads_all, heard[reads_all]);
             work[reads_all] += world.unpacked;

@@ -1,0 +1,51 @@
+"""The simulator's jobs. tiers.txt says when each of them runs."""
+from jobs import Job
+from tiers import ROOT
+
+# Seeds that once failed. Add each with its fix; every run plays them.
+PINNED = {
+    "lost_uninstall": "sim-whole --scenario recovery --seeds 17986850930057..17986850930057",
+    "kept_version_fails": "sim-whole --scenario recovery --seeds 17986854161917..17986854161917",
+}
+FIXED = {
+    "few_seeds": "sim --seeds 1..8 --minutes 1",
+    "fixed_seeds": "sim --seeds 1..130 --minutes 2",
+    "whole_seeds": "sim-whole --seeds 1..150 --minutes 2",
+    "whole_bad_days": "sim-whole --scenario bad-day --seeds 1..400 --minutes 2",
+    "whole_recoveries": "sim-whole --scenario recovery --seeds 1..150",
+    "whole_churn": "sim-whole --scenario churn --seeds 1..2 --minutes 35",
+    "whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1",
+    "whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20",
+    "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
+    "whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1",
+    "whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2",
+}
+# So many seeds, from one that the run's seed gives.
+DRAWN = {
+    "drawn_consensus": (10, "sim --minutes 3"),
+    "drawn_bad_days": (40, "sim-whole --scenario bad-day --minutes 2"),
+    "drawn_recoveries": (20, "sim-whole --scenario recovery"),
+    "drawn_tight_spots": (20, "sim-whole --scenario tight-spot"),
+    "fresh_seeds": (50, "sim --minutes 3"),
+    "whole_fresh_seeds": (50, "sim-whole --minutes 3"),
+    "sweep_bad_days": (3000, "sim-whole --scenario bad-day --minutes 2"),
+    "sweep_recoveries": (500, "sim-whole --scenario recovery"),
+    "sweep_whole": (500, "sim-whole --minutes 3"),
+}
+SEEDS_MAX = max(count for count, _ in DRAWN.values())
+EACH_SCENARIO = """failed=0
+for name in $("$0" --help | sed -n 's/^Scenarios://p'); do
+    "$0" --scenario "$name" --seeds "$1..$1" --minutes 2 --each || failed=1
+done
+exit $failed"""
+
+
+def list_jobs(seed: int, preset: str) -> dict[str, Job]:
+    first, folder = 1000 + seed * SEEDS_MAX, ROOT / "build" / preset / "bin"
+    lines = {f"pinned_{name}": line for name, line in PINNED.items()} | FIXED
+    lines |= {name: f"{line} --seeds {first}..{first + count - 1}" for name, (count, line) in DRAWN.items()}
+    commands = {name: [*line.split(), "--each"] for name, line in lines.items()}
+    commands |= {"mutants": ["sim", "--mutants"], "whole_mutants": ["sim-whole", "--mutants"]}
+    commands = {name: [str(folder / program), *words] for name, (program, *words) in commands.items()}
+    commands["drawn_scenarios"] = ["sh", "-c", EACH_SCENARIO, str(folder / "sim-whole"), str(first)]
+    return {f"sim/{name}": Job(f"sim/{name}", command, {}) for name, command in commands.items()}

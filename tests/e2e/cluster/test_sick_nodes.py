@@ -8,6 +8,7 @@ import time
 from edge import Host
 from harness import BIN, Cluster, cli, cli_env, in_parallel, main, wait_for
 from network import free_port
+from polls import outrun_agent_poll
 from relay import Link
 from agent.test_edge_fleet import enrol
 from flags.test_host_flags import Programs
@@ -118,12 +119,13 @@ def test_follower_with_a_hung_disk():
     with SickCluster() as cluster, host_at(cluster, cluster.nodes) as programs:
         sick, healthy, _ = cluster.nodes
         cluster.make_leader(healthy)
-        tag = wait_for("a current answer", lambda: "stale" not in (tag := sick.ask("POST", ALL_FLAGS, {}).headers["ETag"]) and tag)
-        set_sync_ms(sick, HANGS_MS)
-        cluster.write()
-        wait_for("read-ready to fail", lambda: health(sick, "read-ready") == 503)
-        assert sick.ask("POST", ALL_FLAGS, {}, {"If-None-Match": tag}).json()["metadata"]["stale"] is True
-        expect_switch_then_move(cluster, programs, "hung disk, already stale")
+        with outrun_agent_poll(healthy, programs.host):
+            tag = wait_for("a current answer", lambda: "stale" not in (tag := sick.ask("POST", ALL_FLAGS, {}).headers["ETag"]) and tag)
+            set_sync_ms(sick, HANGS_MS)
+            cluster.write()
+            wait_for("read-ready to fail", lambda: health(sick, "read-ready") == 503)
+            assert sick.ask("POST", ALL_FLAGS, {}, {"If-None-Match": tag}).json()["metadata"]["stale"] is True
+            expect_switch_then_move(cluster, programs, "hung disk, already stale")
         wait_for("the switch at the sick node", lambda: cart_at(sick)["value"] is False)
         wait_for("attention to name it", lambda: ("node/n1", "node_stale") in conditions(healthy))
         wait_for("no margin", lambda: (healthy.status() or {}).get("can_lose", {}).get("voters") == 0)
@@ -142,8 +144,9 @@ def test_leader_with_a_hung_disk():
     """It can't store its successor's term, and must still answer its hosts."""
     with SickCluster() as cluster, host_at(cluster, cluster.nodes) as programs:
         cluster.make_leader(cluster.nodes[0])
-        set_sync_ms(cluster.nodes[0], HANGS_MS)
-        expect_switch_then_move(cluster, programs, "hung leader")
+        with outrun_agent_poll(cluster.nodes[1], programs.host):
+            set_sync_ms(cluster.nodes[0], HANGS_MS)
+            expect_switch_then_move(cluster, programs, "hung leader")
         wait_for("read-ready to fail", lambda: health(cluster.nodes[0], "read-ready") == 503)
 
 
@@ -151,11 +154,12 @@ def test_host_that_knows_only_a_half_cut_node():
     with SickCluster() as cluster, host_at(cluster, cluster.nodes[:1]) as programs:
         sick, healthy, _ = cluster.nodes
         cluster.make_leader(healthy)
-        sick.wire.down()
-        cluster.press_new_switch()
-        began = time.monotonic()
-        wait_for("the switch on the host", lambda: programs.value("cart", {}) is False)
-        print(f"# half-cut: the host had the switch after {time.monotonic() - began:.1f} s")
+        with outrun_agent_poll(healthy, programs.host):
+            sick.wire.down()
+            cluster.press_new_switch()
+            began = time.monotonic()
+            wait_for("the switch on the host", lambda: programs.value("cart", {}) is False)
+            print(f"# half-cut: the host had the switch after {time.monotonic() - began:.1f} s")
         wait_for("the node to know that it is cut off", lambda: ("node/n1", "node_cut_off") in conditions(sick))
         wait_for("its host to count as behind for a switch that it may lack",
                  lambda: sick.ask("GET", "/v1/kill-switches/DISABLE_NEW/reach").json()["lagging"] == ["web-1"])
@@ -166,9 +170,10 @@ def test_node_that_hears_no_other():
     with SickCluster() as cluster, host_at(cluster, cluster.nodes) as programs:
         sick, healthy, third = cluster.nodes
         cluster.make_leader(healthy)
-        for link in sick.wire, healthy.api, third.api:
-            link.down()
-        expect_switch_then_move(cluster, programs, "isolated")
+        with outrun_agent_poll(healthy, programs.host):
+            for link in sick.wire, healthy.api, third.api:
+                link.down()
+            expect_switch_then_move(cluster, programs, "isolated")
         wait_for("the strict check to fail", lambda: health(sick, "current") == 503)
         assert health(sick, "read-ready") == 200 and cart_at(sick)["metadata"]["stale"] is True
 

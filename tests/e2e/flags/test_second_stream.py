@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from edge import Host, steady, text_of
 from harness import Cluster, Skip, cli, cli_env, main, wait_for
 from network import free_port
+from polls import outrun_agent_poll
 from real_faults import stopped
 from relay import Link
 from agent.test_edge_faults import small_folder
@@ -63,7 +64,7 @@ def press_and_reset(cluster, node, host):
 def test_switch_and_reset_pass_a_frozen_home_node():
     with cluster_with_switch() as (cluster, token), Host([cluster.nodes[2].url], **token) as host:
         wait_for_two_nodes(host)
-        with stopped(cluster.nodes[2]):
+        with outrun_agent_poll(cluster.nodes[0], host), stopped(cluster.nodes[2]):
             press_and_reset(cluster, cluster.nodes[0], host)
         assert host.wait_logged("moved to the second node") and "Timeout" not in host.log()
         change(cluster, cluster.nodes[0], "POST", f"{SWITCH}/activate", {"reason": "test"})
@@ -258,8 +259,9 @@ def test_rollback_passes_a_frozen_home_node():
             release(cluster, pack_rules(host, version))
         wait_for_two_nodes(host)
         home = next(node for node in cluster.nodes if node.url == contact(host)["url"])
-        with stopped(home):
-            change(cluster, cluster.nodes[home.number % 3], "POST", "/v1/rollouts/rules-2/recover", {"strategy": "rollback", "reason": "test"})
+        healthy = cluster.nodes[home.number % 3]
+        with outrun_agent_poll(healthy, host), stopped(home):
+            change(cluster, healthy, "POST", "/v1/rollouts/rules-2/recover", {"strategy": "rollback", "reason": "test"})
             began = time.monotonic()
             wait_for("the old version", lambda: versions([host]) == ["1"])
             print(f"# the rollback was done after {time.monotonic() - began:.2f} s")
@@ -314,8 +316,9 @@ def test_host_behind_nginx_holds_two_nodes():
         wait_for_two_nodes(host)
         home = wait_for("its home node",
                         lambda: next((node for node in cluster.nodes if node.ask("GET", f"{SWITCH}/reach").json()["hosts"]), None))
-        with stopped(home):
-            press_and_reset(cluster, cluster.nodes[home.number % 3], host)
+        healthy = cluster.nodes[home.number % 3]
+        with outrun_agent_poll(healthy, host), stopped(home):
+            press_and_reset(cluster, healthy, host)
         assert "Timeout" not in host.log()
 
 

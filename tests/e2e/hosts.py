@@ -91,10 +91,10 @@ class Fleet:
 
 
 class Waiting:
-    """So many hosts in one thread, each with a connection of its own and a request that waits for half a minute."""
+    """So many hosts in one thread, each with a connection of its own and, after a first answer, a request that waits longer than an agent's."""
 
     def __init__(self, cluster: Cluster, count: int) -> None:
-        self.hosts = [Host(cluster, f"h{i}", "1", wait="30s") for i in range(count)]
+        self.hosts = [Host(cluster, f"h{i}", "1", wait="0s") for i in range(count)]
         self.answers = 0
         self.loop = asyncio.new_event_loop()
         self.thread = threading.Thread(target=self.loop.run_until_complete, args=(self.run(),), daemon=True)
@@ -111,6 +111,7 @@ class Waiting:
             assert head.startswith(b"HTTP/1.1 200") and length, head
             host.obey(json.loads(await reader.readexactly(int(length[1]))))
             self.answers += 1
+            host.wait = "50s"
 
     async def run(self) -> None:
         ports = [node.port for node in self.hosts[0].cluster.nodes]

@@ -1,4 +1,5 @@
 """What a plan decides arrives on the hosts, and nobody who was cut off brings a bad version back."""
+import functools
 import json
 import os
 import pathlib
@@ -10,6 +11,7 @@ from typing import Any
 from gauges import wait_gauge
 from harness import Cluster, cli, cli_env, main, wait_for
 from hosts import Fleet, Host, Waiting
+from polls import outrun_poll
 
 STAGES = [{"stage_id": "canary", "target": {"labels": {"site": "lab"}}, "gates": [{"kind": "health"}, {"kind": "manual"}], "healthy_seconds": 1},
           {"stage_id": "all", "gates": [{"kind": "health"}], "healthy_seconds": 1}]
@@ -247,13 +249,16 @@ def test_hosts_that_wait_are_told_at_once() -> None:
     """They cost nothing while they wait, and a plan reaches all of them."""
     count = int(os.environ.get("HOSTS_WAITING", "150"))
     with Cluster(3, secure=False) as cluster, Waiting(cluster, count) as fleet:
+        for host in fleet.hosts:
+            wait_for(f"{host.name} on record", functools.partial(cluster.nodes[0].look, f"/v1/hosts/{host.name}"))
         wait_for("all to wait", lambda: (before := fleet.answers) >= count and not time.sleep(1) and fleet.answers == before)
         before = fleet.answers
         time.sleep(2)
         assert fleet.answers == before, "somebody was answered, and nothing had happened"
         began = time.monotonic()
-        publish(cluster, "p2", "2", "1")
-        wait_for("version 2 on all", lambda: fleet.on("2") == count)
+        with outrun_poll(cluster.nodes[0]):
+            publish(cluster, "p2", "2", "1")
+            wait_for("version 2 on all", lambda: fleet.on("2") == count)
         told_s = time.monotonic() - began
         pages = [int(pathlib.Path(f"/proc/{node.process.pid}/statm").read_text().split()[1]) for node in cluster.nodes]
         memory = [number * os.sysconf("SC_PAGESIZE") // 2**20 for number in pages]

@@ -80,7 +80,7 @@ def test_the_tutorial_runs_as_printed():
         for tool, more in ("up", f"--base-port {free_base_port()} {UP_BUILD}" + " --secure" * SECURE), ("down", ""):
             (tools / tool).write_text(f'#!/bin/sh\nexec {ROOT}/tools/{tool} "$@" {more}\n')
             (tools / tool).chmod(0o755)
-        env = dict(os.environ, HOME=name, AUTONOMY_TIMEOUT="30s")
+        env = dict(os.environ, HOME=name)
         try:
             run = subprocess.run(["bash", "-ec", script], cwd=name, env=env, text=True, capture_output=True, timeout=900, check=False)
         finally:

@@ -1,10 +1,12 @@
 """`rollout undo` with real agents: destinations, labels, stalls, and the printed remedies. Workers write down each of their starts."""
 import contextlib
 import json
+import re
 import shlex
 
-from edge import Archive, Host, text_of
+from edge import Archive, Host, get, manifest, text_of
 from harness import Cluster, cli, cli_env, main, wait_for
+from network import free_port
 from agent.test_edge_fleet import enrol
 from rollout import test_outages
 from rollout.test_release import describe, run
@@ -52,6 +54,35 @@ def open_shop(*environments, **more):
                  for i, name in enumerate(environments)]
         wait_for("the hosts on record", lambda: len(cluster.wait_leader().ask("GET", "/v1/hosts").json()["items"]) == len(hosts))
         yield Shop(cluster, hosts)
+
+
+def test_release_and_undo_with_the_settings_that_users_get():
+    """Nodes, agents and commands have their default timeouts, and nothing is confirmed or approved for the operator."""
+    def type_command(*words):
+        done = cli(env, *words, check=False, timeout_s=180)  # `check` would lengthen the command's timeout
+        assert done.returncode == 0, done
+
+    def expect_served(version):
+        answers = [get(port) for port in ports]
+        assert all(answer.startswith(f"shop {version},") for answer in answers), answers
+
+    cluster, ports = Cluster(3), [free_port(), free_port()]
+    for node in cluster.nodes:
+        node.config.write_text(re.sub(r"(?m)^ *\w*timeout\w*: .*\n", "", node.config.read_text()))
+    with cluster, contextlib.ExitStack() as stack:
+        cluster.make_people_admins()
+        for i, port in enumerate(ports):
+            host = Host([node.url for node in cluster.nodes], name=f"a{i}", values={"PORT": str(port)}, **enrol(cluster, f"a{i}"))
+            host.config.write_text(json.dumps({name: value for name, value in json.loads(host.config.read_text()).items() if name != "limits"}))
+            stack.enter_context(host)
+        env = {name: value for name, value in cli_env(cluster).items() if name not in ("AUTONOMY_ASSUME_YES", "LEAD_TOKEN")}
+        type_command("wait", "settled", "--hosts", "a0,a1")
+        for version in "12":
+            archive = Archive(cluster.folder, manifest("shop", version, "${PORT}"))
+            type_command("release", str(archive.path), "--prove", "1s", "--reason", "test")
+            expect_served(version)
+        type_command("rollout", "undo", "shop", "--reason", "test", "--yes", "--wait")
+        expect_served("1")
 
 
 def test_several_releases_back_in_one_environment():

@@ -17,6 +17,7 @@ static struct {
     struct sync_answer last, told; /* by the home node, and by any other */
     unsigned status[3], asked[3], moves;
     const char *zones[3];
+    size_t staged_count; /* of flag changes on the host */
     uint64_t now_ms;
 } host;
 
@@ -58,8 +59,9 @@ static void answer_stream(void)
 static void run_for(uint64_t ms)
 {
     for (const uint64_t end_ms = host.now_ms + ms; host.now_ms < end_ms;) {
-        const enum second_action action = second_next(
-            &host.second, &host.sync, &(struct second_host){&host.last, "t", 0, false}, host.now_ms);
+        const enum second_action action =
+            second_next(&host.second, &host.sync,
+                        &(struct second_host){&host.last, "t", host.staged_count, false}, host.now_ms);
         host.moves += action == SECOND_MOVE;
         if (action == SECOND_ASK && !host.second.is_open)
             answer_stream();
@@ -171,6 +173,48 @@ static void host_moves_only_for_a_rollback_that_it_lacks(void **state)
     }
 }
 
+/* Goal: a staged flag change that was withdrawn is as urgent as a rollback, but a new one can wait.
+ * Method: the home node is frozen. The host has two such changes, and the second node allows it one, two or three. */
+static void host_leaves_a_frozen_home_when_a_staged_flag_is_withdrawn(void **state)
+{
+    (void)state;
+    for (uint64_t allowed = 1; allowed <= 3; allowed++) {
+        start_host(3, 200, 200);
+        host.staged_count = 2;
+        host.told.seen.index = 11;
+        host.told.staged_count = allowed;
+        run_for(1000);
+        assert_int_equal(host.moves, allowed < 2);
+    }
+}
+
+/* Goal: an update whose version was withdrawn doesn't wait at a frozen home node.
+ * Method: the second node names the withdrawn artifact, and the host has one offer of each kind in turn. */
+static void host_leaves_a_frozen_home_when_its_update_is_withdrawn(void **state)
+{
+    (void)state;
+    static const char *withdrawn[] = {"web"};
+    static const struct {
+        struct offer offer;
+        unsigned moves;
+    } cases[] = {
+        {{.name = "web"}, 1},
+        {{.name = "db"}, 0},
+        {{.name = "web", .direction = DIRECTION_ROLLBACK}, 0},
+        {{.name = "web", .is_retry = true}, 0},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        start_host(3, 200, 200);
+        host.last.offers[0] = cases[i].offer;
+        host.last.offer_count = 1;
+        host.told.seen.index = 11;
+        host.told.withdrawn = withdrawn;
+        host.told.withdrawn_count = 1;
+        run_for(1000);
+        assert_int_equal(host.moves, cases[i].moves);
+    }
+}
+
 static void restarted_host_leaves_a_stale_home_for_its_rollback(void **state)
 {
     (void)state;
@@ -237,6 +281,8 @@ int main(void)
         cmocka_unit_test(stream_prefers_another_zone_but_takes_any),
         cmocka_unit_test(stream_leaves_the_zone_of_a_new_home),
         cmocka_unit_test(host_moves_only_for_a_rollback_that_it_lacks),
+        cmocka_unit_test(host_leaves_a_frozen_home_when_a_staged_flag_is_withdrawn),
+        cmocka_unit_test(host_leaves_a_frozen_home_when_its_update_is_withdrawn),
         cmocka_unit_test(restarted_host_leaves_a_stale_home_for_its_rollback),
         cmocka_unit_test(slow_home_is_not_left_for_a_node_that_has_died_silently),
         cmocka_unit_test(long_answer_is_given_up_only_when_it_stalls),

@@ -128,7 +128,7 @@ struct version_traits {
 };
 
 struct unit_look {
-    bool is_healthy;               /* its worker is, or it needs none */
+    bool is_healthy; /* its worker is, or it needs none; never while the journal owes an `apply` */
     char why[KEEPER_REASON_BYTES]; /* not; "": no new reason */
     struct keeper_status worker;
     struct worker_sample sample;

@@ -115,8 +115,7 @@ static bool is_canary_released(const struct unit_core *self, const struct unit_w
 bool watch_finds_it_up(const struct unit_core *self, const struct unit_event *event)
 {
     const struct version_traits *traits = &event->loaded;
-    return event->look.is_healthy && !self->journal.owes_apply &&
-           !(traits->is_external && self->journal.borrowed_hook_failed) &&
+    return event->look.is_healthy && !(traits->is_external && self->journal.borrowed_hook_failed) &&
            (!traits->has_worker || traits->has_probe ||
             event->now_ms > event->look.worker.began_ms + UNIT_SETTLED_MS);
 }

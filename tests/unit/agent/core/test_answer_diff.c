@@ -69,6 +69,29 @@ static void long_answers_are_cut_around_the_difference(void **state)
     assert_string_equal(diff.text + strlen(diff.text) - 5, "\n...\n");
 }
 
+static void many_short_differences_are_cut_after_twenty_lines(void **state)
+{
+    static const char old[] = "a\na\na\na\na\na\na\na\na\na\na\n",
+                      new[] = "b\nb\nb\nb\nb\nb\nb\nb\nb\nb\nb\n";
+    (void)state;
+    const struct answer_diff diff = answer_diff_make(span_text(old), span_text(old), span_text(new));
+    assert_non_null(strstr(diff.text, "-10: "));
+    assert_string_equal(strstr(diff.text, "-10: "), "-10: a\n+10: b\n...\n");
+}
+
+/* Both answers are in one buffer, so reading past the shorter one would find more equal bytes. */
+static void truncated_line_is_shown_where_it_ends(void **state)
+{
+    char line[200], expected[200];
+    (void)state;
+    memset(line, 'x', sizeof line);
+    const struct span whole = span_of(line, 150), part = span_of(line, 100);
+    (void)text_print(expected, sizeof expected, "-1: ...%.90s\n+1: ...%.40s\n", line, line);
+    assert_string_equal(answer_diff_make(whole, whole, part).text, expected);
+    (void)text_print(expected, sizeof expected, "-1: ...%.40s\n+1: ...%.90s\n", line, line);
+    assert_string_equal(answer_diff_make(part, part, whole).text, expected);
+}
+
 /** One line for each bit below the highest. */
 static struct span spell_bits(unsigned bits, char out[16])
 {
@@ -103,6 +126,8 @@ int main(void)
         cmocka_unit_test(no_stable_answer_is_unmeasured),
         cmocka_unit_test(binary_answers_are_compared_whole_and_shown_safely),
         cmocka_unit_test(long_answers_are_cut_around_the_difference),
+        cmocka_unit_test(many_short_differences_are_cut_after_twenty_lines),
+        cmocka_unit_test(truncated_line_is_shown_where_it_ends),
         cmocka_unit_test(same_means_every_stable_line_in_its_place),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

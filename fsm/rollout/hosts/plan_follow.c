@@ -587,9 +587,8 @@ static void place(struct party *self, size_t i)
     struct seat *seat = &self->seats.all[i];
     const struct wanted_plan *plan = &self->seats.plans[i];
     const struct wanted *wanted = &self->wanted;
-    const bool is_on = version_same(self->seats.is.on, plan->version);
     const bool brings = wanted->why == WANTED_RUNS_IT && wanted->by == plan;
-    const bool decides = is_on && (brings || decider(self, self->seats.is.on) == plan);
+    const bool decides = brings || decider(self, self->seats.is.on) == plan;
     const bool is_meant = wanted->why != WANTED_TAKEN_BACK && wanted->why != WANTED_NO_ROLLBACK &&
                           wanted->why != WANTED_WAY_BACK_FAILED && wanted->by == plan;
     if (!seat->there && !decides && !is_meant && wanted->waits_for != plan)

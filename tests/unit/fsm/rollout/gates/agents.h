@@ -20,7 +20,6 @@ static struct agent {
     /* JSON that begins with a comma, or NULL: */
     const char *more;      /* members of its artifact */
     const char *counters;  /* members of its worker */
-    const char *others;    /* further artifacts */
     const char *host_more; /* members of its report */
     uint32_t exits;
     char version[8], offer_id[HOST_OFFER_BYTES + 1], waiting_id[HOST_OFFER_BYTES + 1];
@@ -48,11 +47,10 @@ FIXTURE_FN const char *describe_artifact(const struct agent *self)
 FIXTURE_FN const char *describe_host(uint32_t i)
 {
     const struct agent *self = &agents[i];
-    return TEXT("{\"host_id\": \"h%u\", %s, \"labels\": {\"pair\": \"%u\"}, \"artifacts\": [%s%s]%s}", i,
+    return TEXT("{\"host_id\": \"h%u\", %s, \"labels\": {\"pair\": \"%u\"}, \"artifacts\": [%s]%s}", i,
                 self->is_old ? "\"agent_version\": \"0.3.0\""
                              : "\"agent_version\": \"0.5.0\", \"seen\": 1000000",
-                i / 2, self->version[0] ? describe_artifact(self) : "", text_or_empty(self->others),
-                text_or_empty(self->host_more));
+                i / 2, self->version[0] ? describe_artifact(self) : "", text_or_empty(self->host_more));
 }
 
 FIXTURE_FN const char *member_of(const json_t *list, const char *name)

@@ -42,7 +42,7 @@ static void window_that_opens_keeps_the_pace(void **state)
     release(2, 1, "");
     for (uint32_t i = 0; i < 3; i++) {
         assert_turns(TEXT("%u", i));
-        memcpy(agents[i].waiting_id, agents[i].order_id, sizeof agents[i].waiting_id);
+        wait_for_window(i);
     }
     assert_string_equal(finish_all(1), "111222");
     for (uint32_t i = 0; i < 3; i++)
@@ -55,7 +55,7 @@ static void failed_trial_gives_a_waiting_host_no_slot(void **state)
     (void)state;
     release(2, 1, "");
     assert_turns("0");
-    memcpy(agents[0].waiting_id, agents[0].order_id, sizeof agents[0].waiting_id);
+    wait_for_window(0);
     assert_turns("1");
     agents[0].waiting_id[0] = '\0';
     agents[0].is_down = true;
@@ -443,7 +443,7 @@ static void waiting_restart_frees_no_slot_of_a_rollback(void **state)
     ship(1, "");
     restart();
     assert_turns("0");
-    memcpy(agents[0].waiting_id, agents[0].order_id, sizeof agents[0].waiting_id);
+    wait_for_window(0);
     assert_turns("");
     steer(STAGED);
     assert_turns("");
@@ -529,7 +529,7 @@ static void restart_asks_the_partner_again_after_a_window(void **state)
     ship(3, PAIRS);
     restart();
     assert_turns("0");
-    memcpy(agents[0].waiting_id, agents[0].order_id, sizeof agents[0].waiting_id);
+    wait_for_window(0);
     wait_seconds(60);
     agents[1].is_offline = true;
     agents[0].waiting_id[0] = '\0';

@@ -77,6 +77,19 @@ static void stall_names_a_host_of_another_plan_of_the_same_undo(void **state)
     assert_stall(STALL_HOSTS_DOWN, "h1");
 }
 
+static void stall_names_the_down_host_of_an_overlapping_plan_but_not_its_silent_one(void **state)
+{
+    (void)state;
+    create("earlier", 3, "\"max_parallel\": 2", "");
+    assert_turns("01");
+    finish(0, STAYS_DOWN);
+    finish(1, STAYS_DOWN);
+    assert_turns("");
+    fall_silent(0);
+    create("p2", 2, "\"max_parallel\": 1, " PAIR(1), "");
+    assert_stall(STALL_HOSTS_DOWN, "h1");
+}
+
 static void artifact_that_was_never_restarted_has_no_hosts_out(void **state)
 {
     (void)state;
@@ -95,6 +108,7 @@ int main(void)
         TEST(stall_names_its_own_host_despite_an_older_plan),
         TEST(stall_names_the_host_that_a_restart_took_down),
         TEST(stall_names_a_host_of_another_plan_of_the_same_undo),
+        TEST(stall_names_the_down_host_of_an_overlapping_plan_but_not_its_silent_one),
         TEST(artifact_that_was_never_restarted_has_no_hosts_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -99,7 +99,7 @@ def exec_isolated(command: list[str]) -> None:
         raise OSError("can't enter a network namespace")
     for ignored_by_python in signal.SIGPIPE, signal.SIGXFSZ:
         signal.signal(ignored_by_python, signal.SIG_DFL)
-    os.execv(command[0], command)
+    os.execvp(command[0], command)
 
 
 if __name__ == "__main__":

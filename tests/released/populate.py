@@ -21,6 +21,8 @@ from typing import Any, Dict, List, Optional, Tuple
 
 HERE = pathlib.Path(__file__).resolve().parent
 NOT_KEPT = {"lock", "reserve", "checkpoints", "LOG", "LOCK"}  # made anew by each start
+ANSWERS = "/v1/policies", "/v1/artifacts/ledger/policy", "/v1/retention"  # kept beside what look() takes
+COUNTED = "expired", "followed", "pruned", "recent"  # the retention's counts, which change with every plan
 WEEK_S, YEAR_S = 7 * 24 * 3600, 365 * 24 * 3600
 FILE: Dict[str, Any] = {
     "flags": {
@@ -44,7 +46,7 @@ from harness import BIN, Cluster, Node, cli, cli_env, make_records, wait_for  # 
 from interface import PRINTED, SERVED, printed  # noqa: E402 pylint: disable=wrong-import-position
 from network import isolate  # noqa: E402 pylint: disable=wrong-import-position
 from edge import get  # noqa: E402 pylint: disable=wrong-import-position
-from released import ask, look, look_at_level_3, printed_fields  # noqa: E402 pylint: disable=wrong-import-position
+from released import ask, look, look_at_level_3, printed_fields, without  # noqa: E402 pylint: disable=wrong-import-position
 from released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, Pair, version  # noqa: E402 pylint: disable=wrong-import-position
 
 Json = Dict[str, Any]
@@ -268,6 +270,22 @@ def fill_level_4(operator: Operator) -> None:
     operator.do("POST", "/v1/kill-switches/year-end/activate", {"reason": "no changes over the holidays"})
 
 
+def fill_level_5(operator: Operator) -> None:
+    """Policies, a release that one has tightened, a retention, and a paused rollback. It needs a host on record."""
+    run = operator.run
+    run("artifact", "policy", "set", "ledger*", "--labels", "site=bank", "--required", "--prove", "10m", "--one-per", "shard",
+        "--reason", "prove every change")
+    run("artifact", "policy", "set", "report", "--prove", "2m", "--after", "env=staging", "--reason", "the team's defaults")
+    artifact = {"name": "ledger", "version": "2", "url": "https://example.com/ledger-2.tar.gz", "sha256": "5" * 64}
+    operator.do("POST", "/v1/rollouts", {"plan_id": "tightened", "artifact": artifact, "stages": [{"target": {"labels": {"site": "bank"}}}],
+                                         "guard": {"prove_seconds": 60}, "publish": True, "reason": "a new ledger"})
+    run("rollout", "retention", "set", "--keep", "365d", "--reason", "a year is enough", "--yes")
+    operator.plan("back-paused", [stage("first", nodes("edge-1")), stage("second", nodes("edge-2"))], artifact="back-paused")
+    operator.report("back-paused", edge_1="activated", edge_2="activated")
+    operator.roll_back("back-paused", pace="staged", wave_seconds=WEEK_S)
+    operator.do("POST", "/v1/rollouts/back-paused/pause", {"reason": "the old version may not start"})
+
+
 def fill_hosts(operator: Operator, out: pathlib.Path) -> Json:
     """Killed while files wait, and stopped while others do. What has arrived by then, and what has not."""
     folder, picture, files = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-hosts-")), {}, {}
@@ -275,6 +293,7 @@ def fill_hosts(operator: Operator, out: pathlib.Path) -> Json:
     with pair.running():
         run_versions(operator, pair, folder)
         fill_level_4(operator)
+        fill_level_5(operator)
         wait_for("flags on the host", lambda: FLAG in (pair.web.state / "flags.json").read_text())
         for state in ("killed", "stopped"):
             for name in ("arrived", "waits"):
@@ -356,7 +375,7 @@ def main(out: Optional[pathlib.Path]) -> None:
         fill_level_3(operator)
         agents = fill_hosts(operator, out)
         picture = {"build": version, "node": node.name, **look(node), **look_at_level_3(node), "audit": ask(node, "/v1/audit/verify"),
-                   "agents": agents}
+                   "agents": agents, "answers": {path: without(ask(node, path), *COUNTED) for path in ANSWERS}}
         node.kill()
         keep(node.data, out / "killed.tar.xz")
         node.start()

@@ -102,6 +102,7 @@ def check(node: Node, release: pathlib.Path, *besides: str, migrated: bool = Fal
     """All is there as it was, but for what stands under `besides`; and the audit trail says the same, hash by hash."""
     was = content(release)
     now = {**look(node), **(look_at_level_3(node) if "incidents" in was else {})}
+    now["answers"] = {path: ask(node, path) for path in was.get("answers", ())}
     found = list(differences({k: v for k, v in was.items() if k not in ("build", "node", "audit", "printed", "agents", *besides)}, now))
     found = [one for one in found if not (migrated and (one in ADDED or let_go(node, one))) and one not in CORRECTED]
     assert not found, "\n".join(found)

@@ -192,15 +192,23 @@ def test_flags_and_files_reach_workers_through_every_change():
             assert not list(site.state.glob("**/*indigo*/*/artifact.yaml"))
 
 
-def test_the_released_agent_takes_over_and_hands_back():
+def hand_over_and_back(released_agent):
     with confined() as site:
         site.add_billing()
-        for version, program, confine in ("2", last_released("edged"), None), ("3", BIN / "edged", True):
+        for version, program, confine in ("2", released_agent, None), ("3", BIN / "edged", True):
             worker = site.wait_well("billing")["worker"]["pid"]
             site.restart(program, confine=confine)
             assert site.wait_well("billing")["worker"]["pid"] == worker
             edgectl(site, "activate", site.pack("billing", version))
             site.run("billing", FORBIDDEN["token"], code=1 if confine else 0)
+
+
+def test_the_released_agent_takes_over_and_hands_back():
+    hand_over_and_back(last_released("edged"))
+
+
+def test_the_agent_of_0_4_takes_over_and_hands_back():
+    hand_over_and_back(last_released("edged", "0.4.0"))
 
 
 def test_the_agents_user_commands_it_unless_it_has_a_workers_mark():

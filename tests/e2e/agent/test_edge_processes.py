@@ -13,7 +13,7 @@ from edge import Archive, Host, edgectl, fleet, get, manifest
 from harness import BIN, Skip, main, wait_for
 from machine import cgroup_home
 from network import free_port
-from released import last_released
+from released import last_released, releases
 from agent.test_edge_faults import restart
 
 # What a server does that writes a title over its environment, or is started by sudo.
@@ -194,9 +194,9 @@ def test_killed_check_leaves_nothing() -> None:
             wait_for("their end", lambda: not host.processes())
 
 
-def test_keeper_of_the_last_release_is_understood() -> None:
-    """It lives on when the agent is upgraded. Its worker isn't touched, and leaves nothing when another version comes."""
-    old = last_released("edged")
+def take_over_keeper(release_of: str) -> None:
+    """A keeper lives on when the agent is upgraded. Its worker isn't touched, and leaves nothing when another version comes."""
+    old = last_released("edged", release_of)
     host = Host([])
     try:
         host.start(program=old)
@@ -212,6 +212,14 @@ def test_keeper_of_the_last_release_is_understood() -> None:
     finally:
         host.clean()
         shutil.rmtree(host.folder)
+
+
+def test_keeper_of_the_last_release_is_understood() -> None:
+    take_over_keeper(releases()[-1].name)
+
+
+def test_keeper_of_0_4_is_understood() -> None:
+    take_over_keeper("0.4.0")
 
 
 if __name__ == "__main__":

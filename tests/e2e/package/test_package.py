@@ -19,7 +19,7 @@ from examples import check_tutorial, tutorial_script
 from harness import BIN, ROOT, Skip, in_parallel, main, wait_for
 from machine import NO_SYSTEMD, Base, Machine, connect
 from package.test_tarball import follow_tarball_page
-from released import releases
+from released import RELEASED, releases
 from released_packages import NODE, current_package, install_unattended, released_package
 from runbooks import HEALTHY, HOME, THREE_VOTERS, Shell, add_operator, follow_runbooks
 
@@ -176,9 +176,9 @@ def test_installed_upgraded_removed_and_purged_where_no_systemd_runs():
         assert where.run("ls", "-A", "/var/lib/autonomy").stdout == "", "a new life begins with an empty folder"
 
 
-def test_unattended_upgrade_from_the_last_release_keeps_what_init_wrote():
+def upgrade_after_init(release):
     with machine("released", init=NO_SYSTEMD, prepared=True) as where:
-        install_unattended(where, released_package(releases()[-1], NODE))
+        install_unattended(where, released_package(release, NODE))
         where.run("autonomyd", "init", "--name", "n1", "--host", "127.0.0.1")
         settings = where.path(CONFIG).read_text()
         install_unattended(where, packages()[0])
@@ -186,6 +186,14 @@ def test_unattended_upgrade_from_the_last_release_keeps_what_init_wrote():
         assert f"{CONFIG} is valid" in where.run("autonomyd", "--check-config").stdout
         where.run("dpkg", "--purge", "autonomy")
         check_gone(where)
+
+
+def test_unattended_upgrade_from_the_last_release_keeps_what_init_wrote():
+    upgrade_after_init(releases()[-1])
+
+
+def test_unattended_upgrade_from_0_4_keeps_what_init_wrote():
+    upgrade_after_init(RELEASED / "0.4.0")
 
 
 def test_the_command_line_alone_and_beside_a_node():
@@ -454,7 +462,7 @@ def test_the_pages_make_a_cluster_of_three_hosts_and_upgrade_it_under_writes():
         assert served_version(machines["web-1"]) == served_version(machines["web-2"]) == "1"
 
 
-def test_unattended_from_the_last_release_and_back_under_writes():
+def upgrade_and_go_back_under_writes(release):
     def install_on_each(package):
         for host in hosts.values():
             before = prop(host, "MainPID")
@@ -468,7 +476,7 @@ def test_unattended_from_the_last_release_and_back_under_writes():
         listed = json.loads(admin.run("autonomy flags list --output json"))
         assert not writer.lost and acknowledged <= {row["key"] for row in listed if row["value"] == row["key"]}, writer.lost
 
-    older = released_package(releases()[-1], NODE)
+    older = released_package(release, NODE)
     with three_hosts() as hosts:
         admin, invitation = Shell(hosts["n1"]), ""
         for name, host in hosts.items():
@@ -488,6 +496,14 @@ def test_unattended_from_the_last_release_and_back_under_writes():
         assert not writer.lost, writer.lost
         admin.run("autonomy audit verify")
         print(f"# {len(writer.done)} writes were acknowledged")
+
+
+def test_unattended_from_the_last_release_and_back_under_writes():
+    upgrade_and_go_back_under_writes(releases()[-1])
+
+
+def test_unattended_from_0_4_and_back_under_writes():
+    upgrade_and_go_back_under_writes(RELEASED / "0.4.0")
 
 
 @contextlib.contextmanager

@@ -1,11 +1,11 @@
-"""An agent of the last release is killed in each step of a switch, and of the return after a failed one. This build's agent ends the work.
+"""An agent of a release is killed in each step of a switch, and of the return after a failed one. This build's agent ends the work.
 
 Method: every command of the artifact names its step, and blocks while the test holds that step."""
 import contextlib
 
 from edge import Archive, ControlPlane, Host, add_file, text_of
 from harness import main, wait_for
-from released import last_released
+from released import last_released, releases
 
 STEP = b'''#!/bin/sh
 echo "$1" >>"$EDGED_DATA/steps"
@@ -30,10 +30,10 @@ def pack(host, version):
     return Archive(host.folder, about, fill, mode="w")
 
 
-def hand_over(version, step):
+def hand_over(release_of, version, step):
     with contextlib.closing(ControlPlane()) as plane, contextlib.ExitStack() as stack:
         host = stack.push(Host([plane.url]))
-        host.start(program=last_released("edged"))
+        host.start(program=last_released("edged", release_of))
         data, offer = host.artifact("shop") / "data", pack(host, version).offer("second")
         plane.want(pack(host, "old").offer("first"))
         plane.wait_runs("shop", "old")
@@ -53,14 +53,30 @@ def hand_over(version, step):
         wait_for("one keeper, between two probes", lambda: len(host.processes("keeper")) == 1)  # it forks for each
 
 
-def test_switch_is_finished():
+def hand_over_switch(release_of):
     for step in "check-new", "before-new", "stop-old", "apply-new", "start-new":
-        hand_over("new", step)
+        hand_over(release_of, "new", step)
+
+
+def hand_over_return(release_of):
+    for step in "start-bad", "apply-old", "start-old":
+        hand_over(release_of, "bad", step)
+
+
+def test_switch_is_finished():
+    hand_over_switch(releases()[-1].name)
 
 
 def test_return_is_finished():
-    for step in "start-bad", "apply-old", "start-old":
-        hand_over("bad", step)
+    hand_over_return(releases()[-1].name)
+
+
+def test_switch_of_0_4_is_finished():
+    hand_over_switch("0.4.0")
+
+
+def test_return_of_0_4_is_finished():
+    hand_over_return("0.4.0")
 
 
 if __name__ == "__main__":

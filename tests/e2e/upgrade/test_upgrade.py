@@ -2,7 +2,7 @@
 ends where its operator wants it.
 
 Method: the nodes are the release's own at first. Each artifact has four hosts and a story, told by what they run: "2111" is a canary of
-version 2. The hosts ask all the time, also while nodes are replaced. The last test has real agents and workers instead.
+version 2. The hosts ask all the time, also while nodes are replaced. The last two tests have real agents and workers instead.
 """
 import contextlib
 import fcntl
@@ -190,16 +190,20 @@ def test_rollouts_and_rollbacks_go_on_from_0_3() -> None:
     upgrade_under_way("0.3.0")
 
 
+def test_rollouts_and_rollbacks_go_on_from_0_4() -> None:
+    upgrade_under_way("0.4.0")
+
+
 def test_rollouts_and_rollbacks_go_on_from_the_last_release() -> None:
     upgrade_under_way(releases()[-1].name)
 
 
 class Fleet(contextlib.ExitStack):
-    """Three agents of 0.4.0 for the workers `web` and `api`. Each worker records its start, and then passes a gate before it serves."""
+    """Three agents of a release for the workers `web` and `api`. Each worker records its start, and then passes a gate before it serves."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, release_of: str) -> None:
         super().__init__()
-        self.cluster = cluster
+        self.cluster, self.release_of = cluster, release_of
         self.gate = self.enter_context(open(cluster.folder / "gate", "wb"))
         self.ports = [{"web": free_port(), "api": free_port()} for _ in range(3)]
         self.hosts: list[edge.Host] = []
@@ -211,11 +215,11 @@ class Fleet(contextlib.ExitStack):
             settings: edge.Json = {"values": {name.upper(): str(port) for name, port in ports.items()},
                                    "limits": {"start_seconds": 600, "crash_seconds": 1}, **enrol(self.cluster, f"host-{i}")}
             self.hosts.append(self.push(edge.Host(urls[i:] + urls[:i], name=f"host-{i}", **settings)))
-            self.hosts[i].start(program=last_released("edged", "0.4.0"))
+            self.hosts[i].start(program=last_released("edged", self.release_of))
         wait_for("the hosts on record", lambda: len(self.cluster.wait_leader().ask("GET", "/v1/hosts").json()["items"]) == len(self.hosts))
 
     def run_old(self, *words: str, code: int = 0) -> None:
-        done = subprocess.run([str(last_released("autonomy", "0.4.0")), *words, "--reason", "test", "--timeout", "30s"],
+        done = subprocess.run([str(last_released("autonomy", self.release_of)), *words, "--reason", "test", "--timeout", "30s"],
                               env=cli_env(self.cluster), capture_output=True, text=True, timeout=3 * PATIENCE_S, check=False)
         assert done.returncode == code, done
 
@@ -248,12 +252,12 @@ class Fleet(contextlib.ExitStack):
         wait_for(f"{step} on all hosts", lambda: all(step in (host.state / "flags.json").read_text() for host in self.hosts))
 
 
-def test_secure_upgrade_from_0_4_changes_no_worker() -> None:
+def upgrade_beside_workers(version: str) -> None:
     """The canary of `web` waits for an approval. In the rollback of `api`, one host has arrived, one is starting, and one awaits its turn."""
     cluster = Cluster(3, secure=True)
     for node in cluster.nodes:
-        node.program = str(last_released(version="0.4.0"))
-    with cluster, Fleet(cluster) as fleet:
+        node.program = str(last_released(version=version))
+    with cluster, Fleet(cluster, version) as fleet:
         fleet.start()
         in_parallel(2, lambda i: fleet.release(("web", "api")[i], "1", "--wait"))
         fleet.release("api", "2", "--wait")
@@ -290,6 +294,14 @@ def test_secure_upgrade_from_0_4_changes_no_worker() -> None:
         assert fleet.serves("web") == "222"
         assert (fleet.starts("web"), fleet.starts("api")) == (["12"] * 3, ["121"] * 3)
         cluster.wait_equal()
+
+
+def test_secure_upgrade_from_0_4_changes_no_worker() -> None:
+    upgrade_beside_workers("0.4.0")
+
+
+def test_secure_upgrade_from_the_last_release_changes_no_worker() -> None:
+    upgrade_beside_workers(releases()[-1].name)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-/* Cases of test_attention.c at level 5: stalled, paused and unserved plans, and their remedies. */
+/* Cases of test_attention.c at the newest level: stalled, paused and unserved plans, and their remedies. */
 #pragma once
 
 #include "support/attention_fixture.h"
@@ -10,7 +10,7 @@ static int set_up_budget(void **state)
     set_up(state);
     fixture_tear_down(state);
     *state = fixture_new();
-    fixture_found(*state, LEVEL_5);
+    fixture_found(*state, FSM_LEVEL);
     return 0;
 }
 

@@ -44,10 +44,11 @@ static void fixture_free_keep_log(struct fixture *fixture)
     fixture_free(fixture);
 }
 
-/* In turn: the first level, this build's, and the last release's. */
+/* In turn: the first level, this build's, and a released one from level 4 on. */
 static uint32_t level_of(uint64_t seed)
 {
-    return seed % 3 == 0 ? FSM_LEVEL - 1 : seed % 3 == 1 ? 1 : FSM_LEVEL;
+    const uint32_t released = LEVEL_4 + (uint32_t)(seed / 3 % (FSM_LEVEL - LEVEL_4));
+    return seed % 3 == 0 ? released : seed % 3 == 1 ? 1 : FSM_LEVEL;
 }
 
 static struct fixture_log *random_log(uint64_t seed, uint32_t entries, struct fsm_random *random)
@@ -235,7 +236,7 @@ static void repeated_requests_change_nothing(void **state)
 static void every_trail_verifies(void **state)
 {
     (void)state;
-    for (uint64_t seed = 100; seed < 103; seed++) {
+    for (uint64_t seed = 100; seed < 106; seed++) {
         struct fsm_random random = {.level = level_of(seed)};
         struct fixture_log *log = random_log(seed, ENTRIES, &random);
         struct fixture *fixture = fixture_over(log);

@@ -254,7 +254,8 @@ void recovery_check(enum recovery_kind kind)
     if (kind != RECOVERY_RESTORE && world_chance(30))
         press_switch();
     if (world_chance(30))
-        (void)world_insist((struct question){.path = "/v1/ha/level", .json = "{'level': 5, 'reason': 'r'}"});
+        (void)world_insist((struct question){.path = "/v1/ha/level",
+                                             .json = text_of("{'level': %u, 'reason': 'r'}", FSM_LEVEL)});
     (void)adopt_hosts("", "");
     watch_flags(WATCH_S);
     if (world_chance(30) && adopt_hosts("", "") > 0)

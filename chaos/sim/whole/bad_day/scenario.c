@@ -30,7 +30,7 @@ void day_form_cluster(uint32_t nodes)
 static void open_day(uint32_t nodes)
 {
     world.report.checks_promises = true;
-    world.first_level = world_chance(35) ? LEVEL_4 : 0;
+    world.first_level = world_chance(35) ? LEVEL_4 : world.options.seed % 4 == 0 ? LEVEL_5 : 0;
     day_form_cluster(nodes != 0                 ? nodes
                      : world.options.nodes != 0 ? world.options.nodes
                      : world_chance(25)         ? 3
@@ -38,7 +38,7 @@ static void open_day(uint32_t nodes)
     fleet.starts_empty = world_chance(50);
     fleet_open(world_chance(70) ? world_draw(1, 3) : world_draw(4, 12));
     day.max_parallel = world_draw(1, 1 + fleet.count / 4);
-    day.has_one_per = world.first_level == 0 && world_chance(35);
+    day.has_one_per = world.first_level != LEVEL_4 && world_chance(35);
     day.max_parallel += day.has_one_per;
     for (uint32_t releases = world_draw(0, 2); releases > 0; releases--) {
         people_release((struct sim_version){.has_hold = world_chance(30), .has_drain = releases == 1}, true);

@@ -120,7 +120,7 @@ static void expired_invitations_make_room(void **state)
 static int set_up(void **state)
 {
     struct fixture *fixture = *state = fixture_new();
-    fixture_found(fixture, LEVEL_5);
+    fixture_found(fixture, FSM_LEVEL);
     return 0;
 }
 

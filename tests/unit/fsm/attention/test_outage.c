@@ -91,7 +91,7 @@ static struct fixture *begin(void **state, uint32_t level)
 
 static void spreading_and_flapping_are_one_outage(void **state)
 {
-    struct fixture *self = begin(state, LEVEL_5);
+    struct fixture *self = begin(state, FSM_LEVEL);
     for (unsigned hosts = 1; hosts <= 8; hosts *= 2) {
         crash(self, hosts, 0);
         assert_string_equal(alerts_after(self, 1), hosts == 8 ? WEB_BEGAN : "");
@@ -106,7 +106,7 @@ static void spreading_and_flapping_are_one_outage(void **state)
 
 static void outage_that_ends_while_it_spreads_still_alerts(void **state)
 {
-    struct fixture *self = begin(state, LEVEL_5);
+    struct fixture *self = begin(state, FSM_LEVEL);
     for (unsigned hosts = 1; hosts <= 2; hosts++) {
         crash(self, hosts, 0);
         assert_string_equal(alerts_after(self, 1), "");
@@ -117,7 +117,7 @@ static void outage_that_ends_while_it_spreads_still_alerts(void **state)
 
 static void second_service_on_the_same_hosts_alerts(void **state)
 {
-    struct fixture *self = begin(state, LEVEL_5);
+    struct fixture *self = begin(state, FSM_LEVEL);
     crash(self, 0, 8);
     assert_string_equal(alerts_after(self, 2), "outage.began db;");
     crash(self, 1, 8);
@@ -132,7 +132,7 @@ static void long_sick_hosts_do_not_hide_the_fleet(void **state)
         unsigned hosts;
         bool alerts;
     } steps[] = {{1, true}, {8, true}, {1, false}, {5, true}, {7, false}, {8, true}};
-    struct fixture *self = begin(state, LEVEL_5);
+    struct fixture *self = begin(state, FSM_LEVEL);
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         crash(self, steps[i].hosts, 0);
         assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), steps[i].alerts ? WEB_BEGAN : "");
@@ -141,7 +141,7 @@ static void long_sick_hosts_do_not_hide_the_fleet(void **state)
 
 static void silence_alerts_and_ends_nothing(void **state)
 {
-    struct fixture *self = begin(state, LEVEL_5);
+    struct fixture *self = begin(state, FSM_LEVEL);
     host_says(self, "h0", "\"artifacts\": [{\"name\": \"web\", \"version\": \"1\", \"restarts\": 3}]");
     assert_string_equal(alerts_after(self, 2), WEB_BEGAN);
     assert_done(run(self, "host.silent", "{\"hosts\": [\"h0\"]}"));
@@ -150,7 +150,7 @@ static void silence_alerts_and_ends_nothing(void **state)
 
 static void errors_keep_an_outage_open(void **state)
 {
-    struct fixture *self = begin(state, LEVEL_5);
+    struct fixture *self = begin(state, FSM_LEVEL);
     struct pulse_version heard = {.version = "1", .counts = true};
     pulses.all[name_table_add(&pulses.artifacts, "web", &self->arena)] =
         (struct pulse){.versions = &heard, .version_count = 1};
@@ -167,7 +167,7 @@ static void errors_keep_an_outage_open(void **state)
 
 static void silence_of_most_sick_hosts_is_no_recovery(void **state)
 {
-    struct fixture *self = begin(state, LEVEL_5);
+    struct fixture *self = begin(state, FSM_LEVEL);
     crash(self, 5, 0);
     assert_string_equal(alerts_after(self, 2), WEB_BEGAN);
     assert_done(run(self, "host.silent", "{\"hosts\": [\"h0\", \"h1\", \"h2\", \"h3\", \"h4\"]}"));
@@ -188,7 +188,7 @@ static bool covers(struct fixture *self, const char *id, enum condition conditio
 
 static void stalled_rollback_and_other_release_alert_by_themselves(void **state)
 {
-    struct fixture *self = begin(state, LEVEL_5);
+    struct fixture *self = begin(state, FSM_LEVEL);
     commit_json(self, "outages", json_pack("{s:s, s:i, s:s}", "artifact", "web", "hosts", 1, "plan_id", "p"));
     assert_true(covers(self, "rollout/p", RELEASE_ERRORS));
     assert_false(covers(self, "rollout/q", RELEASE_ERRORS));

@@ -8,7 +8,7 @@ static void kept_versions_name_their_limits(void **state)
     struct fixture *self = *state;
     struct error error = {0};
     json_t *web = NULL, *mail = NULL;
-    fixture_found(self, LEVEL_5);
+    fixture_found(self, FSM_LEVEL);
     for (unsigned i = 0; i < 1001; i++)
         (void)run(self, "host.report",
                   "{\"hosts\": [{\"host_id\": \"h%u\", \"followed\": \"lost-2\", \"artifacts\": ["

@@ -404,7 +404,9 @@ static int tear_down(void **state)
 #define IN_WORLD(at, facts, name)                                                                            \
     ((struct CMUnitTest){#name " at level " #at ", facts: " #facts, name, set_up, tear_down,                 \
                          &(struct world){.level = (at), .has_facts = (facts)}})
-#define IN_EACH(name) IN_WORLD(5, true, name), IN_WORLD(5, false, name), IN_WORLD(4, true, name)
+#define IN_EACH(name)                                                                                        \
+    IN_WORLD(FSM_LEVEL, true, name), IN_WORLD(5, true, name), IN_WORLD(5, false, name),                      \
+        IN_WORLD(4, true, name)
 
 int main(void)
 {

@@ -18,7 +18,7 @@ static void damaged_record_fails_no_answer(void **state)
 {
     struct fixture *self = *state;
     char history[HOST_HISTORY_BYTES];
-    fixture_found(self, LEVEL_5);
+    fixture_found(self, FSM_LEVEL);
     assert_true(result_succeeded(run(self, "switch.define", "{\"name\": \"s\", \"all\": true}").code));
     activate_switch(self);
     struct view *view = view_open(self->fsm);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "fsm/fsm.h"
 #include "fsm/rollout/health/monitor_signal.h"
 
 #define MINUTE(...) ((struct usage){.ms = 60000, .memory_mb = 50, .files = 10, __VA_ARGS__})
@@ -47,7 +48,7 @@ static int set_up(void **state)
         .may_cross_check = true};
     arena_init(&self->arena, 1u << 20);
     monitor_settings_resolve(&settings);
-    monitor_watch_begin(&self->watch, &settings, self->now_ms, LEVEL_5);
+    monitor_watch_begin(&self->watch, &settings, self->now_ms, FSM_LEVEL);
     return 0;
 }
 

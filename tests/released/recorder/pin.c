@@ -3,6 +3,7 @@
  * With --lift, the cluster is founded at this build's level, whatever the log says. Exit code 3: the log doesn't end at that
  * level, or --lift would change nothing. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "frame.h"
@@ -16,6 +17,13 @@ static struct fsm *fsm;
 static struct fsm_state state;
 static struct bytes pinned;
 static struct error error;
+
+/* recorder.cmake puts it in the place of the previews' sentences. */
+void refuse_preview(void);
+void refuse_preview(void)
+{
+    CHECK(false, "entry %llu has reached a preview's sentences", (unsigned long long)state.index + 1);
+}
 
 static void pin(struct entry entry)
 {
@@ -61,7 +69,7 @@ int main(int argc, char **argv)
     struct span log = bytes_span(&input);
     CHECK(fsm_open("/state", true, &fsm, &error) == ERROR_OK, "%s", error.message); /* in memory */
     if (argc > 1 && strcmp(argv[1], "--lift") == 0 && !lift(&log))
-        return EXIT_UNSUITED;
+        _Exit(EXIT_UNSUITED); /* without writing the counters */
     for (struct entry entry = {0}; log.bytes > 0;) {
         (void)frame_take(&log, &entry);
         pin(entry);

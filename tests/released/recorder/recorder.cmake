@@ -4,8 +4,7 @@ function(add_recorder)
   target_sources(autonomy_fsm PRIVATE ${here}/tap.c)
   set_source_files_properties(fsm/fsm.c TARGET_DIRECTORY autonomy_fsm PROPERTIES COMPILE_DEFINITIONS fsm_apply=fsm_apply_untapped)
 
-  file(GLOB_RECURSE measured fsm/rollout/*.c fsm/fleet/evidence.c)
-  list(FILTER measured EXCLUDE REGEX "/rollout/(view|older)/|_view\\.c$")
+  file(GLOB_RECURSE measured fsm/*.c)
   set_source_files_properties(${measured} TARGET_DIRECTORY autonomy_fsm PROPERTIES COMPILE_OPTIONS --coverage)
   target_compile_options(autonomy_fsm PRIVATE -ffunction-sections -fdata-sections) # so `pin` has only what it can reach
   target_link_options(autonomy_fsm INTERFACE --coverage LINKER:--gc-sections)
@@ -14,6 +13,11 @@ function(add_recorder)
     add_executable(${program} ${here}/${program}.c)
     target_link_libraries(${program} PRIVATE autonomy_fakes autonomy_operator autonomy_consensus autonomy_fsm PkgConfig::CMOCKA)
     target_include_directories(${program} PRIVATE tests)
+  endforeach()
+
+  # A table links the sentences of previews with their facts, but no entry reaches them. If one did, `pin` would abort.
+  foreach(subject plan switch flag)
+    target_link_options(pin PRIVATE LINKER:--wrap=preview_tell_${subject} LINKER:--defsym=__wrap_preview_tell_${subject}=refuse_preview)
   endforeach()
 endfunction()
 cmake_language(DEFER CALL add_recorder)

@@ -1,6 +1,8 @@
 /* Hosts and a leader that act on the state alone. A host remembers nothing but its faults: its record says what it last reported. */
 #pragma once
 
+#include "canary.h"
+#include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
@@ -9,7 +11,7 @@
 
 #define STORY_HOSTS_MAX 12u
 #define STORY_PLANS_MAX 128u
-#define STORY_STEP_MS   4000u
+#define STORY_STEP_MS   CANARY_STEP_MS
 #define STORY_HEALTHY   "'requests': 100, 'counting': 1, 'old_requests': 100, 'old_hosts': 1"
 #define TEXT_OF(...)    arena_printf(&story.fixture->arena, __VA_ARGS__)
 
@@ -31,6 +33,8 @@ static struct {
     const char *plans[STORY_PLANS_MAX];
     uint32_t host_count, plan_count;
     const char *sums; /* what monitors measure */
+    struct canary canary;
+    struct answer_comparison comparison; /* what every worker reports */
 } story;
 
 static inline const char *with_double_quotes(const char *text)
@@ -55,6 +59,19 @@ static inline struct result previewed_command(const char *name, const char *text
 {
     const char *json = with_double_quotes(text), *token = preview_run(story.fixture, name, json).token;
     return text_given(token) ? preview_send(story.fixture, name, json, token, "") : command(name, text);
+}
+
+/** For a body that is easier to fill as a struct. */
+static inline void propose(const char *name, const void *body)
+{
+    struct bytes encoded = {0};
+    struct error error = {0};
+    CHECK(command_encode(command_by_name(name), "", "system", story.fixture->log->wall_ms, body, &encoded,
+                         &error) == ERROR_OK,
+          "%s", error.message);
+    fixture_append(story.fixture->log, ENTRY_COMMAND, encoded.data, encoded.length);
+    fixture_apply(story.fixture, 1);
+    bytes_done(&encoded);
 }
 
 static inline struct host_told tell_row(const struct host_artifact *row, enum fault fault)
@@ -83,7 +100,13 @@ static inline struct host_told tell_row(const struct host_artifact *row, enum fa
     told.worker = (struct host_worker){.runs = true,
                                        .counts = true,
                                        .exits = row->evidence.exits + (fault == FAULT_CRASHES),
-                                       .counted = {.errors = 1, .requests = 1000}};
+                                       .counted = {.errors = 1, .requests = 1000},
+                                       .recent = canary_find_baseline(&story.canary)};
+    told.comparison = story.comparison;
+    if (row->restart_id != NULL && !row->holds_restart)
+        told.restart = (struct host_restart_end){.restart_id = row->restart_id,
+                                                 .outcome = fault == FAULT_OFFERS_FAIL ? HOST_RESTART_FAILED
+                                                                                       : HOST_RESTARTED};
     told.version = fault == FAULT_UNHEALTHY ? NULL : fault == FAULT_BY_HAND ? "0.0.9" : told.version;
     return told;
 }
@@ -103,7 +126,7 @@ static inline bool fill_report(struct view *view, uint32_t number, struct arena 
     struct host host;
     struct host_orders orders;
     *out = (struct host_report){.host_id = arena_printf(arena, "h%u", number),
-                                .agent_version = "0.4.0",
+                                .agent_version = AUTONOMY_VERSION,
                                 .incarnation = "a",
                                 .labels = &sites[number % 2],
                                 .label_count = 1,
@@ -126,18 +149,28 @@ static inline void report_hosts(struct view *view, struct arena *arena)
 {
     struct host_report hosts[STORY_HOSTS_MAX];
     struct host_reports body = {.hosts = hosts};
-    struct bytes encoded = {0};
     for (uint32_t i = 0; i < story.host_count; i++)
         if (story.faults[i] != FAULT_SILENT && fill_report(view, i, arena, &hosts[body.host_count]))
             body.host_count++;
-    if (body.host_count == 0)
-        return;
-    assert_int_equal(command_encode(command_by_name("host.report"), "", "system", story.fixture->log->wall_ms,
-                                    &body, &encoded, &(struct error){0}),
-                     ERROR_OK);
-    fixture_append(story.fixture->log, ENTRY_COMMAND, encoded.data, encoded.length);
-    fixture_apply(story.fixture, 1);
-    bytes_done(&encoded);
+    if (body.host_count > 0)
+        propose("host.report", &body);
+}
+
+static inline void check_plan(const struct plan *plan, const struct monitor *monitor)
+{
+    struct monitor_report body = {
+        .plan_id = plan->plan_id,
+        .watch = monitor->number,
+        .number = monitor->watch.checks + 1,
+        .sums = {.hosts = 1, .counting = 1, .requests = 100, .old.requests = 100, .old_hosts = 1}};
+    if (story.canary.is_measured) {
+        canary_measure(&story.canary, plan, &body.sums);
+        propose("monitor.check", &body);
+    } else {
+        command("monitor.check",
+                TEXT_OF("{'plan_id': '%s', 'watch': %u, 'number': %u, 'sums': {'hosts': 1, %s}}",
+                        plan->plan_id, (unsigned)body.watch, (unsigned)body.number, story.sums));
+    }
 }
 
 static inline void watch_plan(struct reader reader, const char *plan_id, struct arena *arena)
@@ -150,9 +183,7 @@ static inline void watch_plan(struct reader reader, const char *plan_id, struct 
     const struct plan_stage *stage = &plan.stages[plan.current];
     if (monitor_read(reader, plan_id, arena, &monitor) && monitor_current(reader, &plan, &monitor) &&
         monitor_watch_goes_on(&monitor.watch))
-        command("monitor.check",
-                TEXT_OF("{'plan_id': '%s', 'watch': %u, 'number': %u, 'sums': {'hosts': 1, %s}}", plan_id,
-                        (unsigned)monitor.number, (unsigned)monitor.watch.checks + 1, story.sums));
+        check_plan(&plan, &monitor);
     else if (plan_sum(&plan, NODE_ACTIVATED) > 0)
         command(
             "monitor.start",

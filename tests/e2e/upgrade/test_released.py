@@ -91,6 +91,8 @@ CORRECTED = ["/rollouts/back-unused/revert/version was '1', and is None"]
 # Level 5 can do more with a rollback.
 ADDED = ["/rollouts/back-failed/actions was [], and is ['repeat', 'give_up']",
          "/rollouts/back-waits/actions was ['rollback'], and is ['rollback', 'pause']"]
+# From level 5 on, a restored cluster waits for its hosts to report.
+UNHEARD = re.compile(r"/rollouts/[^/]+/awaited was None, and is .web-1 \(hasn't reported since the restore\).")
 
 
 def let_go(node: Node, difference: str) -> bool:
@@ -98,13 +100,24 @@ def let_go(node: Node, difference: str) -> bool:
     return bool(place) and any(n["state"] == "superseded" for n in ask(node, f"/v1/rollouts/{place[2]}")["nodes"])
 
 
-def check(node: Node, release: pathlib.Path, *besides: str, migrated: bool = False) -> None:
-    """All is there as it was, but for what stands under `besides`; and the audit trail says the same, hash by hash."""
+def key_settings(answer: Dict[str, Any]) -> Dict[str, Any]:
+    """A policy's settings by their names, since differences() would tell them apart by `kind`."""
+    return {**answer, "settings": {row["setting"]: row for row in answer.get("settings", ())}}
+
+
+def read_answers(release: pathlib.Path) -> Dict[str, Any]:
     was = content(release)
+    return {**was, "answers": {path: key_settings(answer) for path, answer in was.get("answers", {}).items()}}
+
+
+def check(node: Node, release: pathlib.Path, *besides: str, migrated: bool = False, restored: bool = False) -> None:
+    """All is there as it was, but for what stands under `besides`; and the audit trail says the same, hash by hash."""
+    was = read_answers(release)
     now = {**look(node), **(look_at_level_3(node) if "incidents" in was else {})}
-    now["answers"] = {path: ask(node, path) for path in was.get("answers", ())}
+    now["answers"] = {path: key_settings(ask(node, path)) for path in was["answers"]}
     found = list(differences({k: v for k, v in was.items() if k not in ("build", "node", "audit", "printed", "agents", *besides)}, now))
     found = [one for one in found if not (migrated and (one in ADDED or let_go(node, one))) and one not in CORRECTED]
+    found = [one for one in found if not (restored and UNHEARD.fullmatch(one))]
     assert not found, "\n".join(found)
     was, now = was["audit"], ask(node, "/v1/audit/verify")
     assert now["valid"] and now["anchor"] == was["anchor"] and now["first_seq"] == was["first_seq"], now
@@ -115,7 +128,9 @@ def check(node: Node, release: pathlib.Path, *besides: str, migrated: bool = Fal
         value = old[-1][name]
         found = pages(node, f"/v1/audit?order=asc&{'event_type' if name == 'event_name' else name}={value}")
         listed = [record["seq"] for record in found if record["seq"] in records]  # the node goes on writing
-        assert listed == [seq for seq, record in records.items() if record[name] == value], f"{name}={value}: {listed}"
+        stages = f"{value}/" if name == "resource" else ()  # a plan's records include those of its stages
+        expected = [seq for seq, record in records.items() if record[name] == value or record[name].startswith(stages)]
+        assert listed == expected, f"{name}={value}: {listed}"
 
 
 def go_on(node: Node, migrated: bool = False) -> None:
@@ -188,10 +203,10 @@ def test_a_backup_of_a_release_is_restored() -> None:
             for words in (["verify", backup], ["restore", backup, "--new-cluster", node.data]):
                 subprocess.run([str(BIN / THIS), "backup", *map(str, words)], check=True, capture_output=True, timeout=PATIENCE_S)
             with node.cluster:
-                check(node, release, "cluster_id", "members", "label")
+                check(node, release, "cluster_id", "members", "label", restored=True)
                 if ask(node, "/v1/ha/level")["level"] >= 3:  # a restored copy does no work until it is activated
                     run(node, "ha", "backup", "activate", "--reason", "the old cluster is gone", "--yes")
-                    check(node, release, "cluster_id", "members")
+                    check(node, release, "cluster_id", "members", restored=True)
                 if ask(node, "/v1/fleet/adoption")["histories"]:  # with hosts on record, its plans wait for this
                     run(node, "fleet", "adopt", "--reason", "restored", "--yes")
                 go_on(node)
@@ -330,7 +345,7 @@ def test_hosts_of_a_release_go_on() -> None:
 
 
 def test_what_is_lost_or_changed_is_seen() -> None:
-    was = content(releases()[-1])
+    was = read_answers(releases()[-1])
 
     def seen(change: Callable[[Any], object]) -> List[str]:
         now = json.loads(json.dumps(was))

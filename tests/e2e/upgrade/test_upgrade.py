@@ -102,7 +102,7 @@ class Stories(contextlib.ExitStack):
         self.twice.hosts[2].away = True
         self.twice.ship("3", "2", "3323")
         self.twice.hosts[3].away = True
-        self.twice.take_back("2")
+        self.twice.take_back("2", **({"despite_way_back": True} if level >= 5 else {}))
 
     def check(self) -> None:
         """As long as nobody comes back and nobody decides anything."""

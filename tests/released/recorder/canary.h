@@ -55,10 +55,10 @@ static inline struct usage canary_use(uint64_t steps, enum harm harm)
 
 static inline struct baseline canary_find_baseline(const struct canary *self)
 {
-    const struct baseline baseline = {.usage = self->counts_nothing ? (struct usage){.ms = CANARY_STEP_MS}
-                                                                    : canary_use(15, HARM_NONE),
-                                      .fewest_good = 5000,
-                                      .is_reversible = true};
+    struct baseline baseline = {
+        .usage = canary_use(15, HARM_NONE), .fewest_good = 5000, .is_reversible = true};
+    if (self->counts_nothing)
+        baseline.usage = (struct usage){.ms = CANARY_STEP_MS};
     return self->is_measured ? baseline : (struct baseline){0};
 }
 
@@ -90,7 +90,7 @@ static inline void canary_measure(struct canary *self, const struct plan *plan, 
         return;
     const enum harm harm = canary_is_harmed(self, signs) ? self->harm : HARM_NONE;
     const bool is_idle = self->course == COURSE_LULL && signs->cross_check == CROSS_FORWARD;
-    const struct usage step = is_idle ? (struct usage){.ms = CANARY_STEP_MS} : canary_use(1, harm),
+    const struct usage idle = {.ms = CANARY_STEP_MS}, step = is_idle ? idle : canary_use(1, harm),
                        old_before = canary_use(15, HARM_NONE),
                        old_now = canary_use(1, self->course == COURSE_EVERYWHERE ? harm : HARM_NONE);
     usage_extend(&self->total, &step);

@@ -182,7 +182,7 @@ static int set_up(void **state)
 
 #define AT_LEVEL(level, name)                                                                                \
     ((struct CMUnitTest){#name " at level " #level, name, set_up, plan_tear_down, &(uint32_t){level}})
-#define AT_EACH(name) AT_LEVEL(3, name), AT_LEVEL(4, name), AT_LEVEL(5, name), AT_LEVEL(FSM_LEVEL, name)
+#define AT_EACH(name) AT_LEVEL(3, name), AT_LEVEL(4, name), AT_LEVEL(5, name), AT_LEVEL(6, name)
 
 int main(void)
 {

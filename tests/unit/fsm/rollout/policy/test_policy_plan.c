@@ -56,6 +56,30 @@ static void stage_that_was_halted_and_skipped_proves_nothing(void **state)
     assert_string_equal(TRY_RELEASE("prod", "2", PROD), UNPROVEN);
 }
 
+/* With two hosts, the stages between the canary and the rest are omitted. */
+static void omitted_stage_makes_up_for_no_skipped_one(void **state)
+{
+    (void)state;
+    set_policy("web", AFTER_STAGING);
+    RELEASE("staging", "2", STAGING);
+    steer_plan("staging", "rollout.recover", SKIP);
+    await_plan("staging", "current_stage_id", "rest");
+    steer_plan("staging", "rollout.recover", SKIP);
+    assert_string_equal(read_plan("staging", "phase"), "completed");
+    assert_string_equal(TRY_RELEASE("prod", "2", PROD), UNPROVEN);
+}
+
+static void proof_outlasts_the_hosts_that_gave_it(void **state)
+{
+    (void)state;
+    set_policy("web", AFTER_STAGING);
+    RELEASE("staging", "2", STAGING);
+    complete_plan("staging");
+    RELEASE("next", "3", STAGING);
+    complete_plan("next");
+    RELEASE("prod", "2", PROD);
+}
+
 static void one_passed_stage_is_proof_enough(void **state)
 {
     (void)state;
@@ -247,6 +271,8 @@ int main(void)
         POLICY_TEST(production_waits_until_staging_has_completed),
         POLICY_TEST(skipped_stages_prove_nothing),
         POLICY_TEST(stage_that_was_halted_and_skipped_proves_nothing),
+        POLICY_TEST(omitted_stage_makes_up_for_no_skipped_one),
+        POLICY_TEST(proof_outlasts_the_hosts_that_gave_it),
         POLICY_TEST(one_passed_stage_is_proof_enough),
         POLICY_TEST(plan_without_a_guard_proves_nothing),
         POLICY_TEST(part_of_staging_proves_only_that_part_of_production),

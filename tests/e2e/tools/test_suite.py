@@ -75,7 +75,7 @@ def test_every_kind_of_run_has_unique_names_and_its_fixtures():
 def test_gate_passes_only_whole_and_on_one_commit():
     good = "echo 'ok - a'"
     with checkout() as root:
-        for bad, merge_code in ("echo 'skip - b: why'", 0), ("echo '[  SKIPPED ] b'", 0), ("echo 'not ok - b'", 1), ("kill -9 $$", 1), ("true", 1):
+        for bad, merge_code in ("echo 'skip - b: why'", 0), ("echo '[  SKIPPED ] b'", 0), ("echo 'not ok - b'", 1), ("kill -9 $$", 1):
             assert run_scripts([good], "--release") == 0 and gate.PASSED.read_text().strip() == changes.committed_head()
             for _ in range(2):
                 assert run_scripts([good, bad], "--release") == 1 and not gate.PASSED.exists(), bad

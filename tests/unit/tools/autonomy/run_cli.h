@@ -25,12 +25,18 @@ struct home {
 /* A clean environment: no AUTONOMY_* of whoever runs the tests, and a home that goes away. */
 static inline struct home home_make(void)
 {
-    static const char *const names[] = {"AUTONOMY_ORCHESTRATOR_URL", "AUTONOMY_ORCHESTRATOR_FALLBACK_URLS",
-                                        "AUTONOMY_OPERATOR",         "AUTONOMY_ASSUME_YES",
-                                        "AUTONOMY_AUDIT_DIR",        "AUTONOMY_CONFIG_FILE",
-                                        "AUTONOMY_TOKEN",            "AUTONOMY_CA_FILE",
-                                        "AUTONOMY_CERTIFICATE_FILE", "AUTONOMY_TIMEOUT",
-                                        "XDG_CONFIG_HOME",           "XDG_CACHE_HOME"};
+    static const char *const names[] = {"AUTONOMY_ORCHESTRATOR_URL",
+                                        "AUTONOMY_ORCHESTRATOR_FALLBACK_URLS",
+                                        "AUTONOMY_OPERATOR",
+                                        "AUTONOMY_ASSUME_YES",
+                                        "AUTONOMY_AUDIT_DIR",
+                                        "AUTONOMY_CONFIG_FILE",
+                                        "AUTONOMY_TOKEN",
+                                        "AUTONOMY_CA_FILE",
+                                        "AUTONOMY_CERTIFICATE_FILE",
+                                        "AUTONOMY_TIMEOUT",
+                                        "XDG_CONFIG_HOME",
+                                        "XDG_CACHE_HOME"};
     struct home home = {.path = "/tmp/autonomy-cli-XXXXXX"};
     if (!mkdtemp(home.path))
         abort();

@@ -12,6 +12,10 @@ DOCUMENT = re.compile(r"\t(?!docs/runbooks/quorum-loss\.md).*\.md$")  # that run
 READS_DOCUMENTS = re.compile(r"\bdocs/|\"docs\"|\.md\b|^from (examples|recipes|runbooks|released_packages) ", re.M)
 
 
+def hash_text(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()
+
+
 def reads_documents(job: Job) -> bool:
     """Errs towards yes: a program that only mentions a page counts."""
     name = job.name.removeprefix("tsan/").replace("/secure_", "/").partition(":")[0]
@@ -25,10 +29,10 @@ class Record:
     def __init__(self, seed: int) -> None:
         self.commit, self.seed = changes.committed_head(), seed
         files = changes.git_lines("ls-tree", "-r", "HEAD") or []
-        self.source, self.code = (hashlib.sha256(str(some).encode()).hexdigest() for some in (files, [f for f in files if not DOCUMENT.search(f)]))
+        self.source, self.code = hash_text(str(files)), hash_text(str([line for line in files if not DOCUMENT.search(line)]))
 
     def name_mark(self, job: Job) -> str:
-        return hashlib.sha256(f"{self.source if reads_documents(job) else self.code} {self.seed} {job.name}".encode()).hexdigest()
+        return hash_text(f"{self.source if reads_documents(job) else self.code} {self.seed} {job.name}")
 
     def is_current(self) -> bool:
         return self.commit is not None and self.commit == changes.committed_head()

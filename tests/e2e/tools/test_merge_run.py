@@ -69,7 +69,7 @@ def test_function_counts_as_changed_if_its_code_differs():
 
 
 def test_each_folder_has_its_subjects():
-    for path, names in (("fsm/rollout/hosts/slot_state.c", "rollout"), ("node/api/rollout/a.c", "rollout"), ("tools/autonomy/trail/a.c", "trail"),
+    for path, names in (("fsm/rollout/hosts/slot_state.c", "rollout"), ("node/api/rollout/a.c", "rollout"), ("fsm/trail/a.c", "trail"),
                         ("base/kv/kv.c", "cluster failing-calls chaos"), ("agent/core/core.c", "agent fleet flags"), ("node/http/a.c", "api"),
                         ("docs/proxy.md", "manual interop"), ("README.md", "manual"), ("fsm/rollout/README.md", ""),
                         ("base/levels.h,tests/unit/a.c", "upgrade upgrades *"), ("tests/e2e/api/test_burst.py", "e2e/api/test_burst")):

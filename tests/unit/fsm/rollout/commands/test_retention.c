@@ -2,6 +2,7 @@
  * Method: two state machines apply one log, except for the entry that sets the retention. */
 #include "support/fleet_fixture.h"
 #include "support/fsm_draws.h"
+#include "support/histories.h"
 
 #include <inttypes.h>
 
@@ -273,11 +274,14 @@ static void disturb_at_random(const struct draws *a)
     }
 }
 
+/* There is one history, and pruning begins late in it. So a merge run plays all of it, and sweeps after a fifth of its steps. */
 static void settle_and_compare(void)
 {
+    static uint32_t steps;
     assert_hosts_cannot_tell();
     fleet_prove(&fleet);
-    sweep_an_hour_later();
+    if (history_is_played(steps++))
+        sweep_an_hour_later();
 }
 
 /* One host sleeps through nearly everything. In the end, every plan that hosts follow is rolled back, the newest first. */

@@ -102,14 +102,9 @@ uint64_t guard_room(const struct plan *plan)
     return most - busy < sum.lacking ? most - busy : sum.lacking;
 }
 
-bool guard_stage_has_hosts(const struct plan_stage *stage)
-{
-    return count_reached(&stage->counts) > 0;
-}
-
 bool guard_stage_is_empty(const struct plan *plan)
 {
-    return !guard_stage_has_hosts(&plan->stages[plan->current]);
+    return count_reached(&plan->stages[plan->current].counts) == 0;
 }
 
 /* @param hosts  that count towards half of the scope, which the last stage needs */

@@ -29,8 +29,6 @@ uint64_t guard_count_reached(const struct plan *plan);
 uint64_t guard_room(const struct plan *plan);
 /** Does the open stage have all the hosts that it can get, and enough of them? */
 bool guard_stage_is_filled(const struct plan *plan);
-/** Does the stage have a host that guard_count_reached() counts? */
-bool guard_stage_has_hosts(const struct plan_stage *stage);
 /** Does the open stage add no host? Once it is filled, it is omitted. */
 bool guard_stage_is_empty(const struct plan *plan);
 /** Does the open stage need an approval that it doesn't have? An omitted stage keeps its approval. */

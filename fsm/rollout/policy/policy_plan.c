@@ -248,21 +248,13 @@ static struct plan_target find_earlier_scope(const struct policy *policy, const 
     return earlier;
 }
 
-/* A plan also completes if it has no gates, or if a person skips its stages. A stage without hosts passes unwatched,
- * so it can't make up for a skipped one. */
+/* A plan also completes if it has no gates, or if all its stages are skipped or omitted. */
 static bool has_proven_itself(const struct plan *plan)
 {
-    size_t passed = 0;
-    if (!plan_is_guarded(plan) || plan->phase != PLAN_COMPLETED)
-        return false;
-    for (const struct plan_stage *stage = plan->stages; stage < plan->stages + plan->stage_count; stage++) {
-        if (stage->phase != STAGE_PROMOTED || stage->forced)
-            continue;
-        if (plan->level < LEVEL_6 || guard_stage_has_hosts(stage))
+    for (size_t i = 0; plan_is_guarded(plan) && plan->phase == PLAN_COMPLETED && i < plan->stage_count; i++)
+        if (plan->stages[i].phase == STAGE_PROMOTED && !plan->stages[i].forced && !plan->stages[i].is_omitted)
             return true;
-        passed++;
-    }
-    return passed == plan->stage_count; /* its hosts may have left since */
+    return false;
 }
 
 static const char *find_unmet_after(const struct policy *policy, const struct plan *plan,

@@ -277,6 +277,8 @@ struct plan_stage {
     /* Since level 4: */
     bool has_agents;   /* some of its hosts answer questions */
     uint64_t asked_ms; /* when its gates had passed, and it asked its hosts once more; 0: never */
+    /* Since level 6: */
+    bool is_omitted; /* it had no host when it was promoted. Its counts can't tell, since hosts come and go */
 };
 
 struct plan_revert {

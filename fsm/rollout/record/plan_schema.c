@@ -265,6 +265,7 @@ static const struct field stage_fields[] = {
     ROW_AS(plan_stage, share_end, "share_end", FIELD_U64, .level = LEVEL_3),
     ROW(plan_stage, has_agents, FIELD_BOOL, .level = LEVEL_4),
     ROW(plan_stage, asked_ms, FIELD_TIME, .level = LEVEL_4),
+    ROW(plan_stage, is_omitted, FIELD_BOOL, .level = LEVEL_6),
 };
 static const struct schema stage_schema = SCHEMA("stage record", struct plan_stage, stage_fields);
 

@@ -148,6 +148,7 @@ static void promote_stage(struct apply *apply, struct plan *plan, bool forced)
 {
     struct plan_stage *stage = &plan->stages[plan->current];
     stage->forced = forced;
+    stage->is_omitted = apply->level >= LEVEL_6 && plan_is_guarded(plan) && guard_stage_is_empty(plan);
     plan_close_stage(apply, plan, STAGE_PROMOTED);
     plan_record(apply, plan, stage->spec.stage_id, EVENT_ROLLOUT_STAGE_PROMOTED, "promote", NULL, "plan_id",
                 plan->plan_id, "stage_id", stage->spec.stage_id, "forced", forced ? "true" : "false", NULL);

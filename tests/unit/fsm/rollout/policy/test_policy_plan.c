@@ -67,6 +67,10 @@ static void omitted_stage_makes_up_for_no_skipped_one(void **state)
     steer_plan("staging", "rollout.recover", SKIP);
     assert_string_equal(read_plan("staging", "phase"), "completed");
     assert_string_equal(TRY_RELEASE("prod", "2", PROD), UNPROVEN);
+    for (uint32_t i = 3; i <= 5; i++)
+        add_agent(TEXT("beta-%u", i), STAGING);
+    settle();
+    assert_string_equal(TRY_RELEASE("prod", "2", PROD), UNPROVEN);
 }
 
 static void proof_outlasts_the_hosts_that_gave_it(void **state)
@@ -74,6 +78,7 @@ static void proof_outlasts_the_hosts_that_gave_it(void **state)
     (void)state;
     set_policy("web", AFTER_STAGING);
     RELEASE("staging", "2", STAGING);
+    steer_plan("staging", "rollout.recover", SKIP);
     complete_plan("staging");
     RELEASE("next", "3", STAGING);
     complete_plan("next");

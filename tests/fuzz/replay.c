@@ -249,7 +249,8 @@ int main(int argc, char **argv)
         give(inputs[i].data, inputs[i].length);
     fuzz_reached_write();
     const uint64_t tried = failed || input_count == 0 ? 0 : mutate_all(mutate_ms);
-    printf("%u inputs replayed, %llu mutations tried\n", input_count, (unsigned long long)tried);
+    printf("%s - %u inputs replayed, %llu mutations tried\n", failed || input_count == 0 ? "not ok" : "ok",
+           input_count, (unsigned long long)tried);
     for (unsigned i = 0; i < input_count; i++)
         free(inputs[i].data);
     return failed != 0 || input_count == 0;

@@ -25,6 +25,7 @@ NETWORK = [sys.executable, "-S", str(ROOT / "tests/e2e/network.py")]
 SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
 CTEST_LOG = "Testing/Temporary/LastTest.log"
 SKIPPED = re.compile(r"^(?:skip - |\[ +SKIPPED +\] (?=\w+$))(.*)", re.M)
+CASE = re.compile(r"^(?:ok|not ok|skip) - |\[ +(?:OK|FAILED|SKIPPED) +\]", re.M)
 FAILED = re.compile(r"not ok - |\[ +FAILED +\] \w+$")
 
 
@@ -119,10 +120,12 @@ def is_flawless(output: str) -> bool:
 
 
 def count_all(jobs: list[Job], logs: dict[str, str]) -> Counts:
-    """Also prints what was skipped. A job without a log has failed."""
+    """Also prints what was skipped. A job without a log has failed, and so has one that reports no case."""
     skips = [f"skip - {name}: {case}\n" for name, log in logs.items() for case in dict.fromkeys(SKIPPED.findall(log))]
     print(*skips, sep="", end="")
-    counts = count_cases("".join(logs.values()), not all(has_passed(logs.get(job.name, "")) for job in jobs))
+    silent = [job.name for job in jobs if not CASE.search(logs.get(job.name, ""))]
+    print(*(f"not ok - {name} reported no test\n" for name in silent), sep="", end="")
+    counts = count_cases("".join(logs.values()), bool(silent) or not all(has_passed(logs[job.name]) for job in jobs))
     return counts._replace(skipped=max(counts.skipped, len(skips)))
 
 

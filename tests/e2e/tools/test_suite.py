@@ -75,7 +75,8 @@ def test_every_kind_of_run_has_unique_names_and_its_fixtures():
 def test_gate_passes_only_whole_and_on_one_commit():
     good = "echo 'ok - a'"
     with checkout() as root:
-        for bad, merge_code in ("echo 'skip - b: why'", 0), ("echo '[  SKIPPED ] b'", 0), ("echo 'not ok - b'", 1), ("kill -9 $$", 1):
+        for bad, merge_code in (("echo 'skip - b: why'", 0), ("echo '[  SKIPPED ] b'", 0), ("echo 'not ok - b'", 1), ("kill -9 $$", 1),
+                                ("true", 1)):
             assert run_scripts([good], "--release") == 0 and gate.PASSED.read_text().strip() == changes.committed_head()
             for _ in range(2):
                 assert run_scripts([good, bad], "--release") == 1 and not gate.PASSED.exists(), bad
@@ -93,7 +94,8 @@ def test_gate_repeats_only_what_a_commit_concerns():
 
     with checkout() as root:
         write("tests/e2e/test_code.py")
-        write("tests/e2e/test_page.py", 'PAGE = ROOT / "docs/page.md"')
+        write("tests/e2e/test_page.py", "from api.test_proxy import PAGE")
+        write("tests/e2e/api/test_proxy.py", 'PAGE = ROOT / "docs/page.md"')
         write("build/ran")
         commit()
         names = ["e2e/test_code"]
@@ -133,11 +135,11 @@ def test_shell_settings_reach_no_test():
         for name, text in ("autonomy/config.yaml", f"orchestrator:\n  url: {url}\n"), ("git/config", "[user]\nname = Kept\n"):
             (config / name).parent.mkdir(parents=True)
             (config / name).write_text(text)
-        ask = f"{BIN}/autonomy ha status --timeout 1s 2>&1 | grep 'no server configured'"
+        ask = f"{BIN}/autonomy ha status --timeout 1s 2>&1 | grep 'no server is configured'"
         check = f"{ask} && [ -z $AUTONOMY_OPERATOR$EDGED_SOCKET ] && echo 'ok - a'"
         shell = {"AUTONOMY_OPERATOR": "me", "EDGED_SOCKET": f"{home}/ctl.sock", "AUTONOMY_ORCHESTRATOR_URL": url}
         for variables in shell, {"HOME": home}, {"XDG_CONFIG_HOME": str(config)}:
-            git = "" if variables is shell else "git config --global user.name | grep Kept && "
+            git = "" if variables is shell else "git config --get-all user.name | grep Kept && "
             program = f"import os, sys, harness; sys.exit(bool(os.system({git + check!r})))"
             ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT / "tests/e2e", env={**os.environ, **variables}, check=False)
             assert ended.returncode == 0, variables

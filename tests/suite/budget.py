@@ -10,7 +10,7 @@ from tiers import COSTLY_TIERS, Row
 
 BUDGET_S = 4000
 ROTATION_S = BUDGET_S // 4  # of the budget, for jobs that the change doesn't select
-SANITIZED_S = 600  # of the chosen jobs, with security and sanitizers
+SANITIZED_SHARE = 0.2  # of the ordinary jobs have security and sanitizers on: about 600 test-seconds of a full budget
 
 
 class Choice(NamedTuple):
@@ -29,9 +29,13 @@ def leave_out(rows: list[Row], unwanted: list[Row]) -> list[Row]:
     return [row for row in rows if row.name not in names]
 
 
+def draw_lot(row: Row, seed: object) -> float:
+    """From 0 to 1. Each row has its own, so a new test doesn't reorder the others."""
+    return int(hashlib.sha256(f"{seed} {row.name}".encode()).hexdigest()[:8], 16) / 2**32
+
+
 def shuffle_rows(rows: Iterable[Row], seed: object) -> list[Row]:
-    """Each row has its own lot, so a new test doesn't reorder the others."""
-    return sorted(rows, key=lambda row: hashlib.sha256(f"{seed} {row.name}".encode()).digest())
+    return sorted(rows, key=lambda row: draw_lot(row, seed))
 
 
 def take_at_most(rows: list[Row], seconds: int) -> list[Row]:

@@ -19,7 +19,8 @@ def git_lines(*arguments: str) -> list[str] | None:
     if not (ROOT / ".git").exists():  # an unpacked archive may be inside another repository
         return None
     try:
-        return subprocess.run(["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
+        command = ["git", "-c", "core.quotePath=false", *arguments]
+        return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, errors="surrogateescape", check=True).stdout.splitlines()
     except (OSError, subprocess.CalledProcessError):
         return None
 
@@ -51,7 +52,7 @@ def find_commit_before_last_day() -> str:
 
 
 def find_base() -> tuple[str, str]:
-    """The commit that changes count from, and how it was chosen. The commit is "" if git can't tell; then every file counts as changed."""
+    """The commit that changes count from, and how it was chosen. The commit is "" if git can't tell; then a merge run leaves nothing out."""
     if named := os.environ.get("AUTONOMY_TEST_BASE"):
         return (commit := find_commit(named)), "AUTONOMY_TEST_BASE" if commit else f"git doesn't have AUTONOMY_TEST_BASE={named}"
     if (fork := git_line("merge-base", "HEAD", "origin/main")) not in ("", find_commit("HEAD")):

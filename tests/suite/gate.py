@@ -1,5 +1,6 @@
 """Remembers which jobs of the release gate have passed on this source, so that runs add up and an interruption costs little."""
 import hashlib
+import pathlib
 import re
 
 import changes
@@ -9,18 +10,29 @@ from tiers import ROOT
 PASSED = ROOT / "build/gate-passed"  # holds the commit, for tools/release
 MARKS = ROOT / "build/gate"
 DOCUMENT = re.compile(r"\t(?!docs/runbooks/quorum-loss\.md).*\.md$")  # that runbook is compiled into the console
-READS_DOCUMENTS = re.compile(r"\bdocs/|\"docs\"|\.md\b|^from (examples|recipes|runbooks|released_packages) ", re.M)
+READS_DOCUMENTS = re.compile(r"""["}]/?docs\b|\.md"|curl_with_token|tools/(package|image)""")
+IMPORT = re.compile(r"^ *(?:from ([\w.]+) )?import (\w+)", re.M)
 
 
 def hash_text(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
 
 
+def list_sources(program: pathlib.Path) -> list[pathlib.Path]:
+    """The program and the modules of the tests that it imports, directly or not. The harness reads a page only in curl_with_token()."""
+    found = [program]
+    for path in found:
+        for package, name in IMPORT.findall(path.read_text()) if path.suffix == ".py" else ():
+            modules = {package.replace(".", "/"), f"{package}/{name}".lstrip("/")} - {"harness"}
+            places = [folder / f"{module}.py" for folder in (path.parent, ROOT / "tests/e2e") for module in modules]
+            found += [place for place in dict.fromkeys(places) if place.exists() and place not in found]
+    return found
+
+
 def reads_documents(job: Job) -> bool:
-    """Errs towards yes: a program that only mentions a page counts."""
     name = job.name.removeprefix("tsan/").replace("/secure_", "/").partition(":")[0]
-    sources = [path for suffix in ("c", "py") if (path := ROOT / f"tests/{name}.{suffix}").exists()]
-    return name.startswith("tidy/") or any(READS_DOCUMENTS.search(path.read_text()) for path in sources)
+    programs = [path for suffix in ("c", "py") if (path := ROOT / f"tests/{name}.{suffix}").exists()]
+    return name.startswith("tidy/") or any(READS_DOCUMENTS.search(path.read_text()) for one in programs for path in list_sources(one))
 
 
 class Record:

@@ -49,7 +49,8 @@ def readme_beside(is_wanted: bool, results: list[Counts], times: list[str]) -> I
         return
     print(f"== the README and the tutorial run on a new machine meanwhile; see {README_LOG}")
     README_LOG.parent.mkdir(parents=True, exist_ok=True)
-    with README_LOG.open("w") as log, subprocess.Popen(README_TEST, stdin=subprocess.DEVNULL, stdout=log, stderr=log) as test:
+    with (README_LOG.open("w") as log,  # in its own session, so that no second interrupt cuts its clean-up short
+          subprocess.Popen(README_TEST, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True) as test):
         try:
             yield
             with timed("waiting for the new machine, with all its processor time", times):
@@ -82,7 +83,8 @@ def run_jobs(name: str, made: list[Job], record: gate.Record | None) -> Counts:
 def report_left_out(left_out: list[Row]) -> None:
     LEFT_OUT.parent.mkdir(parents=True, exist_ok=True)
     LEFT_OUT.write_text("".join(sorted(f"{row.name}\n" for row in left_out)))
-    print(f"== left out {len(left_out)} jobs of {budget.count_seconds(left_out)} test-seconds, listed in {LEFT_OUT}; tools/test --all runs them")
+    command = "tools/test --release" if any(row.tier in COSTLY_TIERS for row in left_out) else "tools/test --all"
+    print(f"== left out {len(left_out)} jobs of {budget.count_seconds(left_out)} test-seconds, listed in {LEFT_OUT}; {command} runs them")
 
 
 def run_parts(name: str, run: Run, whole: Plan, base: str, seed: int, record: gate.Record | None, times: list[str]) -> Counts:
@@ -119,7 +121,7 @@ def run_tests(name: str, run: Run, refuses_skips: bool = False) -> Counts:
     seed = changes.choose_seed(base)
     print(f"== {name}, with seed {seed}")
     if "ordinary" in run.tiers:
-        print(f"== changes count from {base[:12]} ({why})" if base else f"== every file counts as changed, because {why}")
+        print(f"== changes count from {base[:12]} ({why})" if base else f"== every file and test counts as changed, because {why}")
     call_shell("build", run.preset, "build.ninja")  # only configures
     record = gate.Record(seed) if is_gate else None
     counts = run_parts(name, run, plan.make_plan(run, base, seed), base, seed, record, times)
@@ -151,7 +153,7 @@ def choose_run(options: argparse.Namespace) -> tuple[str, Run]:
         return "only", Run(MERGE_TIERS if options.all else named_tiers, only=options.only, slow=options.slow_calls)
     if options.slow_calls:
         return "slow-calls", Run(MERGE_TIERS if options.all else ORDINARY, sanitized="quarter", slow=True)
-    if options.all:
+    if options.all or not changes.find_base()[0]:
         return "all", Run(MERGE_TIERS, sanitized="quarter", tsan=not options.no_tsan)
     costly = COSTLY_TIERS if os.environ.get("AUTONOMY_TEST_BASE") else ()
     return "merge", MERGE._replace(tiers=(*MERGE_TIERS, *costly), tsan=not options.no_tsan)
@@ -219,6 +221,8 @@ def main() -> int:
 
 
 if __name__ == "__main__":
+    for ending in signal.SIGTERM, signal.SIGHUP:  # these stop the clean root, too
+        signal.signal(ending, signal.default_int_handler)
     try:
         sys.exit(main())
     except KeyboardInterrupt:

@@ -83,7 +83,7 @@ def choose_rows(run: Run, rows: list[Row]) -> list[Row]:
 
 def choose_within_budget(run: Run, rows: list[Row], base: str, functions: set[str], seed: int) -> Plan:
     subjects.check_table(changes.list_files())
-    concerned = subjects.list_subjects(changes.changed_since(base))
+    concerned = subjects.list_subjects(changes.changed_since(base) or [])
     rows_of_run = choose_rows(run, rows)
     always = [row for row in rows_of_run if row.tier in ORDINARY and not is_end_to_end(row)]
     always += [row for row in rows_of_run if row.tier == "quick" and is_end_to_end(row) and not run.has_readme]
@@ -116,8 +116,8 @@ def make_plan(run: Run, base: str, seed: int) -> Plan:
 def choose_sanitized_rows(run: Run, chosen: list[Row], seed: int) -> set[Row]:
     """Sanitizers multiply a test's processor time. So a merge run keeps them for a few jobs, and the gate for a quarter of its large tiers."""
     able = budget.shuffle_rows(filter(can_be_secure, chosen), f"{seed} sanitized")
-    if run.sanitized == "few":
-        return set(budget.take_at_most([row for row in able if row.tier in ORDINARY], budget.SANITIZED_S))
+    if run.sanitized == "few":  # a job's own lot decides, so a fix that selects other jobs takes the sanitizers from none
+        return {row for row in able if row.tier in ORDINARY and budget.draw_lot(row, f"{seed} sanitized") < budget.SANITIZED_SHARE}
     sanitized = set(chosen)
     for group in QUARTER_TIERS if run.sanitized == "quarter" else ():
         some = [row for row in able if row.tier in group]

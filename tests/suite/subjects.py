@@ -45,7 +45,7 @@ def find_subjects(path: str) -> set[str] | None:
     found = [names for pattern, names in ROWS if pattern.fullmatch(path)]
     if program := re.fullmatch(r"tests/(e2e/(?:.*/)?test_\w+)\.py", path):
         found.append([program[1]])
-    elif (named := BY_NAME.fullmatch(path)) and (ROOT / "tests/e2e" / named[1]).is_dir():
+    if (named := BY_NAME.fullmatch(path)) and (ROOT / "tests/e2e" / named[1]).is_dir():
         found.append([named[1]])
     return {name for names in found for name in names} if found else None
 
@@ -56,9 +56,8 @@ def check_table(paths: list[str]) -> None:
         raise ValueError(f"tests/suite/subjects.py has no row for {', '.join(unknown)}; add one that names its end-to-end tests")
 
 
-def list_subjects(changed: list[str] | None) -> set[str]:
-    """None means that any path may have changed."""
-    return {EVERY_SUBJECT} if changed is None else {name for path in changed for name in find_subjects(path) or ()}
+def list_subjects(changed: list[str]) -> set[str]:
+    return {name for path in changed for name in find_subjects(path) or ()}
 
 
 def subject_of(row: Row) -> str:

@@ -75,7 +75,8 @@ def plan_jobs(*arguments, changed=(), functions=(), seed=7, base=""):
     """The jobs of each ctest run by its name, and the names of those left out. The build under test stands in for each preset."""
     known, runs = jobs.list_cmake_jobs(BIN.parent.name), []
     with (mock.patch.multiple(suite, call_shell=mock.Mock(), report_left_out=(report := mock.Mock()), readme_beside=mock.MagicMock()),
-          mock.patch.multiple(changes, changed_since=lambda _: list(changed), list_changed_functions=lambda _: set(functions)),
+          mock.patch.multiple(changes, changed_since=lambda _: list(changed), list_changed_functions=lambda _: set(functions),
+                              find_base=lambda: ("c0ffee" if base in ("", "HEAD") else "", "the test")),
           mock.patch.multiple(jobs, list_cmake_jobs=lambda _: known, count_all=lambda *_: jobs.Counts(1, 0, 0),
                               run_jobs=lambda made, name, _: runs.append((name, made)) or {}),
           mock.patch.multiple(gate, PASSED=mock.Mock(), MARKS=pathlib.Path("/nonexistent")), mock.patch.object(plan, "build_for"),

@@ -47,6 +47,10 @@ def test_base_is_named_or_the_fork_or_before_the_last_day():
         assert changes.find_base()[0] == "" and changes.changed_since("") is None
 
 
+def test_run_without_a_base_leaves_nothing_out():
+    assert by_name(plan_jobs(base="orgin/main")[0]).keys() == by_name(plan_jobs("--all")[0]).keys()
+
+
 def test_fix_redraws_nothing():
     with checkout():
         seeds = []
@@ -66,13 +70,15 @@ def test_function_counts_as_changed_if_its_code_differs():
         write("tests/e2e/api/test_a.py", "def helper(): pass\ndef test_same():\n    pass  # why\ndef test_edited(): helper()\n")
         write("tests/e2e/agent/relay/test_new.py", "def test_c(): pass\n")
         assert changes.list_changed_functions(base) == {"e2e/api/test_a:test_edited", "e2e/agent/relay/test_new:test_c"}
+        write("node/größe/a.c")
+        assert "node/größe/a.c" in changes.changed_since(base)
 
 
 def test_each_folder_has_its_subjects():
     for path, names in (("fsm/rollout/hosts/slot_state.c", "rollout"), ("node/api/rollout/a.c", "rollout"), ("fsm/trail/a.c", "trail"),
                         ("base/kv/kv.c", "cluster failing-calls chaos"), ("agent/core/core.c", "agent fleet flags"), ("node/http/a.c", "api"),
                         ("docs/proxy.md", "manual interop"), ("README.md", "manual"), ("fsm/rollout/README.md", ""),
-                        ("base/levels.h,tests/unit/a.c", "upgrade upgrades *"), ("tests/e2e/api/test_burst.py", "e2e/api/test_burst")):
+                        ("base/levels.h,tests/unit/a.c", "upgrade upgrades *"), ("tests/e2e/api/test_burst.py", "e2e/api/test_burst api")):
         assert subjects.list_subjects(path.split(",")) == {name.replace("*", subjects.EVERY_SUBJECT) for name in names.split()}, path
     rows = tiers.read_rows(tiers.TABLE.read_text())
     named = {name for _, names in subjects.ROWS for name in names} - {subjects.EVERY_SUBJECT}
@@ -89,7 +95,7 @@ def test_each_folder_has_its_subjects():
 def test_change_selects_its_subject_within_the_budget():
     everything = name_end_to_end_jobs(plan_jobs("--all")[0])
     quick = set(name_end_to_end_jobs(plan_jobs("--quick")[0]))
-    spent = {}
+    spent, secure = {}, {}
     for path, subject in (HEADER, "e2e/rollout/"), ("docs/edge.md", "e2e/manual/"), ("base/arena.c", "e2e/"):
         runs, left_out = plan_jobs("--readme", changed=[path])
         ran = name_end_to_end_jobs(runs)
@@ -97,12 +103,14 @@ def test_change_selects_its_subject_within_the_budget():
         assert sorted([*ran, *left_out, *quick]) == sorted(everything), "each job runs, is listed, or runs in the clean root"
         spent[path] = count_seconds(ran.values())
         assert spent[path] <= budget.BUDGET_S
-        checked = [job for job in ran.values() if "AUTONOMY_SECURITY=on" in job.properties["ENVIRONMENT"]]
-        assert budget.SANITIZED_S / 2 < count_seconds(checked) <= budget.SANITIZED_S
+        for name, job in ran.items():
+            is_secure = "AUTONOMY_SECURITY=on" in job.properties["ENVIRONMENT"]
+            assert secure.setdefault(name, is_secure) == is_secure, "another change must not take a job's sanitizers"
         if subject != "e2e/":
             assert not [name for name in left_out if name.startswith(subject) and everything[name].properties["COST"] < 60]
             assert count_seconds(job for name, job in ran.items() if not name.startswith(subject)) >= budget.ROTATION_S
     assert {name.split("/")[1] for name in ran} == {name.split("/")[1] for name in set(everything) - quick}, "shared code concerns all"
+    assert len(secure) / 10 < sum(secure.values()) < len(secure) / 3
     assert spent["docs/edge.md"] < spent[HEADER] / 2
     assert quick <= set(name_end_to_end_jobs(plan_jobs()[0])), "without the clean root, the quick tests run here"
 
@@ -142,7 +150,7 @@ def test_gate_runs_every_function_of_every_merge_run_once():
     merge = {name for name in by_name(plan_jobs()[0]) if not name.startswith("e2e/")}
     assert merge <= set(by_name(gate_runs)) and {"sim/drawn_bad_days", "sim/pinned_lost_uninstall", "tidy/lint"} <= merge
     assert not [job for job in by_name(gate_runs + all_runs).values() if re.search(r"FIFTH=\d", str(job.properties))]
-    assert not [job for job in by_name(gate_runs).values() if "build/optimised" in str(job)]
+    assert not [job for name, job in by_name(gate_runs).items() if name.startswith(("e2e", "sim")) and "build/optimised" in str(job)]
 
 
 def test_failed_check_ends_the_run():

@@ -25,8 +25,8 @@ struct agent {
     bool is_down;        /* its worker is unhealthy */
     bool is_busy;        /* it polls, but begins nothing */
     bool is_offline;
-    const char *offer_id; /* the last one that it has dealt with */
     bool has_failed;
+    const char *offer_id; /* the last one that it has dealt with */
 };
 
 /** What a node would answer to a report. */

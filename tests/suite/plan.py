@@ -146,11 +146,11 @@ def build_for(run: Run, chosen: list[Row]) -> None:
     for tier, packages in (("containers",) * 2, ("machines", "containers"), ("packages", "lintian"), ("benchmarks", "zookeeper")):
         if any(row.tier == tier for row in chosen):
             call_shell("need_packages", packages)
-    if not run.only or any("optimised" in row.marks for row in chosen):
-        call_shell("build", run.fast, *ALL_PROGRAMS)
     call_shell("build", "dev")
     if run.tsan:
         call_shell("build", "tsan", "tsan_tests")
+    if not run.only or any("optimised" in row.marks for row in chosen):  # last: the clean root has put these objects into the cache by then
+        call_shell("build", run.fast, *ALL_PROGRAMS)
     build_released_programs(chosen)
 
 

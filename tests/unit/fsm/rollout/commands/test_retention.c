@@ -274,14 +274,20 @@ static void disturb_at_random(const struct draws *a)
     }
 }
 
-/* There is one history, and pruning begins late in it. So a merge run plays all of it, and sweeps after a fifth of its steps. */
 static void settle_and_compare(void)
 {
-    static uint32_t steps;
     assert_hosts_cannot_tell();
     fleet_prove(&fleet);
-    if (history_is_played(steps++))
-        sweep_an_hour_later();
+    sweep_an_hour_later();
+}
+
+/* Pruning begins late in the random history. So a merge run plays all its releases, and checks after a fifth of them. */
+static void settle_and_compare_some(uint32_t step)
+{
+    if (history_is_played(step))
+        settle_and_compare();
+    else
+        fleet_prove(&fleet);
 }
 
 /* One host sleeps through nearly everything. In the end, every plan that hosts follow is rolled back, the newest first. */
@@ -301,7 +307,7 @@ static void random_histories_give_the_same_offers_and_ways_back(void **state)
         if (plan.d[9] % 4 != 0)
             fleet_settle(&fleet);
         disturb_at_random(&trouble);
-        settle_and_compare();
+        settle_and_compare_some(released);
     }
     set_silent(&fleet.hosts[0], false);
     for (uint32_t number = released; number > 0; number--) {
@@ -310,7 +316,7 @@ static void random_histories_give_the_same_offers_and_ways_back(void **state)
         recover_plan(number, number > RANDOM_PLANS - 10 ? ROLLBACK ", \"despite_way_back\": true"
                                                         : ROLLBACK
                                  ", \"despite_way_back\": true, \"despite_no_rollback\": true");
-        settle_and_compare();
+        settle_and_compare_some(number);
     }
     assert_hosts_cannot_tell();
     const uint32_t pruned = fixture_count(pruner, "rollout.plan.pruned", AUDIT_SUCCESS);

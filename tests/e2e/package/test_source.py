@@ -13,9 +13,7 @@ from machine import need
 from pods import configure_podman
 
 VERSION = re.findall(r"project\(autonomy VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
-PASS_GATE = """mkdir -p build; (cd tests/suite && python3 -c 'import main
-main.run_tests = lambda *_, **__: main.Counts(1, 0, 0)
-main.run_gate(0)')"""
+PASS_GATE = """mkdir -p build; (cd tests/suite && python3 -c 'import gate; gate.Record(0).close(True)')"""
 
 
 def shell(folder, script, code=0):

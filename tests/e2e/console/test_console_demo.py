@@ -11,7 +11,7 @@ import threading
 from typing import Any
 
 from browser import Browser
-from harness import ROOT, main, wait_for
+from harness import PRESET, ROOT, main, wait_for
 from network import free_base_port
 
 DEMO = runpy.run_path(str(ROOT / "tools/demo"))
@@ -71,9 +71,9 @@ def a_release_fails_below_its_limit(browser: Browser, demo: Any) -> None:
 
 def test_the_demo_is_shown() -> None:
     with tempfile.TemporaryDirectory(prefix="autonomy-demo-") as folder, Browser() as browser:
-        demo = DEMO["Demo"](pathlib.Path(folder) / "run", AGENTS, free_base_port(), release=False)
+        demo = DEMO["Demo"](pathlib.Path(folder) / "run", AGENTS, free_base_port(), preset=PRESET)
         try:
-            demo.up(release=False)
+            demo.up()
             demo.env.update(AUTONOMY_ASSUME_YES="1", AUTONOMY_OPERATOR="ci@example.com", AUTONOMY_TIMEOUT="30s")
             demo.run("cluster", "set", "--name", "shop-eu", "--colour", "violet", "--reason", "a name")
             DEMO["rollback"](demo, kill_leader=False, unplug=False)

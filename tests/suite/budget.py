@@ -8,9 +8,9 @@ from typing import NamedTuple
 from subjects import EVERY_SUBJECT, subject_of
 from tiers import COSTLY_TIERS, Row
 
-BUDGET_S = 4000
+BUDGET_S = 2400
 ROTATION_S = BUDGET_S // 4  # of the budget, for jobs that the change doesn't select
-SANITIZED_SHARE = 0.2  # of the ordinary jobs have security and sanitizers on: about 600 test-seconds of a full budget
+SANITIZED_SHARE = 0.2  # of the ordinary jobs have security and sanitizers on
 
 
 class Choice(NamedTuple):

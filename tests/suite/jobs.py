@@ -22,6 +22,9 @@ BUSY_FACTOR = 2  # on the slots of a short job that hardly waits
 HEAVY_SLOTS, HEAVY_COST = 4, 100_000  # the cost is above that of any other job
 COMPUTING = ("sim/", "fuzz/", "tidy/", "unit/fsm/")  # jobs that never wait, and read no real clock
 NETWORK = [sys.executable, "-S", str(ROOT / "tests/e2e/network.py")]
+# Gives a program a /tmp of its own, in memory. That would hide a checkout in /tmp, so the program's path must be relative.
+OWN_TMP = ["unshare", "--mount", *["--map-current-user", "--keep-caps"] * (os.geteuid() != 0),
+           "sh", "-c", 'mount -t tmpfs tmpfs /tmp && TMPDIR=/tmp exec "$0"']
 SLOW_CALLS = ROOT / "build/dev/bin/slow-calls.so"
 CTEST_LOG = "Testing/Temporary/LastTest.log"
 SKIPPED = re.compile(r"^(?:skip - |\[ +SKIPPED +\] (?=\w+$))(.*)", re.M)
@@ -80,7 +83,10 @@ def schedule_job(job: Job, row: Row, slots: int) -> Job:
     if "heavy" in row.marks:  # fewer tests run beside their builds
         timing |= {"COST": HEAVY_COST + row.seconds, "PROCESSORS": HEAVY_SLOTS}
     is_isolated = row.program.startswith("unit/") and has_namespaces()  # an end-to-end test isolates itself
-    command = ["nice"] * row.program.startswith(COMPUTING) + NETWORK * is_isolated + job.command
+    command = job.command
+    if is_isolated and row.program.startswith("unit/fsm/"):  # they test rules, and would spend most of their time on syncs
+        command = OWN_TMP + [os.path.relpath(program, ROOT) for program in command]
+    command = ["nice"] * row.program.startswith(COMPUTING) + NETWORK * is_isolated + command
     return job._replace(command=command, properties={**job.properties, **timing})
 
 

@@ -380,6 +380,8 @@ static int play_one(const struct arguments *arguments)
     (void)expected_print(totals.expected, totals.promise_seeds);
     if (!held)
         printf("not ok - seed %" PRIu64 ": %s\n", report.seed, report.violation);
+    else if (arguments->each)
+        printf("ok - seed %" PRIu64 "\n", report.seed);
     fflush(stdout);
     if (!held && arguments->shrink)
         shrink(arguments, &report);

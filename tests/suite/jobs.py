@@ -70,6 +70,12 @@ def has_namespaces() -> bool:
     return works
 
 
+@functools.cache
+def can_mount_tmp() -> bool:
+    """Some systems allow a network namespace and refuse the mount. Tests then use the real /tmp, which is only slower."""
+    return has_namespaces() and subprocess.run([*NETWORK, *OWN_TMP, "true"], stderr=subprocess.DEVNULL, check=False).returncode == 0
+
+
 def deadline_s(row: Row) -> int:
     return max(DEADLINE_S_MIN, DEADLINE_FACTOR * row.seconds)
 
@@ -84,7 +90,7 @@ def schedule_job(job: Job, row: Row, slots: int) -> Job:
         timing |= {"COST": HEAVY_COST + row.seconds, "PROCESSORS": HEAVY_SLOTS}
     is_isolated = row.program.startswith("unit/") and has_namespaces()  # an end-to-end test isolates itself
     command = job.command
-    if is_isolated and row.program.startswith("unit/fsm/"):  # they test rules, and would spend most of their time on syncs
+    if row.program.startswith("unit/fsm/") and can_mount_tmp():  # they test rules, and would spend most of their time on syncs
         command = OWN_TMP + [os.path.relpath(program, ROOT) for program in command]
     command = ["nice"] * row.program.startswith(COMPUTING) + NETWORK * is_isolated + command
     return job._replace(command=command, properties={**job.properties, **timing})
@@ -170,7 +176,8 @@ def run_jobs(jobs: list[Job], name: str, on_pass: Callable[[Job], None] = lambda
 
 
 def read_seconds(log: str) -> float:
-    return float(re.findall(r"^Test time = +([\d.]+)", log, re.M)[-1])
+    """A job that couldn't start has no time."""
+    return float([0, *re.findall(r"^Test time = +([\d.]+)", log, re.M)][-1])
 
 
 def read_logs(path: pathlib.Path) -> dict[str, str]:

@@ -119,6 +119,7 @@ def test_changed_functions_run_even_over_the_budget():
     rows = [tiers.parse_row(f"e2e/api/test_a:test_{number} ordinary 100") for number in range(70)]
     choice = budget.choose_jobs(rows, {row.name for row in rows[:50]}, {"cli"}, 1)
     assert choice.changed == rows[:50] and budget.count_seconds(choice.drawn) == budget.ROTATION_S and not choice.selected
+    assert len(choice.left_out) == 20 - budget.ROTATION_S // 100
     function = "e2e/cluster/test_faults:" + next(iter(changes.list_functions("e2e/cluster/test_faults")))
     assert function in name_end_to_end_jobs(plan_jobs(functions=[function])[0])
     stressed = by_name(plan_jobs("--stress", functions=[function])[0])

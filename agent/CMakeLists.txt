@@ -1,6 +1,6 @@
 # agent: edged, which runs on every host, and edgectl. They share only base/ with the node.
-add_library(autonomy_serve STATIC serve/serve.c)
-target_link_libraries(autonomy_serve PUBLIC autonomy_base PkgConfig::MHD)
+add_library(autonomy_serve STATIC serve/crew.c serve/local_socket.c serve/serve.c)
+target_link_libraries(autonomy_serve PUBLIC autonomy_httpd)
 
 file(GLOB relay_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/relay/*.c)
 add_library(autonomy_relay STATIC ${relay_sources})

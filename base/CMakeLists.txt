@@ -2,7 +2,7 @@
 # or another thread under the same headers; tarball.c with its readers is one for the sake of libarchive, and
 # http_call.c for that of libcurl, which not every program needs.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-list(FILTER sources EXCLUDE REGEX "/(kv/[^/]*|evaluation/[^/]*|disk|worker|wake|resolver|tarball|tarball_reader|tarball_unpack|http_call)\\.c$")
+list(FILTER sources EXCLUDE REGEX "/(kv/[^/]*|evaluation/[^/]*|httpd/[^/]*|disk|worker|wake|resolver|tarball|tarball_reader|tarball_unpack|http_call)\\.c$")
 add_library(autonomy_base STATIC ${sources} kv/kv_recent.c) # that one needs no store
 target_link_libraries(autonomy_base PUBLIC autonomy_flags PkgConfig::JANSSON PkgConfig::MSGPACK PkgConfig::GNUTLS PkgConfig::YAML PkgConfig::ZLIB)
 target_compile_definitions(autonomy_base PUBLIC AUTONOMY_VERSION="${PROJECT_VERSION}")
@@ -34,6 +34,16 @@ target_link_libraries(autonomy_kv PUBLIC autonomy_disk ${ROCKSDB_LIBRARY} Thread
 
 add_library(autonomy_worker STATIC process/worker.c process/wake.c)
 target_link_libraries(autonomy_worker PUBLIC autonomy_base PkgConfig::UV Threads::Threads)
+
+file(GLOB httpd_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/httpd/*.c)
+add_library(autonomy_httpd STATIC ${httpd_sources})
+target_link_libraries(autonomy_httpd PUBLIC autonomy_worker)
+if(LLHTTP_FOUND)
+  target_link_libraries(autonomy_httpd PRIVATE PkgConfig::LLHTTP)
+  target_compile_definitions(autonomy_httpd PRIVATE AUTONOMY_HAVE_LLHTTP)
+else()
+  target_link_libraries(autonomy_httpd PRIVATE ${HTTP_PARSER_LIBRARY})
+endif()
 
 add_library(autonomy_resolver STATIC net/resolver.c)
 target_link_libraries(autonomy_resolver PUBLIC autonomy_kv Threads::Threads)

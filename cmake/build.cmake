@@ -89,8 +89,11 @@ if(folders)
 endif()
 if(NOT AUTONOMY_CLI_ONLY)
   autonomy_package(UV libuv)
-  autonomy_package(MHD libmicrohttpd)
-  pkg_check_modules(RAFT IMPORTED_TARGET raft=0.22.1) # cmake/package.cmake says why
+  pkg_check_modules(LLHTTP IMPORTED_TARGET libllhttp>=9)
+  if(NOT LLHTTP_FOUND) # Debian 12 has only its predecessor
+    find_library(HTTP_PARSER_LIBRARY http_parser REQUIRED)
+  endif()
+  pkg_check_modules(RAFT IMPORTED_TARGET raft=0.22.1) # tools/package says why
   if(NOT RAFT_FOUND)
     message(FATAL_ERROR "The node needs exactly libraft 0.22.1, and pkg-config doesn't find that version.\n"
       "On Debian 12 or 13, tools/up installs it. Elsewhere, run tools/build-in-container, which needs only podman or Docker. "

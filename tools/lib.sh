@@ -42,10 +42,10 @@ show_progress() {
 
 # Without an argument: the Debian packages for tools/up and tools/test --quick. An argument adds those for another job.
 packages() {
-    local msgpack=libmsgpack-dev
-    [ "$(distribution)" = debian13 ] && msgpack=libmsgpack-c-dev
+    local msgpack=libmsgpack-dev parser=libhttp-parser-dev
+    [ "$(distribution)" = debian13 ] && msgpack=libmsgpack-c-dev parser=libllhttp-dev
     printf '%s\n' gcc cmake ninja-build ccache pkg-config python3 libc6-dev \
-        libraft-dev libuv1-dev "$msgpack" librocksdb-dev libmicrohttpd-dev libcurl4-gnutls-dev libjansson-dev \
+        libraft-dev libuv1-dev "$msgpack" librocksdb-dev "$parser" libcurl4-gnutls-dev libjansson-dev \
         libyaml-dev libgnutls28-dev libarchive-dev zlib1g-dev libnghttp2-dev libcmocka-dev \
         ca-certificates curl jq util-linux procps python3-prometheus-client
     if [ "${1:-}" = tests ]; then
@@ -54,7 +54,8 @@ packages() {
             man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle puma ruby-sd-notify tzdata sudo \
             rsync openssh-client openssh-sftp-server python3-pyftpdlib python3-venv \
             chromium chromium-driver python3-selenium fonts-dejavu-core \
-            clang-tidy cppcheck shellcheck flake8 mypy lld
+            clang-tidy cppcheck shellcheck flake8 mypy lld \
+            libmicrohttpd-dev # to build the releases up to 0.5.0
         command -v npm >/dev/null || printf 'npm\n' # some packages of nodejs bring it along
     fi
     # libsystemd-dev can force an upgrade of systemd, and only a node that runs as a service needs it.
@@ -62,6 +63,7 @@ packages() {
     case "${1:-}" in tests | chaos) printf '%s\n' iproute2 nftables mount strace libfaketime fiu-utils rocksdb-tools ;; esac
     if [ "${1:-}" = cross ]; then printf '%s\n' gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user mmdebstrap; fi
     case "${1:-}" in image | containers) printf '%s\n' podman runc mmdebstrap ;; esac
+    if [ "${1:-}" = root ]; then printf 'mmdebstrap\n'; fi
     if [ "${1:-}" = lintian ]; then printf 'lintian\n'; fi
     if [ "${1:-}" = etcd ]; then printf '%s\n' etcd-server; fi
     if [ "${1:-}" = zookeeper ]; then # the package `zookeeper` adds only scripts and settings
@@ -122,23 +124,42 @@ lacks_backports() {
     [ "$(distribution)" = debian12 ] && [[ $(dpkg-query -W -f '${Version}' libraft-dev 2>/dev/null) != 0.2[2-9]* ]] &&
         [[ $(apt-cache policy 2>/dev/null) != *bookworm-backports* ]]
 }
+# Debian retires a backports suite, and a source that is gone breaks `apt update`. So only our own calls of apt see this one.
+apt_sources=()
 need_backports() {
     lacks_backports || return 0
-    local entry name=autonomy-backports.sources
+    local entry file name=autonomy-backports.sources folder=$root/build/apt-sources
     entry=$(backports_entry)
     if [ -z "$entry" ]; then
         entry=$(backports_entry_old_style)
         name=autonomy-backports.list
     fi
     [ -n "$entry" ] || environment_error "libraft 0.22 is in Debian 12's backports, and no 'bookworm' entry in /etc/apt names a mirror; add bookworm-backports and run this again"
-    say "adding bookworm-backports (for libraft 0.22): /etc/apt/sources.list.d/$name"
-    printf '%s\n' "$entry" | as_root tee "/etc/apt/sources.list.d/$name" >/dev/null ||
-        environment_error "can't write /etc/apt/sources.list.d/$name: run as root, or with sudo"
-    update_lists
+    rm -rf "$folder"
+    mkdir -p "$folder"
+    for file in /etc/apt/sources.list.d/*; do
+        if [ -e "$file" ] && [ "${file##*/}" != "$name" ]; then ln -s "$file" "$folder"; fi
+    done
+    printf '%s\n' "$entry" >"$folder/$name"
+    apt_sources=(-o "Dir::Etc::SourceParts=$folder")
+    step apt-backports "looking for libraft in bookworm-backports" as_root apt-get -q "${apt_sources[@]}" update &&
+        [[ $(apt-cache "${apt_sources[@]}" madison libraft-dev) == *" 0.22."* ]] && return 0
+    environment_error "your mirror has no libraft 0.22 in bookworm-backports; Debian may have retired that suite. apt's sources are unchanged.
+Do one of these:
+  - Build on Debian 13, or run tools/build-in-container, which needs only podman or Docker.
+  - Add Debian's archive to /etc/apt/sources.list, and run this again:
+      deb http://archive.debian.org/debian bookworm-backports main"
 }
 update_lists() {
-    step apt-update "updating apt's lists" as_root apt-get -q update ||
+    local added
+    step apt-update "updating apt's lists" as_root apt-get -q update && return 0
+    grep -q '^E: .*bookworm-backports' "$root/build/logs/apt-update.log" ||
         environment_error "apt-get update failed (is there a network, and the right to use it?)"
+    added=$(compgen -G '/etc/apt/sources.list.d/autonomy-backports.*' | head -n 1) ||
+        environment_error "your mirror no longer has bookworm-backports: remove it from the sources in /etc/apt, and run this again"
+    say "removing $added, which an earlier version of this script added: your mirror no longer has that suite"
+    as_root rm "$added" || environment_error "that needs root: run this as root, or with sudo"
+    update_lists
 }
 
 say_list() { printf '%s\n' "$*" | fold -s -w 78 | sed '2,$s/^/  /' >&2; }
@@ -158,7 +179,7 @@ confirm_installation() {
 # side_effects PREFERENCES PACKAGE...: prints "upgrade NAME" or "remove NAME" for each installed package that apt would change.
 side_effects() {
     local plan
-    plan=$(LC_ALL=C apt-get --simulate -o "Dir::Etc::Preferences=$1" install --no-install-recommends "${@:2}" 2>/dev/null) || return 1
+    plan=$(LC_ALL=C apt-get --simulate "${apt_sources[@]}" -o "Dir::Etc::Preferences=$1" install --no-install-recommends "${@:2}" 2>/dev/null) || return 1
     awk '$1 == "Inst" && $3 ~ /^\[/ { print "upgrade", $2 } $1 == "Remv" { print "remove", $2 }' <<<"$plan"
 }
 
@@ -191,7 +212,7 @@ install_packages() {
         confirm_installation
     fi
     # No question may wait unseen in the log: changed settings are kept, and needrestart restarts nothing.
-    step apt-install "installing packages" as_root env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get -q \
+    step apt-install "installing packages" as_root env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get -q "${apt_sources[@]}" \
         -o "Dir::Etc::Preferences=$preferences" -o Dpkg::Options::=--force-confold -o DPkg::Lock::Timeout=300 \
         install -y --no-install-recommends "$@" || environment_error "apt-get install failed for: $*"
     if [[ " $* " == *" libsystemd-dev "* ]]; then touch -c "$root"/build/*/CMakeCache.txt; fi # earlier builds look for it again
@@ -220,7 +241,7 @@ need_packages() {
     [ "$(id -u)" -eq 0 ] || command -v sudo >/dev/null ||
         environment_error "not root and no sudo: ask an administrator to install: ${missing[*]}"
     say_list "These packages will be installed, with their dependencies: ${missing[*]}"
-    if lacks_backports; then say "libraft is in bookworm-backports, which will be added to apt's sources if it is missing."; fi
+    if lacks_backports; then say "libraft comes from bookworm-backports, which is used for this installation only."; fi
     confirm_installation
     as_root env true || environment_error "installing needs root: run this as root, or on a terminal where sudo can ask for your password"
     update_lists # first: only then does apt know all that its sources name
@@ -253,9 +274,11 @@ unpack() {
 }
 
 need_test_tools() {
+    local promtool=prometheus
+    [ "$(distribution)" = debian13 ] && promtool=promtool
     need_packages tests
     unpack etcd etcd-server "the benchmark's gRPC client will not be tested"
-    unpack promtool prometheus "/metrics will be checked without it"
+    unpack promtool "$promtool" "/metrics will be checked without it"
     unpack prometheus prometheus "no real one will read the metrics"
     unpack prometheus-alertmanager prometheus-alertmanager "no real one will halt a rollout" ./usr/share/prometheus
 }

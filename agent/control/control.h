@@ -19,7 +19,7 @@
  *
  * A change is accepted, and goes on; `commanded` and `answer` in /v1/status say how it ends.
  *
- * Threads: one for each connection, at most CONTROL_CONNECTIONS_MAX. */
+ * Threads: one for each request at work, at most CONTROL_CONNECTIONS_MAX. */
 #pragma once
 
 #include "agent/agent.h"

@@ -10,12 +10,11 @@
  * A function that fails fills `request->error`, and the client gets application/problem+json with type, title, status,
  * detail and code.
  *
- * Requests are checked as a node checks them (base/net/http_head.h), and a body that is too long gets 413. A client that is
- * silent for too long loses its connection. Past the bound of connections clients wait until one leaves; at an address
- * whose connections have threads they are cut.
+ * The server is the node's (base/httpd/httpd.h), and a body that is too long gets 413. A client that is silent for too long loses
+ * its connection. At the bound of connections a new client replaces one that has been idle for a second, or else waits. Past the
+ * bound of an address it is cut.
  *
- * Threads: those of the server; many requests at once.
- * Layering: libmicrohttpd stays behind this header. */
+ * Threads: those of the server; many requests at once. A route's functions run one after another, but not on the same thread. */
 #pragma once
 
 #include "base/arena.h"
@@ -25,9 +24,7 @@
 #define SERVE_TAG_BYTES  40u
 #define SERVE_TABLES_MAX 3u
 
-struct http_fault;
 struct json_t;
-struct MHD_Connection;
 
 struct serve_request {
     const struct serve_route *route;
@@ -45,13 +42,6 @@ struct serve_request {
     struct bytes text;
     const char *type;          /* Content-Type; NULL: none */
     char tag[SERVE_TAG_BYTES]; /* ETag, with quotes; "": none */
-
-    /* For serve.c: */
-    struct MHD_Connection *connection;
-    struct arena arena; /* path and query, decoded */
-    struct json_t *query;
-    const struct http_fault *fault; /* why it is refused, where no route was asked */
-    uint64_t received_bytes;
 };
 
 struct serve_route {
@@ -66,7 +56,8 @@ struct serve_route {
      * aside, and the request is refused at its end: a client that still sends would miss an earlier answer. */
     bool (*begin)(struct serve_request *request); /* @return false: it is answered now, without its body */
     bool (*add)(struct serve_request *request, struct span data); /* @return false: the connection is cut */
-    void (*end)(struct serve_request *request); /* whatever became of it; after each begin() */
+    void (*end)(struct serve_request
+                    *request); /* whatever became of it; after each begin(), before the answer is sent */
 };
 
 /** The first route that fits is taken. */
@@ -90,7 +81,7 @@ struct serve_options {
     uint32_t connections_of_address_max; /* 0: no bound of its own */
     uint32_t silence_s;
     uint32_t body_bytes_max; /* of one that isn't read while it arrives */
-    bool waits;              /* for the disk: each connection has a thread, and room for large pieces */
+    bool waits;              /* routes may block, as for the disk: each request at work has a thread */
 };
 
 struct serve;

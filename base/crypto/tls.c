@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <gnutls/abstract.h>
 #include <gnutls/gnutls.h>
 #include <gnutls/x509.h>
@@ -25,7 +24,7 @@
 #define RECORD_BYTES 16384u /* of one record at most, decrypted */
 #define KNOWN_MAX    32u    /* twice the nodes of a cluster: each renews its own now and then */
 #define CHAIN_MAX    8u     /* a company's certificates may lead far */
-#define HANDSHAKE    22u    /* the first byte that a TLS client sends */
+#define STALLS_MAX   4u     /* calls in a row in which GnuTLS may read nothing of what has arrived */
 
 /* What a session proves itself with, and whom it believes. Counted: GnuTLS keeps only a pointer. */
 struct secrets {
@@ -133,7 +132,7 @@ static enum error_code secrets_read(struct span pem, bool believes, struct secre
             return error_set(error, ERROR_INVALID, "the certificate and its key can't be used: %s",
                              code < 0 ? gnutls_strerror(code) : "that of its authority is missing");
         }
-        self->file = memory_file(pem);
+        self->file = believes ? memory_file(pem) : -1;
     }
     *out = self;
     return ERROR_OK;
@@ -442,149 +441,6 @@ void tls_hosts_shown(gnutls_session_t session, struct bytes *out)
     free_chain(chain);
 }
 
-/* --- a session that another library drives --- */
-
-struct tls_socket {
-    struct tls *tls;
-    struct secrets *secrets;
-    gnutls_session_t session;
-    int fd;
-    struct tls_server server;
-    bool was_parked, is_established;
-    bool spoke;     /* TLS, as far as its first byte tells */
-    unsigned epoch; /* in which it was judged; 0: it wasn't */
-    struct tls_peer peer;
-    struct error fault;
-};
-
-/** Answers and reads what is left: else the connection would be reset before the answer is read. */
-static void answer_plain(struct tls_socket *self)
-{
-    char rest[4096];
-    while (recv(self->fd, rest, sizeof rest, MSG_DONTWAIT) > 0)
-        continue;
-    (void)!send(self->fd, self->server.plain_answer.data, self->server.plain_answer.bytes,
-                MSG_NOSIGNAL | MSG_DONTWAIT);
-}
-
-/** The library that drives the session will shut down and close its descriptor: that is another socket by then,
- * whose other end is gone. */
-static bool hand_over(struct tls_socket *self)
-{
-    int pair[2];
-    const int moved = fcntl(self->fd, F_DUPFD_CLOEXEC, 0);
-    const bool done =
-        moved >= 0 && socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, pair) == 0;
-    if (done) {
-        (void)dup3(pair[0], self->fd, O_CLOEXEC);
-        close(pair[0]);
-        close(pair[1]);
-        self->server.take_plain(self->server.context, moved);
-    } else if (moved >= 0) {
-        close(moved);
-    }
-    return done;
-}
-
-static bool park(struct tls_socket *self)
-{
-    self->was_parked = self->server.park(self->server.context);
-    return self->was_parked;
-}
-
-/* The library's epoll set must not have a socket that is handed over. Parking takes it out. */
-static ssize_t pull_plain(struct tls_socket *self)
-{
-    if (!self->was_parked && park(self)) {
-        gnutls_transport_set_errno(self->session, EAGAIN);
-        return -1;
-    }
-    if (!self->was_parked || !tls_allows_plain(self->tls) || !hand_over(self))
-        answer_plain(self);
-    return 0;
-}
-
-static bool is_established(struct tls_socket *self)
-{
-    if (!self->is_established) {
-        char *description = gnutls_session_get_desc(self->session); /* NULL during the handshake */
-        self->is_established = description != NULL;
-        gnutls_free(description);
-    }
-    return self->is_established;
-}
-
-static ssize_t pull(gnutls_transport_ptr_t context, void *out, size_t room)
-{
-    struct tls_socket *self = context;
-    unsigned char first = HANDSHAKE;
-    ssize_t got = self->spoke ? 1 : recv(self->fd, &first, 1, MSG_PEEK);
-    if (first != HANDSHAKE)
-        return pull_plain(self);
-    self->spoke = got == 1;
-    if (self->spoke)
-        got = recv(self->fd, out, room, 0);
-    if (got >= 0)
-        return got;
-    const int reason = errno;
-    if (reason == EAGAIN && !is_established(self))
-        (void)park(self);
-    gnutls_transport_set_errno(self->session, reason);
-    return -1;
-}
-
-/* GnuTLS returns EAGAIN after a key update, though a request may lie behind it. Epoll wouldn't report that one again. */
-static int park_after_key_update(gnutls_session_t session, unsigned type, unsigned when, unsigned is_incoming,
-                                 const gnutls_datum_t *message)
-{
-    (void)type, (void)when, (void)message;
-    if (is_incoming)
-        (void)park(gnutls_transport_get_ptr(session));
-    return 0;
-}
-
-struct tls_socket *tls_socket_new(struct tls *tls, gnutls_session_t session, int fd,
-                                  const struct tls_server *server)
-{
-    struct tls_socket *self = memory_zero(1, sizeof *self);
-    self->tls = tls;
-    self->secrets = secrets_hold(tls);
-    self->session = session;
-    self->fd = fd;
-    self->server = *server;
-    tls_must(gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE, self->secrets->credentials),
-             "credentials");
-    tls_must(gnutls_priority_set(session, tls->priority), "priorities");
-    gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUEST);
-    gnutls_transport_set_ptr2(session, self, (gnutls_transport_ptr_t)(intptr_t)fd);
-    gnutls_transport_set_pull_function(session, pull);
-    gnutls_handshake_set_hook_function(session, GNUTLS_HANDSHAKE_KEY_UPDATE, GNUTLS_HOOK_POST,
-                                       park_after_key_update);
-    return self;
-}
-
-const struct tls_peer *tls_socket_peer(struct tls_socket *self, struct error *error)
-{
-    const unsigned epoch = atomic_load(&self->tls->epoch) + 1;
-    if (self->epoch != epoch) { /* also when a kept connection has outlived the trust in it */
-        self->fault = (struct error){0};
-        (void)!tls_identify(self->tls, self->session, &self->peer, &self->fault);
-        self->epoch = epoch;
-    }
-    if (self->fault.code == ERROR_OK)
-        return &self->peer;
-    *error = self->fault;
-    return NULL;
-}
-
-void tls_socket_free(struct tls_socket *self)
-{
-    if (!self)
-        return;
-    secrets_drop(self->secrets);
-    free(self);
-}
-
 /* --- a session over buffers --- */
 
 struct tls_session {
@@ -594,7 +450,10 @@ struct tls_session {
     struct span in; /* what take() was given, and isn't read yet */
     struct bytes out;
     bool server, open;
-    char removed[ERROR_MESSAGE_BYTES]; /* tls_session_removed() */
+    bool accepts_anybody;
+    unsigned epoch;       /* in which the other end was identified, plus one; 0: it wasn't */
+    struct tls_peer peer; /* who it is ... */
+    struct error fault;   /* ... or why it isn't trusted */
 };
 
 /* Takes all, always, so that writing never has to wait. Whoever writes bounds it. */
@@ -643,6 +502,16 @@ struct tls_session *tls_session_new(struct tls *tls, bool server)
     return self;
 }
 
+struct tls_session *tls_session_accept(struct tls *tls, const char *protocol)
+{
+    struct tls_session *self = tls_session_new(tls, true);
+    const gnutls_datum_t name = {(void *)(uintptr_t)protocol, (unsigned)strlen(protocol)};
+    tls_must(gnutls_alpn_set_protocols(self->session, &name, 1, 0), "a protocol");
+    self->accepts_anybody = true;
+    gnutls_certificate_server_set_request(self->session, GNUTLS_CERT_REQUEST);
+    return self;
+}
+
 void tls_session_free(struct tls_session *self)
 {
     if (!self)
@@ -653,11 +522,34 @@ void tls_session_free(struct tls_session *self)
     free(self);
 }
 
+const struct tls_peer *tls_session_peer(struct tls_session *self, struct error *error)
+{
+    const unsigned epoch = atomic_load(&self->tls->epoch) + 1;
+    if (self->epoch != epoch) { /* also when a kept connection has outlived the trust in it */
+        self->fault = (struct error){0};
+        (void)!tls_identify(self->tls, self->session, &self->peer, &self->fault);
+        self->epoch = epoch;
+    }
+    if (self->fault.code == ERROR_OK)
+        return &self->peer;
+    *error = self->fault;
+    return NULL;
+}
+
+static enum error_code admit_node(struct tls_session *self, struct error *error)
+{
+    if (tls_session_peer(self, error) != NULL)
+        return need_node(&self->peer, error);
+    if (!self->peer.removed || !self->server)
+        return error->code = ERROR_DENIED;
+    *error = (struct error){0}; /* see tls_session_removed() */
+    return ERROR_OK;
+}
+
 static enum error_code shake(struct tls_session *self, struct error *error)
 {
-    struct tls_peer peer;
     const int code = gnutls_handshake(self->session);
-    if (code == GNUTLS_E_AGAIN || code == GNUTLS_E_INTERRUPTED || (code < 0 && !gnutls_error_is_fatal(code)))
+    if (code == GNUTLS_E_AGAIN || code == GNUTLS_E_INTERRUPTED || code == GNUTLS_E_WARNING_ALERT_RECEIVED)
         return ERROR_OK;
     if (code < 0) {
         (void)gnutls_alert_send_appropriate(self->session, code);
@@ -667,43 +559,43 @@ static enum error_code shake(struct tls_session *self, struct error *error)
         return error_set(error, ERROR_DENIED, "no TLS handshake: %s%s", gnutls_strerror(code),
                          is_plain ? "; is `security: on` at both ends?" : "");
     }
-    const enum error_code identified = tls_identify(self->tls, self->session, &peer, error);
-    if (peer.removed && self->server) {
-        snprintf(self->removed, sizeof self->removed, "%s", error->message);
-        *error = (struct error){0};
-    } else if (identified != ERROR_OK) {
-        return error->code = ERROR_DENIED;
-    } else if (need_node(&peer, error) != ERROR_OK) {
+    if (!self->accepts_anybody && admit_node(self, error) != ERROR_OK)
         return error->code;
-    }
     self->open = true;
     return ERROR_OK;
 }
 
+static enum error_code read_records(struct tls_session *self, struct bytes *clear, struct error *error)
+{
+    ssize_t got;
+    do {
+        uint8_t *room = bytes_extend(clear, RECORD_BYTES);
+        CHECK(room != NULL, "what a peer says has no bound here");
+        got = gnutls_record_recv(self->session, room, RECORD_BYTES);
+        clear->length -= RECORD_BYTES - (got > 0 ? (size_t)got : 0);
+    } while (got > 0);
+    if (got == 0 || got == GNUTLS_E_PREMATURE_TERMINATION)
+        return error_set(error, ERROR_CLOSED, "the other end has closed");
+    return gnutls_error_is_fatal((int)got)
+               ? error_set(error, ERROR_DENIED, "TLS: %s", gnutls_strerror((int)got))
+               : ERROR_OK;
+}
+
+/* GnuTLS also returns early, after a warning, a key update or a run of empty records. */
 enum error_code tls_session_take(struct tls_session *self, struct span received, struct bytes *clear,
                                  struct error *error)
 {
     self->in = received;
-    do {
-        if (!self->open && shake(self, error) != ERROR_OK)
+    for (uint32_t stalls = 0; stalls < STALLS_MAX;) {
+        const size_t left = self->in.bytes;
+        if ((!self->open && shake(self, error) != ERROR_OK) ||
+            (self->open && read_records(self, clear, error) != ERROR_OK))
             return error->code;
-    } while (!self->open && self->in.bytes > 0); /* an alert that is only a warning was in the way */
-    while (self->open) {
-        uint8_t *room = bytes_extend(clear, RECORD_BYTES);
-        CHECK(room != NULL, "what a peer says has no bound here");
-        const ssize_t got = gnutls_record_recv(self->session, room, RECORD_BYTES);
-        clear->length -= RECORD_BYTES - (got > 0 ? (size_t)got : 0);
-        if (got > 0 || (got == GNUTLS_E_AGAIN && self->in.bytes > 0)) /* a key update was in the way */
-            continue;
-        if (got == 0 || got == GNUTLS_E_PREMATURE_TERMINATION)
-            return error_set(error, ERROR_CLOSED, "the other end has closed");
-        if (got == GNUTLS_E_AGAIN || got == GNUTLS_E_INTERRUPTED)
-            break;
-        if (gnutls_error_is_fatal((int)got))
-            return error_set(error, ERROR_DENIED, "TLS: %s", gnutls_strerror((int)got));
+        if (self->in.bytes == 0)
+            return ERROR_OK;
+        stalls = self->in.bytes == left ? stalls + 1 : 0;
     }
-    CHECK(self->in.bytes == 0, "%zu bytes are left", self->in.bytes);
-    return ERROR_OK;
+    return error_set(error, ERROR_DENIED, "TLS: the session reads no further");
 }
 
 bool tls_session_is_open(const struct tls_session *self)
@@ -713,7 +605,7 @@ bool tls_session_is_open(const struct tls_session *self)
 
 const char *tls_session_removed(const struct tls_session *self)
 {
-    return self->removed;
+    return self->open && self->peer.removed ? self->fault.message : "";
 }
 
 bool tls_session_say(struct tls_session *self, struct span clear)
@@ -728,6 +620,12 @@ bool tls_session_say(struct tls_session *self, struct span clear)
         left -= (size_t)said;
     }
     return true;
+}
+
+void tls_session_end(struct tls_session *self)
+{
+    if (self->open)
+        (void)gnutls_bye(self->session, GNUTLS_SHUT_WR);
 }
 
 struct bytes *tls_session_out(struct tls_session *self)

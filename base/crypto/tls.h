@@ -52,7 +52,7 @@ uint64_t tls_end_s(struct tls *self);
 /** No connection uses it any more. */
 void tls_close(struct tls *self);
 /** A file with the certificate and its key, which lies nowhere: "/proc/self/fd/7", for libraries that want a
- * path. "" without a certificate. It stays readable after one renewal. */
+ * path. "" without a certificate of the cluster. It stays readable after one renewal. */
 void tls_path(struct tls *self, char out[64]);
 
 /** Who is at the other end, once the handshake is over. @return ERROR_NOT_FOUND: it shows no certificate;
@@ -70,29 +70,15 @@ enum error_code tls_authority_shown(struct gnutls_session_int *session, struct b
 /** Appends the names and addresses in the certificate that the other end shows, with ", " between them. */
 void tls_hosts_shown(struct gnutls_session_int *session, struct bytes *out);
 
-/* --- a server's connection whose session another library drives --- */
-
-struct tls_socket;
-struct tls_server {
-    struct span plain_answer; /* for a client that speaks no TLS; then its connection ends */
-    /** Gets such a client instead while tls_allows_plain(), with all that it has sent. @param fd  taken over */
-    void (*take_plain)(void *context, int fd);
-    /** Keeps the library away from the socket until that is readable. @return false: the server is stopping */
-    bool (*park)(void *context);
-    void *context;
-};
-/** Before the handshake. */
-struct tls_socket *tls_socket_new(struct tls *tls, struct gnutls_session_int *session, int fd,
-                                  const struct tls_server *server) __attribute__((returns_nonnull));
-/** As tls_identify(), and remembered for as long as it holds. @return NULL, with `error` */
-const struct tls_peer *tls_socket_peer(struct tls_socket *self, struct error *error);
-/** After the session's end. */
-void tls_socket_free(struct tls_socket *self);
-
 /* --- a session whose bytes its owner carries --- */
 
 struct tls_session;
+/** Between two nodes. */
 struct tls_session *tls_session_new(struct tls *tls, bool server) __attribute__((returns_nonnull));
+/** For a server that talks to anybody. A client may show a certificate: see tls_session_peer().
+ * @param protocol  its name in ALPN; a client that doesn't offer it is served all the same */
+struct tls_session *tls_session_accept(struct tls *tls, const char *protocol)
+    __attribute__((returns_nonnull));
 void tls_session_free(struct tls_session *self);
 /** Takes what the network brought, goes on with the handshake, and appends what was said to `clear`.
  * @return ERROR_CLOSED: the other end is done; ERROR_DENIED: it isn't believed, or isn't a node */
@@ -105,5 +91,9 @@ bool tls_session_is_open(const struct tls_session *self);
 const char *tls_session_removed(const struct tls_session *self);
 /** Only when it is open. @return false: the session broke, and says nothing more */
 bool tls_session_say(struct tls_session *self, struct span clear) MUST_USE;
+/** Tells the other end that nothing more will be said. */
+void tls_session_end(struct tls_session *self);
+/** As tls_identify(), and remembered for as long as it holds. @return NULL, with `error` */
+const struct tls_peer *tls_session_peer(struct tls_session *self, struct error *error);
 /** What is to be sent; its owner sends and clears it, also after an error. */
 struct bytes *tls_session_out(struct tls_session *self);

@@ -91,11 +91,7 @@ static const char *token_of(struct request *request)
     header = request_header(request, "X-API-Key");
     if (header != NULL)
         return header;
-    const char *ticket =
-        route_takes(request->route, "ticket")
-            ? MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, "ticket")
-            : NULL;
-    return ticket != NULL ? text_unescape(ticket, strlen(ticket), &request->arena) : NULL;
+    return route_takes(request->route, "ticket") ? request_query(request, "ticket") : NULL;
 }
 
 void access_ticket(const struct request *request, uint64_t seconds, char out[AUTHORITY_PERMIT_BYTES])
@@ -354,18 +350,27 @@ static void settle_node(struct request *request, const struct tls_peer *peer)
         snprintf(request->principal, sizeof(request->principal), "%s", peer->name);
 }
 
+/** @return NULL: no certificate was shown, or that of a removed node; see `error` */
+static const struct tls_peer *peer_of(const struct request *request, struct error *error)
+{
+    if (request->http->tls != NULL)
+        return tls_session_peer(request->http->tls, error);
+    (void)error_set(error, ERROR_NOT_FOUND, "nothing is encrypted");
+    return NULL;
+}
+
 void access_check(struct request *request)
 {
     struct error error = {0};
     const bool secret = request->route->secret, anybody = server_allows_plain(request->server) && !secret;
-    if (!server_is_encrypted(request->connection) && !anybody) {
+    if (request->http->tls == NULL && !anybody) {
         answer_header(request, "Connection", "close");
         problem_answer(request, 400, "https_required", "use HTTPS: begin the URL with https://");
         return;
     }
     if (request->route->open)
         return;
-    const struct tls_peer *peer = server_peer(request->connection, &error);
+    const struct tls_peer *peer = peer_of(request, &error);
     const char *token = token_of(request);
     if (token == NULL && peer != NULL && peer->is_node)
         settle_node(request, peer);

@@ -157,7 +157,7 @@ static void evict_stream(struct admission *self, struct admission_ticket *ticket
     set_standing(ticket, STANDING_CLOSED);
     self->yielded_total++;
     shutdown(ticket->socket, SHUT_RDWR);
-    if (ticket->request != NULL) /* libmicrohttpd doesn't watch a suspended connection */
+    if (ticket->request != NULL) /* a paused connection doesn't notice that */
         ticket->request->route->yield(ticket->request);
 }
 

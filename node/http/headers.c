@@ -15,8 +15,6 @@
 
 #define AGENT_PREFIX "edged/" /* of its User-Agent */
 
-/* --- whose it is --- */
-
 static bool printable(const char *text)
 {
     for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++)
@@ -168,40 +166,15 @@ static void check_origin(struct request *request, const char *path)
             "pass the header Host on unchanged");
 }
 
-/* --- where it ends --- */
-
-static enum MHD_Result add_header(void *head, enum MHD_ValueKind kind, const char *name, const char *value)
-{
-    (void)kind;
-    http_head_add(head, name, value);
-    return MHD_YES;
-}
-
-/* @return false: refused */
-static bool check_framing(struct request *request, const char *version)
-{
-    struct http_head head = {0};
-    MHD_get_connection_values(request->connection, MHD_HEADER_KIND, add_header, &head);
-    const struct http_fault *fault = http_head_fault(&head, version);
-    if (fault != NULL)
-        problem_answer(request, fault->status, fault->code, "%s", fault->detail);
-    request->expects = head.expects;
-    request->body_dropped = fault != NULL;
-    return fault == NULL;
-}
-
-bool headers_read(struct request *request, const char *path, const char *version)
+void headers_read(struct request *request, const char *path)
 {
     const char *forwarded = request_header(request, "X-Autonomy-Forwarded");
     request->forwarded = forwarded != NULL && strcmp(forwarded, "1") == 0;
     const char *agent = request_header(request, "User-Agent");
     request->is_agent = agent != NULL && strncmp(agent, AGENT_PREFIX, strlen(AGENT_PREFIX)) == 0;
-    if (!check_framing(request, version))
-        return false;
     read_request_id(request);
     read_principal(request);
     read_source(request);
     read_preview(request);
     check_origin(request, path);
-    return true;
 }

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "node/http/thread.h"
+#include "base/process/thread.h"
 
 struct lane_job {
     lane_job_fn *run;

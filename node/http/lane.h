@@ -1,6 +1,6 @@
 /* A slow lane: one thread for work that looks at much, or waits. Each kind has its own, so that none queues behind another.
  *
- * Why it exists: each connection belongs to one of libmicrohttpd's few threads; a read of seconds there would
+ * Why it exists: each connection belongs to one of the server's few threads; a read of seconds there would
  * hold up all the others of that thread, health checks among them. Here such reads queue behind each other
  * instead, and the queue is bounded.
  *

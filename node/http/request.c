@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -19,17 +18,18 @@
 /* Fuzzed by: route */
 
 /* An answer's body is at most a page of rows, each bounded itself. */
-#define ANSWER_BYTES_MAX      (64u * 1024u * 1024u)
-/* libmicrohttpd sends a body together with the headers only if it is in one piece. Copying this much is cheaper than a second packet. */
-#define COPIED_TAIL_BYTES_MAX 4096u
+#define ANSWER_BYTES_MAX (64u * 1024u * 1024u)
+#define OWN_HEADERS_MAX  7u /* that answer_send() adds */
+#define TERSE_TAIL_BYTES_MAX                                                                                 \
+    4096u /* a longer flag file keeps its Content-Type, since a proxy may compress by that */
 
-struct request *request_new(struct http_server *server, struct service *service,
-                            struct MHD_Connection *connection, const char *method)
+struct request *request_new(struct http_server *server, struct service *service, struct httpd_request *http,
+                            const char *method)
 {
     struct request *self = memory_zero(1, sizeof(*self));
     self->server = server;
     self->service = service;
-    self->connection = connection;
+    self->http = http;
     self->answer.fd = -1;
     arena_init(&self->arena, REQUEST_ARENA_MAX);
     arena_init(&self->decoded, DECODED_ARENA_MAX);
@@ -47,8 +47,8 @@ void request_free(struct request *self)
         return;
     if (self->answer.fd >= 0)
         close(self->answer.fd);
-    if (self->answer.made != NULL)
-        MHD_destroy_response(self->answer.made);
+    if (self->answer.release != NULL)
+        self->answer.release(self->answer.context);
     json_decref(self->answer.json);
     json_decref(self->act_json);
     json_decref(self->json);
@@ -93,11 +93,7 @@ const char *request_query(struct request *self, const char *name)
 
 const char *request_header(struct request *self, const char *name)
 {
-    const char *value = MHD_lookup_connection_value(self->connection, MHD_HEADER_KIND, name);
-    size_t length = value != NULL ? strlen(value) : 0;
-    while (length > 0 && (value[length - 1] == ' ' || value[length - 1] == '\t'))
-        length--;
-    return value == NULL || value[length] == '\0' ? value : arena_text(&self->arena, value, length);
+    return httpd_header(self->http, name);
 }
 
 bool request_is_host_poll(const struct request *self)
@@ -115,13 +111,13 @@ void request_suspend(struct request *self, request_then_fn *then)
     self->then = then;
     self->waiting = true;
     server_call_begin(self->server);
-    MHD_suspend_connection(self->connection);
+    httpd_pause(self->http);
 }
 
 void request_resume(struct request *self)
 {
     struct http_server *server = self->server;
-    MHD_resume_connection(self->connection);
+    httpd_resume(self->http);
     server_call_end(server);
 }
 
@@ -288,135 +284,76 @@ void answer_descriptor(struct request *self, uint32_t status, const char *conten
     self->answer.fd_bytes = bytes;
 }
 
-void answer_stream(struct request *self, struct MHD_Response *stream)
+void answer_stream(struct request *self, httpd_stream_fn *stream, void (*release)(void *context),
+                   void *context)
 {
     begin_answer(self, 200, EVENTS_CONTENT_TYPE);
-    self->answer.made = stream;
-    self->answer.endless = true;
-}
-
-struct shared_answer {
-    uint8_t *head;
-    void (*release)(void *context);
-    void *context;
-};
-
-static void release_shared(void *context)
-{
-    struct shared_answer *self = context;
-    self->release(self->context);
-    free(self->head);
-    free(self);
+    self->answer.stream = stream;
+    self->answer.release = release;
+    self->answer.context = context;
 }
 
 void answer_shared(struct request *self, const char *content_type, struct bytes *head, struct span tail,
                    void (*release)(void *context), void *context)
 {
-    if (tail.bytes <= COPIED_TAIL_BYTES_MAX) {
-        bytes_append(head, tail.data, tail.bytes);
-        release(context);
-        answer_raw(self, 200, content_type, head);
-        return;
-    }
-    struct shared_answer *shared = memory_zero(1, sizeof *shared);
-    size_t length;
-    shared->head = bytes_take(head, &length);
-    shared->release = release;
-    shared->context = context;
-    const struct MHD_IoVec parts[] = {{shared->head, length}, {tail.data, tail.bytes}};
-    begin_answer(self, 200, content_type);
-    self->answer.made = MHD_create_response_from_iovec(parts, 2, release_shared, shared);
-    CHECK(self->answer.made != NULL, "a response needs only memory");
+    answer_raw(self, 200, content_type, head);
+    self->answer.fixed = tail;
+    self->answer.release = release;
+    self->answer.context = context;
 }
 
 void answer_header(struct request *self, const char *name, const char *value)
 {
     CHECK(self->answer.header_count < ANSWER_HEADERS_MAX, "too many headers at %s", name);
     self->answer.headers[self->answer.header_count++] =
-        (struct answer_header){name, arena_text(&self->arena, value, strlen(value))};
+        (struct httpd_header){name, arena_text(&self->arena, value, strlen(value))};
 }
 
-/* The body as text. An answer past the bound becomes a refusal: whoever asked learns why. */
-static void render(struct request *self, struct bytes *text)
+void answer_withdraw(struct request *self)
 {
     struct answer *answer = &self->answer;
-    if (answer->json == NULL && answer->raw.length <= ANSWER_BYTES_MAX) {
-        *text = answer->raw;
-        bytes_init(&answer->raw, 0);
-        return;
-    }
-    if (answer->json != NULL && json_line(answer->json, text)) {
-        bytes_append_text(text, "\n");
-        return;
-    }
     json_decref(answer->json);
     answer->json = NULL;
+    bytes_done(&answer->raw);
+    answer->fixed = (struct span){0};
     answer->ready = false;
-    problem_answer(self, 500, "too_big", "the answer is longer than %u bytes; request smaller pages",
-                   ANSWER_BYTES_MAX);
-    bytes_done(text);
-    bytes_init(text, 0);
-    CHECK(json_line(answer->json, text), "a problem can't be written");
 }
 
-/* NOLINTNEXTLINE(readability-non-const-parameter): libmicrohttpd says what it takes */
-static ssize_t give_nothing(void *context, uint64_t position, char *out, size_t room)
-{
-    (void)context, (void)position, (void)out, (void)room;
-    return MHD_CONTENT_READER_END_OF_STREAM;
-}
-
-static struct MHD_Response *make_response(struct request *self)
+/* Turns JSON into `raw`. An answer past the bound becomes a refusal, so the client learns why. */
+static void render(struct request *self)
 {
     struct answer *answer = &self->answer;
-    if (answer->status == 304 && answer->fixed.data == NULL) /* a length would have to be that of the 200 */
-        return MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1, give_nothing, NULL, NULL);
-    if (answer->made != NULL) {
-        struct MHD_Response *response = answer->made;
-        answer->made = NULL;
-        return response;
+    if (answer->json == NULL && answer->raw.length <= ANSWER_BYTES_MAX)
+        return;
+    bytes_done(&answer->raw);
+    bytes_init(&answer->raw, ANSWER_BYTES_MAX);
+    if (answer->json != NULL && json_line(answer->json, &answer->raw)) {
+        bytes_append_text(&answer->raw, "\n");
+        json_decref(answer->json);
+        answer->json = NULL;
+        return;
     }
-    if (answer->fd >= 0) {
-        struct MHD_Response *response =
-            MHD_create_response_from_fd_at_offset64(answer->fd_bytes, answer->fd, answer->fd_offset);
-        if (response != NULL)
-            answer->fd = -1; /* the response's now */
-        return response;
-    }
-    if (answer->fixed.data != NULL)
-        return MHD_create_response_from_buffer(answer->fixed.bytes, (void *)(uintptr_t)answer->fixed.data,
-                                               MHD_RESPMEM_PERSISTENT);
-    struct bytes text;
-    bytes_init(&text, ANSWER_BYTES_MAX);
-    render(self, &text);
-    size_t length = 0;
-    void *data = bytes_take(&text, &length);
-    struct MHD_Response *response = MHD_create_response_from_buffer(length, data, MHD_RESPMEM_MUST_FREE);
-    if (response == NULL)
-        free(data);
-    return response;
+    answer_withdraw(self);
+    problem_answer(self, 500, "too_big", "the answer is longer than %u bytes; request smaller pages",
+                   ANSWER_BYTES_MAX);
+    CHECK(json_line(answer->json, &answer->raw), "a problem can't be written");
 }
 
-static void add_number(struct MHD_Response *response, const char *name, uint64_t value)
+struct header_list {
+    struct httpd_header items[ANSWER_HEADERS_MAX + OWN_HEADERS_MAX];
+    uint32_t count;
+    char index[24], term[24];
+};
+
+static void add_header(struct header_list *list, const char *name, const char *value)
 {
-    char text[24];
-    snprintf(text, sizeof(text), "%" PRIu64, value);
-    MHD_add_response_header(response, name, text);
+    for (uint32_t i = 0; i < list->count; i++)
+        if (strcmp(list->items[i].name, name) == 0)
+            return; /* the route's own */
+    list->items[list->count++] = (struct httpd_header){name, value};
 }
 
-static void add_date(struct MHD_Response *response)
-{
-    static _Thread_local char text[32];
-    static _Thread_local time_t written = -1;
-    const time_t now = time(NULL);
-    struct tm parts;
-    if (now != written && gmtime_r(&now, &parts) != NULL)
-        (void)strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", &parts);
-    written = now;
-    MHD_add_response_header(response, "Date", text);
-}
-
-static void add_common_headers(struct request *self, struct MHD_Response *response)
+static void add_common_headers(struct request *self, struct header_list *list)
 {
     struct answer *answer = &self->answer;
     if (!self->stranger && (answer->index == 0 || answer->term == 0)) {
@@ -425,46 +362,41 @@ static void add_common_headers(struct request *self, struct MHD_Response *respon
         answer->index = answer->index != 0 ? answer->index : node.consensus.applied_index;
         answer->term = answer->term != 0 ? answer->term : node.consensus.term;
     }
-    add_date(response);
     if (answer->content_type != NULL)
-        MHD_add_response_header(response, "Content-Type", answer->content_type);
-    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
+        add_header(list, "Content-Type", answer->content_type);
+    add_header(list, "X-Content-Type-Options", "nosniff");
     if (!self->stranger) {
-        add_number(response, "X-Autonomy-Index", answer->index);
-        add_number(response, "X-Autonomy-Term", answer->term);
+        snprintf(list->index, sizeof list->index, "%" PRIu64, answer->index);
+        snprintf(list->term, sizeof list->term, "%" PRIu64, answer->term);
+        add_header(list, "X-Autonomy-Index", list->index);
+        add_header(list, "X-Autonomy-Term", list->term);
     }
-    if (self->request_id[0] != '\0')
-        MHD_add_response_header(response, "X-Request-Id", self->request_id);
-    if (MHD_get_response_header(response, "Cache-Control") == NULL)
-        MHD_add_response_header(response, "Cache-Control", "no-store");
+    add_header(list, "X-Request-Id", self->request_id);
+    add_header(list, "Cache-Control", "no-store");
 }
 
-static void add_headers(struct request *self, bool is_terse, struct MHD_Response *response)
+void answer_send(struct request *self)
 {
     const struct answer *answer = &self->answer;
-    for (uint32_t i = 0; i < answer->header_count; i++)
-        MHD_add_response_header(response, answer->headers[i].name, answer->headers[i].value);
+    CHECK(answer->ready, "no answer to send");
+    render(self);
+    /* No agent reads the common headers. */
+    const bool is_terse = self->is_agent && request_is_host_poll(self) && answer->status < 300 &&
+                          answer->fixed.bytes <= TERSE_TAIL_BYTES_MAX;
+    struct header_list list = {.count = answer->header_count};
+    memcpy(list.items, answer->headers, sizeof answer->headers);
     if (!is_terse)
-        add_common_headers(self, response);
+        add_common_headers(self, &list);
     if (server_quiesced(self->server) || self->body_dropped)
-        MHD_add_response_header(response, "Connection", "close");
-}
-
-enum MHD_Result answer_send(struct request *self)
-{
-    CHECK(self->answer.ready, "no answer to send");
-    /* No agent reads the common headers. Long flag files keep them, since a proxy may compress by Content-Type. */
-    const bool is_terse = self->is_agent && request_is_host_poll(self) && self->answer.made == NULL;
-    struct MHD_Response *response = make_response(self);
-    if (response == NULL)
-        return MHD_NO;
-    add_headers(self, is_terse && self->answer.status < 300, response);
-    /* libmicrohttpd would send a last chunk even where no body belongs. This way it closes the connection instead. A 304
-     * that has its file at hand says that file's length, and needs none of this. */
-    if ((self->answer.status == 304 && self->answer.fixed.data == NULL) ||
-        (self->answer.endless && strcmp(self->method, "HEAD") == 0))
-        MHD_set_response_options(response, MHD_RF_HTTP_1_0_COMPATIBLE_STRICT, MHD_RO_END);
-    enum MHD_Result result = MHD_queue_response(self->connection, self->answer.status, response);
-    MHD_destroy_response(response);
-    return result;
+        add_header(&list, "Connection", "close");
+    httpd_answer(self->http,
+                 &(struct httpd_answer){.status = answer->status,
+                                        .headers = list.items,
+                                        .header_count = list.count,
+                                        .omits_date = is_terse,
+                                        .patience_ms = answer->stream != NULL ? STREAM_TAKE_S * 1000 : 0,
+                                        .parts = {bytes_span(&answer->raw), answer->fixed},
+                                        .file = {answer->fd, answer->fd_offset, answer->fd_bytes},
+                                        .stream = answer->stream,
+                                        .stream_context = answer->context});
 }

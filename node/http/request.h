@@ -1,6 +1,6 @@
 /* One request on its way through the HTTP interface: read, routed, perhaps waiting for the service, answered.
  *
- * A request is handled on one of libmicrohttpd's threads. When it must wait, its connection is suspended
+ * A request is handled on one of the server's threads. When it must wait, its connection is paused
  * first and the service asked after that: the answer may come (on the loop thread) before the asking call has
  * returned. What the loop thread does is small: it keeps a copy of the answer and wakes the connection;
  * `then` runs on the HTTP thread again.
@@ -15,13 +15,13 @@
 #pragma once
 
 #include <jansson.h>
-#include <microhttpd.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "base/arena.h"
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/httpd/httpd.h"
 #include "base/limits.h"
 #include "fsm/access/credential.h"
 #include "node/http/lane.h"
@@ -48,23 +48,19 @@ struct query_argument {
     bool used;
 };
 
-struct answer_header {
-    const char *name;
-    const char *value; /* in the request's arena */
-};
-
 struct answer {
     bool ready;
     uint32_t status;
     json_t *json; /* owned; else `raw` or `fd` */
     struct bytes raw;
-    struct span fixed; /* or this, which outlives the server's connections */
+    struct span fixed; /* follows `raw`; it is borrowed until `release` */
     int fd;            /* -1: none */
     uint64_t fd_offset, fd_bytes;
-    struct MHD_Response *made; /* or this; owned until it is sent */
-    bool endless;              /* it is a stream (stream.c), with a pace of its own */
-    const char *content_type;  /* NULL: nothing comes */
-    struct answer_header headers[ANSWER_HEADERS_MAX];
+    httpd_stream_fn *stream;                         /* or this (stream.c) */
+    void (*release)(void *context);                  /* when the request ends; may be NULL */
+    void *context;                                   /* of those two */
+    const char *content_type;                        /* NULL: nothing comes */
+    struct httpd_header headers[ANSWER_HEADERS_MAX]; /* their values are in the arena */
     uint32_t header_count;
     uint64_t index, term; /* 0: what this node has applied, its term */
 };
@@ -72,7 +68,7 @@ struct answer {
 struct request {
     struct http_server *server;
     struct service *service;
-    struct MHD_Connection *connection;
+    struct httpd_request *http;
     const struct route *route;
     struct arena arena;
     struct arena decoded; /* what a body became; apart, since input decides how full it gets */
@@ -84,7 +80,6 @@ struct request {
     struct bytes body;
     uint64_t received_bytes;  /* of the body, also what was thrown away */
     bool body_dropped;        /* past the limit: read and thrown away, so that the client reads our answer */
-    bool expects;             /* the client sends its body only after our 100 Continue */
     bool forwarded;           /* by another node: never forward again */
     bool is_agent;            /* by its User-Agent, which proves nothing */
     enum audit_source source; /* what the audit trail says it came through */
@@ -110,12 +105,12 @@ struct request {
         limited; /* its role holds for parts only: what doesn't go through the log has to look at the limits */
     bool
         trial; /* the change that a preview asks about: it stops at its `command`, never waits, and its answer isn't sent */
-    bool doubted;   /* this node's state speaks against who asks, and may be behind: access_settle() */
-    bool confirmed; /* it isn't behind */
-    bool whole;     /* everything of it has come */
-    bool waiting; /* it asked during this call of handle(), and is another thread's until it is called again.
+    bool doubted;          /* this node's state speaks against who asks, and may be behind: access_settle() */
+    bool confirmed;        /* it isn't behind */
+    bool whole;            /* everything of it has come */
+    bool waiting;          /* it has asked, and is another thread's until it is resumed.
                    * Only HTTP's thread touches this flag */
-    request_then_fn *then;      /* runs when the service has answered */
+    request_then_fn *then; /* runs when the service has answered */
     request_then_fn *delivered; /* runs when all of the answer has been sent; may be NULL */
     struct service_call call;
     struct bytes command;   /* of its change */
@@ -127,8 +122,8 @@ struct request {
     struct answer answer;
 };
 
-struct request *request_new(struct http_server *server, struct service *service,
-                            struct MHD_Connection *connection, const char *method);
+struct request *request_new(struct http_server *server, struct service *service, struct httpd_request *http,
+                            const char *method);
 void request_free(struct request *self);
 /** Frees the body and its JSON, before a long wait. What body_take() made of them stays. */
 void request_drop_body(struct request *self);
@@ -139,7 +134,7 @@ void request_make_id(const struct request *self, char out[REQUEST_ID_NODE_BYTES]
 const char *request_parameter(const struct request *self, const char *name);
 /** A query argument, NULL when absent; marks it as known. */
 const char *request_query(struct request *self, const char *name);
-/** A header's value without blanks behind it, which libmicrohttpd leaves there; NULL when absent. */
+/** A header's value without the blanks around it; NULL when absent. */
 const char *request_header(struct request *self, const char *name);
 /** Whether it is a host's sync or second stream. */
 bool request_is_host_poll(const struct request *self);
@@ -174,16 +169,19 @@ void answer_static(struct request *self, uint32_t status, const char *content_ty
 /** @param fd  taken over: `bytes` of it from `offset` on */
 void answer_descriptor(struct request *self, uint32_t status, const char *content_type, int fd,
                        uint64_t offset, uint64_t bytes);
-/** Text that many answers end with: unless it is short, it is sent without a copy.
+/** Text that many answers end with: they don't each keep a copy.
  * @param head  taken over @param release  called with `context` when the tail isn't needed any more */
 void answer_shared(struct request *self, const char *content_type, struct bytes *head, struct span tail,
                    void (*release)(void *context), void *context);
-/** @param stream  taken over: a body that goes on until the stream ends */
-void answer_stream(struct request *self, struct MHD_Response *stream);
+/** A body that goes on until the stream ends. @param release  called with `context` when the request ends */
+void answer_stream(struct request *self, httpd_stream_fn *stream, void (*release)(void *context),
+                   void *context);
 /** @param value  copied */
 void answer_header(struct request *self, const char *name, const char *value);
-/** Hands the answer to libmicrohttpd. */
-enum MHD_Result answer_send(struct request *self);
+/** Forgets the status and the body of an answer that hasn't been sent, so that a problem can take its place. */
+void answer_withdraw(struct request *self);
+/** Hands the answer to the connection. */
+void answer_send(struct request *self);
 
 /* What a request asks of its server (server.c). */
 /** Counts the service's calls under way: http_server_close() waits for the last one. */
@@ -194,16 +192,10 @@ bool server_is_secure(const struct http_server *self);
 bool server_allows_plain(const struct http_server *self);
 /** When the certificate at tls.listen ends, or else the node's own, which it renews; 0: there is none. */
 uint64_t server_certificate_end_ms(const struct http_server *self);
-/** Did it come with TLS? */
-bool server_is_encrypted(struct MHD_Connection *connection);
-/** Who is at the other end. @return NULL: no certificate was shown, or that of a removed node; see `error` */
-const struct tls_peer *server_peer(struct MHD_Connection *connection, struct error *error);
 const struct authority *server_authority(const struct http_server *self); /* NULL: not secure */
 /** It stops: answers say `Connection: close`. */
 bool server_quiesced(const struct http_server *self);
 uint64_t server_write_timeout_ms(const struct http_server *self);
-/** Cuts the connection off after so many seconds; 0: never, until it is set again. */
-void server_connection_deadline(struct MHD_Connection *connection, uint64_t seconds);
 struct stream_hub *server_streams(struct http_server *self);
 struct evaluator *server_evaluator(struct http_server *self);
 struct local_switches *server_local_switches(const struct http_server *self); /* NULL: none are kept */

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/net/http_head.h"
+#include "base/net/http_target.h"
 #include "node/http/request.h"
 
 enum route_kind {

@@ -1,4 +1,4 @@
-/* The HTTP interface: libmicrohttpd's threads, routes as a table, problem+json for every error.
+/* The HTTP interface: the threads of base/httpd, routes as a table, problem+json for every error.
  *
  * Threads: http_server_open() and http_server_close() its owner's, in a node the loop thread; the rest
  * any. */
@@ -39,7 +39,7 @@ struct http_options {
     uint32_t connections_max;             /* 16,384 */
     uint32_t connections_per_address_max; /* 1,024 */
     uint32_t body_bytes_max;              /* 1 MiB */
-    uint32_t header_bytes_max; /* 32 KiB: each connection's buffer, which the headers must fit in */
+    uint32_t header_bytes_max;            /* 32 KiB, with the request line */
     uint32_t header_timeout_s; /* a client that is slower with its headers is cut off: 10; three times as long
                                   for a body */
     uint32_t idle_timeout_s;   /* between two requests, and until more of an answer is taken: 60 */

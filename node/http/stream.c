@@ -12,7 +12,6 @@
 #include "base/clock.h"
 #include "base/schema/schema.h"
 #include "fsm/trail/record_text.h"
-#include "node/http/pages.h"
 #include "node/http/stream_internal.h"
 
 /* Not fuzzed. Input: a number that the state machine has written into a record */
@@ -297,11 +296,10 @@ static void judge_again(struct stream *self)
     pthread_mutex_unlock(&hub->lock);
 }
 
-/* @return false: nothing to send now, and the connection is suspended */
-static bool gather(struct stream *self)
+/* Leaves `out` empty if there is nothing to send now; the connection is then paused. */
+static void gather(struct stream *self)
 {
     struct stream_hub *hub = self->hub;
-    self->out_taken = 0;
     bytes_clear(&self->out);
     for (;;) {
         judge_again(self);
@@ -312,9 +310,8 @@ static bool gather(struct stream *self)
         if (next == NEXT_PARK) {
             bytes_done(&self->out); /* an idle stream holds no buffer */
             bytes_init(&self->out, 0);
-            server_connection_deadline(self->connection, 0);
             self->parked = true;
-            MHD_suspend_connection(self->connection);
+            httpd_pause(self->http);
         } else {
             self->beat_at_ms = clock_monotonic_ms() + hub->options.heartbeat_ms;
         }
@@ -324,33 +321,23 @@ static bool gather(struct stream *self)
             self->end_reason = STATE_UNREADABLE;
             pthread_mutex_unlock(&hub->lock);
         }
-        if (next == NEXT_PARK)
-            return false;
-        if (self->out.length > 0)
-            return true;
+        if (next == NEXT_PARK || self->out.length > 0)
+            return;
     }
 }
 
-/* --- libmicrohttpd's side --- */
+/* --- the connection's side --- */
 
-static ssize_t give(void *context, uint64_t position, char *out, size_t room)
+static bool give_frames(void *context, struct span *piece)
 {
     struct stream *self = context;
-    if (position == 0)
-        pages_release(out, room);
-    if (self->out_taken == self->out.length) {
-        if (self->over)
-            return MHD_CONTENT_READER_END_OF_STREAM;
-        if (!gather(self))
-            return 0;
-    }
-    size_t length = self->out.length - self->out_taken;
-    if (length > room)
-        length = room;
-    memcpy(out, self->out.data + self->out_taken, length);
-    self->out_taken += length;
-    server_connection_deadline(self->connection, STREAM_TAKE_S);
-    return (ssize_t)length;
+    if (self->over)
+        return false;
+    if (self->has_begun)
+        gather(self);
+    self->has_begun = true;
+    *piece = bytes_span(&self->out);
+    return true;
 }
 
 static void stream_free(void *context)
@@ -407,17 +394,13 @@ enum error_code stream_hub_newest(struct stream_hub *hub, uint64_t *out, struct 
     return ERROR_OK;
 }
 
-static void bound_socket(struct MHD_Connection *connection)
+static void bound_socket(int socket)
 {
-    const union MHD_ConnectionInfo *info =
-        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
     int bytes = STREAM_SOCKET_BYTES;
     const unsigned patience_ms =
         STREAM_TAKE_S * 1000; /* else a reader that has vanished counts for 15 minutes */
-    if (info == NULL)
-        return;
-    setsockopt(info->connect_fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
-    setsockopt(info->connect_fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_ms, sizeof(patience_ms));
+    setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof(bytes));
+    setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &patience_ms, sizeof(patience_ms));
 }
 
 enum error_code stream_open(struct stream_hub *hub, struct request *request,
@@ -429,7 +412,7 @@ enum error_code stream_open(struct stream_hub *hub, struct request *request,
         return code;
     struct stream *self = memory_zero(1, sizeof(*self));
     self->hub = hub;
-    self->connection = request->connection;
+    self->http = request->http;
     self->claim = access_claim(request);
     self->filter = *filter;
     self->event_types = filter->event_types != NULL ? text_copy(filter->event_types) : NULL;
@@ -448,12 +431,8 @@ enum error_code stream_open(struct stream_hub *hub, struct request *request,
         return error_set(error, ERROR_BUSY, "%u event streams are already open", hub->options.streams_max);
     }
     stream_hub_walk(hub); /* what came while there was none has woken nobody */
-    bound_socket(request->connection);
-    struct MHD_Response *response =
-        MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1024, give, self, stream_free);
-    CHECK(response != NULL, "a response needs only memory");
-    answer_header(request, "Connection", "close");     /* nothing follows a stream */
+    bound_socket(request->http->socket);
     answer_header(request, "X-Accel-Buffering", "no"); /* nginx would wait until its buffer is full */
-    answer_stream(request, response);
+    answer_stream(request, give_frames, stream_free, self);
     return ERROR_OK;
 }

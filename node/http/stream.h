@@ -36,7 +36,7 @@
 #define STREAM_STATUS_MS         2000u /* between two `status` events while nothing changes */
 #define STREAM_STATUS_GAP_MS     250u  /* ... and at least */
 #define STREAM_BEHIND_MAX        16384u
-#define STREAM_TAKE_S            30u           /* for a block to leave */
+#define STREAM_TAKE_S            30u           /* for the reader to take anything */
 #define STREAM_SOCKET_BYTES      (64u * 1024u) /* what the kernel may hold of one stream */
 #define STREAM_TYPES_MAX         16u           /* event names in one filter */
 #define STREAM_CATEGORY_TEXT_MAX 256u

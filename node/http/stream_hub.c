@@ -6,10 +6,10 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/process/thread.h"
 #include "base/schema/schema.h"
 #include "node/flags/local_switches.h"
 #include "node/http/stream_internal.h"
-#include "node/http/thread.h"
 
 #define TICK_MS        1000u /* how late a heartbeat or the end after a lost state may come; heartbeats at most */
 #define STATUS_TICK_MS 100u /* while a stream wants `status` */
@@ -117,7 +117,7 @@ static void wake_up(struct stream *stream)
     CHECK(stream->parked, "only a suspended stream is woken");
     stream->asked_seq = stream->hub->ring_last; /* it was as far as that, or had no use for it */
     stream->parked = false;
-    MHD_resume_connection(stream->connection);
+    httpd_resume(stream->http);
 }
 
 static void walk_streams(struct stream_hub *self, uint64_t now_ms)

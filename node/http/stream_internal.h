@@ -25,7 +25,7 @@ struct notices {
 struct stream {
     struct stream *previous, *next; /* the hub's list */
     struct stream_hub *hub;
-    struct MHD_Connection *connection;
+    struct httpd_request *http;
     char *event_types; /* of the filter */
     struct stream_filter filter;
     uint64_t seq;           /* looked at up to this record */
@@ -44,7 +44,7 @@ struct stream {
     bool over; /* the last frame is in `out` */
     const char *end_reason;
     struct bytes out; /* rendered and not yet taken; the connection's thread alone */
-    size_t out_taken;
+    bool has_begun;   /* the opening lines have been taken */
 };
 
 struct ring_entry {

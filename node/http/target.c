@@ -5,48 +5,18 @@
 #include "node/http/problem.h"
 #include "node/http/router.h"
 
-static enum MHD_Result keep_argument(void *context, enum MHD_ValueKind kind, const char *name,
-                                     size_t name_bytes, const char *value, size_t value_bytes)
+void target_read_query(struct request *request, const char *query)
 {
-    struct request *request = context;
-    (void)kind;
-    if (name_bytes == 0 && value == NULL) /* "?&limit=3&", as programs put it together */
-        return MHD_YES;
-    const char *key = text_unescape(name, name_bytes, &request->arena);
-    const char *text = value != NULL ? text_unescape(value, value_bytes, &request->arena) : "";
-    if (key == NULL || text == NULL) {
-        problem_answer(request, 400, "malformed", "the query has an invalid escape or isn't UTF-8");
-        return MHD_NO;
-    }
-    if (request_query(request, key) != NULL) {
-        problem_answer(request, 400, "malformed", "the query has the argument \"%s\" twice", key);
-        return MHD_NO;
-    }
-    if (request->query_count == QUERY_MAX) {
-        problem_answer(request, 400, "malformed", "the query has more than %u arguments", QUERY_MAX);
-        return MHD_NO;
-    }
-    request->query[request->query_count++] = (struct query_argument){.name = key, .value = text};
-    return MHD_YES;
-}
-
-void target_read_query(struct request *request)
-{
-    MHD_get_connection_values_n(request->connection, MHD_GET_ARGUMENT_KIND, keep_argument, request);
-}
-
-void target_read_query_text(struct request *request, const char *query)
-{
-    char *text = arena_text(&request->arena, query, strlen(query));
-    for (char *plus = text; (plus = strchr(plus, '+')) != NULL;)
-        *plus = ' '; /* as libmicrohttpd does */
-    while (*text != '\0' && !request->answer.ready) {
-        const size_t length = strcspn(text, "&"), name = strcspn(text, "=&");
-        const bool has_value = name < length;
-        keep_argument(request, MHD_GET_ARGUMENT_KIND, text, name, has_value ? text + name + 1 : NULL,
-                      has_value ? length - name - 1 : 0);
-        text += length + (text[length] == '&');
-    }
+    const char *name, *value;
+    while (!request->answer.ready && http_query_next(&query, &request->arena, &name, &value))
+        if (name == NULL || value == NULL)
+            problem_answer(request, 400, "malformed", "the query has an invalid escape or isn't UTF-8");
+        else if (request_query(request, name) != NULL)
+            problem_answer(request, 400, "malformed", "the query has the argument \"%s\" twice", name);
+        else if (request->query_count == QUERY_MAX)
+            problem_answer(request, 400, "malformed", "the query has more than %u arguments", QUERY_MAX);
+        else
+            request->query[request->query_count++] = (struct query_argument){.name = name, .value = value};
 }
 
 /* What a path takes, for whoever asks. */

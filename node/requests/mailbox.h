@@ -1,6 +1,6 @@
 /* Carries work from HTTP threads to the loop thread. Answers go back by waking the connection.
  *
- * libmicrohttpd answers on its own threads, while all that touches Raft or the state machine runs on the
+ * The HTTP server answers on its own threads, while all that touches Raft or the state machine runs on the
  * loop. Work crosses here and only here. (The other locks of node/ guard what is published for reading: the
  * status in status.c, the current store in state.c, the checkpoints that are served.)
  *

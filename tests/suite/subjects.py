@@ -13,7 +13,8 @@ TABLE = {
     "agent/**": "agent fleet flags",
     "node/monitor/*": "rollout",
     "node/files/* base/archive/*": "rollout agent",
-    "node/http/* node/api/*": "api",
+    "base/httpd/* node/http/* node/api/*": "api",
+    "base/httpd/*": "access agent",
     "node/alerts/* node/audit/*": "trail",
     "node/login/* node/security/* base/crypto/*": "access",
     "base/evaluation/*": "flags",
@@ -28,7 +29,7 @@ TABLE = {
     "docs/metrics/* docs/examples/client.* docs/proxy.md docs/sso.md node/api/openapi* tests/npm/*": "interop",
     "docs/recipes.md tests/e2e/**recipes.py agent/core/drain.c agent/confine/*": "recipes",
     "cmake/debian/** cmake/*package* cmake/install.cmake cmake/portable/* tools/package tools/portable.sh base/process/portable.*"
-    " tests/e2e/package/test_*package.py tests/e2e/package/test_tarball.py tests/e2e/package/bare_root.sh": "package packages",
+    " tools/in-debian13 tests/e2e/package/test_*package.py tests/e2e/package/test_tarball.py tests/e2e/package/bare_root.sh": "package packages",
     "tools/Containerfile tools/image docs/examples/containers/** tests/e2e/package/test_containers*": "containers",
     "CMake* cmake/* base/* base/document/* base/net/* base/process/* base/schema/* fsm/* node/* node/client/* node/requests/*"
     " tests/CMakeLists.txt tests/e2e/* tests/support/*.c": EVERY_SUBJECT,

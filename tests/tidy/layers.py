@@ -72,8 +72,8 @@ OWNERS = {
     r"jansson\.h": ["base/schema/*.c", "base/document/*.c", "base/crypto/jwt*.c", "base/net/refusal.c", "base/evaluation/*", "fsm/*view.c",
                     "fsm/rollout/rollback/targets.c", "node/*.c", "node/http/*", "node/api/*", "agent/*.c", "tools/autonomy/*", "chaos/*"],
     r"raft\.h|raft/.*": ["consensus/engine*"],
-    r"uv\.h": ["base/process/*.c", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/node_internal.h", "chaos/*"],
-    r"microhttpd\.h": ["node/http/*", "node/api/*", "agent/serve/*.c", "chaos/sim/whole/fake_daemon.c"],
+    r"uv\.h": ["base/process/*.c", "base/httpd/loop.h", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/node_internal.h", "chaos/*"],
+    r"llhttp\.h|http_parser\.h": ["base/httpd/parser.c"],
     r"curl/.*|base/net/http_call\.h": ["base/net/http_call.?", "node/client/*", "node/state/transfer_http.c", "agent/*", "tools/autonomy/*"],
     r"yaml\.h": ["base/document/*.c"],
     r"zlib\.h": ["base/archive/gzip.c"],
@@ -81,7 +81,7 @@ OWNERS = {
     r"archive(_entry)?\.h|base/archive/tarball_internal\.h": ["base/archive/tarball*"],
     r"nghttp2/.*": ["tools/load/grpc.c"],
     r"gnutls/.*": ["base/hash.c", "base/crypto/*.c", "tools/load/channel.c"],
-    r"pthread\.h|threads\.h": ["base/*.c", "fsm/moment.c", "node/*.c", "node/http/*", "agent/*", "chaos/calls/slow_calls.c", "chaos/sim/whole/fake_*"],
+    r"pthread\.h|threads\.h": ["base/*.c", "base/httpd/loop.h", "base/process/thread.h", "fsm/moment.c", "node/*.c", "node/http/*", "agent/*", "chaos/calls/slow_calls.c", "chaos/sim/whole/fake_*"],
 }
 
 # Calls of libraft that were seen to corrupt, drop or crash (docs/decisions/0002).

@@ -27,5 +27,5 @@ struct client_call {
 
 /** The server is done with the call. Without a status, the client sees a closed connection. */
 void fake_http_reply(struct client_call *call);
-void fake_daemon_accept(struct MHD_Daemon *self, struct client_call *call);
-void fake_daemon_crash(struct MHD_Daemon *self);
+void fake_daemon_accept(struct httpd *self, struct client_call *call);
+void fake_daemon_crash(struct httpd *self);

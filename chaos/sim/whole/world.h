@@ -36,7 +36,7 @@ struct process {
     struct node *node; /* NULL: it is down */
     uint64_t node_id;
     struct fake_loop *loop;
-    struct MHD_Daemon *daemon;
+    struct httpd *daemon;
     bool is_frozen, disk_hangs;
     uint32_t sync_ms;      /* added to each sync of the log */
     uint64_t thawed_ms;    /* when a random freeze last ended */

@@ -90,7 +90,7 @@ static void serve_trial(struct request *trial, struct request *request, struct v
     trial->json = json_is_object(body) ? json_incref(body) : json_object();
     access_try(trial, request, view);
     if (!trial->answer.ready && query != NULL)
-        target_read_query_text(trial, query + 1);
+        target_read_query(trial, query + 1);
     if (!trial->answer.ready)
         route_serve(trial);
 }
@@ -172,8 +172,7 @@ static enum error_code preview_change(struct request *request, struct view *view
                                       struct error *error)
 {
     const struct question *question = request->parsed;
-    struct request *trial =
-        request_new(request->server, request->service, request->connection, question->method);
+    struct request *trial = request_new(request->server, request->service, request->http, question->method);
     trial->trial = true;
     view_pass_time(view, service_state_time_ms(request->service));
     enum error_code code = find_change(trial, question->path, error);

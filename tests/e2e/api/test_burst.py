@@ -13,8 +13,8 @@ def is_stopped(node: Node) -> bool:
 
 
 def test_a_burst_is_answered_although_nothing_follows_it() -> None:
-    """The node is stopped while they are sent, so each of its two threads finds its share at once. With 256 that is 128, which
-    is what libmicrohttpd asks epoll for."""
+    """The node is stopped while they are sent, so each of its two threads finds its share at once. With 256 that is 128,
+    a size at which an event loop may stop to wait for more."""
     with Cluster(1) as cluster, contextlib.ExitStack() as stack:
         node = cluster.nodes[0]
         connections = [stack.enter_context(contextlib.closing(node.connect())) for _ in range(260)]

@@ -70,10 +70,18 @@ def test_requests_sent_together_are_all_answered():
         assert connection.sock.makefile("rb").read().count(b"HTTP/1.1 200 ") == 1021
 
 
+def test_a_client_that_prefers_http_2_is_told_to_use_http_1():
+    with Cluster(1, secure=True) as cluster:
+        context = cluster.security.context()
+        context.set_alpn_protocols(["h2", "http/1.1"])
+        with context.wrap_socket(connect(cluster.nodes[0]), server_hostname="127.0.0.1") as client:
+            assert client.selected_alpn_protocol() == "http/1.1"
+
+
 def time_requests_ns(node):
     def used_ns():
         tasks = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
-        return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks if (task / "comm").read_text().startswith("MHD"))
+        return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks if (task / "comm").read_text() == "http\n")
     with contextlib.closing(node.connect()) as connection:
         before_ns = used_ns()
         for _ in range(1000):

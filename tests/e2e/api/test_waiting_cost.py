@@ -28,7 +28,7 @@ def test_room_for_large_headers_takes_no_memory():
 
 
 def test_large_and_small_headers_share_a_connection():
-    """The requests are sent together, so the buffer holds the next one while it is cleared and released."""
+    """The requests are sent together, so each has arrived while the one before it waits."""
     with Cluster(1, secure=False) as cluster:
         for first in range(3):
             headers = [f"Authorization: Bearer {'t' * 30000}", "A: 1", f"Cookie: a={'c' * 14000}", "A: 1", "Connection: close"][first:]

@@ -1,5 +1,6 @@
 /* Goal: what clients of the agent's servers meet: routes, refusals, bounds, and the rights of a socket.
  * Method: a server on a Unix socket, and requests as text. */
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -102,7 +103,8 @@ static void read_answer(struct fixture *self, int fd)
 {
     size_t length = 0;
     ssize_t more;
-    while ((more = recv(fd, self->answer + length, sizeof self->answer - 1 - length, 0)) > 0)
+    while ((more = TEMP_FAILURE_RETRY(recv(fd, self->answer + length, sizeof self->answer - 1 - length, 0))) >
+           0)
         length += (size_t)more;
     self->answer[length] = '\0';
     close(fd);

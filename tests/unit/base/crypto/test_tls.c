@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include <errno.h>
 #include <gnutls/x509.h>
 #include <stdio.h>
 #include <string.h>
@@ -356,6 +357,76 @@ static void permits_end_and_cannot_be_forged(void **state)
     authority_free(other);
 }
 
+/* --- a client that isn't ours --- */
+
+struct stranger {
+    gnutls_session_t session;
+    struct bytes sent;
+    struct span heard;
+};
+
+static ssize_t push_from_stranger(gnutls_transport_ptr_t context, const void *data, size_t length)
+{
+    bytes_append(&((struct stranger *)context)->sent, data, length);
+    return (ssize_t)length;
+}
+
+static ssize_t pull_for_stranger(gnutls_transport_ptr_t context, void *out, size_t room)
+{
+    struct stranger *self = context;
+    const size_t taken = self->heard.bytes < room ? self->heard.bytes : room;
+    if (taken == 0) {
+        gnutls_transport_set_errno(self->session, EAGAIN);
+        return -1;
+    }
+    memcpy(out, self->heard.data, taken);
+    self->heard = span_of((const uint8_t *)self->heard.data + taken, self->heard.bytes - taken);
+    return (ssize_t)taken;
+}
+
+/* Goal: a client needs no certificate, and no run of empty records hides what follows it.
+ * Method: a thousand of them, then a word; all arrive together. */
+static void stranger_is_heard_behind_empty_records(void **state)
+{
+    struct authority *authority = sample_authority_new();
+    struct tls *tls = tls_of(authority, "n1", 0);
+    struct tls_session *server = tls_session_accept(tls, "http/1.1");
+    struct stranger client = {0};
+    struct bytes said = {0};
+    struct error error = {0};
+    gnutls_certificate_credentials_t none;
+    (void)state;
+    assert_int_equal(gnutls_certificate_allocate_credentials(&none), 0);
+    assert_int_equal(gnutls_init(&client.session, GNUTLS_CLIENT | GNUTLS_NONBLOCK), 0);
+    assert_int_equal(gnutls_set_default_priority(client.session), 0);
+    assert_int_equal(gnutls_credentials_set(client.session, GNUTLS_CRD_CERTIFICATE, none), 0);
+    gnutls_transport_set_ptr(client.session, &client);
+    gnutls_transport_set_push_function(client.session, push_from_stranger);
+    gnutls_transport_set_pull_function(client.session, pull_for_stranger);
+    while (gnutls_handshake(client.session) == GNUTLS_E_AGAIN) {
+        bytes_clear(tls_session_out(server));
+        assert_int_equal(tls_session_take(server, bytes_span(&client.sent), &said, &error), ERROR_OK);
+        bytes_clear(&client.sent);
+        client.heard = bytes_span(tls_session_out(server));
+    }
+
+    for (int i = 0; i < 1000; i++)
+        assert_int_equal(gnutls_record_send2(client.session, "", 0, 1, 0), 0);
+    assert_int_equal(gnutls_record_send(client.session, "word", 4), 4);
+    assert_int_equal(tls_session_take(server, bytes_span(&client.sent), &said, &error), ERROR_OK);
+    assert_true(span_equal(bytes_span(&said), span_text("word")));
+    assert_null(tls_session_peer(server, &error));
+    assert_int_equal(error.code, ERROR_NOT_FOUND);
+
+    gnutls_deinit(client.session);
+    gnutls_certificate_free_credentials(none);
+    bytes_done(&client.sent);
+    bytes_done(&said);
+    tls_session_free(server);
+    tls_close(tls);
+    authority_free(authority);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -364,6 +435,7 @@ int main(void)
         cmocka_unit_test(dates_of_nodes_are_not_looked_at),
         cmocka_unit_test(renewal_keeps_what_is_open),
         cmocka_unit_test(members_are_known_by_their_keys),
+        cmocka_unit_test(stranger_is_heard_behind_empty_records),
         cmocka_unit_test(authority_is_its_key),
         cmocka_unit_test(a_bridge_leads_from_the_one_before),
         cmocka_unit_test(permits_end_and_cannot_be_forged),

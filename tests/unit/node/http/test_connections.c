@@ -1,4 +1,4 @@
-/* Connections as libmicrohttpd really treats them: taken, half closed, read slowly, and there when the server
+/* Real connections: taken, half closed, read slowly, and there when the server
  * stops. */
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -80,8 +80,7 @@ static void wait_for_queued(struct http_fixture *self)
 }
 
 /* Goal: who shuts down its side behind a request, as `nc -N` and socat do, hears the answer all the same.
- * Method: a change and a read; the service answers when the end has long come. A connection of the same
- * thread that has been idle for longer is there, because libmicrohttpd looks at that one first. */
+ * Method: a change and a read; the service answers when the end has long come. An idle connection shares the thread. */
 static void half_closed_client_is_answered(void **state)
 {
     static const char *const requests[] = {

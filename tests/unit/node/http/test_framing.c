@@ -1,5 +1,5 @@
-/* Where a request begins and ends, and for whom it is: what is refused before a route is looked for, by us as
- * a problem, by libmicrohttpd with a page of its own; both close the connection. */
+/* Where a request begins and ends, and for whom it is: what is refused before a route is looked for is a problem, and closes
+ * the connection. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,14 +9,11 @@
 #include <unistd.h>
 
 #include <cmocka.h>
-#include <microhttpd.h>
 
 #include "base/check.h"
 #include "tests/support/http_fixture.h"
 
 #define LONG_BYTES 40000u
-#define LIBRARY_CHECKS_MORE                                                                                  \
-    (MHD_VERSION >= 0x00097700) /* later ones refuse by themselves some of what is ours to refuse */
 
 static int set_up(void **state)
 {
@@ -60,38 +57,34 @@ static void ambiguous_requests_are_refused_unread(void **state)
                  "{\"value\":\"full\",\"reason\":\"r\"}",
                  rows[i].headers);
         struct http_answer answer = ask_raw(*state, text);
-        if (LIBRARY_CHECKS_MORE) {
-            assert_true(answer.status == 400 || answer.status == 501);
-            http_answer_done(&answer);
-        } else {
-            assert_string_equal(http_answer_header(&answer, "Connection"), "close");
-            assert_problem(&answer, rows[i].status, rows[i].code);
-        }
+        assert_string_equal(http_answer_header(&answer, "Connection"), "close");
+        assert_problem(&answer, rows[i].status, rows[i].code);
     }
     struct http_answer flag = fixture_get(*state, "/v1/flags/PROMPT_MODE");
     assert_string_equal(json_text_at(flag.json, "value"), "compact");
     http_answer_done(&flag);
 }
 
-/* Goal: what libmicrohttpd refuses by itself has the status that the documents say, and no problem.
- * Method: each kind of request that it doesn't hand over. */
-static void library_refuses_with_pages_of_its_own(void **state)
+/* Goal: a request that can't be read gets a problem with the status that the documents say.
+ * Method: each kind of such a request. */
+static void unreadable_requests_get_problems(void **state)
 {
     static char longer[LONG_BYTES + 1], text[LONG_BYTES + 1024];
     memset(longer, 'a', LONG_BYTES);
     static const struct {
         const char *format; /* with the long text */
-        int status, otherwise;
+        int status;
     } rows[] = {
-        {"GET /v1/health HTTP/2.0\r\nHost: x\r\n\r\n%.0s", 505, 505},
-        {"GET /v1/health\r\n\r\n%.0s", 400, 0},
-        {"GET /v1/health HTTP/1.1\r\nHost: x\r\nno colon\r\n\r\n%.0s", 400, 400},
-        {"GET /%s HTTP/1.1\r\nHost: x\r\n\r\n", 414, 414},
-        {"GET /v1/health HTTP/1.1\r\nHost: x\r\nX-Long: %s\r\n\r\n", 431, 431},
-        {"POST /v1/flags HTTP/1.1\r\nHost: x\r\nContent-Length: x\r\n\r\n%.0s", 400, 400},
-        {"POST /v1/flags HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999999999999999999\r\n\r\n%.0s", 413,
-         413},
-        {"POST /v1/flags HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n%.0s", 400, 400},
+        {"GET /v1/health HTTP/2.0\r\nHost: x\r\n\r\n%.0s", 505},
+        {"GET /v1/health\r\n\r\n%.0s", 400},
+        {"GET /v1/health HTTP/1.1\r\nHost: x\r\nno colon\r\n\r\n%.0s", 400},
+        {"GET /%s HTTP/1.1\r\nHost: x\r\n\r\n", 414},
+        {"GET /v1/health HTTP/1.1\r\nHost: x\r\nX-Long: %s\r\n\r\n", 431},
+        {"POST /nothing HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX-Long: %s\r\n\r\n",
+         431},
+        {"POST /v1/flags HTTP/1.1\r\nHost: x\r\nContent-Length: x\r\n\r\n%.0s", 400},
+        {"POST /v1/flags HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999999999999999999\r\n\r\n%.0s", 413},
+        {"POST /v1/flags HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n%.0s", 400},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
 #pragma GCC diagnostic push
@@ -99,10 +92,9 @@ static void library_refuses_with_pages_of_its_own(void **state)
         snprintf(text, sizeof(text), rows[i].format, longer);
 #pragma GCC diagnostic pop
         struct http_answer answer = ask_raw(*state, text);
-        if (answer.status != rows[i].status && answer.status != rows[i].otherwise)
+        if (answer.status != rows[i].status)
             fail_msg("row %zu: %d", i, answer.status);
-        assert_string_not_equal(http_answer_header(&answer, "Content-Type"),
-                                "application/problem+json; charset=utf-8");
+        assert_non_null(strstr(json_text_at(answer.json, "type"), "urn:autonomy:problem:"));
         http_answer_done(&answer);
     }
 }
@@ -189,7 +181,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(ambiguous_requests_are_refused_unread, set_up, http_tear_down),
-        cmocka_unit_test_setup_teardown(library_refuses_with_pages_of_its_own, set_up, http_tear_down),
+        cmocka_unit_test_setup_teardown(unreadable_requests_get_problems, set_up, http_tear_down),
         cmocka_unit_test_setup_teardown(options_tell_the_methods, set_up, http_tear_down),
         cmocka_unit_test_setup_teardown(asterisk_is_for_options, set_up, http_tear_down),
         cmocka_unit_test_setup_teardown(blanks_behind_values_are_no_part_of_them, set_up, http_tear_down),

@@ -17,12 +17,10 @@
 #define PATIENCE_MS 30000
 #define ETAG_BYTES  80u
 
-/* HTTP/1.0: without chunks. */
+/* HTTP/1.0: without chunks. With a timeout on the socket, the end of an earlier server's io_uring could interrupt fgets(). */
 static FILE *open_stream(struct http_fixture *self)
 {
-    const struct timeval patience = {.tv_sec = PATIENCE_MS / 1000};
     const int fd = http_connect(self->port);
-    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience), 0);
     assert_true(http_send_text(fd, "GET " OFREP_EVENTS " HTTP/1.0\r\n\r\n"));
     FILE *stream = fdopen(fd, "r");
     assert_non_null(stream);

@@ -1,4 +1,4 @@
-/* The server's own threads.
+/* Starts a thread that has a name.
  *
  * Threads: any. */
 #pragma once

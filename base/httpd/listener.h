@@ -1,14 +1,10 @@
-/* Takes clients' connections and hands them to libmicrohttpd, which has no listening socket of its own.
- *
- * Why it exists: libmicrohttpd can't stop listening while it runs. MHD_quiesce_daemon() and each thread of
- * its pool take the socket out of the threads' epoll sets, and whoever finds it gone aborts the process; a
- * thread that is at its limit of connections does the same when the socket was replaced. Here one thread has
- * the sockets, so they can be closed at any time, and there may be several.
+/* Accepts connections on a thread of its own. So the sockets can be closed at once while the server's threads are busy, and one
+ * bound covers all of those.
  *
  * Past the bound of connections clients wait in the kernel's line. The listener asks for room then, and takes the
  * next one when one leaves.
  *
- * Threads: listener_joined(), listener_left() and listener_stop() any but the listener's own; the rest the
+ * Threads: listener_left() and listener_stop() any but the listener's own; the rest the
  * server's owner. */
 #pragma once
 
@@ -21,8 +17,8 @@
 
 struct listener;
 
-/** On the listener's thread. @param fd  taken over. @return false: it was refused, and is closed */
-typedef bool listener_take_fn(void *context, int fd, const struct sockaddr *address, socklen_t address_bytes);
+/** On the listener's thread. @param fd  taken over */
+typedef void listener_take_fn(void *context, int fd, const struct sockaddr_storage *address);
 
 /** On the listener's thread: a client waits, and all connections are taken. Called again while that lasts. */
 typedef void listener_crowded_fn(void *context);
@@ -32,8 +28,6 @@ struct listener *listener_new(const struct listen_sockets *sockets, uint32_t con
                               listener_take_fn *take, listener_crowded_fn *crowded, void *context);
 /** From now on connections are taken; before, they wait. */
 void listener_start(struct listener *self);
-/** There is one more, which came another way. Any thread. */
-void listener_joined(struct listener *self);
 /** A connection that was taken has ended. Any thread. */
 void listener_left(struct listener *self);
 /** Closes the sockets: whoever connects is refused from now on. After the start; twice is fine. */

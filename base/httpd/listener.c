@@ -1,4 +1,4 @@
-#include "node/http/listener.h"
+#include "base/httpd/listener.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
-#include "node/http/thread.h"
+#include "base/process/thread.h"
 
 #define TURN_MAX          64u   /* connections of one socket, before another one has its turn */
 #define SHORTAGE_PAUSE_MS 100   /* until there may be descriptors, or room, again */
@@ -70,8 +70,7 @@ static bool take_waiting(struct listener *self, int socket)
         if (fd < 0)
             return true; /* nobody is left, or who was there has gone */
         atomic_fetch_add(&self->connections, 1);
-        if (!self->take(self->context, fd, (struct sockaddr *)&address, bytes))
-            atomic_fetch_sub(&self->connections, 1);
+        self->take(self->context, fd, &address);
     }
     return true;
 }
@@ -114,11 +113,6 @@ struct listener *listener_new(const struct listen_sockets *sockets, uint32_t con
 void listener_start(struct listener *self)
 {
     self->thread = thread_start("http-listener", work, self);
-}
-
-void listener_joined(struct listener *self)
-{
-    atomic_fetch_add(&self->connections, 1);
 }
 
 void listener_left(struct listener *self)

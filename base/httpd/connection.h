@@ -1,0 +1,60 @@
+/* One HTTP/1 connection, as a table of states (connection.c). Each has a deadline, a bound on what it reads, and a step.
+ *
+ * Invariants:
+ *   (1) no step runs while the kernel has refused bytes, so a client that doesn't read holds one block, and is read no further;
+ *   (2) the socket is read only when the earlier input is used up, and at most once in a turn;
+ *   (3) a paused connection never closes.
+ *
+ * Threads: connection_new() any; the rest its loop's. */
+#pragma once
+
+#include "base/httpd/loop.h"
+
+enum connection_state {
+    CONNECTION_POSTED,
+    CONNECTION_NEW,
+    CONNECTION_HEAD,
+    CONNECTION_BODY,
+    CONNECTION_PAUSED,
+    CONNECTION_ANSWER,
+    CONNECTION_IDLE,
+    CONNECTION_ENDING,
+    CONNECTION_LINGERING,
+    CONNECTION_CLOSED
+};
+
+struct exchange;
+
+struct connection {
+    struct loop *loop;
+    struct link in_loop, in_inbox;
+    enum connection_state state;
+    struct transport transport;
+    struct sockaddr_storage address;
+    void *client;              /* from on_open */
+    struct exchange *exchange; /* the request and its answer; NULL between requests */
+
+    struct span
+        input; /* received, and not yet read: in the loop's buffers during a turn, or else in `unread` */
+    struct bytes unread;
+    bool may_read;     /* in this turn */
+    bool may_get_more; /* the client is probably still sending */
+
+    uv_poll_t poll;
+    int events; /* that it watches */
+    uv_timer_t timer;
+    uint64_t due_ms;     /* of the timer */
+    bool needs_deadline; /* a new one, when this turn ends */
+    uint32_t stalls;     /* looks in a row at which the client had taken nothing */
+    uint64_t taken;      /* transport_count_taken() at the last look */
+    uint64_t idle_since_ms;
+};
+
+/** Posts it to the loop. @param socket  taken over; it doesn't block */
+void connection_new(struct loop *loop, int socket, const struct sockaddr_storage *address);
+/** It was new or paused, and has been posted. */
+void connection_wake(struct connection *self);
+/** Closes an idle connection, unless a request has just arrived. @return whether it did */
+bool connection_displace(struct connection *self);
+/** Closes it now, unless it is paused. */
+void connection_cut(struct connection *self);

@@ -1,0 +1,144 @@
+/* The HTTP server of nodes and agents, on libuv and GnuTLS. It knows connections, limits and deadlines; what a request means is its
+ * owner's business. README.md has the states of a connection.
+ *
+ * The owner sees each request through its handlers:
+ *
+ *     on_head   on_body ...   on_whole   on_done
+ *
+ * In each of the first three, and in on_resume, it may call one of httpd_answer(), httpd_pause() and httpd_cut(). From on_whole on
+ * it must. After an answer or a cut only on_done follows.
+ *
+ * Invariants:
+ *   (1) every on_head has one on_done, and every accepted on_open one on_close;
+ *   (2) nothing happens to a paused request or its socket until httpd_resume(), even if the client has gone;
+ *   (3) a request reaches on_whole without a fault only if it can be read in one way.
+ *
+ * Threads: each connection stays on one of the server's threads, where all its handlers run. A handler that blocks holds up the
+ * other connections of that thread. */
+#pragma once
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <sys/socket.h>
+
+#include "base/bytes.h"
+#include "base/net/listen.h"
+
+struct httpd;
+struct tls;
+struct tls_session;
+
+/** Why a request is refused. */
+struct httpd_fault {
+    uint32_t status;
+    const char *code, *detail;
+};
+
+/** Valid from on_head until on_done returns. */
+struct httpd_request {
+    const char *method, *path,
+        *query;          /* with their escapes; "" where a fault came first, or there is no query */
+    struct span headers; /* "name\0value\0" for each */
+    bool expects;        /* the client sends its body only when asked, which happens after on_head */
+    /** Set before on_head or on_whole: nothing more is read, and the owner must answer. The connection then closes. */
+    const struct httpd_fault *fault;
+
+    int socket;
+    struct tls_session *tls; /* NULL: plain HTTP */
+    void *client;            /* what on_open returned */
+    void *owner;             /* for the owner's use */
+};
+
+/** The first value of a header, without the blanks around it; NULL if there is none. Any thread. */
+const char *httpd_header(const struct httpd_request *request, const char *name);
+
+/** How much of a body that is too long an owner should read and discard. A client that is cut off while it sends sees a broken
+ * connection instead of its 413. */
+static inline uint64_t httpd_drain_bytes(uint32_t body_bytes_max)
+{
+    return 256ull * body_bytes_max;
+}
+
+/* --- answers --- */
+
+struct httpd_header {
+    const char *name, *value;
+};
+
+/** Gives the next piece of a stream, which is borrowed until the next call. If there is none yet, it calls httpd_pause() instead.
+ * @return false: the stream has ended */
+typedef bool httpd_stream_fn(void *context, struct span *piece);
+
+struct httpd_answer {
+    uint32_t status;
+    /** Copied; one without a value is left out. The server adds Date and the framing.
+     * "Connection: close" closes the connection after the answer. */
+    const struct httpd_header *headers;
+    uint32_t header_count;
+    bool omits_date;
+    uint32_t patience_ms; /* for the client to take any of it; 0: idle_ms */
+
+    /* The body is a stream, or else the parts and then the file. All are borrowed until on_done. */
+    struct span parts[2];
+    struct {
+        int descriptor;
+        uint64_t offset, bytes;
+    } file;
+    httpd_stream_fn *stream;
+    void *stream_context;
+};
+
+/** An answer before the body has been read closes the connection. */
+void httpd_answer(struct httpd_request *request, const struct httpd_answer *answer);
+/** Closes the connection without an answer. */
+void httpd_cut(struct httpd_request *request);
+/** Other threads may use the request from now on. No deadline applies meanwhile. */
+void httpd_pause(struct httpd_request *request);
+/** Once for each pause, from any thread, even before the handler that paused has returned. on_resume follows, or the stream's next
+ * call. The request may be gone before this returns. */
+void httpd_resume(struct httpd_request *request);
+
+/* --- the server --- */
+
+struct httpd_handlers {
+    /** @return the `client` of the connection's requests; NULL closes it. The socket stays open until on_close has returned, and
+     * any thread may shut it down */
+    void *(*on_open)(void *context, int socket, const struct sockaddr *address);
+    void (*on_close)(void *client);
+    /** A client waits, and all connections are taken. Runs on the listener's thread, and may be NULL.
+     * @return true: the owner is ending one. Otherwise the server ends the one that has been idle longest */
+    bool (*on_crowded)(void *context);
+
+    void (*on_head)(struct httpd_request *request);
+    void (*on_body)(struct httpd_request *request, struct span piece); /* borrowed until return */
+    void (*on_whole)(struct httpd_request *request);
+    void (*on_resume)(struct httpd_request *request);
+    void (*on_done)(struct httpd_request *request, bool was_sent); /* all of the answer, to the kernel */
+};
+
+struct httpd_counts {
+    _Atomic uint64_t cut;       /* connections whose client missed a deadline, other than between requests */
+    _Atomic uint64_t displaced; /* idle connections that were closed for a waiting client */
+};
+
+struct httpd_options {
+    const struct httpd_handlers *handlers;
+    void *context;
+    struct httpd_counts *counts; /* the server adds to them */
+    struct tls *tls; /* NULL: plain HTTP. Otherwise plain clients get a fault, unless tls_allows_plain() */
+    uint32_t threads;
+    uint32_t connections_max; /* further clients wait in the kernel's queue */
+    uint32_t head_bytes_max;  /* of the request line and the headers; likewise of trailers */
+    uint32_t head_ms; /* for the handshake and a request's first byte; again for the rest of its head */
+    uint32_t body_ms; /* for a whole body */
+    bool allows_slow_bodies; /* body_ms is then for each silence in a body */
+    uint32_t idle_ms;        /* between requests, and for a client to take any of its answer */
+};
+
+/** Starts to serve. @param sockets  taken over; TCP or Unix */
+struct httpd *httpd_open(const struct httpd_options *options, const struct listen_sockets *sockets)
+    __attribute__((returns_nonnull));
+/** Closes the listening sockets before it returns; open connections are still served. Any thread but the server's; twice is fine. */
+void httpd_stop_listening(struct httpd *self);
+/** Cuts all connections. Waits for running handlers, and until every paused request has been resumed. NULL is fine. */
+void httpd_close(struct httpd *self);

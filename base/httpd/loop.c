@@ -1,0 +1,126 @@
+#include "base/httpd/loop.h"
+
+#include <sched.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/httpd/connection.h"
+#include "base/process/thread.h"
+#include "base/process/wake.h"
+
+#define CONNECTION_OF(link, member)                                                                          \
+    ((struct connection *)(void *)((char *)(link)-offsetof(struct connection, member)))
+
+void loop_file(struct loop *self, struct connection *connection, struct link *list)
+{
+    link_remove(&connection->in_loop);
+    if (list != NULL)
+        link_append(list, &connection->in_loop);
+    const uint64_t since_ms =
+        link_is_empty(&self->idle) ? 0 : CONNECTION_OF(self->idle.next, in_loop)->idle_since_ms;
+    atomic_store_explicit(&self->idle_since_ms, since_ms, memory_order_relaxed);
+}
+
+/* --- news from other threads --- */
+
+void loop_post(struct loop *self, struct connection *connection)
+{
+    self->posters++;
+    pthread_mutex_lock(&self->lock);
+    link_append(&self->inbox, &connection->in_inbox);
+    pthread_mutex_unlock(&self->lock);
+    wake_send(self->wake); /* after the lock, which the woken thread would otherwise wait for */
+    self->posters--;
+}
+
+void loop_ask_for_room(struct loop *self)
+{
+    self->needs_room = true;
+    wake_send(self->wake);
+}
+
+/* Takes only what is there now, so that a busy inbox doesn't starve the sockets. */
+static void empty_inbox(struct loop *self)
+{
+    struct link taken;
+    pthread_mutex_lock(&self->lock);
+    link_append(&self->inbox, &taken);
+    link_remove(&self->inbox); /* `taken` is now the head of that list */
+    pthread_mutex_unlock(&self->lock);
+    while (!link_is_empty(&taken)) {
+        struct connection *connection = CONNECTION_OF(taken.next, in_inbox);
+        link_remove(&connection->in_inbox);
+        connection_wake(connection);
+    }
+}
+
+static void cut_connection(struct link *link)
+{
+    connection_cut(CONNECTION_OF(link, in_loop));
+}
+
+static void on_wake(void *context)
+{
+    struct loop *self = context;
+    const bool is_stopping = self->is_stopping; /* first: every new connection was posted before the stop */
+    empty_inbox(self);
+    if (atomic_exchange(&self->needs_room, false) && !link_is_empty(&self->idle))
+        self->options->counts->displaced += connection_displace(CONNECTION_OF(self->idle.next, in_loop));
+    if (!is_stopping)
+        return;
+    link_each(&self->idle, cut_connection);
+    link_each(&self->busy, cut_connection);
+    if (link_is_empty(&self->busy))
+        uv_stop(&self->uv);
+}
+
+/* --- life --- */
+
+struct loop *loop_new(const struct httpd_options *options, struct listener *listener)
+{
+    struct loop *self = memory_zero(1, sizeof *self);
+    struct error error = {0};
+    self->options = options;
+    self->listener = listener;
+    link_init(&self->busy);
+    link_init(&self->idle);
+    link_init(&self->inbox);
+    pthread_mutex_init(&self->lock, NULL);
+    const int status = uv_loop_init(&self->uv);
+    CHECK(status == 0, "no event loop for HTTP: %s", uv_strerror(status));
+    CHECK(wake_open(&self->uv, on_wake, self, &self->wake, &error) == ERROR_OK, "%s", error.message);
+    return self;
+}
+
+static void *run_loop(void *context)
+{
+    struct loop *self = context;
+    (void)uv_run(&self->uv, UV_RUN_DEFAULT);
+    return NULL;
+}
+
+void loop_start(struct loop *self)
+{
+    self->thread = thread_start("http", run_loop, self);
+}
+
+void loop_stop(struct loop *self)
+{
+    self->is_stopping = true;
+    wake_send(self->wake);
+    pthread_join(self->thread, NULL);
+}
+
+void loop_free(struct loop *self)
+{
+    CHECK(link_is_empty(&self->busy) && link_is_empty(&self->idle), "a connection is still open");
+    while (self->posters > 0) /* its connection has been served and closed already */
+        sched_yield();
+    wake_close(self->wake, NULL);
+    (void)uv_run(&self->uv, UV_RUN_DEFAULT);
+    CHECK(uv_loop_close(&self->uv) == 0, "a handle is still open");
+    pthread_mutex_destroy(&self->lock);
+    bytes_done(&self->buffers.decrypted);
+    bytes_done(&self->block);
+    free(self);
+}

@@ -1,0 +1,51 @@
+/* One of the server's threads: an event loop, its connections, and the inbox through which other threads reach them.
+ *
+ * Threads: loop_post() and loop_ask_for_room() any; loop_start() and loop_stop() the server's owner; the rest the loop's own. */
+#pragma once
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <uv.h>
+
+#include "base/httpd/httpd.h"
+#include "base/httpd/transport.h"
+#include "base/link.h"
+
+struct connection;
+struct listener;
+struct wake;
+
+struct loop {
+    const struct httpd_options *options;
+    struct listener *listener; /* is told when a connection has closed; may be NULL */
+    uv_loop_t uv;
+    pthread_t thread;
+
+    struct link busy;               /* all connections that aren't idle */
+    struct link idle;               /* the one that has been idle longest is first */
+    _Atomic uint64_t idle_since_ms; /* of that one; 0: there is none */
+    struct transport_buffers buffers;
+    struct bytes block; /* of an answer, on its way to a transport */
+
+    struct wake *wake;
+    pthread_mutex_t lock; /* guards the inbox */
+    struct link inbox;    /* connections that are new, or were resumed */
+    atomic_uint posters;  /* threads that are in loop_post() */
+    atomic_bool needs_room, is_stopping;
+};
+
+/** Without a thread: a test can turn the loop itself. */
+struct loop *loop_new(const struct httpd_options *options, struct listener *listener)
+    __attribute__((returns_nonnull));
+void loop_start(struct loop *self);
+/** Cuts all connections, and waits for the thread. */
+void loop_stop(struct loop *self);
+/** No connection may be left. */
+void loop_free(struct loop *self);
+
+/** Has connection_wake() called on the loop's thread. */
+void loop_post(struct loop *self, struct connection *connection);
+/** Has the loop close the connection that has been idle longest. */
+void loop_ask_for_room(struct loop *self);
+/** Moves the connection to the end of its list. @param list  `busy` or `idle`; NULL: it has closed */
+void loop_file(struct loop *self, struct connection *connection, struct link *list);

@@ -16,9 +16,17 @@ install(FILES ${CMAKE_BINARY_DIR}/autonomyd.service DESTINATION lib/systemd/syst
 install(FILES ${debian}/autonomyd.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/autonomy)
 install(DIRECTORY DESTINATION ${CMAKE_INSTALL_FULL_SYSCONFDIR}/autonomy)
 
+# The node's package has its own copy of libraft, so that no Debian revision replaces the tested one. tools/package checks which it is.
+set(private_libraries ${CMAKE_INSTALL_PREFIX}/lib/${CMAKE_LIBRARY_ARCHITECTURE}/autonomy)
+file(REAL_PATH ${pkgcfg_lib_RAFT_raft} raft_file)
+target_link_options(autonomyd PRIVATE LINKER:--enable-new-dtags,-rpath,${private_libraries})
+install(FILES ${raft_file} DESTINATION ${private_libraries} RENAME libraft.so.0 COMPONENT raft EXCLUDE_FROM_ALL)
+install(FILES ${CMAKE_SYSROOT}/usr/share/doc/libraft0/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME libraft.copyright
+  COMPONENT raft EXCLUDE_FROM_ALL OPTIONAL)
+
 set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME autonomy)
-set(CPACK_INSTALL_CMAKE_PROJECTS "${CMAKE_BINARY_DIR};autonomy;cli;/;${CMAKE_BINARY_DIR};autonomy;node;/")
+set(CPACK_INSTALL_CMAKE_PROJECTS "${CMAKE_BINARY_DIR};autonomy;cli;/;${CMAKE_BINARY_DIR};autonomy;node;/;${CMAKE_BINARY_DIR};autonomy;raft;/")
 set(CPACK_PACKAGING_INSTALL_PREFIX ${CMAKE_INSTALL_PREFIX})
 set(CPACK_SET_DESTDIR ON) # the configuration lies outside of the prefix
 set(CPACK_STRIP_FILES ON)
@@ -30,9 +38,7 @@ set(CPACK_DEBIAN_PACKAGE_MAINTAINER ${AUTONOMY_MAINTAINER})
 set(CPACK_DEBIAN_PACKAGE_SECTION admin)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(script_depends "adduser, init-system-helpers (>= 1.54)")
-# libraft has changed who owns memory without changing its version number. So only the revision that we test will do, with its
-# backports, rebuilds and stable updates.
-set(CPACK_DEBIAN_PACKAGE_DEPENDS "${script_depends}, libraft0 (>= 0.22.1-1~), libraft0 (<< 0.22.1-2~)")
+set(CPACK_DEBIAN_PACKAGE_DEPENDS "${script_depends}")
 # No Conflicts: apt would remove a running node to install the command line.
 set(CPACK_DEBIAN_PACKAGE_PROVIDES autonomy-cli)
 set(CPACK_DEBIAN_PACKAGE_REPLACES autonomy-cli)

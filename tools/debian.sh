@@ -6,16 +6,16 @@ debian_codename() {
     (. /etc/os-release 2>/dev/null && printf '%s' "${VERSION_CODENAME:-}")
 }
 
-# This machine's own sources of Debian, one a line: the release, its updates, and Debian 12's backports for libraft.
+# This machine's own sources of Debian, one a line: the release and its updates. They are for the codename $1, if that is given.
 debian_sources() {
     local codename sources
     codename=$(debian_codename)
     # shellcheck disable=SC2016
     sources=$(apt-get indextargets --format '$(REPO_URI) $(CODENAME) $(COMPONENT)' 'Created-By: Packages' 'Origin: Debian' 2>/dev/null |
-        awk -v codename="$codename" '$3 == "main" && !seen[$2]++ {
-            if ($2 == codename || $2 == codename "-updates" || $2 == codename "-security") print "deb", $1, $2, "main"
-            if ($2 == codename && codename == "bookworm") print "deb", $1, "bookworm-backports main" }') || true
-    [[ $sources == *" $codename main"* ]] ||
+        awk -v codename="$codename" -v wanted="${1:-$codename}" '$3 == "main" && !seen[$2]++ {
+            if ($2 == codename || $2 == codename "-updates" || $2 == codename "-security")
+                print "deb", $1, wanted substr($2, length(codename) + 1), "main" }') || true
+    [[ $sources == *" ${1:-$codename} main"* ]] ||
         environment_error "apt knows no mirror of Debian ${codename:-for this machine}: run this on Debian, after apt-get update"
     printf '%s\n' "$sources"
 }

@@ -58,7 +58,7 @@ list_components() {
     mkdir "$tree/licences"
     cp -RL /usr/share/common-licenses "$tree/licences"
     cat <<T
-autonomy is under Apache-2.0. Its tarball for $arch bundles these libraries from Debian 12, unchanged.
+autonomy is under Apache-2.0. Its tarball for $arch bundles these libraries from Debian $(distribution | tr -cd 0-9), unchanged.
 libarchive and msgpack are linked into the programs. All others are shared libraries in lib/, which you may replace.
 licences/ has their full terms. Their source is at https://snapshot.debian.org/package/SOURCE/VERSION/.
 

@@ -68,7 +68,7 @@ jobs:
           git config user.name "$GITHUB_ACTOR"
           git config user.email "$GITHUB_ACTOR_ID+$GITHUB_ACTOR@users.noreply.github.com"
           apt-get -q update
-          DEBIAN_FRONTEND=noninteractive apt-get -qy upgrade # the tarballs bundle this system's libraries
+          DEBIAN_FRONTEND=noninteractive apt-get -qy upgrade
           tools/test --release
           tools/release
           git bundle create build/dist/tag.bundle "$(git describe --exact-match)" --not HEAD^

@@ -12,8 +12,7 @@ import shutil
 import subprocess
 
 from harness import ROOT, Skip, main, wait_for
-from machine import mirror, need
-from unpacked import unpacked
+from machine import fetch, need
 
 FOLDER, SYSROOT = ROOT / "build/tests-arm64", ROOT / "build/sysroot-arm64"
 UNITS = r"unit/(base|agent)/"
@@ -38,7 +37,9 @@ def run_as_root_inside(command: list[str], environment: dict[str, str]) -> bool:
 def emulated(*command: str) -> bool:
     """Whether it ended well. Before version 9, the emulator doesn't let a keeper adopt processes."""
     need("unshare")
-    emulator = unpacked("qemu-user/bookworm-backports" if mirror()[1] == "bookworm" else "qemu-user") / "usr/bin/qemu-aarch64"
+    fetch([ROOT / "tools/in-debian13", "bash", "-ec", ". tools/lib.sh; need_packages cross; cp -u /usr/bin/qemu-aarch64 build"],
+          "fetching the emulator of Debian 13")
+    emulator = ROOT / "build/debian13/qemu-aarch64"
     inside = ["sh", "-c", REGISTER, f":arm64:M::{ELF}:{MASK}:{emulator}:PF"]
     if not run_as_root_inside([*inside, "true"], dict(os.environ)):
         raise Skip("NOT CHECKED: this kernel has no binfmt_misc in user namespaces")
@@ -61,7 +62,7 @@ def test_packages_are_for_arm64_and_name_their_libraries() -> None:
     for package in packages():
         fields = subprocess.run(["dpkg-deb", "-f", package, "Architecture", "Depends"], capture_output=True, text=True, check=True).stdout
         assert "Architecture: arm64" in fields and "adduser" in fields and "libc6 (>=" in fields, fields
-        assert "autonomy-edge" in package or "libraft0 (>= 0.22" in fields, fields
+        assert "libuv1" in fields and "libraft0" not in fields, fields
 
 
 def test_units() -> None:

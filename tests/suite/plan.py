@@ -139,6 +139,14 @@ def build_released_programs(chosen: list[Row]) -> None:
             sys.exit(1)
 
 
+def list_targets(run: Run, chosen: list[Row]) -> list[str]:
+    """What a run of named tests needs. An empty list means everything."""
+    if not run.only or run.slow or any(row.program == "fuzz/decoders" for row in chosen):
+        return []
+    own = {row.program.replace("/", "_") for row in chosen if re.match("unit/|fuzz/(?!unpack)", row.program)}
+    return [*ALL_PROGRAMS, *sorted(own)]
+
+
 def build_for(run: Run, chosen: list[Row]) -> None:
     if run.preset == run.fast:  # the quick tests
         call_shell("build", run.fast, *QUICK_PROGRAMS, *(row.program.replace("/", "_") for row in chosen if row.program.startswith("unit/")))
@@ -146,7 +154,7 @@ def build_for(run: Run, chosen: list[Row]) -> None:
     for tier, packages in (("containers",) * 2, ("machines", "containers"), ("packages", "lintian"), ("benchmarks", "zookeeper")):
         if any(row.tier == tier for row in chosen):
             call_shell("need_packages", packages)
-    call_shell("build", "dev")
+    call_shell("build", "dev", *list_targets(run, chosen))
     if run.tsan:
         call_shell("build", "tsan", "tsan_tests")
     if not run.only or any("optimised" in row.marks for row in chosen):  # last: the clean root has put these objects into the cache by then

@@ -269,8 +269,8 @@ def company_certificate(folder, host):
     folder.mkdir(exist_ok=True)
     make = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"]
     if not (folder / "ca.pem").exists():
-        subprocess.run([*make, "-subj", "/CN=company", "-keyout", str(folder / "ca.key"), "-out", str(folder / "ca.pem")], check=True,
-                       capture_output=True)
+        subprocess.run([*make, "-subj", "/CN=company", "-keyout", str(folder / "ca.key"), "-out", str(folder / "ca.pem"),
+                        "-addext", "keyUsage=keyCertSign"], check=True, capture_output=True)
     subprocess.run([*make, "-subj", f"/CN={host}", "-addext", f"subjectAltName=IP:{host}", "-addext", "basicConstraints=critical,CA:FALSE",
                     "-CA", str(folder / "ca.pem"), "-CAkey", str(folder / "ca.key"), "-keyout", str(folder / "new.key"),
                     "-out", str(folder / "new.pem")],

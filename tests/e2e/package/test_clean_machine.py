@@ -150,17 +150,17 @@ def type_commands(where: Machine, commands: list[str]) -> list[str]:
     return ended.stdout.splitlines()
 
 
-def test_the_readme_and_the_tutorial() -> None:
-    """.ci/run runs this. The machine has this one's Debian release, so that their compilers are the same."""
+def follow_the_readme(codename: str) -> None:
     up, quick = re.findall(r"^```sh\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S)[0].splitlines()
     now = time.monotonic()
-    base = Minimal(mirror()[1])
+    base = Minimal(codename)
     try:
         with base.machine("new") as where:
             clone_tree(where)
             now = timed("a minimal root", now)
             said = type_commands(where, [up])
             assert len(said) < 40, "the first command's output doesn't fit on a screen"
+            assert "backports" not in shell(where, "apt-get indextargets"), "a source was left behind"
             advice = [line.strip() for line in said[said.index(""):] if line.startswith("  ")]
             assert advice[0].startswith(f". {ROOT}/run/env"), advice
             said = type_commands(where, [*advice, quick])
@@ -174,10 +174,15 @@ def test_the_readme_and_the_tutorial() -> None:
         base.remove()
 
 
+def test_the_readme_and_the_tutorial() -> None:
+    """.ci/run runs this. The machine has this one's Debian release, so that their compilers are the same."""
+    follow_the_readme(mirror()[1])
+
+
 def test_a_container_builds_the_image_and_the_tarball() -> None:
     """The command finds only podman and a shell's usual tools. Its tarball then runs on a machine that has none of our libraries."""
     need("podman", "runc")
-    base = Minimal("bookworm")
+    base = Minimal("trixie")
     try:
         with tempfile.TemporaryDirectory(prefix="autonomy-container-") as name, unittest.mock.patch.dict(os.environ):
             folder = pathlib.Path(name)
@@ -223,8 +228,6 @@ def first_command_to_package(codename: str) -> None:
             package = base.folder / pathlib.Path(built).name
             shutil.copy(where.path(built), package)
             now = timed("tools/package", now)
-        if codename == "bookworm":  # as docs/install.md says
-            base.sources(f"deb {base.uri} bookworm-backports main\n")
         with base.machine("second") as where:
             where.path(str(ROOT)).mkdir(parents=True)
             shutil.copy(package, where.path(str(ROOT)))
@@ -385,4 +388,5 @@ def test_each_debian_reads_what_the_other_writes() -> None:
             base.remove()
 
 
-main(globals(), own_network=False)
+if __name__ == "__main__":
+    main(globals(), own_network=False)

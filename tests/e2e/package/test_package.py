@@ -107,8 +107,9 @@ def test_package_says_what_it_is_and_needs():
     assert field(package, "Package") == "autonomy"
     assert subprocess.run(["dpkg", "--compare-versions", field(package, "Version"), "lt", field(newer, "Version")], check=False).returncode == 0
     depends = field(package, "Depends")
-    for library in ("libc6", "libraft0 (>= 0.22.1-1~)", "libraft0 (<< 0.22.1-2~)", "librocksdb", "libmicrohttpd12", "libuv1", "libsystemd0", "adduser"):
+    for library in ("libc6", "librocksdb", "libuv1", "libsystemd0", "adduser"):
         assert library in depends, (library, depends)
+    assert re.search("libllhttp|libhttp-parser", depends) and not re.search("libraft|microhttpd", depends), depends
     summary, *description = field(package, "Description").splitlines()
     assert len(summary) < 80 and all(re.match(r" \S", line) for line in description), description
 
@@ -121,11 +122,11 @@ def test_package_holds_everything_and_nothing_of_the_build():
         wanted = {"/usr/bin/autonomy", "/usr/sbin/autonomyd", "/usr/share/autonomy/autonomyd.yaml", "/usr/lib/systemd/system/autonomyd.service", "/usr/share/man/man1/autonomy.1.gz",
                   "/usr/share/man/man8/autonomyd.8.gz", "/usr/share/bash-completion/completions/autonomy", "/usr/share/zsh/vendor-completions/_autonomy",
                   "/usr/share/fish/vendor_completions.d/autonomy.fish", "/usr/share/doc/autonomy/copyright", "/usr/share/doc/autonomy/changelog.gz",
-                  "/usr/share/doc/autonomy/README.md", "/usr/share/doc/autonomy/docs/install.md"}
+                  "/usr/share/doc/autonomy/libraft.copyright", "/usr/share/doc/autonomy/README.md", "/usr/share/doc/autonomy/docs/install.md"}
         assert wanted <= files and "/usr/sbin/edged" not in files, wanted - files
         assert not [name for name in files if name.startswith(("/etc/", "/DEBIAN/conffiles"))], "`autonomyd init` writes the settings"
         notes = (root / "usr/share/doc/autonomy/copyright").read_text()
-        assert all(words in notes for words in ("Apache-2.0", "libraft", "LGPL-3", "libmicrohttpd", "LGPL-2.1")), notes
+        assert all(words in notes for words in ("Apache-2.0", "libraft", "LGPL-3", "GnuTLS", "LGPL-2.1")), notes
         for name in files:
             path = root / name[1:]
             mode = path.stat().st_mode & 0o7777
@@ -145,6 +146,18 @@ def test_package_pleases_lintian():
 
 
 # --- without systemd: what the package promises by itself
+
+def test_the_node_survives_another_revision_of_libraft():
+    """The system's libraft is a newer one that can't even be loaded."""
+    with machine("revised", init=NO_SYSTEMD) as where:
+        install(where, packages()[0])
+        where.run("sh", "-ec", """cd /root; mkdir -p raft/DEBIAN raft/usr/lib/$(uname -m)-linux-gnu
+            echo another library >raft/usr/lib/$(uname -m)-linux-gnu/libraft.so.0
+            printf '%s\\n' 'Package: libraft0' 'Version: 0.22.1-2' 'Architecture: all' 'Maintainer: x' 'Description: x' >raft/DEBIAN/control
+            dpkg-deb -b raft raft.deb; apt-get -q install -y ./raft.deb""")
+        bootstrap(where)
+        run_by_hand(where, lambda: define(where, "kept", "through-all"))
+
 
 def test_installed_upgraded_removed_and_purged_where_no_systemd_runs():
     package, newer = packages()

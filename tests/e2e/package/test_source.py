@@ -51,20 +51,18 @@ def test_a_release_has_everything_from_one_commit():
         raise Skip("NOT CHECKED: a whole release is built on Debian 12 for amd64")
     with clone() as tree, unittest.mock.patch.dict(os.environ):
         configure_podman(tree.parent)
-        if (ROOT / "build/sysroot-arm64").exists():  # saves fetching it again
-            shell(tree, f"mkdir build; cp -a {ROOT}/build/sysroot-arm64 build")
         commit = shell(tree, f"echo '## {VERSION}' >>CHANGELOG.md; git commit -qam notes; {PASS_GATE}; git rev-parse HEAD")
         release = pathlib.Path(shell(tree, "unshare --mount tools/release"))
         print(shell(release, "wc -c *"))
         wanted = {f"autonomy-{VERSION}-{kind}.tar.gz" for kind in ("source", "image-amd64")}
         for arch in ("amd64", "arm64"):
-            wanted |= {f"autonomy{kind}_{VERSION}+debian12_{arch}.deb" for kind in ("", "-cli", "-edge")}
+            wanted |= {f"autonomy{kind}_{VERSION}+debian{number}_{arch}.deb" for kind in ("", "-cli", "-edge") for number in (12, 13)}
             wanted |= {f"autonomy-{VERSION}-linux-{arch}.{kind}" for kind in ("tar.gz", "components.txt")}
         assert set(shell(release, "sha256sum -c SHA256SUMS | cut -d: -f1").split()) == wanted
         assert shell(tree, f"git rev-parse v{VERSION}^{{commit}}") == commit
         assert "exists" in shell(tree, "tools/release", code=1)
         versions = shell(release, f"""tar -xf *linux-amd64.tar.gz; tar -xf *linux-arm64.tar.gz
-            for package in *_amd64.deb; do dpkg-deb -x $package $package.files; done
+            for package in *debian12_amd64.deb; do dpkg-deb -x $package $package.files; done
             for program in *amd64/*bin/* *.files/usr/*bin/*; do $program --version; done
             qemu-aarch64 *arm64/libexec/edged --library-path *arm64/lib *arm64/lib/edged --version
             unshare --mount sh -ec 'podman rmi localhost/autonomy:{VERSION} >&2
@@ -90,7 +88,7 @@ def test_the_command_line_builds_alone_from_a_source_archive():
         shell(source, """cmake -B build/cli -G Ninja -DAUTONOMY_CLI_ONLY=ON -DCMAKE_BUILD_TYPE=None
             cmake --build build/cli; cmake --install build/cli --prefix ../prefix""")
         used = shell(source, "cat build/cli/CMakeCache.txt; ninja -C build/cli -t deps; ldd ../prefix/bin/autonomy")
-        assert "/jansson.h" in used and not re.findall(r"RAFT_|ROCKSDB_|libraft\.|/raft\.h|rocksdb|microhttpd|libuv", used)
+        assert "/jansson.h" in used and not re.findall(r"RAFT_|ROCKSDB_|libraft\.|/raft\.h|rocksdb|llhttp|http_parser|libuv", used)
         assert shell(tree, "prefix/bin/autonomy --version") == f"autonomy {VERSION} ({commit[:12]})"
         assert "Linking" not in shell(source, "cmake --build build/cli")
         rebuilt = shell(source, "mv ../.git .; cmake --build build/cli")
@@ -108,7 +106,7 @@ def test_other_systems_get_their_own_packages_or_the_tarball():
     if subprocess.run(["unshare", "--map-root-user", "--mount", "true"], check=False).returncode:
         raise Skip("NOT CHECKED: no mount namespace can be made here")
     with tempfile.TemporaryDirectory() as folder:
-        assert {"libmsgpack-c-dev", "libraft-dev"} <= set(install_on("debian", "13").split())
+        assert {"libmsgpack-c-dev", "libllhttp-dev", "libraft-dev"} <= set(install_on("debian", "13").split())
         for system in ("ubuntu", "24.04"), ("rhel", "9.4"), ("debian", "11"):
             assert "docs/tarball.md" in install_on(*system, code=3)
 

@@ -47,7 +47,7 @@ def unpacked_tarball():
 def test_it_lists_what_it_bundles_and_has_no_icu():
     with unpacked_tarball() as tree:
         libraries = {path.name.split(".")[0] for path in (tree / "lib").glob("*.so.*")}
-        assert {"libc", "libraft", "libmicrohttpd", "libgnutls"} <= libraries and not {"libicudata", "libxml2"} & libraries, libraries
+        assert {"libc", "libraft", "libllhttp", "libgnutls"} <= libraries and not {"libicudata", "libxml2"} & libraries, libraries
         rows = dict(line.split(maxsplit=1) for line in (tree / "COMPONENTS").read_text().partition("LICENCE\n")[2].splitlines())
         assert re.match(r"raft +0\.22\.1-1\S* +LGPL-3", rows["libraft0"]) and "BSD" in rows["libarchive-dev"], rows
         assert len(rows) > 40 and all((tree / "licences" / package).stat().st_size for package in rows)
@@ -91,16 +91,6 @@ def test_the_installer_can_leave_the_same_files_alone():
             assert installs() and not installs()
         (tree / "COMPONENTS").write_text("another build of the same version")
         assert installs() and not installs()
-
-
-def test_waiting_hosts_stay_small_under_the_bundled_loader():
-    """node/http/pages.c has to find and rebind the bundled libmicrohttpd."""
-    with unpacked_tarball() as tree:
-        (tree / "sbin/autonomy").symlink_to("../bin/autonomy")
-        test = "test_room_for_large_headers_takes_no_memory"
-        said = run("env", f"AUTONOMY_BIN={tree}/sbin", ROOT / "tests/e2e/run", "test_waiting_cost", test)
-        assert f"ok - {test}" in said, said
-        print(*re.findall(r"^#.* KiB.*", said, re.M), sep="\n")
 
 
 @contextlib.contextmanager

@@ -1,4 +1,5 @@
 """tools/up and tools/down do what they say: again, after a kill, with what an earlier run chose, and nothing else's."""
+import hashlib
 import json
 import os
 import pathlib
@@ -7,7 +8,7 @@ import subprocess
 import tempfile
 import urllib.request
 
-from harness import BIN, ROOT, UP_BUILD, in_parallel, main, wait_for
+from harness import BIN, ROOT, UP_BUILD, Skip, in_parallel, main, wait_for
 from network import free_base_port
 from terminal import Terminal
 
@@ -119,7 +120,7 @@ def test_wrong_usage_is_told_with_exit_2():
         assert run.returncode == 2, (arguments, run)
     assert tool("test", "--what", check=False).returncode == 2
     assert tool("down", "--what", check=False).returncode == 2
-    for name in ("up", "down", "test", "soak", "package", "release", "build-in-container", "mutate", "regenerate"):
+    for name in ("up", "down", "test", "soak", "package", "release", "build-in-container", "in-debian13", "mutate", "regenerate"):
         run = tool(name, "--help", check=False)
         assert run.returncode in (0,), (name, run)
         assert "tools/" in run.stdout
@@ -139,6 +140,29 @@ def test_a_machine_without_the_packages_gets_them():
         assert run.returncode == 0 and "libraft-dev" in asked and "librocksdb-dev" in asked, (run, asked)
     finally:
         shutil.rmtree(folder)
+
+
+def test_retired_backports_are_explained_and_leave_no_source():
+    """The real apt, with an /etc/apt of its own, whose mirror has bookworm alone. An earlier version has left its source there."""
+    if subprocess.run(["unshare", "--map-root-user", "--mount", "true"], check=False).returncode:
+        raise Skip("NOT CHECKED: no mount namespace can be made here")
+    with tempfile.TemporaryDirectory(prefix="autonomy-apt-") as name:
+        folder = pathlib.Path(name)
+        for part in "apt/sources.list.d", "apt/apt.conf.d", "lists/partial", "mirror/dists/bookworm/main/binary-all":
+            (folder / part).mkdir(parents=True)
+        (folder / "mirror/dists/bookworm/main/binary-all/Packages").touch()
+        (folder / "mirror/dists/bookworm/Release").write_text("Codename: bookworm\nComponents: main\nArchitectures: all\nSHA256:\n"
+                                                              f" {hashlib.sha256().hexdigest()} 0 main/binary-all/Packages\n")
+        for file, suite in ("sources.list", "bookworm"), ("sources.list.d/autonomy-backports.list", "bookworm-backports"):
+            (folder / "apt" / file).write_text(f"deb [trusted=yes arch=all] file:{folder}/mirror {suite} main\n")
+        (folder / "apt/apt.conf").write_text(f'Dir::State::Lists "{folder}/lists";\nDir::Cache "{folder}";\nAPT::Sandbox::User "root";\n')
+        script = f"""mount --bind {folder}/apt /etc/apt; . {ROOT}/tools/lib.sh; root={folder}
+            distribution() {{ echo debian12; }}; dpkg-query() {{ false; }}; packages() {{ echo libraft-dev; }}
+            (need_packages) || echo "exit $?"; apt-get update"""
+        run = subprocess.run(["unshare", "--map-root-user", "--mount", "bash", "-euo", "pipefail", "-c", script], stdin=subprocess.DEVNULL,
+                             capture_output=True, text=True, timeout=120, check=False)
+        assert run.returncode == 0 and "exit 3" in run.stdout and "tools/build-in-container" in run.stderr, run
+        assert not list((folder / "apt/sources.list.d").iterdir())
 
 
 def private_apt(folder):

@@ -1,5 +1,6 @@
 #include "node/http/router.h"
 
+#include <pthread.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -9,6 +10,7 @@
 #include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
+#include "node/http/metrics.h"
 #include "node/http/problem.h"
 
 /* --- paths --- */
@@ -54,7 +56,6 @@ static bool walk_next(struct walk *walk)
     return true;
 }
 
-/* Every request asks most rows of the table, and most differ within a few bytes. */
 static bool path_fits(const struct route *route, const char *const *parts, uint32_t part_count)
 {
     const char *at = route->path;
@@ -95,16 +96,33 @@ static void allow_add(char *allow, uint32_t allow_bytes, const char *method)
     CHECK(more > 0 && used + (size_t)more < allow_bytes, "no room for the methods of a path");
 }
 
-const struct route *route_find(const char *method, const char *const *parts, uint32_t part_count, char *allow,
-                               uint32_t allow_bytes)
+/* The first letter of each route's second part, as the f of /v1/flags. Rows are large, and this spares reading most of them. */
+static char initials[METRICS_ROUTES_MAX];
+
+static void note_initials(void)
 {
     uint32_t count;
     const struct route *routes = route_all(&count);
+    for (uint32_t i = 0; i < count; i++) {
+        const char *slash = strchr(routes[i].path + 1, '/');
+        if (slash != NULL)
+            initials[i] = slash[1];
+    }
+}
+
+const struct route *route_find(const char *method, const char *const *parts, uint32_t part_count, char *allow,
+                               uint32_t allow_bytes)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, note_initials);
+    uint32_t count;
+    const struct route *routes = route_all(&count);
+    const char *second = part_count > 1 ? parts[1] : "";
     if (strcmp(method, "HEAD") == 0)
         method = "GET";
     allow[0] = '\0';
     for (uint32_t i = 0; i < count; i++) {
-        if (!path_fits(&routes[i], parts, part_count))
+        if ((initials[i] != second[0] && initials[i] != '{') || !path_fits(&routes[i], parts, part_count))
             continue;
         if (strcmp(routes[i].method, method) == 0)
             return &routes[i];

@@ -25,7 +25,10 @@ def checks(cluster: Cluster, number: int = 1) -> dict[str, Json]:
 
 
 def wait_met(cluster: Cluster, name: str) -> Json:
-    return wait_for(f"the check {name}", lambda: (check := checks(cluster)[name])["answer"] == "met" and check)
+    try:
+        return wait_for(f"the check {name}", lambda: (check := checks(cluster)[name])["answer"] == "met" and check)
+    except AssertionError as error:
+        raise AssertionError(f"{error}; it says: {checks(cluster)[name]['text']}") from error
 
 
 def has_passed(cluster: Cluster, plan_id: str) -> bool:

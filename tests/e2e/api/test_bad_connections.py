@@ -117,7 +117,7 @@ def test_a_node_and_its_agent_shrug_them_off():
                     activate_switch(node, switch)
                     wait_for("the kill switch on the host", lambda: f'"killSwitch":"{switch}"' in text_of(host.state / "flags.json"))
                     with contextlib.suppress(TimeoutError):
-                        flood.result(10)
+                        flood.result(60)  # each switch takes some memory too
                 for client in flood.result():
                     client.close()
                 wait_until_all_are_gone()

@@ -4,6 +4,8 @@
 
 #include "base/httpd/httpd.h"
 
+/* Fuzzed by: httpd */
+
 const char *httpd_header(const struct httpd_request *request, const char *name)
 {
     const char *all = request->headers.data;

@@ -19,9 +19,10 @@ enum error_code local_socket_open(const char *path, const char *group_name, uint
         return error_set(error, ERROR_INVALID, "%.200s is too long for a socket; %zu bytes are the most",
                          path, sizeof address.sun_path - 1);
     memcpy(address.sun_path, path, strlen(path) + 1);
-    (void)unlink(path); /* left by an earlier process: whoever opens this one holds a lock */
+    (void)unlink(path); /* an earlier process left it; the caller's lock shows that none still uses it */
     const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    (void)fchmod(fd, 0600); /* the file gets this mode: nobody else comes in before the group is right */
+    (void)fchmod(fd,
+                 0600); /* bind() copies this mode, so only the owner can connect until the group is set */
     const bool bound = bind(fd, (const struct sockaddr *)&address, sizeof address) == 0;
     if (bound && group && chown(path, (uid_t)-1, group->gr_gid) == 0)
         (void)!chmod(path, 0660);

@@ -68,7 +68,7 @@ static bool take_waiting(struct listener *self, int socket)
             return false;
         }
         if (fd < 0)
-            return true; /* nobody is left, or who was there has gone */
+            return true; /* no client is waiting any more */
         atomic_fetch_add(&self->connections, 1);
         self->take(self->context, fd, &address);
     }

@@ -30,7 +30,7 @@ struct listener *listener_new(const struct listen_sockets *sockets, uint32_t con
 void listener_start(struct listener *self);
 /** A connection that was taken has ended. Any thread. */
 void listener_left(struct listener *self);
-/** Closes the sockets: whoever connects is refused from now on. After the start; twice is fine. */
+/** Closes the sockets: new clients are refused from now on. After the start; twice is fine. */
 void listener_stop(struct listener *self);
 /** Stops it first, if need be. */
 void listener_free(struct listener *self);

@@ -36,7 +36,7 @@ def measure_waiting_host_kib(program: object, secure: bool) -> float:
         return float(resident_kb(system) - before_kb) / HOSTS
 
 
-def test_a_waiting_host_takes_no_more_memory_than_in_the_last_release() -> None:
+def test_a_waiting_host_takes_at_most_a_tenth_more_memory_than_in_the_last_release() -> None:
     for secure in False, True:
         now, old = (measure_waiting_host_kib(program, secure) for program in ("autonomyd", last_released(preset="release")))
         print(f"# {'with' if secure else 'without'} TLS: {now:.1f} KiB for each host; in the last release {old:.1f}")

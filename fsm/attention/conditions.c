@@ -7,8 +7,6 @@
 
 #include "base/check.h"
 
-const char *const attention_rank_names[RANK_COUNT] = {"harm", "waits", "held"};
-
 #define UNDO    true
 #define RUNS    "It runs on {hosts}."
 #define WITHOUT "Hosts keep what they run. A kill switch can still be turned on."

@@ -7,6 +7,7 @@
 #include "fsm/answers.h"
 #include "fsm/attention/charts.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/hosts_view.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/storage/storage.h"

@@ -13,6 +13,7 @@
 #define NOTICES_MAX           1000u /* of one rank; further rows wait for a free place */
 #define NOTICE_CHANGES_MAX    24u   /* of one rank in one command */
 #define NOTICE_TEXT_BYTES_MAX 900u
+#define NOTICE_PART_BYTES     (NOTICE_TEXT_BYTES_MAX / 2)
 #define NOTICE_ARENA_BYTES    (16u << 20)
 
 struct notice {
@@ -24,6 +25,8 @@ struct notice {
     uint64_t drill;  /* that has caused it; set when it is applied */
     bool is_covered; /* by an outage's alert; on record: ever since it began */
 };
+extern const struct schema notice_schema;
+bool notice_has_condition(const struct notice *self, const char *name);
 
 struct notice_changes { /* the body of attention.report */
     struct notice *items;
@@ -34,6 +37,8 @@ struct notice_changes { /* the body of attention.report */
 
 /** Records what the leader has noticed, without the fields that are empty. */
 void notice_record(struct apply *apply, struct audit_record record);
+
+/* --- notice_search.c --- */
 
 /** What a comparison without differences has looked at. While that stays the same, the next one reads nothing. */
 struct notice_memo {

@@ -405,10 +405,3 @@ void host_orders_done(const struct host_orders *self);
 /** @return ERROR_CONFLICT below level 2 */
 enum error_code view_host_orders(struct view *self, const struct host_report *report, struct host_orders *out,
                                  struct error *error) MUST_USE;
-enum error_code view_host(struct view *self, const char *host_id, struct json_t **out,
-                          struct error *error) MUST_USE;
-/** @param troubled_only  those that are silent, or on which something has failed, keeps ending or has changed files */
-enum error_code view_hosts(struct view *self, const struct page *page, bool troubled_only,
-                           struct json_t **out, struct error *error) MUST_USE;
-/** A host_shape without the offers that are still pending. @return a new reference */
-struct json_t *host_record_json(struct reader reader, const struct host *host, struct arena *arena);

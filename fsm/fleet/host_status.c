@@ -117,12 +117,6 @@ bool host_row_has_nothing(const struct host_artifact *row)
            (!host_version_is_known(version) && row->evidence.ran_count == 0 && !row->evidence.has_worker);
 }
 
-bool host_row_is_dead(const struct host_artifact *row)
-{
-    return host_row_has_nothing(row) ||
-           (!text_given(row->told.version) && row->told.restarts > 0 && !row->told.facts.owes_undrain);
-}
-
 /* --- the whole host --- */
 
 /* Nearly all rows are like this, and every read and write of a record sums them up. */

@@ -36,8 +36,6 @@ enum host_arrival {
     ARRIVAL_UNHEALTHY /* the destination came up, and doesn't serve now */
 };
 enum host_arrival host_arrival(const struct host_artifact *row);
-/** Has it no live worker to lose? A worker that only fails its probe is alive. */
-bool host_row_is_dead(const struct host_artifact *row);
 /** Is nothing installed, as far as its reports tell? @param row  may be NULL */
 bool host_row_has_nothing(const struct host_artifact *row);
 

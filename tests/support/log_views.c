@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "fsm/attention/attention.h"
+#include "fsm/attention/hosts_view.h"
 #include "fsm/fleet/host.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/view/plan_view.h"

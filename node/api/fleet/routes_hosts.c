@@ -7,6 +7,7 @@
 #include "base/net/refusal.h"
 #include "base/schema/json_text.h"
 #include "fsm/answers.h"
+#include "fsm/attention/hosts_view.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/result.h"

@@ -3,6 +3,7 @@
  * JSON is written with ' for ". Commands come from ann, unless they name another sender. */
 #pragma once
 
+#include "fsm/attention/hosts_view.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/view/view.h"

@@ -1,5 +1,6 @@
 /* What somebody changes on a host by hand stays, is on record, and ends when an operator says so; and what operators can do
  * about hosts once a plan is over. */
+#include "fsm/attention/hosts_view.h"
 #include "support/fleet_fixture.h"
 
 #define ALL_AT_ONCE "[{\"stage_id\": \"all\", \"gates\": [{\"kind\": \"health\"}]}]"

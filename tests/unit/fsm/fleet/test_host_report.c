@@ -1,5 +1,6 @@
 /* Goal: news in a host's report goes on record and reaches its plans, and pages and lists show it.
  * Method: single reports, or agents that poll; the tests read the node's reply, the views and the audit trail. */
+#include "fsm/attention/hosts_view.h"
 #include "fsm/fleet/agents.h"
 #include "unit/fsm/fleet/agent_fixture.h"
 

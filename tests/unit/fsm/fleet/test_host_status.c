@@ -2,6 +2,7 @@
  * Method: one host reports step by step, as through a node: a report is limited to the level, and committed only if it differs.
  * Tests run with facts at level 5, with facts that level 4 drops, and with an agent that has none. */
 #include "fsm/attention/attention.h"
+#include "fsm/attention/hosts_view.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/wanted/wanted.h"
 #include "support/fleet_fixture.h"

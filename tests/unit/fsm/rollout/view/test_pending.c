@@ -1,5 +1,6 @@
 /* Goal: between a command and its effect on the hosts, no view reads as calm and no wait ends.
  * Method: views are read after the command and before any tick, or after each single step of a played fleet. */
+#include "fsm/attention/hosts_view.h"
 #include "fsm/attention/settled.h"
 #include "support/fleet_fixture.h"
 

@@ -1,0 +1,194 @@
+#include "fsm/attention/hosts_view.h"
+
+#include <jansson.h>
+
+#include "base/schema/json_text.h"
+#include "fsm/fleet/adoption.h"
+#include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/view/pending.h"
+#include "fsm/rollout/view/view.h"
+
+#define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
+
+/* One word for the status and the offer together. */
+static const char *state_name(const struct host_artifact *row)
+{
+    const struct host_status status = host_last_status(row);
+    const bool is_down = host_row_is_unhealthy(row) && !text_given(row->told.version);
+    if (host_row_is_by_hand(row))
+        return "by_hand";
+    if (host_end_of(row, &row->told) == HOST_GAVE_UP)
+        return "failed";
+    if (is_down && (!host_activity_is_switch(status.activity) || status.failure != FAILURE_NONE))
+        return "unwell";
+    if (host_row_is_changing(row) || host_row_has_offer(row))
+        return "changing";
+    if (row->version != NULL)
+        return host_end_of(row, &row->told) == HOST_DONE ? "current" : "unwell";
+    return status.origin == ORIGIN_PLAN && text_given(row->told.version) ? "current" : "own";
+}
+
+static json_t *status_json(struct host_status status)
+{
+    return json_pack("{s:s?, s:s, s:s, s:s, s:s}", "version", status.version, "health",
+                     artifact_health_names[status.health], "activity",
+                     artifact_activity_names[status.activity], "failure",
+                     artifact_failure_names[status.failure], "origin", artifact_origin_names[status.origin]);
+}
+
+/* Why an offer failed says nothing about the one after it. @return NULL: there is nothing to say */
+static const char *detail_of(const struct host_artifact *row, struct arena *arena)
+{
+    const struct host_told *told = &row->told;
+    const bool is_old = told->failed && host_retry_text(row) == NULL && row->version != NULL &&
+                        !host_text_same(row->offer_id, told->offer_id);
+    const char *restarts = host_restarts_text(told, arena), *detail = is_old ? NULL : told->detail;
+    if (restarts == NULL || !text_given(detail))
+        return restarts == NULL ? detail : restarts;
+    return arena_printf(arena, "%s; %s", restarts, detail);
+}
+
+static json_t *artifact_json(struct reader reader, const struct host *host, const struct host_artifact *row,
+                             struct arena *arena)
+{
+    json_t *json = json_pack("{s:s, s:s?, s:s?, s:s, s:s?, s:s?, s:o}", "name", row->told.name, "version",
+                             row->told.version, "wanted_version", row->version, "state", state_name(row),
+                             "plan_id", row->plan_id, "detail", detail_of(row, arena), "since",
+                             json_of_time(store_wall_ms(reader_meta(reader), row->since_ms)));
+    json_object_set_new(json, "status", status_json(host_status(host, row)));
+    if (row->pin != NULL)
+        json_object_set_new(json, "pinned_by", json_string(row->pin));
+    if (host_waits(row) != NULL)
+        json_object_set_new(json, "waits", json_string(host_waits(row)));
+    if (row->told.changed_ms != 0)
+        json_object_set_new(json, "files_changed_at", json_of_time(row->told.changed_ms));
+    return view_shown(reader.view, json, "artifact", row->told.name);
+}
+
+/* null: it has said nothing of a relay */
+static json_t *relay_json(const struct host *host)
+{
+    static const struct host_relay nothing = {0};
+    if (host_relay_same(&host->relay, &nothing) && host->relay_order_count == 0)
+        return json_null();
+    json_t *json = schema_to_json(&host_relay_schema, &host->relay);
+    json_object_set_new(json, "open_orders", json_integer((json_int_t)host->relay_order_count));
+    return json;
+}
+
+/* Why each artifact is as it is. All plans are looked at for that, so only who asks for one host is told. */
+static void add_reasons(struct reader reader, const struct host *host, json_t *json)
+{
+    const json_t *artifacts = json_object_get(json, "artifacts");
+    for (size_t i = 0; i < json_array_size(artifacts); i++) {
+        json_t *artifact = json_array_get(artifacts, i);
+        struct plan_wish wish;
+        struct arena one;
+        arena_init(&one, VIEW_ARENA_BYTES);
+        if (plan_wanted(reader, host->host_id, json_string_value(json_object_get(artifact, "name")), &one,
+                        &wish))
+            json_object_set_new(artifact, "why", json_string(wish.why));
+        arena_done(&one);
+    }
+}
+
+static void show_pending_offer(void *artifacts, const struct pending_offer *offer)
+{
+    json_t *row;
+    for (size_t i = 0; (row = json_array_get(artifacts, i)) != NULL; i++)
+        if (host_text_same(json_string_value(json_object_get(row, "name")), offer->artifact))
+            break;
+    if (row == NULL) {
+        row = json_pack("{s:s, s:n, s:n, s:n, s:o}", "name", offer->artifact, "version", "detail", "since",
+                        "status", status_json(host_last_status(NULL)));
+        json_array_append_new(artifacts, row);
+    }
+    json_object_update_new(row, json_pack("{s:s?, s:s, s:s?}", "wanted_version", offer->version, "state",
+                                          "pending", "plan_id", offer->plan_id));
+}
+
+static json_t *host_json(struct reader reader, const struct host *host, struct pending *pending,
+                         struct arena *arena)
+{
+    json_t *labels = json_object(), *artifacts = json_array();
+    for (size_t i = 0; i < host->label_count; i++)
+        json_object_set_new(labels, host->labels[i].key, json_string(host->labels[i].value));
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (!host_row_is_empty(&host->artifacts[i]) && !host_name_is_staged(host->artifacts[i].told.name))
+            json_array_append_new(artifacts, artifact_json(reader, host, &host->artifacts[i], arena));
+    if (pending != NULL)
+        pending_find_offers(pending, host, show_pending_offer, artifacts);
+    json_t *json =
+        json_pack("{s:s, s:s?, s:o, s:o, s:o, s:o, s:o}", "host_id", host->host_id, "agent_version",
+                  host->agent_version, "enrolled_at",
+                  json_of_time(store_wall_ms(reader_meta(reader), host->enrolled_ms)), "silent_since",
+                  json_of_time(store_wall_ms(reader_meta(reader), host->silent_ms)), "labels", labels,
+                  "artifacts", artifacts, "relay", relay_json(host));
+    const char *followed = host_awaits_adoption(reader, host);
+    if (json != NULL && followed != NULL)
+        json_object_set_new(json, "follows_cluster", json_string(followed));
+    return view_shown(reader.view, json, "host", host->host_id);
+}
+
+json_t *host_record_json(struct reader reader, const struct host *host, struct arena *arena)
+{
+    return host_json(reader, host, NULL, arena);
+}
+
+static bool is_troubled(const struct host *host)
+{
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (host->artifacts[i].told.changed_ms != 0)
+            return true;
+    return host_health_of(host) != HEALTH_WELL;
+}
+
+struct host_list {
+    bool troubled_only;
+    struct pending *pending;
+};
+
+static json_t *host_item(void *context, struct view *view, struct span key, struct span value,
+                         struct arena *arena)
+{
+    const struct host_list *list = context;
+    struct host host;
+    (void)key;
+    if (!view_unpack(view, &host_schema, value, arena, &host) || (list->troubled_only && !is_troubled(&host)))
+        return NULL;
+    return host_json(view_reader(view), &host, list->pending, arena);
+}
+
+enum error_code view_hosts(struct view *self, const struct page *page, bool troubled_only,
+                           struct json_t **out, struct error *error)
+{
+    const struct store_key all = host_key("");
+    struct host_list list = {troubled_only, pending_new(self)};
+    const bool is_pending = pending_in_any_plan(self);
+    const enum error_code code = view_page(self, &all, page, host_item, &list, out, error);
+    pending_free(list.pending);
+    if (code == ERROR_OK)
+        json_object_set_new(*out, "pending", json_boolean(is_pending));
+    return code;
+}
+
+enum error_code view_host(struct view *self, const char *host_id, struct json_t **out, struct error *error)
+{
+    struct arena arena;
+    struct host host;
+    arena_init(&arena, VIEW_ARENA_BYTES);
+    const bool found = name_valid(host_id) && host_read(view_reader(self), host_id, &arena, &host);
+    enum error_code code = view_result(self, error);
+    if (code == ERROR_OK && found) {
+        struct pending *pending = pending_new(self);
+        *out = host_json(view_reader(self), &host, pending, &arena);
+        pending_free(pending);
+        if (reader_meta(view_reader(self))->level >= LEVEL_3)
+            add_reasons(view_reader(self), &host, *out);
+    } else if (code == ERROR_OK) {
+        code = error_set(error, ERROR_NOT_FOUND, "there is no host \"%.128s\"", host_id);
+    }
+    arena_done(&arena);
+    return code;
+}

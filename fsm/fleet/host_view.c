@@ -427,12 +427,8 @@ static const struct field host_fields[] = {
 const struct schema host_shape = SHAPE("host", host_fields);
 static const struct field page_fields[] = SHAPE_PENDING_PAGE(host_shape);
 const struct schema host_page_shape = SHAPE("host page", page_fields);
-static const struct field removed_fields[] = {SHAPE_TEXT("host_id")};
-const struct schema host_removed_shape = SHAPE("host removed", removed_fields);
 static const struct field heard_fields[] = {SHAPE_COUNT("heard")};
 const struct schema hosts_heard_shape = SHAPE("hosts that were heard", heard_fields);
-static const struct field adopted_fields[] = {SHAPE_TEXT("cluster_id")};
-const struct schema fleet_adopted_shape = SHAPE("fleet adopted", adopted_fields);
 
 static const struct field offer_fields[] = {
     SHAPE_TEXT("offer_id"),

@@ -206,10 +206,3 @@ static const struct field trial_fields[] = {
     SHAPE_LIST("skipped_hosts", named_shape, .help = "the first ten"),
 };
 const struct schema restart_trial_shape = SHAPE("restart tried", trial_fields);
-
-static const struct field changed_fields[] = {
-    SHAPE_TEXT("artifact"),
-    SHAPE_WORD("phase", restart_phase_names),
-    SHAPE_TEXT("restart_id"),
-};
-const struct schema restart_changed_shape = SHAPE("restart changed", changed_fields);

@@ -91,21 +91,8 @@ static const struct schema shown_shape = SHAPE("alert target shown", shown_field
 static const struct field target_page_fields[] = SHAPE_PAGE(shown_shape);
 const struct schema alert_target_page_shape = SHAPE("alert target page", target_page_fields);
 
-static const struct field defined_fields[] = {
-    SHAPE_TEXT("name"),
-    SHAPE_TEXT("url", .help = "without its path"),
-    SHAPE_WORD("form", alert_form_names),
-    SHAPE_YES_NO("signed"),
-    SHAPE_COUNT("delivered", .help = "it gets what is recorded after this record"),
-};
-const struct schema alert_target_shape = SHAPE("alert target defined", defined_fields);
-
 static const struct field rule_page_fields[] = SHAPE_PAGE(alert_rule_schema);
 const struct schema alert_rule_page_shape = SHAPE("alert rule page", rule_page_fields);
-static const struct field rule_defined_fields[] = {SHAPE_TEXT("name"), SHAPE_TEXT("artifact")};
-const struct schema alert_rule_shape = SHAPE("alert rule defined", rule_defined_fields);
-static const struct field removed_fields[] = {SHAPE_TEXT("name")};
-const struct schema alert_removed_shape = SHAPE("alert part removed", removed_fields);
 
 static const struct field tested_fields[] = {
     SHAPE_TEXT("name"),

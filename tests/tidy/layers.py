@@ -50,9 +50,9 @@ MAY_INCLUDE = {
     "node/flags/": ["fsm/"],
     "node/client/": [],
 
-    # Every subject may include the files of fsm/ itself. Of those, only four know the subjects.
+    # Every subject may include the files of fsm/ itself. Of those, only five know the subjects.
     "fsm/": ["fsm/trail/audit.h", "generated/"],
-    **{f"fsm/{name}.c": ["fsm/"] for name in ("answers", "build", "commands", "tick")},
+    **{f"fsm/{name}.c": ["fsm/"] for name in ("answers", "answers_view", "build", "commands", "tick")},
     "fsm/access/": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/incident/incident.h"],
     "fsm/attention/": ["fsm/cluster/", "fsm/drill/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/audit.h", "fsm/access/issuer"],
     "fsm/cluster/": [],

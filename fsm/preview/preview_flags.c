@@ -9,18 +9,6 @@
 
 /* --- kill switches --- */
 
-static void add_switch(struct facts *self, const char *name)
-{
-    struct kill_switch found;
-    if (kill_switch_read(self->reader, name, self->arena, &found))
-        bytes_printf(&self->text, "\nswitch %s %" PRIu64, name, found.version);
-}
-
-void preview_switch_facts(struct facts *self)
-{
-    add_switch(self, preview_field(self->command, "name"));
-}
-
 /* Not by their number where that would change with each new flag. */
 static const char *flags_in_words(struct arena *arena, const struct kill_switch *self)
 {
@@ -84,17 +72,6 @@ void preview_tell_switch(struct telling *self)
 }
 
 /* --- flags --- */
-
-void preview_flag_facts(struct facts *self)
-{
-    const char *key = preview_field(self->command, "key");
-    struct flag_evaluation found;
-    if (strcmp(key, FLAG_DISABLE_NEW) == 0)
-        add_switch(self, key);
-    else if (flag_evaluate(self->reader, key, self->arena, &found))
-        bytes_printf(&self->text, "\nflag %" PRIu64 " %s", found.flag.version,
-                     found.switch_name != NULL ? found.switch_name : "");
-}
 
 static void tell_undo(struct telling *self, const char *key)
 {

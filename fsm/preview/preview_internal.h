@@ -2,17 +2,7 @@
 #pragma once
 
 #include "fsm/preview/preview.h"
-
-struct plan;
-
-/** Gathers what a token stands for. It runs in entries: little work, and nothing that moves with time alone. */
-struct facts {
-    struct reader reader;
-    struct arena *arena;
-    const struct command *command;
-    struct bytes text;
-};
-typedef void facts_fn(struct facts *self);
+#include "fsm/rollout/record/plan_table.h"
 
 /** Puts a command that has succeeded into words. */
 struct telling {
@@ -23,10 +13,21 @@ struct telling {
 };
 typedef void tell_fn(struct telling *self);
 
-/* --- preview.c --- */
+/* --- preview_token.c --- */
+
+#define NO_EVENT PLAN_EVENT_COUNT
+
+struct preview_verb {
+    const char *plan_id; /* NULL: it isn't about a plan */
+    enum plan_event event;
+};
 
 /** A text of the command's body. @return NULL: it has none of that name */
 const char *preview_field(const struct command *command, const char *name);
+struct preview_verb preview_verb_of(const struct command *command, struct arena *arena);
+size_t preview_opened_stages(const struct plan *plan);
+bool preview_offers_version(enum plan_event event);
+uint64_t preview_hosts_of(const struct plan_counts *counts);
 
 /* --- preview_words.c --- */
 
@@ -45,7 +46,6 @@ void preview_name_host(struct preview_hosts *hosts, struct arena *arena, struct 
 
 /* --- preview_plan.c --- */
 
-facts_fn preview_plan_facts;
 tell_fn preview_tell_plan;
 /** The hosts of opened stages that have the offer or wait for it. */
 uint64_t preview_awaited(const struct plan *plan);
@@ -56,5 +56,4 @@ void preview_tell_rollback(struct telling *self, const struct plan *before, cons
 
 /* --- preview_flags.c --- */
 
-facts_fn preview_switch_facts, preview_flag_facts;
 tell_fn preview_tell_switch, preview_tell_flag;

@@ -1,4 +1,4 @@
-/* Previews of what operators do to a plan: what a token stands for, and the sentences but for a rollback's. */
+/* The sentences that preview a command on a plan. preview_rollback.c has those of a rollback. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -6,134 +6,17 @@
 #include "fsm/rollout/commands/plan_share.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
-#include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
 
-#define NO_EVENT PLAN_EVENT_COUNT
-
-/* --- what the command is about --- */
-
-struct verb {
-    const char *plan_id; /* NULL: it isn't about a plan */
-    enum plan_event event;
-};
-
-static struct verb verb_of_rollback(const struct rollback_execute *request, struct arena *arena)
-{
-    const struct rollback_target *target = rollback_target_find(request->target);
-    const struct rollback_strategy *strategy =
-        target ? rollback_strategy_find(target, request->strategy) : NULL;
-    struct rollback_resource resource;
-    if (strategy == NULL || (target->object != ROLLBACK_PLAN && target->object != ROLLBACK_STAGE) ||
-        !rollback_resource_parse(target, request->resource, arena, &resource))
-        return (struct verb){NULL, NO_EVENT};
-    return (struct verb){resource.plan_id, rollback_event(strategy)};
-}
-
-static struct verb verb_of(const struct command *command, struct arena *arena)
-{
-    static const struct {
-        const struct command_type *type;
-        enum plan_event event;
-    } events[] = {
-        {&rollout_publish_command, PLAN_EVENT_PUBLISH}, {&rollout_pause_command, PLAN_EVENT_PAUSE},
-        {&rollout_resume_command, PLAN_EVENT_RESUME},   {&rollout_cancel_command, PLAN_EVENT_CANCEL},
-        {&rollout_halt_command, PLAN_EVENT_HALT},       {&rollout_gate_approve_command, PLAN_EVENT_APPROVE}};
-    static const enum plan_event recoveries[] = {[RECOVER_RETRY] = PLAN_EVENT_RETRY,
-                                                 [RECOVER_ROLLBACK] = PLAN_EVENT_ROLLBACK,
-                                                 [RECOVER_SKIP_FAILED] = PLAN_EVENT_SKIP_FAILED};
-    const struct command_type *type = command->type;
-    struct verb verb = {preview_field(command, "plan_id"), NO_EVENT};
-    if (type == &rollback_execute_command)
-        return verb_of_rollback(command->body, arena);
-    if (type == &rollout_recover_command)
-        verb.event = recoveries[((const struct plan_recover *)command->body)->strategy];
-    for (size_t i = 0; i < sizeof events / sizeof events[0]; i++)
-        if (events[i].type == type)
-            verb.event = events[i].event;
-    return verb;
-}
-
-static bool offers_version(enum plan_event event)
-{
-    return event == PLAN_EVENT_PUBLISH || event == PLAN_EVENT_RESUME || event == PLAN_EVENT_APPROVE ||
-           event == PLAN_EVENT_RETRY || event == PLAN_EVENT_SKIP_FAILED;
-}
-
-static uint64_t hosts_of(const struct plan_counts *counts)
-{
-    uint64_t sum = 0;
-    for (size_t state = 0; state < NODE_STATE_COUNT; state++)
-        sum += counts->state[state];
-    return sum;
-}
-
-static size_t opened_stages(const struct plan *plan)
-{
-    return plan->started ? plan->current + 1 : 0;
-}
-
 uint64_t preview_awaited(const struct plan *plan)
 {
     uint64_t sum = 0;
-    for (size_t i = 0; i < opened_stages(plan); i++)
+    for (size_t i = 0; i < preview_opened_stages(plan); i++)
         sum += plan->stages[i].counts.state[NODE_PENDING] + plan->stages[i].counts.state[NODE_OFFERED];
     return sum;
-}
-
-/* --- what a token stands for --- */
-
-/* Its first two digits: in a fleet of thousands some host comes or fails all the time. */
-static uint64_t roughly(uint64_t count)
-{
-    uint64_t unit = 1;
-    while (count / unit >= 100)
-        unit *= 10;
-    return count / unit * unit;
-}
-
-/* Whatever their state is: that changes for as long as a stage or a rollback runs, and neither may keep an operator from
- * acting. */
-static uint64_t hosts_reached(const struct plan *plan)
-{
-    uint64_t sum = 0;
-    for (size_t i = 0; i < opened_stages(plan); i++)
-        sum += hosts_of(&plan->stages[i].counts);
-    return sum;
-}
-
-/* Together they decide where a rollback leads. */
-static void add_siblings(struct facts *self, const char *artifact)
-{
-    const char *plan_ids[PLAN_STARTED_MAX];
-    struct arena one;
-    struct plan plan;
-    const uint32_t count = plan_started(self->reader, artifact, self->arena, PLAN_STARTED_MAX, plan_ids);
-    arena_init(&one, PLAN_ARENA_BYTES);
-    for (uint32_t i = 0; i < count; i++, arena_clear(&one))
-        if (plan_read_alone(self->reader, plan_ids[i], &one, &plan))
-            bytes_printf(&self->text, "\nbeside %s %" PRIu64, plan.plan_id, plan.revision);
-    arena_done(&one);
-}
-
-void preview_plan_facts(struct facts *self)
-{
-    const struct verb verb = verb_of(self->command, self->arena);
-    struct plan plan;
-    if (verb.plan_id == NULL || !plan_read_alone(self->reader, verb.plan_id, self->arena, &plan))
-        return;
-    bytes_printf(&self->text, "\nplan %" PRIu64 " %" PRIu64 " %" PRIu64, plan.created_ms, plan.revision,
-                 roughly(hosts_reached(&plan)));
-    if (verb.event == PLAN_EVENT_ROLLBACK)
-        add_siblings(self, plan.artifact.name);
-    if (offers_version(verb.event)) {
-        const char *way_back = plan_way_back(self->reader, &plan, self->arena);
-        bytes_printf(&self->text, "\nfailed %" PRIu64 " back %s", roughly(plan_sum(&plan, NODE_FAILED)),
-                     way_back != NULL ? way_back : "");
-    }
 }
 
 /* --- hosts by name --- */
@@ -158,7 +41,7 @@ static void add_hosts(struct telling *self, const struct plan *before, enum node
                       struct preview_hosts *hosts)
 {
     hosts->counted = true;
-    for (size_t i = 0; i < opened_stages(before); i++) {
+    for (size_t i = 0; i < preview_opened_stages(before); i++) {
         const struct store_key prefix = plan_state_key(before->plan_id, state, i, "");
         struct naming naming = {hosts, self->arena, prefix.length};
         hosts->total += before->stages[i].counts.state[state];
@@ -189,7 +72,8 @@ static bool foresee_hosts(struct telling *self, const struct plan *plan, size_t 
         plan_share_foresee(self->after, &part, PLAN_KNOWN_MAX);
     plan_known(self->after, &part, self->arena, known);
     for (size_t i = first; i <= last; i++) {
-        const uint64_t enrolled = hosts_of(&plan->stages[i].counts); /* named ones needn't have an agent */
+        const uint64_t enrolled =
+            preview_hosts_of(&plan->stages[i].counts); /* named ones needn't have an agent */
         hosts->total += known[i].count > enrolled ? known[i].count : enrolled;
         for (size_t j = 0; j < known[i].count && j < PLAN_KNOWN_NAMED_MAX; j++)
             preview_name_host(hosts, self->arena, span_text(known[i].node_ids[j]));
@@ -215,7 +99,7 @@ static void say_quota(struct telling *self, const struct plan *plan, size_t stag
         (void)foresee_hosts(self, plan, last, last, &scope);
     uint64_t reached = 0, quota;
     for (size_t i = 0; i < stage; i++)
-        reached += hosts_of(&plan->stages[i].counts);
+        reached += preview_hosts_of(&plan->stages[i].counts);
     if (stage > plan->current && reached < guard_quota(&plan->guard.spec, scope.total, plan->current))
         reached =
             guard_quota(&plan->guard.spec, scope.total, plan->current); /* the open stage is filled first */
@@ -260,10 +144,10 @@ static void say_opening(struct telling *self, const struct plan *plan, size_t fi
 /* How far the change itself takes the plan. @return false: no further */
 static bool say_progress(struct telling *self, const struct plan *before, const struct plan *after)
 {
-    const bool opens = opened_stages(after) > opened_stages(before);
+    const bool opens = preview_opened_stages(after) > preview_opened_stages(before);
     const bool completes = after->phase == PLAN_COMPLETED && before->phase != PLAN_COMPLETED;
     if (opens)
-        say_opening(self, after, opened_stages(before), after->current, "Stage");
+        say_opening(self, after, preview_opened_stages(before), after->current, "Stage");
     if (completes)
         preview_say(self, "The plan is then completed.");
     return opens || completes;
@@ -456,7 +340,7 @@ static void say_choices(struct telling *self, const struct plan *before, const c
 
 void preview_tell_plan(struct telling *self)
 {
-    const struct verb verb = verb_of(self->command, self->arena);
+    const struct preview_verb verb = preview_verb_of(self->command, self->arena);
     struct preview *out = self->out;
     struct plan before, after;
     if (verb.plan_id == NULL || !plan_read(self->before, verb.plan_id, self->arena, &before) ||
@@ -482,8 +366,8 @@ void preview_tell_plan(struct telling *self)
     verbs[verb.event].say(self, &before, &after);
     if (self->command->type == &rollout_recover_command)
         say_choices(self, &before, release);
-    if (plan_stages_flags(&after) && offers_version(verb.event))
+    if (plan_stages_flags(&after) && preview_offers_version(verb.event))
         out->way_back = WAY_BACK_OPEN;
-    else if (offers_version(verb.event))
+    else if (preview_offers_version(verb.event))
         say_way_back(self, &after);
 }

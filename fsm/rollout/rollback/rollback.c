@@ -274,23 +274,16 @@ static void order_deadletter(struct apply *apply, struct execution *execution)
     value_text(body, "message", "the host gets it with its next sync; rollback.executed has the outcome");
 }
 
-/* What a preview says of each target, and what executing it does. */
+/* How each target is executed. rollback_view.c has the previews. */
 static const struct {
-    rollback_preview_fn *preview;
     void (*execute)(struct apply *apply, struct execution *execution);
     const char *by_hand; /* how it is done below level 2, where the control plane can't; NULL: it can */
 } actions[ROLLBACK_OBJECT_COUNT] = {
-    [ROLLBACK_PLAN] = {rollback_preview_plan, execute_on_plan, NULL},
-    [ROLLBACK_STAGE] = {rollback_preview_plan, execute_on_plan, NULL},
-    [ROLLBACK_LEADER] = {rollback_preview_resignation, execute_resignation, NULL},
-    [ROLLBACK_DEADLETTER] = {rollback_preview_deadletter, order_deadletter,
-                             "edgectl relay deadletter retry|purge on the edge host"},
+    [ROLLBACK_PLAN] = {execute_on_plan, NULL},
+    [ROLLBACK_STAGE] = {execute_on_plan, NULL},
+    [ROLLBACK_LEADER] = {execute_resignation, NULL},
+    [ROLLBACK_DEADLETTER] = {order_deadletter, "edgectl relay deadletter retry|purge on the edge host"},
 };
-
-rollback_preview_fn *rollback_preview_of(const struct rollback_target *target)
-{
-    return actions[target->object].preview;
-}
 
 static void name_attempt(struct apply *apply, const struct execution *execution)
 {

@@ -28,9 +28,6 @@ struct rollback_choice {
 /** Says what the choice would do now. Not found, or of another form: an error. */
 typedef enum error_code rollback_preview_fn(struct view *view, const struct rollback_choice *choice,
                                             struct arena *arena, struct json_t **out, struct error *error);
-rollback_preview_fn rollback_preview_plan, rollback_preview_resignation,
-    rollback_preview_deadletter; /* rollback_view.c */
-rollback_preview_fn *rollback_preview_of(const struct rollback_target *target);
 
 /** PLAN or PLAN/STAGE, taken apart; stage_id is NULL for a plan. */
 struct rollback_resource {

@@ -127,8 +127,8 @@ static enum error_code wrong_form(const struct rollback_choice *choice, struct e
                      choice->target->resource);
 }
 
-enum error_code rollback_preview_plan(struct view *view, const struct rollback_choice *choice,
-                                      struct arena *arena, struct json_t **out, struct error *error)
+static enum error_code preview_plan(struct view *view, const struct rollback_choice *choice,
+                                    struct arena *arena, struct json_t **out, struct error *error)
 {
     struct rollback_resource resource;
     struct plan plan;
@@ -145,8 +145,8 @@ enum error_code rollback_preview_plan(struct view *view, const struct rollback_c
     return ERROR_OK;
 }
 
-enum error_code rollback_preview_resignation(struct view *view, const struct rollback_choice *choice,
-                                             struct arena *arena, struct json_t **out, struct error *error)
+static enum error_code preview_resignation(struct view *view, const struct rollback_choice *choice,
+                                           struct arena *arena, struct json_t **out, struct error *error)
 {
     (void)view, (void)arena, (void)error;
     *out = preview_with(choice, json_pack("{s:b, s:n, s:s}", "allowed", 1, "preview_token", "message",
@@ -165,8 +165,8 @@ static const char *describe_many(const struct host *host, const struct host_rela
 }
 
 /* The entry as the host last reported it. */
-enum error_code rollback_preview_deadletter(struct view *view, const struct rollback_choice *choice,
-                                            struct arena *arena, struct json_t **out, struct error *error)
+static enum error_code preview_deadletter(struct view *view, const struct rollback_choice *choice,
+                                          struct arena *arena, struct json_t **out, struct error *error)
 {
     struct host_relay_target parsed;
     struct host host;
@@ -199,6 +199,14 @@ enum error_code rollback_preview_deadletter(struct view *view, const struct roll
     return view_result(view, error);
 }
 
+static rollback_preview_fn *const previews[] = {
+    [ROLLBACK_PLAN] = preview_plan,
+    [ROLLBACK_STAGE] = preview_plan,
+    [ROLLBACK_LEADER] = preview_resignation,
+    [ROLLBACK_DEADLETTER] = preview_deadletter,
+};
+_Static_assert(sizeof previews / sizeof previews[0] == ROLLBACK_OBJECT_COUNT, "each target has a preview");
+
 enum error_code view_preview(struct view *self, const char *target_name, const char *resource,
                              const char *strategy_name, struct json_t **out, struct error *error)
 {
@@ -211,7 +219,7 @@ enum error_code view_preview(struct view *self, const char *target_name, const c
                          target_name, strategy_name, choice.target->strategies[0].name);
     struct arena arena;
     arena_init(&arena, VIEW_ARENA_BYTES);
-    const enum error_code code = rollback_preview_of(choice.target)(self, &choice, &arena, out, error);
+    const enum error_code code = previews[choice.target->object](self, &choice, &arena, out, error);
     arena_done(&arena);
     return code;
 }

@@ -83,24 +83,27 @@ struct undo {
 
 /** Reads the artifact's plans. @param self  reader, arena and artifact are set, the rest is zero */
 void undo_read_plans(struct undo *self);
-/** The same, and looks at its hosts. */
-void undo_look(struct undo *self);
-/** Finds out what is taken back, and where hosts go then.
- * @param version  NULL: the one that most hosts run */
-void undo_find(struct undo *self, const char *version);
 /** Changes a host's view of the plan as a rollback would change it now. */
 void undo_take_back(const struct plan *plan, struct wanted_plan *seen);
 /** The version that a host ends up on, by the plans as its seats have them. @return NULL: it stays */
 const char *undo_destination(const struct seats *seats);
 /** Counts one more host. @param to  NULL: it stays */
 void undo_add_move(struct undo *self, const char *from, const char *to);
-/** How many hosts run this version, and aren't on their way back. */
-uint64_t undo_hosts_on(const struct undo *self, const char *version);
 /** When the plan was taken back last; 0: it wasn't. */
 uint64_t undo_taken_back_ms(const struct undo_plan *plan);
 /** A running version whose hosts would lose their way back if the plan were withdrawn. It checks a sample of each plan's hosts.
  * @return NULL: none was found, or withdrawing the plan is a real rollback, which moves hosts or stops offers */
 const char *undo_find_dependent(struct reader reader, const struct plan *plan, struct arena *arena);
+
+/* --- undo_find.c --- */
+
+/** Reads the artifact's plans, and looks at its hosts. */
+void undo_look(struct undo *self);
+/** Finds out what is taken back, and where hosts go then.
+ * @param version  NULL: the one that most hosts run */
+void undo_find(struct undo *self, const char *version);
+/** How many hosts run this version, and aren't on their way back. */
+uint64_t undo_hosts_on(const struct undo *self, const char *version);
 
 /* --- undo_scope.c --- */
 

@@ -10,6 +10,9 @@
 #include "fsm/trail/audit.h"
 #include "fsm/view.h"
 
+/** For one record: a command's bytes at most, with room for its pointers. */
+#define AUDIT_ARENA_BYTES (1024u * 1024u)
+
 /** Appends: fills in seq, prev_hash and hash (all else is the caller's). Empty texts count as absent, texts
  * past their bound are cut, so that what is stored can always be read back. @return the record's seq */
 uint64_t audit_append(struct store *store, struct arena *arena, const struct audit_record *record);
@@ -18,6 +21,8 @@ void audit_remove(struct store *store, uint64_t seq);
 /** The first seq in [low, high) whose time is `time_ms` or later; `high` when there is none. All of them are
  * there. */
 uint64_t audit_seq_at(struct reader reader, uint64_t low, uint64_t high, uint64_t time_ms);
+/** Behind the last record of `time_ms` or earlier; `low` when there is none. */
+uint64_t audit_seq_behind(struct reader reader, uint64_t low, uint64_t high, uint64_t time_ms);
 /** The first record about a resource from `first_seq` on; 0: there is none. */
 uint64_t audit_first_of(struct reader reader, const char *resource, uint64_t first_seq);
 /** The same for an event's name. */

@@ -111,7 +111,7 @@ if(NOT AUTONOMY_CLI_ONLY)
   endif()
 endif()
 
-# One library target per folder: autonomy_library(fsm base PkgConfig::JANSSON) takes every .c of the folder and its rooms.
+# One library target per folder: autonomy_library(NAME LIBRARY...) takes every .c of the folder and its rooms.
 function(autonomy_library name)
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
   list(FILTER sources EXCLUDE REGEX "/main\\.c$")

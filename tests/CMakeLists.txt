@@ -6,7 +6,7 @@
 set(unit_libs_agent autonomy_edge)
 set(unit_libs_base autonomy_evaluation autonomy_kv autonomy_worker autonomy_resolver autonomy_httpd)
 set(unit_libs_consensus autonomy_consensus)
-set(unit_libs_fsm autonomy_fsm autonomy_kv)
+set(unit_libs_fsm autonomy_views autonomy_kv)
 set(unit_libs_node autonomy_node)
 set(unit_libs_tools autonomy_cli)
 set(unit_libs_chaos autonomy_check)
@@ -24,7 +24,7 @@ target_include_directories(autonomy_engine_bench PUBLIC ${CMAKE_CURRENT_SOURCE_D
 
 # The HTTP interface over a state machine on a thread of its own, and clients for it.
 add_library(autonomy_http_support STATIC support/service_fake.c support/http_client.c support/http_fixture.c)
-target_link_libraries(autonomy_http_support PUBLIC autonomy_http autonomy_fsm autonomy_kv PkgConfig::CMOCKA)
+target_link_libraries(autonomy_http_support PUBLIC autonomy_http autonomy_views autonomy_kv PkgConfig::CMOCKA)
 target_link_options(autonomy_http_support INTERFACE "LINKER:-u,service_fake_new") # it stands in for the node in every one of them
 
 # Whole nodes inside a test.
@@ -87,15 +87,20 @@ foreach(test base/test_log_queue base/process/test_worker base/process/test_wake
   set_property(TEST unit/${test} APPEND PROPERTY LABELS tsan)
 endforeach()
 
+# Every object of the state machine, and no view. Exported symbols survive both section garbage collection and link-time optimisation.
+add_executable(fsm_alone support/fsm_alone.c $<TARGET_OBJECTS:autonomy_fsm>)
+target_link_libraries(fsm_alone PRIVATE autonomy_kv autonomy_base)
+target_link_options(fsm_alone PRIVATE -rdynamic)
+
 # The next build: the same sources, one level of behaviour further. Its fsm_build is found before the library's.
 add_library(autonomy_next OBJECT next/build.c)
-target_link_libraries(autonomy_next PUBLIC autonomy_fsm)
+target_link_libraries(autonomy_next PUBLIC autonomy_views)
 add_executable(autonomyd-next ${CMAKE_SOURCE_DIR}/node/main.c)
 target_link_libraries(autonomyd-next PRIVATE autonomy_next autonomy_node)
 
 # How fast the audit trail is checked; run by tools/bench verify.
 add_executable(audit_bench support/audit_bench.c)
-target_link_libraries(audit_bench PRIVATE autonomy_cli autonomy_node autonomy_fsm autonomy_kv)
+target_link_libraries(audit_bench PRIVATE autonomy_cli autonomy_node autonomy_views autonomy_kv)
 
 # What evaluating flags costs (docs/benchmarks.md).
 add_executable(flag_bench support/flag_bench.c)
@@ -104,12 +109,12 @@ target_include_directories(flag_bench PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 
 # What hosts and plans cost a node (docs/benchmarks.md).
 add_executable(fleet_bench support/fleet_bench.c)
-target_link_libraries(fleet_bench PRIVATE autonomy_fsm autonomy_kv autonomy_base PkgConfig::CMOCKA)
+target_link_libraries(fleet_bench PRIVATE autonomy_views autonomy_kv autonomy_base PkgConfig::CMOCKA)
 target_include_directories(fleet_bench PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 
 # Changes a value behind a node's back; run by tests/e2e/cluster/test_split_brain.py.
 add_executable(state_edit support/state_edit.c)
-target_link_libraries(state_edit PRIVATE autonomy_fsm autonomy_kv)
+target_link_libraries(state_edit PRIVATE autonomy_views autonomy_kv)
 target_include_directories(state_edit PRIVATE ${CMAKE_SOURCE_DIR})
 
 # What edged starts in tests and demonstrations.
@@ -118,10 +123,10 @@ target_link_libraries(sample-worker PRIVATE autonomy_flags)
 
 # Digests of random logs; run by tools/fingerprint.
 add_executable(log_digests support/log_digests.c)
-target_link_libraries(log_digests PRIVATE autonomy_fsm autonomy_kv PkgConfig::CMOCKA)
+target_link_libraries(log_digests PRIVATE autonomy_views autonomy_kv PkgConfig::CMOCKA)
 target_include_directories(log_digests PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
 
 # The views along a recorded log; run by tools/fingerprint.
 add_executable(log_views support/log_views.c)
-target_link_libraries(log_views PRIVATE autonomy_fakes autonomy_consensus autonomy_fsm autonomy_kv autonomy_base)
+target_link_libraries(log_views PRIVATE autonomy_fakes autonomy_consensus autonomy_views autonomy_kv autonomy_base)
 target_include_directories(log_views PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})

@@ -2,7 +2,7 @@
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/autonomy/*.c)
 list(FILTER sources EXCLUDE REGEX "/main\\.c$")
 add_library(autonomy_cli STATIC ${sources})
-target_link_libraries(autonomy_cli PUBLIC autonomy_probe autonomy_fsm autonomy_disk autonomy_tarball autonomy_http_call m)
+target_link_libraries(autonomy_cli PUBLIC autonomy_probe autonomy_views autonomy_disk autonomy_tarball autonomy_http_call m)
 add_executable(autonomy autonomy/main.c)
 target_link_libraries(autonomy PRIVATE autonomy_commit autonomy_cli)
 

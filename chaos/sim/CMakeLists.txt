@@ -20,7 +20,7 @@ file(GLOB sim_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
 list(REMOVE_ITEM sim_sources ${fake_sources} ${cluster_sources} ${CMAKE_CURRENT_SOURCE_DIR}/operator.c)
 # Its nodes run the next build (tests/next), so that there is a level to raise.
 add_executable(sim ${sim_sources} ${CMAKE_SOURCE_DIR}/tests/next/build.c)
-target_link_libraries(sim PRIVATE autonomy_check autonomy_cluster autonomy_fakes autonomy_consensus autonomy_fsm autonomy_base)
+target_link_libraries(sim PRIVATE autonomy_check autonomy_cluster autonomy_fakes autonomy_consensus autonomy_views autonomy_base)
 
 # The same frame around whole nodes. Its objects take the place of the libraries' members, and WRAP() replaces single functions.
 file(GLOB_RECURSE whole_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/whole/*.c)

@@ -11,11 +11,12 @@ function(add_recorder)
 
   foreach(program pin stories)
     add_executable(${program} ${here}/${program}.c)
-    target_link_libraries(${program} PRIVATE autonomy_fakes autonomy_operator autonomy_consensus autonomy_fsm PkgConfig::CMOCKA)
+    target_link_libraries(${program} PRIVATE autonomy_fakes autonomy_operator autonomy_consensus $<TARGET_NAME_IF_EXISTS:autonomy_views>
+      autonomy_fsm PkgConfig::CMOCKA)
     target_include_directories(${program} PRIVATE tests)
   endforeach()
 
-  # A table links the sentences of previews with their facts, but no entry reaches them. If one did, `pin` would abort.
+  # Up to 0.5.0, a table links the sentences of previews with their facts, but no entry reaches them. If one did, `pin` would abort.
   foreach(subject plan switch flag)
     target_link_options(pin PRIVATE LINKER:--wrap=preview_tell_${subject} LINKER:--defsym=__wrap_preview_tell_${subject}=refuse_preview)
   endforeach()

@@ -4,6 +4,7 @@
 
 #include "fsm/answers.h"
 #include "fsm/commands.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/unheard.h"
@@ -218,7 +219,7 @@ bool adoption_is_recorded(const struct host *host, const struct host_report *rep
 bool host_row_is_unplaced(const struct host_artifact *row)
 {
     const struct host_told *told = &row->told;
-    return !text_given(told->version) && !text_given(told->on) && !host_row_is_uninstalled(row) &&
+    return !evidence_says_up(told) && !text_given(told->on) && !host_row_is_uninstalled(row) &&
            (text_given(told->offer_id) || row->on != NULL);
 }
 
@@ -276,7 +277,7 @@ static void learn_version(struct host_artifact *row)
         row->adopted.version = row->told.version;
         row->adopted.sha256 = NULL;
     }
-    if (host_text_same(row->adopted.version, HOST_UNKNOWN_VERSION) && text_given(row->told.version) &&
+    if (host_text_same(row->adopted.version, HOST_UNKNOWN_VERSION) && evidence_says_up(&row->told) &&
         !host_text_same(row->told.version, row->version))
         row->adopted.version = row->told.version;
 }

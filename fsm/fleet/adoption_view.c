@@ -5,6 +5,7 @@
 #include "base/schema/shape.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/adoption.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/view.h"
@@ -228,7 +229,7 @@ static void add_unplanned(struct preview *self)
 {
     for (size_t i = 0; i < self->host->artifact_count; i++) {
         const struct host_told *told = &self->host->artifacts[i].told;
-        if (text_given(told->version) && !host_name_is_staged(told->name) &&
+        if (evidence_says_up(told) && !host_name_is_staged(told->name) &&
             plan_newest(view_reader(self->view), told->name, &self->arena) == NULL)
             add_version(self, &(struct version_difference){.artifact = told->name,
                                                            .has = told->version,

@@ -58,9 +58,33 @@ static bool is_judged_by(const struct host_artifact *row, const struct host_arti
            evidence_is_reader(&row->told, worker->told.name);
 }
 
+bool evidence_says_up(const struct host_told *told)
+{
+    return text_given(told->version);
+}
+
 static bool is_up(const struct host_artifact *row)
 {
-    return text_given(row->told.version);
+    return evidence_says_up(&row->told);
+}
+
+bool evidence_host_is_up(const struct host *host, const struct host_artifact *row)
+{
+    return row != NULL && is_up(row) && (!host->answers || row->evidence.healthy_ms != 0);
+}
+
+bool evidence_host_is_down(const struct host *host, const struct host_artifact *row)
+{
+    if (row == NULL || host_version_on(row) == NULL)
+        return false;
+    return host->silent_ms != 0 || !evidence_host_is_up(host, row);
+}
+
+bool evidence_is_shaky(const struct host_artifact *row, uint64_t now_ms, uint64_t steady_ms)
+{
+    return row != NULL && (row->told.restarts > 0 || row->told.facts.health == ARTIFACT_CRASHING) &&
+           is_up(row) &&
+           now_ms < (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) + steady_ms;
 }
 
 bool evidence_is_switching(const struct host_artifact *row)

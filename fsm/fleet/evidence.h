@@ -24,6 +24,14 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
 void evidence_begin_trial(struct apply *apply, const struct host *host, struct host_artifact *row);
 /** Asks the host for a fresh report. */
 void evidence_ask(struct apply *apply, const char *host_id, const char *artifact);
+/** Does the report say that the artifact is up? An agent names a version only while it is healthy. Holds at every level. */
+bool evidence_says_up(const struct host_told *told);
+/** Is its worker, its probe or are its readers healthy, as of its last report? @param row  may be NULL */
+bool evidence_host_is_up(const struct host *host, const struct host_artifact *row);
+/** Does it have the artifact, and is unhealthy or silent? */
+bool evidence_host_is_down(const struct host *host, const struct host_artifact *row);
+/** Does its worker keep exiting, and has it been up for less than `steady_ms`? @param row  may be NULL */
+bool evidence_is_shaky(const struct host_artifact *row, uint64_t now_ms, uint64_t steady_ms);
 /** Is it changing its version, or restarting by order? That is neither silence nor health. */
 bool evidence_is_switching(const struct host_artifact *row);
 /** Is its own worker unhealthy, or has it just exited? */

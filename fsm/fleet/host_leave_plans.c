@@ -1,8 +1,8 @@
 /* A leaving host's part in plans: whether they can do without it, and the rows that it leaves there. */
 #include "fsm/fleet/host_leave.h"
 
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
-#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -29,7 +29,7 @@ static bool may_have_silenced(const struct plan *plan, const struct plan_node *n
     if (!is_under_way(plan))
         return false;
     const bool is_out = node->budget.slot != SLOT_NONE && node->budget.slot <= SLOT_LOST;
-    if (is_out && (host_row_has_offer(row) || !budget_host_is_up(host, row)))
+    if (is_out && (host_row_has_offer(row) || !evidence_host_is_up(host, row)))
         return true;
     if (plan_phase_terminal(plan->phase))
         return version_same(plan->budget.failed, host->host_id);

@@ -1,6 +1,7 @@
 #include "fsm/fleet/machine.h"
 
 #include "fsm/apply.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 
 #define SETTLE_MS    5000u  /* after a restart, in which the old agent's last request may still arrive */
@@ -79,7 +80,7 @@ static bool doubt_versions(struct host *host, const struct host_report *report)
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
         const struct host_told *told = host_told_of(report, row->told.name);
-        if (row->on == NULL || told == NULL || !told->failed || told->by_hand || text_given(told->version) ||
+        if (row->on == NULL || told == NULL || !told->failed || told->by_hand || evidence_says_up(told) ||
             host_told_same(&row->told, told))
             continue;
         row->on = "unknown";

@@ -11,7 +11,6 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart_budget.h"
-#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/storage/storage.h"
@@ -160,7 +159,7 @@ static struct restart_verdict claim_slot(struct restart_budget *budget, struct r
 
 bool restart_is_pending(const struct host_artifact *row)
 {
-    if (row->restart_id == NULL || text_given(row->told.version))
+    if (row->restart_id == NULL || evidence_says_up(&row->told))
         return false;
     return host_has_facts(&row->told) ? row->told.facts.activity != ACTIVITY_RESTARTING
                                       : host_activity_is_switch(host_last_status(row).activity);
@@ -203,7 +202,7 @@ static void recall_orders(struct apply *apply, const struct restart *self)
         struct host host;
         apply_part_begin(apply, &part);
         if (host_read(apply_reader(apply), self->out[i], apply->arena, &host) && host.answers &&
-            budget_host_is_up(&host, host_artifact(&host, artifact)))
+            evidence_host_is_up(&host, host_artifact(&host, artifact)))
             evidence_ask(apply, self->out[i], artifact);
         apply_part_end(apply, &part);
     }
@@ -479,7 +478,7 @@ static void write_turns(struct apply *apply, struct restart *self, const char *r
         if (row != NULL) {
             row->restart_id = restart_id;
             row->holds_restart =
-                restart_id != NULL && (row->holds_restart || (yields && budget_host_is_up(&host, row)));
+                restart_id != NULL && (row->holds_restart || (yields && evidence_host_is_up(&host, row)));
             if (row->holds_restart)
                 drop_name(self->out, &self->out_count, host.host_id);
             host_write(apply, &host);

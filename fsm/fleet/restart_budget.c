@@ -1,5 +1,6 @@
 #include "fsm/fleet/restart_budget.h"
 
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
@@ -70,7 +71,7 @@ static bool stays_busy(struct restart_budget *self, const char *artifact, const 
         return true;
     if (row->evidence.asked != 0)
         return self->apply->time_ms >= row->evidence.asked_ms + BUDGET_ANSWER_MS;
-    return !budget_host_is_up(&host, row) && !host_row_is_changing(row) && row->restart_id == NULL;
+    return !evidence_host_is_up(&host, row) && !host_row_is_changing(row) && row->restart_id == NULL;
 }
 
 /* The plan's timer wakes the restart if one of them doesn't answer. */
@@ -95,7 +96,7 @@ struct restart_verdict restart_budget_judge(struct restart_budget *self, const s
     const struct host_artifact *row = host_artifact(host, artifact);
     const uint64_t switching = self->switching + restart->out_count,
                    down = self->down > restart->excused ? self->down - restart->excused : 0;
-    const bool is_up = budget_host_is_up(host, row);
+    const bool is_up = evidence_host_is_up(host, row);
     struct restart_verdict verdict = {.may_go = false};
     if (budget_count_free(restart->request.max_parallel, switching, down,
                           is_up ? CLAIM_SERVING : CLAIM_OUT) == 0) {

@@ -65,10 +65,6 @@ enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms);
 
 /* --- budget_hosts.c: reads hosts --- */
 
-/** Is its worker, its probe or are its readers healthy, as of its last report? @param row  may be NULL */
-bool budget_host_is_up(const struct host *host, const struct host_artifact *row);
-/** Does it have the artifact, and is unhealthy or silent? */
-bool budget_host_is_down(const struct host *host, const struct host_artifact *row);
 /** Does its worker keep exiting, and has come up only just now? */
 bool budget_host_is_shaky(const struct host_artifact *row, uint64_t now_ms);
 

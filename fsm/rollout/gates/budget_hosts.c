@@ -1,29 +1,15 @@
 /* The hosts behind the budget's counts: which are down, and whom a plan waits for. */
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/slot_store.h"
 
-bool budget_host_is_up(const struct host *host, const struct host_artifact *row)
-{
-    return row != NULL && text_given(row->told.version) && (!host->answers || row->evidence.healthy_ms != 0);
-}
-
-bool budget_host_is_down(const struct host *host, const struct host_artifact *row)
-{
-    if (row == NULL || host_version_on(row) == NULL)
-        return false;
-    return host->silent_ms != 0 || !budget_host_is_up(host, row);
-}
-
 /* Agents call a worker crashing for an hour after its last exit, which is too long to hold up a rollback. */
 bool budget_host_is_shaky(const struct host_artifact *row, uint64_t now_ms)
 {
-    return row != NULL && (row->told.restarts > 0 || row->told.facts.health == ARTIFACT_CRASHING) &&
-           text_given(row->told.version) &&
-           now_ms <
-               (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) + BUDGET_ANSWER_MS;
+    return evidence_is_shaky(row, now_ms, BUDGET_ANSWER_MS);
 }
 
 static bool may_be_restarting(const struct restart *restart, const struct host *host,
@@ -32,7 +18,7 @@ static bool may_be_restarting(const struct restart *restart, const struct host *
     if (row->evidence.asked != 0 && row->evidence.asked_ms <= restart->updated_ms)
         return true;
     return host_has_facts(&row->told) ? row->told.facts.activity == ACTIVITY_RESTARTING
-                                      : budget_host_is_down(host, row);
+                                      : evidence_host_is_down(host, row);
 }
 
 /* A host that has failed its restart is out until it serves, a plan takes it over, or the operator resumes the restart. */
@@ -44,7 +30,7 @@ static bool is_out(struct reader reader, const struct restart *restart, const ch
     const struct host_artifact *row =
         host_read(reader, host_id, &one, &host) ? host_artifact(&host, restart->request.artifact) : NULL;
     const bool is = row != NULL && host.silent_ms == 0 && row->offered_ms <= restart->updated_ms &&
-                    (has_turn ? may_be_restarting(restart, &host, row) : budget_host_is_down(&host, row));
+                    (has_turn ? may_be_restarting(restart, &host, row) : evidence_host_is_down(&host, row));
     arena_done(&one);
     return is;
 }

@@ -261,9 +261,7 @@ static void give_turn(struct party *self)
 
 static bool is_serving(const struct party *self)
 {
-    const struct host_artifact *row = self->seats.row;
-    return self->seats.host.silent_ms == 0 && text_given(row->told.version) &&
-           (!self->seats.host.answers || row->evidence.healthy_ms != 0);
+    return self->seats.host.silent_ms == 0 && evidence_host_is_up(&self->seats.host, self->seats.row);
 }
 
 /* One that is on its way stays on it, and one that doesn't serve has nothing to lose. */
@@ -374,7 +372,7 @@ static void offer_within_budget(struct party *self)
                         has_forgotten_refusal(self, home);
     if (!is_new && !slots_must_reenter(&self->slots))
         return;
-    const bool has_returned = home == NULL && is_new && !budget_host_is_up(&self->seats.host, row) &&
+    const bool has_returned = home == NULL && is_new && !evidence_host_is_up(&self->seats.host, row) &&
                               seats_action(&self->seats, &self->wanted) == HOST_REVERT;
     if (has_returned ||
         !take_seat(self, seat)) { /* its agent is on the way back already, or the plan is full */

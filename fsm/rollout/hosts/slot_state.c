@@ -23,7 +23,7 @@ static bool waits_with_offer(const struct host_artifact *row)
 
 static bool is_down(const struct slots *self)
 {
-    return budget_host_is_down(&self->seats->host, self->seats->row) ||
+    return evidence_host_is_down(&self->seats->host, self->seats->row) ||
            budget_host_is_shaky(self->seats->row, self->apply->time_ms);
 }
 
@@ -345,7 +345,7 @@ void slots_take(struct slots *self, struct seat *seat)
     const struct node_budget before =
         self->holder != NULL ? self->holder->node.budget : (struct node_budget){0};
     const bool was_out = before.slot != SLOT_NONE && before.slot <= SLOT_LOST;
-    const bool is_up = budget_host_is_up(&seats->host, seats->row);
+    const bool is_up = evidence_host_is_up(&seats->host, seats->row);
     struct plan *plan = seat->plan;
     if (!self->applies || (!is_up && !was_out && host_row_has_nothing(seats->row)))
         return;

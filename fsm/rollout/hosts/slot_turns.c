@@ -23,7 +23,7 @@ enum claim slots_find_claim(const struct slots *self, const struct seat *seat)
 {
     if (!self->applies)
         return CLAIM_SERVING;
-    if (budget_host_is_up(&self->seats->host, self->seats->row))
+    if (evidence_host_is_up(&self->seats->host, self->seats->row))
         return find_slot(self) == SLOT_DOWN ? CLAIM_OUT : CLAIM_SERVING;
     /* A worker that is being restarted is about to serve. */
     const bool is_dead =
@@ -64,7 +64,7 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
         if (budget_room(plan, seat->node.stage, claim) == 0)
             return refuse_host(self, seat, claim, 0);
         const uint64_t group =
-            budget_host_is_up(host, self->seats->row) ? group_of(host, budget_one_per(plan)) : 0;
+            evidence_host_is_up(host, self->seats->row) ? group_of(host, budget_one_per(plan)) : 0;
         const bool owes_answer = group != 0 && host->answers && self->seats->row->evidence.asked != 0;
         if (owes_answer ||
             group_find_busy(apply_reader(self->apply), self->artifact, group, host->host_id,
@@ -172,7 +172,7 @@ static bool is_busy(const struct slots *self)
         if (version_same(restart->hosts[i], seats->host.host_id))
             return true;
     return is_on_its_way(self) || budget_host_is_shaky(seats->row, self->apply->time_ms) ||
-           budget_host_is_down(&seats->host, seats->row) ||
+           evidence_host_is_down(&seats->host, seats->row) ||
            seats->row->told.facts.activity >= ACTIVITY_SWITCHING ||
            (seats->host.answers && seats->row->evidence.asked != 0);
 }

@@ -1,5 +1,6 @@
 #include "fsm/rollout/view/budget_view.h"
 
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/roster.h"
@@ -53,7 +54,7 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
     if (host.silent_ms != 0)
         return arena_printf(arena, "%s is silent", host_id);
     if (arrival == ARRIVAL_RETURNED && status.version != NULL && host_version_is_known(status.version) &&
-        !status.owes_undrain && !status.borrowed_hook_failed && budget_host_is_down(&host, row))
+        !status.owes_undrain && !status.borrowed_hook_failed && evidence_host_is_down(&host, row))
         return arena_printf(arena, "%s is down on %s, after %s failed there", host_id, status.version,
                             row->version);
     if (arrival == ARRIVAL_REFUSED)
@@ -75,7 +76,7 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
         return arena_printf(arena, "%s has only just come up again", host_id);
     return arena_printf(arena, "%s %s", host_id,
                         host_activity_is_switch(status.activity) ? "is switching"
-                        : budget_host_is_down(&host, row)        ? "is down"
+                        : evidence_host_is_down(&host, row)      ? "is down"
                                                                  : "hasn't answered");
 }
 

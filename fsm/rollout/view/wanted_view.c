@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "fsm/fleet/adoption.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/view.h"
@@ -95,7 +96,7 @@ static void keep_from_dead_end(struct reader reader, const struct seats *seats, 
                                struct arena *arena, struct plan_wish *wish)
 {
     const char *stranded =
-        budget_host_is_up(&seats->host, seats->row) ? budget_find_dead_end(reader, left, arena) : NULL;
+        evidence_host_is_up(&seats->host, seats->row) ? budget_find_dead_end(reader, left, arena) : NULL;
     if (stranded == NULL)
         return;
     wish->version = arena_printf(arena, "%s", seats->is.on);

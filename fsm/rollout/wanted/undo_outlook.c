@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/semver.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
@@ -58,7 +59,7 @@ void undo_note_host(struct undo *self, const struct seats *seats, const char *to
     if (to == NULL || version_same(to, seats->is.on) || host->silent_ms != 0 || seats->row == NULL)
         return;
     outlook->hosts++;
-    outlook->down += budget_host_is_down(host, seats->row);
+    outlook->down += evidence_host_is_down(host, seats->row);
     outlook->has_service |= !seats->row->told.files;
     note_archive(self, seats, to);
     note_last_switch(outlook, seats);

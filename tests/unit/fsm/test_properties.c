@@ -4,6 +4,7 @@
 
 #include "base/hash.h"
 #include "fsm/fsm_internal.h"
+#include "support/slot_recount.h"
 
 #define SEEDS   6u
 #define ENTRIES 700u
@@ -254,6 +255,25 @@ static void every_trail_verifies(void **state)
     }
 }
 
+/* Goal: the budget's slot counts always agree with the hosts' rows.
+ * Method: recount after every entry of random logs, at the levels that have a budget. */
+static void slot_counts_match_the_rows(void **state)
+{
+    (void)state;
+    uint64_t held = 0;
+    for (uint32_t seed = 1; seed <= SEEDS; seed++) {
+        struct fsm_random random = {.level = LEVEL_5 + seed % (FSM_LEVEL - LEVEL_4)};
+        struct fixture *fixture = fixture_over(random_log(seed, ENTRIES, &random));
+        for (uint32_t i = 0; i < ENTRIES; i++) {
+            fixture_apply(fixture, 1);
+            held += recount_slots(fixture);
+        }
+        fixture_free(fixture);
+    }
+    print_message("%" PRIu64 " slots recounted\n", held);
+    assert_true(held > 0);
+}
+
 /* Goal: logs that differ in one entry have different digests from there on, though their states be equal.
  * Method: the same log with one command's time moved by a millisecond. */
 static void any_difference_shows_in_the_digest(void **state)
@@ -314,6 +334,7 @@ int main(void)
         cmocka_unit_test(grouping_and_restarts_change_nothing),
         cmocka_unit_test(repeated_requests_change_nothing),
         cmocka_unit_test(every_trail_verifies),
+        cmocka_unit_test(slot_counts_match_the_rows),
         cmocka_unit_test(any_difference_shows_in_the_digest),
         cmocka_unit_test(digest_of_a_fixed_log_never_changes),
     };

@@ -8,6 +8,7 @@
 #include "fsm/rollout/wanted/destinations.h"
 #include "support/fleet_fixture.h"
 #include "support/preview_fixture.h"
+#include "support/slot_recount.h"
 
 #include "chaos/sim/operator.h"
 #include "fsm/rollout/storage/storage.h"
@@ -23,6 +24,7 @@ struct play {
     uint32_t plan_count, compared, undone;
     uint32_t raised_at; /* a step; 0: the cluster is new */
     bool goes_on;       /* plans aren't paused before `undo`; a host never waits for others */
+    uint64_t recounted; /* slots */
 };
 
 static uint32_t draw(struct play *play, uint32_t below)
@@ -283,6 +285,7 @@ static void live_through(struct play *play)
             befall_some(play);
         else
             settle(play);
+        play->recounted += recount_slots(play->fleet.fixture);
     }
     settle(play);
 }
@@ -290,7 +293,7 @@ static void live_through(struct play *play)
 static void hosts_run_what_they_should(void **state)
 {
     const char *seeds = getenv("SEEDS");
-    uint64_t first = 1, last = SEEDS;
+    uint64_t first = 1, last = SEEDS, recounted = 0;
     uint32_t undone = 0;
     if (seeds != NULL) {
         char *rest;
@@ -309,10 +312,12 @@ static void hosts_run_what_they_should(void **state)
         undo_twice(&play);
         assert_true(play.compared > 0);
         undone += play.undone;
+        recounted += play.recounted + recount_slots(*state);
         (void)plan_tear_down(state);
     }
-    print_message("%u rollbacks by undo\n", undone);
+    print_message("%u rollbacks by undo, %" PRIu64 " slots recounted\n", undone, recounted);
     assert_true(undone > 0);
+    assert_true(recounted > 0 || seeds != NULL); /* a chosen seed may be below level 5 */
 }
 
 int main(void)

@@ -13,6 +13,7 @@
 #include "fsm/fsm_internal.h"
 #include "fsm/memo.h"
 #include "fsm/moment.h"
+#include "fsm/view_pulses.h"
 
 /* Fuzzed by: state */
 
@@ -22,6 +23,7 @@ struct view {
     struct moment *moment;
     struct store_meta meta; /* its own: see view_pass_time() */
     struct error error;     /* latched */
+    const struct pulses *pulses;
 };
 
 struct view *view_open(struct fsm *fsm)
@@ -30,6 +32,7 @@ struct view *view_open(struct fsm *fsm)
     self->moment = moment_hold(fsm_moments(fsm));
     self->meta = self->moment->meta;
     self->error = self->moment->error;
+    self->pulses = NULL;
     return self;
 }
 
@@ -65,6 +68,16 @@ void view_pass_time(struct view *self, uint64_t time_ms)
 {
     if (time_ms > self->meta.time_ms)
         self->meta.time_ms = time_ms;
+}
+
+void view_set_pulses(struct view *self, const struct pulses *pulses)
+{
+    self->pulses = pulses;
+}
+
+const struct pulses *view_pulses(const struct view *self)
+{
+    return self->pulses;
 }
 
 uint64_t view_audit_last(const struct view *self)

@@ -7,6 +7,7 @@
 #include "node/backup/jobs.h"
 #include "node/drill/drills.h"
 #include "node/fleet/hosts.h"
+#include "node/fleet/pulse_exchange.h"
 #include "node/fleet/reach.h"
 #include "node/fleet/shares.h"
 #include "node/fleet/silence.h"
@@ -72,6 +73,7 @@ static void run_pass(struct node *self)
         stream_hub_walk(server_streams(self->http));
     hosts_turn(self->hosts);
     silence_turn(self->silence);
+    pulse_exchange_turn(self->exchange);
     reach_turn(self->reach);
     local_acts_turn(self->local_acts);
     if (bootstrap_check_asks(self->bootstrap_check))

@@ -28,6 +28,7 @@ struct client_call;
 struct compressor;
 struct detector;
 struct flush;
+struct pulse_exchange;
 struct hosts;
 struct silence;
 struct skip_report;
@@ -66,6 +67,7 @@ struct node {
     struct compressor *compressor;
     struct hosts *hosts;
     struct silence *silence;
+    struct pulse_exchange *exchange;
     struct reach *reach;
     struct local_switches *local_switches; /* activated here, and not on record yet */
     struct local_acts *local_acts;

@@ -27,6 +27,8 @@
 #include "node/files/files.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/hosts.h"
+#include "node/fleet/pulse_exchange.h"
+#include "node/fleet/questions.h"
 #include "node/fleet/reach.h"
 #include "node/fleet/shares.h"
 #include "node/fleet/silence.h"
@@ -41,7 +43,6 @@
 #include "node/membership/quorum.h"
 #include "node/monitor/monitors.h"
 #include "node/monitor/prometheus.h"
-#include "node/monitor/pulse.h"
 #include "node/node_internal.h"
 #include "node/offline/skip_report.h"
 #include "node/ports.h"
@@ -482,7 +483,8 @@ static void operations_start(struct node *self)
         [SERVICE_BACKUP_RESTORE] = {backup_restore_run, "POST", "/v1/ha/backups", "backup_id", "/restore",
                                     backup_holder, .room = self->backups},
         [SERVICE_SAMPLE] = {monitor_sample_run, .here = true, .room = self->monitors},
-        [SERVICE_PULSE] = {pulse_run, .here = true, .room = monitors_readings(self->monitors)},
+        [SERVICE_EXCHANGE] = {pulse_exchange_run, .here = true, .room = self->exchange},
+        [SERVICE_ASK_HOSTS] = {questions_run, .here = true, .room = self->hosts},
         [SERVICE_REACH] = {hosts_reach_run, .here = true, .room = self->hosts},
         [SERVICE_TEST_REACH] = {hosts_test_reach_run, .here = true, .room = self->hosts},
         [SERVICE_DRILL] = {drill_start_run, "POST", "/v1/ha/drills", .room = self->drills},
@@ -571,6 +573,9 @@ static enum error_code scrubbing_open(struct node *self, struct error *error)
     PART(issuers, issuers, self->issuers = issuers_open(service))                                            \
     PART(hosts, hosts, self->hosts = hosts_open(service, self->monitors, self->local_switches))              \
     PART(silence, silence, self->silence = silence_open(service, self->hosts))                               \
+    PART(pulse_exchange, exchange,                                                                           \
+         self->exchange =                                                                                    \
+             pulse_exchange_open(service, self->hosts, self->silence, monitors_readings(self->monitors)))    \
     PART(reach, reach, self->reach = reach_open(service))                                                    \
     PART(shares, shares, self->shares = shares_open(service))                                                \
     PART(local_acts, local_acts, self->local_acts = local_acts_open(service, self->local_switches))          \
@@ -657,7 +662,6 @@ static enum error_code http_start(struct node *self, struct error *error)
         .header_bytes_max = config->api_header_bytes,
         .header_timeout_s = (uint32_t)((config->api_header_timeout_ms + 999) / 1000),
         .write_timeout_ms = config->api_write_timeout_ms,
-        .stale_after_ms = config->fleet_stale_after_ms,
         .files = self->files,
         .local_switches = self->local_switches};
     status_publish(&self->service);

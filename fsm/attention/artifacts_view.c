@@ -10,6 +10,7 @@
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/serving.h"
 #include "fsm/fleet/host.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/storage/storage.h"
@@ -32,6 +33,7 @@ struct artifact {
 
 /* The first names after the cursor, in order: one more than the page has, which says that there is a next one. */
 struct listing {
+    struct view *view;
     const char *after;
     const struct page *page;
     struct artifact **all;
@@ -85,15 +87,16 @@ static void count_version(struct artifact *self, const char *name)
 
 static void count_host(void *context, const struct host *host, struct arena *arena)
 {
+    struct listing *self = context;
     (void)arena;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const char *version = host_status(host, &host->artifacts[i]).version;
         struct artifact *artifact =
-            text_given(version) ? list_artifact(context, host->artifacts[i].told.name) : NULL;
+            text_given(version) ? list_artifact(self, host->artifacts[i].told.name) : NULL;
         if (artifact == NULL)
             continue;
         artifact->hosts++;
-        artifact->silent += host->silent_ms != 0;
+        artifact->silent += serving_silent_ms(self->view, host) != 0;
         count_version(artifact, version);
     }
 }
@@ -173,7 +176,8 @@ enum error_code view_artifacts(struct view *view, const struct page *page, struc
     if (reader_meta(view_reader(view))->schema < 2 && view_result(view, NULL) == ERROR_OK)
         return error_set(error, ERROR_CONFLICT,
                          "listing artifacts needs schema 2 of the stored state; run: autonomy migrate apply");
-    struct listing listing = {.after = page->cursor == NULL ? "" : page->cursor + head,
+    struct listing listing = {.view = view,
+                              .after = page->cursor == NULL ? "" : page->cursor + head,
                               .page = page,
                               .all = memory_zero(page->limit + 1, sizeof(struct artifact *)),
                               .count_max = page->limit + 1};

@@ -11,6 +11,7 @@
 #include "fsm/view.h"
 
 struct audit_record;
+struct host_answers;
 struct json_t;
 struct switch_local;
 
@@ -49,7 +50,6 @@ struct attention_cluster {
     bool has_majority, has_leader, takes_changes;
     uint64_t lost_ms;                           /* when it lost the majority; 0: not known */
     uint64_t leader_ms;                         /* when the leader took office; 0: not known */
-    uint64_t stale_after_ms;                    /* fleet.stale_after */
     bool is_behind;                             /* this node's state may lack what is committed */
     bool is_cut_off;                            /* it has no majority, but the other nodes have */
     struct attention_node leader, faster_voter; /* without a name: unknown; none is much faster */
@@ -85,7 +85,9 @@ enum error_code view_artifacts(struct view *view, const struct page *page, struc
 
 /* --- release_view.c --- */
 
-/** Adds subject, rank, text, detail, since, undo and failures to a plan as view_plan() shows it. Errors latch. */
-void attention_describe_plan(struct view *view, uint64_t now_ms, struct json_t *shown);
+/** Adds subject, rank, text, detail, since, undo and failures to a plan as view_plan() shows it. Errors latch.
+ * @param answers  to a wait's question (confirmation.h); may be NULL */
+void attention_describe_plan(struct view *view, uint64_t now_ms, const struct host_answers *answers,
+                             struct json_t *shown);
 
 extern const struct schema attention_shape, artifact_page_shape, plan_failure_shape;

@@ -7,6 +7,7 @@
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/pulses.h"
 #include "fsm/attention/settled.h"
 #include "fsm/drill/drill.h"
 #include "fsm/rollout/storage/storage.h"
@@ -33,7 +34,8 @@ struct attention_survey {
     struct group groups[RANK_COUNT];
     struct fleet_counts hosts;
     uint64_t under_way, drill_passed_ms;
-    bool is_pending;
+    bool is_pending, knows_hosts;
+    uint64_t known_ms;   /* when it will know which hosts answer, at the latest */
     json_t *releases;    /* under way without a row; shared like the rows */
     json_t *unconfirmed; /* the names of rollbacks that errors may outlast, or NULL; shared too */
 };
@@ -133,6 +135,10 @@ enum error_code attention_survey_new(struct view *view, struct attention_time *t
     arena_done(&arena);
     self->is_pending = settled_hosts_are_busy(view);
     self->hosts = fleet_find(view, time, keep_finding, self);
+    const struct pulses *pulses = view_pulses(view);
+    self->knows_hosts =
+        self->hosts.total == 0 || (pulses_cover_all_hosts(pulses) && self->hosts.unconfirmed == 0);
+    self->known_ms = self->hosts.unconfirmed > 0 ? pulses->known_ms : 0;
     cluster_find_recorded(view, time, keep_finding, self);
     self->drill_passed_ms = drill_summary_read(view_reader(view)).passed_ms;
     const enum error_code code = view_result(view, error);
@@ -193,11 +199,11 @@ struct knowledge {
 };
 
 static struct knowledge judge_knowledge(const struct attention_survey *self,
-                                        const struct attention_cluster *cluster, uint64_t now_ms)
+                                        const struct attention_cluster *cluster)
 {
-    const uint64_t known_ms = cluster_silence_known_ms(cluster);
-    struct knowledge out = {.is_sure = known_ms != 0 && (self->hosts.total == 0 || known_ms <= now_ms)};
-    out.known_ms = out.is_sure ? 0 : known_ms;
+    const bool is_current = cluster_is_current(cluster);
+    struct knowledge out = {.is_sure = is_current && self->knows_hosts,
+                            .known_ms = is_current ? self->known_ms : 0};
     for (uint32_t i = 0; i < cluster->node_count; i++)
         out.reachable += cluster->nodes[i].reachable;
     return out;
@@ -205,7 +211,7 @@ static struct knowledge judge_knowledge(const struct attention_survey *self,
 
 static const char *say_who_answers(const struct attention_survey *self,
                                    const struct attention_cluster *cluster, const struct knowledge *knows,
-                                   uint64_t now_ms, struct arena *arena)
+                                   struct arena *arena)
 {
     const struct fleet_counts *hosts = &self->hosts;
     const char *nodes = words_of(knows->reachable, cluster->node_count, "node", arena);
@@ -217,11 +223,9 @@ static const char *say_who_answers(const struct attention_survey *self,
         return arena_printf(arena, "%s No host has enrolled yet.", start);
     if (knows->known_ms == 0)
         return arena_printf(arena, "%s What node %s knows may be out of date.", start, cluster->name);
-    return arena_printf(arena, "%s Whether %s will be known at %s.", start,
-                        hosts->total == 1
-                            ? "the host answers"
-                            : arena_printf(arena, "all %s answer", words_count(hosts->total, "host", arena)),
-                        words_time(knows->known_ms, now_ms, arena));
+    return arena_printf(arena, "%s %s %s yet to answer the new leader.", start,
+                        words_of(hosts->unconfirmed, hosts->total, "host", arena),
+                        hosts->unconfirmed == 1 ? "has" : "have");
 }
 
 static const char *say_under_way(const struct attention_survey *self, struct arena *arena)
@@ -244,13 +248,13 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
     struct finding due;
     if (cluster_find_due_drill(survey->drill_passed_ms, cluster->drill_every_ms, now_ms, &arena, &due))
         keep_finding(self, &due);
-    const struct knowledge knows = judge_knowledge(self, cluster, now_ms);
+    const struct knowledge knows = judge_knowledge(self, cluster);
     const uint64_t harm = self->groups[RANK_HARM].count, waits = self->groups[RANK_WAITS].count,
                    held = self->groups[RANK_HELD].count;
     const char *verdict = harm > 0                                     ? words_count(harm, "problem", &arena)
                           : knows.is_sure && self->unconfirmed == NULL ? "No problems"
                                                                        : "No known problems";
-    const char *basis = arena_printf(&arena, "%s %s", say_who_answers(self, cluster, &knows, now_ms, &arena),
+    const char *basis = arena_printf(&arena, "%s %s", say_who_answers(self, cluster, &knows, &arena),
                                      say_under_way(self, &arena));
     if (self->unconfirmed != NULL)
         basis = arena_printf(&arena, "It isn't known yet whether requests fail after the rollback of %s. %s",
@@ -340,7 +344,8 @@ static const struct field hosts_fields[] = {
     SHAPE_COUNT("total"),
     SHAPE_COUNT("silent"),
     SHAPE_YES_NO("known", .help = "false: more hosts may be silent"),
-    SHAPE_TIME("silent_known_at", .help = "when that will be known; null: it is, or nobody can say", OR_NULL),
+    SHAPE_TIME("silent_known_at",
+               .help = "when that will be known at the latest; null: it is, or nobody can say", OR_NULL),
 };
 static const struct schema hosts_shape = SHAPE("attention hosts", hosts_fields);
 static const struct field attention_fields[] = {

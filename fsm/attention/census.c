@@ -2,7 +2,8 @@
 
 #include <stdio.h>
 
-#include "fsm/attention/pulses.h"
+#include "fsm/attention/name_table.h"
+#include "fsm/attention/service.h"
 #include "fsm/drill/drill.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/storage/storage.h"
@@ -14,7 +15,6 @@
 
 struct census {
     struct view *view;
-    const struct pulses *pulses;
     struct service_question question; /* what all have in common */
     struct arena *arena;
     struct bytes *out;
@@ -45,7 +45,6 @@ static void count_host(void *context, const struct host *host, struct arena *are
             struct service_question *question = arena_new(self->arena, sizeof *question);
             *question = self->question;
             question->artifact = self->artifacts.names[slot];
-            question->pulse = pulses_find(self->pulses, question->artifact);
             self->surveys[slot] = service_count_begin(self->view, question, self->arena);
         }
         service_count_host(self->surveys[slot], host, arena);
@@ -71,7 +70,7 @@ static void add_service(struct census *self, struct service_survey *survey)
     const char *artifact = survey->question->artifact;
     service_count_end(survey);
     for (enum serving state = 0; state < SERVING_COUNT; state++)
-        add_sample(self, CENSUS_HOSTS, LABELS(artifact, serving_names[state]), survey->hosts[state]);
+        add_sample(self, CENSUS_HOSTS, LABELS(artifact, serving_names[state]), survey->counts.hosts[state]);
     for (uint32_t i = 0; i < survey->version_count; i++)
         add_version(self, artifact, &survey->versions[i]);
 }
@@ -112,20 +111,20 @@ static void add_conditions(struct census *self)
     (void)releases_find(self->view, &time, add_finding, self);
 }
 
-void census_take(struct view *view, const struct attention_cluster *cluster, const struct pulses *pulses,
-                 uint64_t now_ms, struct bytes *out)
+void census_take(struct view *view, const struct attention_cluster *cluster, uint64_t now_ms,
+                 struct bytes *out)
 {
     struct error error = {0};
     struct arena arena;
     arena_init(&arena, PLAN_LINEUP_BYTES);
     struct census self = {.view = view,
-                          .pulses = pulses,
+
                           .question = {.now_ms = now_ms, .cluster = cluster},
                           .arena = &arena,
                           .out = out};
     fleet_each(view, count_host, &self);
     for (uint32_t slot = 0; slot < NAME_SLOTS; slot++)
-        if (self.surveys[slot] != NULL && self.surveys[slot]->total > 0)
+        if (self.surveys[slot] != NULL && self.surveys[slot]->counts.total > 0)
             add_service(&self, self.surveys[slot]);
     add_conditions(&self);
     if (view_audit(view, &(struct audit_filter){.event_type = EVENT_MONITOR_DECISION}, false, 0, add_decision,

@@ -6,8 +6,6 @@
 
 #define CENSUS_LABELS_MAX 3u
 
-struct pulses;
-
 enum census_kind {
     CENSUS_HOSTS,
     CENSUS_SERVING,
@@ -27,5 +25,5 @@ struct census_sample {
 };
 
 /** Appends struct census_sample. What is unknown has none. Errors latch. */
-void census_take(struct view *view, const struct attention_cluster *cluster, const struct pulses *pulses,
-                 uint64_t now_ms, struct bytes *out);
+void census_take(struct view *view, const struct attention_cluster *cluster, uint64_t now_ms,
+                 struct bytes *out);

@@ -17,7 +17,7 @@ struct fleet_filter { /* NULL: any */
     struct page page; /* its `find` also looks at labels and versions */
     const char *artifact, *version, *label;
     uint32_t state;              /* TILE_COUNT: any */
-    struct attention_time *time; /* by which workers have recovered; NULL: none has */
+    struct attention_time *time; /* NULL: the view's */
 };
 enum error_code view_fleet(struct view *view, const struct fleet_filter *filter, struct json_t **out,
                            struct error *error) MUST_USE;

@@ -9,11 +9,9 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/adoption.h"
 
-#define SCRATCH_BYTES    (4u * 1024u * 1024u)
-#define RESET_WAITS_MS   (30u * 60u * 1000u) /* for its approval; fsm/flags/switch_reset.c refuses it later */
-#define DISK_STUCK_MS    1000u
-#define SILENCE_PERIODS  5u    /* of fleet.stale_after, that a leader waits: node/fleet/silence.h */
-#define SILENCE_TAKES_MS 1000u /* from there until what it has found is on record */
+#define SCRATCH_BYTES  (4u * 1024u * 1024u)
+#define RESET_WAITS_MS (30u * 60u * 1000u) /* for its approval; fsm/flags/switch_reset.c refuses it later */
+#define DISK_STUCK_MS  1000u
 
 /* --- kill switches --- */
 
@@ -352,15 +350,8 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
     arena_done(&arena);
 }
 
-/* After an election, and after a node was lost: its hosts have yet to find another. */
-uint64_t cluster_silence_known_ms(const struct attention_cluster *cluster)
+bool cluster_is_current(const struct attention_cluster *cluster)
 {
-    uint64_t latest_ms = cluster->leader_ms;
-    if (cluster->outside != NULL || !cluster->has_majority || !cluster->has_leader ||
-        !cluster->takes_changes || cluster->is_behind || cluster->is_copy || latest_ms == 0)
-        return 0;
-    for (uint32_t i = 0; i < cluster->node_count; i++)
-        if (!cluster->nodes[i].reachable && cluster->nodes[i].away_ms > latest_ms)
-            latest_ms = cluster->nodes[i].away_ms;
-    return latest_ms + SILENCE_PERIODS * cluster->stale_after_ms + SILENCE_TAKES_MS;
+    return cluster->outside == NULL && cluster->has_majority && cluster->has_leader &&
+           cluster->takes_changes && !cluster->is_behind && !cluster->is_copy;
 }

@@ -40,6 +40,7 @@ enum condition {
     HOSTS_SILENT,
     HOSTS_CRASHING,
     HOSTS_UNWELL,
+    HOSTS_FAILING,
     HOSTS_DRAINED,
     HOSTS_LACKING,
     HOSTS_TWINS,
@@ -55,6 +56,7 @@ enum condition {
     NODE_LACKS_ARCHIVES,
     CLUSTER_IS_COPY,
     SWITCH_RESET_ASKED,
+    HOSTS_FLAKY,
     HOSTS_FLAGS_UNWRITTEN,
     HOSTS_ONE_NODE,
     HOSTS_CHANGED,
@@ -237,15 +239,9 @@ const char *monitor_name_unconfirmed(struct view *view, struct attention_time *t
 
 /* --- fleet_conditions.c --- */
 
-#define RECOVERY_MS_MIN 20000u
-
-/** Is its worker unhealthy or crashing? An agent says "crashing" for an hour after the last exit. For people, the worker has recovered
- * once it has been healthy for RECOVERY_MS_MIN, and for twice the usual time between its exits. */
-bool fleet_row_is_sick(struct reader reader, const struct host_artifact *row, struct attention_time *time);
-
 struct host;
 struct fleet_counts {
-    uint64_t total, silent;
+    uint64_t total, silent, unconfirmed;
 };
 struct fleet_counts fleet_find(struct view *view, struct attention_time *time, finding_fn *found,
                                void *context);
@@ -269,5 +265,5 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
 /** @param passed_ms  of the last drill; 0: none has passed  @return false: none is due */
 bool cluster_find_due_drill(uint64_t passed_ms, uint64_t every_ms, uint64_t now_ms, struct arena *arena,
                             struct finding *out);
-/** From when on the leader calls hosts silent; 0: nobody can say. */
-uint64_t cluster_silence_known_ms(const struct attention_cluster *cluster);
+/** Do hosts' reports reach this node's state? */
+bool cluster_is_current(const struct attention_cluster *cluster);

@@ -4,16 +4,15 @@
 
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/kept.h"
+#include "fsm/attention/name_table.h"
+#include "fsm/attention/serving.h"
 #include "fsm/attention/suspects.h"
 #include "fsm/flags/flag.h"
 #include "fsm/fleet/host_internal.h"
-#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/view.h"
 
-#define LONG_SWITCH_MS   60000u
-#define SERVICES_MAX     512u /* that are told apart by a hash of their name */
 #define SAMPLE_HOSTS     1000u
 #define HOST_ARENA_BYTES (16u * 1024u * 1024u)
 /* The agent puts changed files back, and nobody acknowledges that: the row stays until the next morning. */
@@ -64,46 +63,39 @@ void fleet_each_with_flags(struct view *view, fleet_host_fn *visit, void *contex
 
 /* --- troubles --- */
 
-bool fleet_row_is_sick(struct reader reader, const struct host_artifact *row, struct attention_time *time)
-{
-    const struct host_told *told = &row->told;
-    if (!text_given(told->version) || told->restarts < 2)
-        return host_row_is_unhealthy(row);
-    const uint64_t exited_ms = row->evidence.exited_ms,
-                   up_ms = store_wall_ms(reader_meta(reader),
-                                         exited_ms > row->since_ms ? exited_ms : row->since_ms);
-    const uint64_t usual_ms =
-        up_ms > told->restarts_since_ms ? (up_ms - told->restarts_since_ms) / (told->restarts - 1) : 0;
-    return time_is_before(time, up_ms + (2 * usual_ms > RECOVERY_MS_MIN ? 2 * usual_ms : RECOVERY_MS_MIN));
-}
-
 struct trouble {
     struct finding finding; /* its reason is that of the first host */
     const char *names[NAMES_SHOWN];
     struct suspects *suspects; /* NULL: none are looked for */
+    uint64_t last_host;        /* the place in the walk of the one that was counted last */
 };
 
 struct fleet_survey {
+    struct view *view;
     struct reader reader;
     struct attention_time *time;
     struct arena arena; /* a few names and one reason for each trouble */
     struct trouble silent, crashing, unwell, drained, lacking, changed, foreign, relay, twins, pinned,
         too_old;
-    struct trouble one_node, flags_unwritten, ahead, adopted;
+    struct trouble one_node, flags_unwritten, ahead, adopted, failing, flaky;
+    struct name_table artifacts;
     struct service {
-        bool is_served;
-        const char *host_id, *why; /* the first host that is down in a long switch */
+        struct serving_counts counts;
+        const char *host_id, *why; /* the first host that is late */
         uint64_t since_ms;
-    } services[SERVICES_MAX];
-    uint64_t total;
+    } * services[NAME_SLOTS];
+    uint64_t total, unconfirmed;
     uint32_t vain_lookups;    /* in plans, for hosts that rightly have no version */
     uint32_t adopted_lookups; /* likewise, for adopted hosts */
 };
 
-/* @return whether it is the first host with this trouble */
+/* A host counts once. @return whether it is the first with this trouble */
 static bool count_host(struct fleet_survey *self, struct trouble *trouble, const struct host *host,
                        uint64_t since_ms)
 {
+    if (trouble->last_host == self->total)
+        return false;
+    trouble->last_host = self->total;
     if (trouble->finding.count < NAMES_SHOWN)
         trouble->names[trouble->finding.count] = arena_printf(&self->arena, "%s", host->host_id);
     trouble->finding.since_ms = plan_earlier(trouble->finding.since_ms, since_ms);
@@ -122,83 +114,77 @@ static const char *quote_row(struct fleet_survey *self, const struct host *host,
                       &self->arena);
 }
 
-static void count_worker(struct fleet_survey *self, struct trouble *trouble, const struct host *host,
-                         const struct host_artifact *row, uint64_t since_ms, const char *detail)
+static struct trouble *choose_trouble(struct fleet_survey *self, const struct verdict *verdict)
 {
-    suspects_add_host(trouble->suspects, host, row, since_ms);
-    if (!count_host(self, trouble, host, since_ms))
-        return;
-    trouble->finding.why = quote_row(self, host, row, detail);
-    trouble->finding.artifact = arena_printf(&self->arena, "%s", row->told.name);
+    if (verdict->state == SERVING_ERRORS)
+        return verdict->is_minor ? &self->flaky : &self->failing;
+    if (verdict->keeps_exiting)
+        return &self->crashing;
+    return host_last_status(verdict->row).owes_undrain ? &self->drained : &self->unwell;
 }
 
-static void survey_workers(struct fleet_survey *self, const struct host *host, struct arena *arena)
+static void count_sick_worker(struct fleet_survey *self, const struct host *host,
+                              const struct verdict *verdict, struct arena *arena)
 {
-    const struct host_artifact *crashing = NULL, *unwell = NULL, *changed = NULL, *drained = NULL;
-    for (size_t i = host->artifact_count; i > 0; i--) {
-        const struct host_artifact *row = &host->artifacts[i - 1];
-        const bool is_sick = fleet_row_is_sick(self->reader, row, self->time);
-        if (is_sick && row->told.restarts > 0) /* no count comes during a download */
-            crashing = row;
-        else if (host_last_status(row).owes_undrain)
-            drained = row;
-        else if (is_sick && !host_name_is_staged(row->told.name))
-            unwell = row;
-        if (row->told.changed_ms != 0 && time_is_before(self->time, row->told.changed_ms + CHANGE_STAYS_MS))
-            changed = row;
-    }
-    if (crashing != NULL)
-        count_worker(
-            self, &self->crashing, host, crashing, crashing->told.restarts_since_ms,
-            arena_printf(arena, "it has ended %s", words_count(crashing->told.restarts, "time", arena)));
-    if (unwell != NULL)
-        count_worker(self, &self->unwell, host, unwell,
-                     store_wall_ms(reader_meta(self->reader), unwell->since_ms), unwell->told.detail);
-    if (drained != NULL &&
-        count_host(self, &self->drained, host, store_wall_ms(reader_meta(self->reader), drained->since_ms))) {
-        struct finding *finding = &self->drained.finding;
-        finding->why = quote_row(self, host, drained, drained->told.detail);
+    const struct host_artifact *row = verdict->row;
+    struct trouble *trouble = choose_trouble(self, verdict);
+    struct finding *finding = &trouble->finding;
+    const char *output;
+    if (trouble->suspects != NULL && trouble->last_host != self->total && !verdict_has_old_errors(verdict))
+        suspects_add_host(trouble->suspects, host, row, verdict->since_ms);
+    if (!count_host(self, trouble, host, verdict->since_ms))
+        return;
+    finding->artifact = arena_printf(&self->arena, "%s", row->told.name);
+    finding->why =
+        quote_row(self, host, row,
+                  verdict->keeps_exiting && row->told.restarts != 0 /* no count comes during a download */
+                      ? arena_printf(arena, "it has ended %s", words_count(row->told.restarts, "time", arena))
+                      : verdict_explain(verdict, arena, &output));
+    if (trouble == &self->drained)
         finding->remedies[finding->remedy_count++] =
             arena_printf(&self->arena, "see why the hook fails: autonomy fleet describe %s", host->host_id);
-    }
-    if (changed != NULL && count_host(self, &self->changed, host, changed->told.changed_ms))
-        self->changed.finding.why =
-            quote_row(self, host, changed, changed->told.failed ? NULL : changed->told.detail);
 }
 
-/* A switch excuses a worker that is down, but not for long if no other host serves the artifact. */
-static void survey_service(struct fleet_survey *self, const struct host *host,
-                           const struct host_artifact *row)
+static void count_in_service(struct fleet_survey *self, const struct host *host,
+                             const struct host_artifact *row, const struct verdict *verdict)
 {
-    struct service *service = &self->services[span_hash(span_text(row->told.name)) % SERVICES_MAX];
-    service->is_served |= text_given(row->told.version);
-    if (service->is_served || service->host_id != NULL || row->evidence.ran_count == 0 ||
-        host_name_is_staged(row->told.name) || host_last_status(row).version == NULL ||
-        host_row_is_unhealthy(row))
+    const uint32_t slot = name_table_add(&self->artifacts, row->told.name, &self->arena);
+    if (slot == NAME_SLOTS)
         return;
-    const uint64_t since_ms = store_wall_ms(reader_meta(self->reader), row->since_ms);
-    bool was_failing = false;
-    for (size_t i = 0; i < row->evidence.excused_count; i++)
-        was_failing |= strcmp(row->evidence.excused[i], row->told.name) == 0;
-    const uint64_t offered_ms = store_wall_ms(reader_meta(self->reader), row->offered_ms);
-    const bool has_failed_since =
-        row->told.failed && (host_text_same(row->told.offer_id, row->offer_id) ||
-                             (text_given(row->told.on) && host_text_same(row->told.on, row->version)));
-    if (!(was_failing && row->restart_id == NULL) &&
-        time_is_before(self->time, (has_failed_since ? offered_ms : since_ms) + LONG_SWITCH_MS))
+    if (self->services[slot] == NULL)
+        self->services[slot] = arena_new(&self->arena, sizeof(struct service));
+    struct service *service = self->services[slot];
+    serving_count(&service->counts, verdict);
+    if (!verdict->is_late || service->host_id != NULL)
         return;
     service->host_id = arena_printf(&self->arena, "%s", host->host_id);
     service->why = quote_row(self, host, row, "it hasn't come up yet, and no other host serves it");
-    service->since_ms = since_ms;
+    service->since_ms = verdict->since_ms;
 }
 
-static void count_unserved(struct fleet_survey *self)
+static void survey_artifact(struct fleet_survey *self, const struct host *host,
+                            const struct host_artifact *row, struct arena *arena)
 {
-    for (const struct service *service = self->services;
-         service < self->services + SERVICES_MAX && self->unwell.finding.count == 0; service++)
-        if (!service->is_served && service->host_id != NULL &&
-            count_host(self, &self->unwell, &(struct host){.host_id = service->host_id}, service->since_ms))
-            self->unwell.finding.why = service->why;
+    const struct verdict verdict = serving_judge(self->view, host, row, self->time);
+    if (verdict.state != SERVING_ABSENT)
+        count_in_service(self, host, row, &verdict);
+    if (verdict_is_sick(&verdict) && !verdict.is_secondary)
+        count_sick_worker(self, host, &verdict, arena);
+    if (row->told.changed_ms != 0 && time_is_before(self->time, row->told.changed_ms + CHANGE_STAYS_MS) &&
+        count_host(self, &self->changed, host, row->told.changed_ms))
+        self->changed.finding.why = quote_row(self, host, row, row->told.failed ? NULL : row->told.detail);
+}
+
+static void name_stalled_service(struct fleet_survey *self)
+{
+    for (uint32_t slot = 0; slot < NAME_SLOTS && self->unwell.finding.count == 0; slot++) {
+        const struct service *service = self->services[slot];
+        if (service == NULL || !serving_is_stalled(&service->counts))
+            continue;
+        (void)count_host(self, &self->unwell, &(struct host){.host_id = service->host_id}, service->since_ms);
+        self->unwell.finding.why = service->why;
+        self->unwell.finding.artifact = self->artifacts.names[slot];
+    }
 }
 
 /* Nothing is known to be installed or on its way, and no person has chosen that. */
@@ -207,7 +193,7 @@ static bool has_no_version(const struct host_artifact *row)
     if (!row->told.failed && !host_row_is_uninstalled(row))
         return false;
     const struct host_status status = host_last_status(row);
-    return !host_version_is_known(status.version) && status.health != ARTIFACT_CRASHING &&
+    return !host_version_is_known(status.version) && row->told.restarts == 0 &&
            status.origin != ORIGIN_BY_HAND && !host_row_is_changing(row) && row->pin == NULL &&
            !host_name_is_staged(row->told.name);
 }
@@ -292,15 +278,15 @@ static void survey_adopted(struct fleet_survey *self, const struct host *host, s
 static void survey_host(void *context, const struct host *host, struct arena *arena)
 {
     struct fleet_survey *self = context;
+    const uint64_t silent_ms = serving_silent_ms(self->view, host);
     self->total++;
-    if (host->silent_ms != 0) {
-        (void)count_host(self, &self->silent, host,
-                         store_wall_ms(reader_meta(self->reader), host->silent_ms));
+    if (silent_ms != 0) {
+        (void)count_host(self, &self->silent, host, silent_ms);
         return;
     }
-    survey_workers(self, host, arena);
+    self->unconfirmed += serving_is_unconfirmed(self->view, host);
     for (size_t i = 0; i < host->artifact_count; i++)
-        survey_service(self, host, &host->artifacts[i]);
+        survey_artifact(self, host, &host->artifacts[i], arena);
     if (reader_meta(self->reader)->level >= LEVEL_3)
         survey_installed(self, host, arena);
     survey_relay(self, host);
@@ -344,6 +330,7 @@ static void survey_fleet(struct fleet_survey *self, struct view *view, uint64_t 
 {
     arena_init(&self->arena, HOST_ARENA_BYTES);
     self->crashing.suspects = suspects_new(view, &self->arena);
+    self->failing.suspects = suspects_new(view, &self->arena);
     self->unwell.suspects = suspects_new(view, &self->arena);
     walk_hosts((struct host_walk){
         .view = view, .visit = survey_host, .context = self, .shows_staged = true, .hosts_left = hosts_max});
@@ -351,7 +338,7 @@ static void survey_fleet(struct fleet_survey *self, struct view *view, uint64_t 
 
 const char *fleet_name_suspects(struct view *view, struct attention_time *time, struct arena *arena)
 {
-    struct fleet_survey self = {.reader = view_reader(view), .time = time};
+    struct fleet_survey self = {.view = view, .reader = view_reader(view), .time = time};
     survey_fleet(&self, view, SAMPLE_HOSTS);
     const char *text = suspects_name(self.crashing.suspects, self.total).text;
     text = text != NULL ? arena_printf(arena, "%s", text) : NULL;
@@ -369,9 +356,9 @@ static void name_needy_flag(void *context, const struct flag *flag)
 struct fleet_counts fleet_find(struct view *view, struct attention_time *time, finding_fn *found,
                                void *context)
 {
-    struct fleet_survey self = {.reader = view_reader(view), .time = time};
+    struct fleet_survey self = {.view = view, .reader = view_reader(view), .time = time};
     survey_fleet(&self, view, UINT64_MAX);
-    count_unserved(&self);
+    name_stalled_service(&self);
     if (self.too_old.finding.count > 0)
         flag_each_with_needs(self.reader, name_needy_flag, &self);
     if (self.too_old.finding.by != NULL)
@@ -379,6 +366,8 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.silent, HOSTS_SILENT, found, context);
     report_trouble(&self, &self.crashing, HOSTS_CRASHING, found, context);
     report_trouble(&self, &self.unwell, HOSTS_UNWELL, found, context);
+    report_trouble(&self, &self.failing, HOSTS_FAILING, found, context);
+    report_trouble(&self, &self.flaky, HOSTS_FLAKY, found, context);
     report_trouble(&self, &self.drained, HOSTS_DRAINED, found, context);
     report_trouble(&self, &self.lacking, HOSTS_LACKING, found, context);
     report_trouble(&self, &self.flags_unwritten, HOSTS_FLAGS_UNWRITTEN, found, context);
@@ -391,5 +380,6 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.twins, HOSTS_TWINS, found, context);
     report_trouble(&self, &self.pinned, HOSTS_PINNED, found, context);
     arena_done(&self.arena);
-    return (struct fleet_counts){.total = self.total, .silent = self.silent.finding.count};
+    return (struct fleet_counts){
+        .total = self.total, .silent = self.silent.finding.count, .unconfirmed = self.unconfirmed};
 }

@@ -8,8 +8,8 @@
 #include "fsm/attention/charts.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/hosts_view.h"
+#include "fsm/attention/serving.h"
 #include "fsm/fleet/host_internal.h"
-#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define NAMES_MAX  50u /* labels or artifacts whose values are counted */
@@ -18,7 +18,8 @@
 const char *const tile_names[TILE_COUNT] = {"failing", "silent", "changing", "trying", "settled"};
 
 struct census {
-    struct reader reader;
+    struct view *view;
+    struct attention_time *time;
     const struct fleet_filter *filter;
     json_t *items[TILE_COUNT]; /* the first of each state after the cursor */
     json_t *all, *groups, *labels, *versions, *agents;
@@ -57,23 +58,12 @@ void host_group_add(json_t *group, const char *host_id, enum tile tile)
 
 /* --- one host --- */
 
-/* Is the host unhealthy on record only because of exits that are over? */
-static bool has_recovered(const struct census *self, const struct host *host)
+static enum tile choose_tile(const struct census *self, const struct host *host)
 {
-    if (self->filter->time == NULL || host->twin_ms != 0)
-        return false;
-    for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
-         row++)
-        if (row->told.failed || fleet_row_is_sick(self->reader, row, self->filter->time))
-            return false;
-    return true;
-}
-
-static enum tile judge_host(const struct census *self, const struct host *host)
-{
-    const enum host_health health = host_health_of(host);
-    if (health == HEALTH_SILENT || (health == HEALTH_UNWELL && !has_recovered(self, host)))
-        return health == HEALTH_SILENT ? TILE_SILENT : TILE_FAILING;
+    if (serving_silent_ms(self->view, host) != 0)
+        return TILE_SILENT;
+    if (host_is_failing(self->view, host, self->time))
+        return TILE_FAILING;
     if (host_is_changing(host))
         return TILE_CHANGING;
     for (size_t i = 0; i < host->artifact_count; i++) {
@@ -153,7 +143,7 @@ static void count_host(void *context, const struct host *host, struct arena *are
 {
     struct census *self = context;
     const struct fleet_filter *filter = self->filter;
-    const enum tile tile = judge_host(self, host);
+    const enum tile tile = choose_tile(self, host);
     self->total++;
     raise_count(self->all, tile_names[tile]);
     raise_count(self->agents, find_agent(host));
@@ -168,8 +158,9 @@ static void count_host(void *context, const struct host *host, struct arena *are
     add_to_group(self, host, tile);
     if (json_array_size(self->items[tile]) <= filter->page.limit &&
         is_after_cursor(filter->page.cursor, tile, host->host_id))
-        json_array_append_new(self->items[tile], json_pack("{s:s, s:o}", "state", tile_names[tile], "host",
-                                                           host_record_json(self->reader, host, arena)));
+        json_array_append_new(self->items[tile],
+                              json_pack("{s:s, s:o}", "state", tile_names[tile], "host",
+                                        host_record_json(self->view, host, self->time, arena)));
 }
 
 /* --- the answer --- */
@@ -222,7 +213,9 @@ enum error_code view_fleet(struct view *view, const struct fleet_filter *filter,
     const char *cursor = filter->page.cursor;
     if (cursor != NULL && (cursor[0] < '0' || cursor[0] >= '0' + TILE_COUNT || !name_valid(cursor + 1)))
         return error_set(error, ERROR_INVALID, "cursor: must come from an earlier answer of this list");
-    struct census self = {.reader = view_reader(view),
+    struct attention_time time = {view_wall_ms(view), UINT64_MAX};
+    struct census self = {.view = view,
+                          .time = filter->time != NULL ? filter->time : &time,
                           .filter = filter,
                           .all = json_object(),
                           .groups = json_object(),

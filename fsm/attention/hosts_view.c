@@ -3,43 +3,46 @@
 #include <jansson.h>
 
 #include "base/schema/json_text.h"
+#include "fsm/attention/serving.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/host_internal.h"
-#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/view.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 
-/* One word for the status and the offer together. */
-static const char *state_name(const struct host_artifact *row)
+/* One word for the verdict and the offer together. */
+static const char *state_name(const struct host_artifact *row, const struct verdict *verdict)
 {
     const struct host_status status = host_last_status(row);
-    const bool is_down = host_row_is_unhealthy(row) && !text_given(row->told.version);
+    const bool is_switching = host_activity_is_switch(status.activity) && status.failure == FAILURE_NONE;
     if (host_row_is_by_hand(row))
         return "by_hand";
     if (host_end_of(row, &row->told) == HOST_GAVE_UP)
         return "failed";
-    if (is_down && (!host_activity_is_switch(status.activity) || status.failure != FAILURE_NONE))
+    if ((verdict_is_sick(verdict) || verdict->was_sick) && !is_switching)
         return "unwell";
     if (host_row_is_changing(row) || host_row_has_offer(row))
         return "changing";
-    if (row->version != NULL)
-        return host_end_of(row, &row->told) == HOST_DONE ? "current" : "unwell";
-    return status.origin == ORIGIN_PLAN && text_given(row->told.version) ? "current" : "own";
+    return row->version != NULL || (status.origin == ORIGIN_PLAN && status.version != NULL) ? "current"
+                                                                                            : "own";
 }
 
-static json_t *status_json(struct host_status status)
+static json_t *status_json(struct host_status status, enum artifact_health health)
 {
     return json_pack("{s:s?, s:s, s:s, s:s, s:s}", "version", status.version, "health",
-                     artifact_health_names[status.health], "activity",
-                     artifact_activity_names[status.activity], "failure",
-                     artifact_failure_names[status.failure], "origin", artifact_origin_names[status.origin]);
+                     artifact_health_names[health], "activity", artifact_activity_names[status.activity],
+                     "failure", artifact_failure_names[status.failure], "origin",
+                     artifact_origin_names[status.origin]);
 }
 
 /* Why an offer failed says nothing about the one after it. @return NULL: there is nothing to say */
-static const char *detail_of(const struct host_artifact *row, struct arena *arena)
+static const char *detail_of(const struct host_artifact *row, const struct verdict *verdict,
+                             struct arena *arena)
 {
+    const char *output;
+    if (verdict->state == SERVING_ERRORS || (verdict_is_sick(verdict) && verdict->row != row))
+        return verdict_explain(verdict, arena, &output);
     const struct host_told *told = &row->told;
     const bool is_old = told->failed && host_retry_text(row) == NULL && row->version != NULL &&
                         !host_text_same(row->offer_id, told->offer_id);
@@ -50,13 +53,17 @@ static const char *detail_of(const struct host_artifact *row, struct arena *aren
 }
 
 static json_t *artifact_json(struct reader reader, const struct host *host, const struct host_artifact *row,
-                             struct arena *arena)
+                             struct attention_time *time, struct arena *arena)
 {
-    json_t *json = json_pack("{s:s, s:s?, s:s?, s:s, s:s?, s:s?, s:o}", "name", row->told.name, "version",
-                             row->told.version, "wanted_version", row->version, "state", state_name(row),
-                             "plan_id", row->plan_id, "detail", detail_of(row, arena), "since",
-                             json_of_time(store_wall_ms(reader_meta(reader), row->since_ms)));
-    json_object_set_new(json, "status", status_json(host_status(host, row)));
+    const struct verdict verdict = serving_judge(reader.view, host, row, time);
+    json_t *json =
+        json_pack("{s:s, s:s?, s:s?, s:s, s:s?, s:s?, s:o}", "name", row->told.name, "version",
+                  row->told.version, "wanted_version", row->version, "state", state_name(row, &verdict),
+                  "plan_id", row->plan_id, "detail", detail_of(row, &verdict, arena), "since",
+                  json_of_time(store_wall_ms(reader_meta(reader), row->since_ms)));
+    json_object_set_new(json, "status", status_json(host_last_status(row), verdict_health(&verdict)));
+    if (verdict.state != SERVING_ABSENT)
+        json_object_set_new(json, "verdict", json_string(serving_names[verdict.state]));
     if (row->pin != NULL)
         json_object_set_new(json, "pinned_by", json_string(row->pin));
     if (host_waits(row) != NULL)
@@ -101,7 +108,7 @@ static void show_pending_offer(void *artifacts, const struct pending_offer *offe
             break;
     if (row == NULL) {
         row = json_pack("{s:s, s:n, s:n, s:n, s:o}", "name", offer->artifact, "version", "detail", "since",
-                        "status", status_json(host_last_status(NULL)));
+                        "status", status_json(host_last_status(NULL), ARTIFACT_HEALTH_UNKNOWN));
         json_array_append_new(artifacts, row);
     }
     json_object_update_new(row, json_pack("{s:s?, s:s, s:s?}", "wanted_version", offer->version, "state",
@@ -109,39 +116,51 @@ static void show_pending_offer(void *artifacts, const struct pending_offer *offe
 }
 
 static json_t *host_json(struct reader reader, const struct host *host, struct pending *pending,
-                         struct arena *arena)
+                         struct attention_time *time, struct arena *arena)
 {
     json_t *labels = json_object(), *artifacts = json_array();
     for (size_t i = 0; i < host->label_count; i++)
         json_object_set_new(labels, host->labels[i].key, json_string(host->labels[i].value));
     for (size_t i = 0; i < host->artifact_count; i++)
         if (!host_row_is_empty(&host->artifacts[i]) && !host_name_is_staged(host->artifacts[i].told.name))
-            json_array_append_new(artifacts, artifact_json(reader, host, &host->artifacts[i], arena));
+            json_array_append_new(artifacts, artifact_json(reader, host, &host->artifacts[i], time, arena));
     if (pending != NULL)
         pending_find_offers(pending, host, show_pending_offer, artifacts);
-    json_t *json =
-        json_pack("{s:s, s:s?, s:o, s:o, s:o, s:o, s:o}", "host_id", host->host_id, "agent_version",
-                  host->agent_version, "enrolled_at",
-                  json_of_time(store_wall_ms(reader_meta(reader), host->enrolled_ms)), "silent_since",
-                  json_of_time(store_wall_ms(reader_meta(reader), host->silent_ms)), "labels", labels,
-                  "artifacts", artifacts, "relay", relay_json(host));
+    json_t *json = json_pack("{s:s, s:s?, s:o, s:o, s:o, s:o, s:o}", "host_id", host->host_id,
+                             "agent_version", host->agent_version, "enrolled_at",
+                             json_of_time(store_wall_ms(reader_meta(reader), host->enrolled_ms)),
+                             "silent_since", json_of_time(serving_silent_ms(reader.view, host)), "labels",
+                             labels, "artifacts", artifacts, "relay", relay_json(host));
     const char *followed = host_awaits_adoption(reader, host);
     if (json != NULL && followed != NULL)
         json_object_set_new(json, "follows_cluster", json_string(followed));
     return view_shown(reader.view, json, "host", host->host_id);
 }
 
-json_t *host_record_json(struct reader reader, const struct host *host, struct arena *arena)
+json_t *host_record_json(struct view *view, const struct host *host, struct attention_time *time,
+                         struct arena *arena)
 {
-    return host_json(reader, host, NULL, arena);
+    return host_json(view_reader(view), host, NULL, time, arena);
 }
 
-static bool is_troubled(const struct host *host)
+bool host_is_failing(struct view *view, const struct host *host, struct attention_time *time)
+{
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_artifact *row = &host->artifacts[i];
+        const struct verdict verdict = serving_judge(view, host, row, time);
+        if (verdict_is_sick(&verdict) ||
+            (!host_name_is_staged(row->told.name) && host_end_of(row, &row->told) == HOST_GAVE_UP))
+            return true;
+    }
+    return host->twin_ms != 0;
+}
+
+static bool is_troubled(struct view *view, const struct host *host, struct attention_time *time)
 {
     for (size_t i = 0; i < host->artifact_count; i++)
         if (host->artifacts[i].told.changed_ms != 0)
             return true;
-    return host_health_of(host) != HEALTH_WELL;
+    return serving_silent_ms(view, host) != 0 || host_is_failing(view, host, time);
 }
 
 struct host_list {
@@ -153,11 +172,13 @@ static json_t *host_item(void *context, struct view *view, struct span key, stru
                          struct arena *arena)
 {
     const struct host_list *list = context;
+    struct attention_time time = {view_wall_ms(view), UINT64_MAX};
     struct host host;
     (void)key;
-    if (!view_unpack(view, &host_schema, value, arena, &host) || (list->troubled_only && !is_troubled(&host)))
+    if (!view_unpack(view, &host_schema, value, arena, &host) ||
+        (list->troubled_only && !is_troubled(view, &host, &time)))
         return NULL;
-    return host_json(view_reader(view), &host, list->pending, arena);
+    return host_json(view_reader(view), &host, list->pending, &time, arena);
 }
 
 enum error_code view_hosts(struct view *self, const struct page *page, bool troubled_only,
@@ -182,7 +203,8 @@ enum error_code view_host(struct view *self, const char *host_id, struct json_t 
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && found) {
         struct pending *pending = pending_new(self);
-        *out = host_json(view_reader(self), &host, pending, &arena);
+        *out = host_json(view_reader(self), &host, pending,
+                         &(struct attention_time){view_wall_ms(self), UINT64_MAX}, &arena);
         pending_free(pending);
         if (reader_meta(view_reader(self))->level >= LEVEL_3)
             add_reasons(view_reader(self), &host, *out);

@@ -47,5 +47,4 @@ struct notice_memo {
 
 /** The differences between the conditions and the notices, in the arena. Errors latch. */
 struct notice_changes notices_compare(struct view *view, const struct attention_cluster *cluster,
-                                      const struct pulses *pulses, uint64_t now_ms, struct notice_memo *memo,
-                                      struct arena *arena);
+                                      uint64_t now_ms, struct notice_memo *memo, struct arena *arena);

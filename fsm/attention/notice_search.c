@@ -3,6 +3,7 @@
 
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/notice.h"
+#include "fsm/attention/pulses.h"
 #include "fsm/drill/drill.h"
 
 #define HOSTS_HEAD "hosts/"
@@ -64,7 +65,7 @@ static void compare_finding(void *context, const struct finding *finding)
     struct comparison *self = context;
     const struct condition_rule *rule = condition_rule(finding->condition);
     const uint64_t hosts = strncmp(finding->id, HOSTS_HEAD, strlen(HOSTS_HEAD)) == 0 ? finding->count : 0;
-    if (rule->rank >= NOTICE_RANKS)
+    if (rule->rank >= NOTICE_RANKS || finding->condition == HOSTS_FLAKY) /* a large fleet always has one */
         return;
     const bool is_covered = self->outages != NULL && outage_search_add(self->outages, finding);
     struct ledger *ledger = &self->ranks[rule->rank];
@@ -108,15 +109,14 @@ static void hash_finding(void *hash, const struct finding *finding)
 }
 
 struct notice_changes notices_compare(struct view *view, const struct attention_cluster *cluster,
-                                      const struct pulses *pulses, uint64_t now_ms, struct notice_memo *memo,
-                                      struct arena *arena)
+                                      uint64_t now_ms, struct notice_memo *memo, struct arena *arena)
 {
     const struct store_key all = store_key1('M', span_text("notice"));
     struct attention_time time = {now_ms, UINT64_MAX};
     struct finding due;
     const bool is_due = cluster_find_due_drill(drill_summary_read(view_reader(view)).passed_ms,
                                                cluster->drill_every_ms, now_ms, arena, &due);
-    uint64_t hash = is_due;
+    uint64_t hash = is_due + (view_pulses(view) != NULL ? 2 * view_pulses(view)->hash : 0);
     cluster_find_seen(cluster, hash_finding, &hash);
     if (memo->index == view_index(view) && memo->cluster_hash == hash && now_ms < memo->holds_until_ms)
         return (struct notice_changes){0};
@@ -137,7 +137,7 @@ struct notice_changes notices_compare(struct view *view, const struct attention_
     for (uint32_t rank = 0; rank < NOTICE_RANKS; rank++)
         add_ends(self, rank);
     if (self->outages != NULL) {
-        const struct outage_changes outages = outage_search_finish(self->outages, cluster, pulses);
+        const struct outage_changes outages = outage_search_finish(self->outages, cluster);
         self->changes.outages = outages.items;
         self->changes.outage_count = outages.count;
     }

@@ -10,11 +10,11 @@
 
 #define OUTAGE_CHANGES_MAX  8u /* of one look; a command may have those of two */
 #define OUTAGE_GROWTH_LOOKS 5u /* an alert waits at most so long while further hosts fail */
+#define OUTAGE_ERROR_LOOKS  8u /* before errors alone alert; an idle agent reports again by then */
 #define OUTAGE_CALM_LOOKS   7u /* before an improvement counts */
 
 struct apply;
 struct finding;
-struct pulses;
 
 struct outage {
     const char *artifact;
@@ -26,7 +26,8 @@ struct outage {
 
     /* only in the leader's memory */
     bool is_worse, is_delayed;
-    uint32_t looks; /* in a row that have found this change */
+    bool has_spread;           /* to another host, though outage_is_worse() wouldn't say so */
+    uint32_t looks, looks_min; /* in a row that have found this change, and that must */
 };
 extern const struct schema outage_schema;
 
@@ -37,9 +38,12 @@ struct outage_changes {
 
 /** Harmless twice. */
 void outage_apply(struct apply *apply, const struct outage *now);
-/** Does `now` deserve another alert? */
+/** Does `now` leave a record in the trail, and so send an alert? */
 bool outage_is_worse(const struct outage *before, const struct outage *now);
 struct store_key outage_key(const char *artifact);
+
+/* --- outage_patience.c --- */
+
 /** The changes of this look that have lasted long enough to be committed. It counts their `looks`. */
 struct outage_changes outages_select(struct outage_changes before, struct outage_changes now,
                                      struct arena *arena);
@@ -50,7 +54,6 @@ struct outage_search;
 struct outage_search *outage_search_new(struct view *view, struct attention_time *time, struct arena *arena);
 /** Takes each finding. @return whether an outage's alert stands for it */
 bool outage_search_add(struct outage_search *self, const struct finding *finding);
-/** The differences from the outages on record. @param pulses  may be NULL */
+/** The differences from the outages on record. */
 struct outage_changes outage_search_finish(struct outage_search *self,
-                                           const struct attention_cluster *cluster,
-                                           const struct pulses *pulses);
+                                           const struct attention_cluster *cluster);

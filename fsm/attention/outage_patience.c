@@ -14,24 +14,38 @@ static const struct outage *find_alike(const struct outage_changes *changes, con
     return NULL;
 }
 
+/* The handler records an outage again only if its hosts double. So a smaller step goes by way of one host, which leaves no record.
+ * A change that finds no room is found again by the next look. */
+static void add_due(struct outage_changes *due, const struct outage *change)
+{
+    const uint64_t steps[] = {1, change->hosts > 2 ? change->hosts : 2, change->hosts};
+    const size_t end = sizeof steps / sizeof steps[0], first = change->has_spread ? 0 : end - 1;
+    if (due->count + end - first > 2 * OUTAGE_CHANGES_MAX)
+        return;
+    for (size_t i = first; i < end; i++) {
+        due->items[due->count] = *change;
+        due->items[due->count++].hosts = steps[i];
+    }
+}
+
 struct outage_changes outages_select(struct outage_changes before, struct outage_changes now,
                                      struct arena *arena)
 {
-    struct outage_changes due = {.items = arena_new(arena, (before.count + now.count) * sizeof *due.items)};
-    for (size_t i = 0; i < before.count;
-         i++) /* it has gone while it waited, and its symptoms have paged no one */
+    struct outage_changes due = {.items = arena_new(arena, sizeof *due.items * 2 * OUTAGE_CHANGES_MAX)};
+    /* One that has gone while it waited still alerts, since its symptoms have paged no one. */
+    for (size_t i = 0; i < before.count; i++)
         if (before.items[i].is_delayed && find_alike(&now, &before.items[i]) == NULL)
-            due.items[due.count++] = before.items[i];
+            add_due(&due, &before.items[i]);
     for (size_t i = 0; i < now.count; i++) {
         struct outage *change = &now.items[i];
         const struct outage *last = find_alike(&before, change);
         change->looks = last == NULL ? 1 : last->looks + 1;
-        if (last == NULL)
+        if (last == NULL || change->looks < change->looks_min)
             continue;
         change->is_delayed = change->is_worse && !change->is_total && change->hosts > last->hosts &&
                              change->looks < OUTAGE_GROWTH_LOOKS;
-        if (change->is_worse ? !change->is_delayed : change->looks >= OUTAGE_CALM_LOOKS)
-            due.items[due.count++] = *change;
+        if (!change->is_delayed)
+            add_due(&due, change);
     }
     return due;
 }

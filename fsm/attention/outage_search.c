@@ -3,20 +3,22 @@
  * A finding is covered only if an outage is open or due because of it. In doubt it alerts by itself. */
 #include <string.h>
 
+#include "fsm/attention/name_table.h"
 #include "fsm/attention/notice.h"
-#include "fsm/attention/pulses.h"
-#include "fsm/fleet/host_status.h"
+#include "fsm/attention/service.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 struct artifact_state {
     struct outage recorded;
-    uint64_t heard, silent, sick, up; /* hosts */
-    uint64_t lost;                    /* silent, and sick at their last report */
-    uint64_t harmed;                  /* by a release */
-    const char *plan_id, *harm;       /* that release, and its sentence */
-    bool is_held;                     /* its monitor still finds the old version failing */
-    bool is_unsettled;                /* a plan or the workers' counters have yet to get over it */
+    struct serving_counts counts;
+    const char *host_id;        /* the first one that is harmed */
+    bool has_named_host;        /* the host that is on record hasn't recovered */
+    uint64_t harmed;            /* hosts, by a release */
+    const char *plan_id, *harm; /* that release, and its sentence */
+    const char *harm_without_rate;
+    bool is_held;      /* its monitor still finds the old version failing */
+    bool is_unsettled; /* a plan has yet to get over it */
 };
 
 struct outage_search {
@@ -40,18 +42,22 @@ static void count_host(void *context, const struct host *host, struct arena *are
     (void)arena;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
-        const bool is_sick =
-            host->silent_ms == 0 && fleet_row_is_sick(view_reader(self->view), row, self->time);
+        const struct verdict verdict = serving_judge(self->view, host, row, self->time);
         struct artifact_state *state = find_state(self, row->told.name);
-        self->has_missed |= is_sick && state == NULL;
-        if (state == NULL || (!is_sick && !host_version_is_known(host_last_status(row).version)))
+        self->has_missed |= verdict_is_harm(&verdict) && state == NULL;
+        if (state == NULL)
             continue;
-        state->silent += host->silent_ms != 0;
-        state->lost += host->silent_ms != 0 && host_row_is_unhealthy(row);
-        state->heard += host->silent_ms == 0;
-        state->sick += is_sick;
-        state->up += host->silent_ms == 0 && text_given(row->told.version);
+        serving_count(&state->counts, &verdict);
+        state->has_named_host |=
+            verdict.state != SERVING_YES && version_same(state->recorded.host_id, host->host_id);
+        if (verdict_is_harm(&verdict) && state->host_id == NULL)
+            state->host_id = arena_printf(self->arena, "%s", host->host_id);
     }
+}
+
+static uint64_t count_sick(const struct serving_counts *counts)
+{
+    return counts->harmed + (serving_is_stalled(counts) ? counts->late : 0);
 }
 
 /* A healthy fleet isn't read. */
@@ -131,7 +137,9 @@ static bool add_release(struct outage_search *self, struct artifact_state *state
     state->is_held = finding->condition == RELEASE_SUSPECT && is_held_by_old_hosts(self->view, plan_id);
     state->harmed = finding->count;
     state->plan_id = arena_printf(self->arena, "%s", plan_id);
-    state->harm = say_harm(finding, self->arena);
+    state->harm = state->harm_without_rate = say_harm(finding, self->arena);
+    if (finding->condition == RELEASE_ERRORS || finding->condition == RELEASE_REGRESSED)
+        state->harm_without_rate = finding_row(finding, self->arena).detail;
     return true;
 }
 
@@ -146,8 +154,9 @@ bool outage_search_add(struct outage_search *self, const struct finding *finding
     if (strncmp(finding->id, release_head, strlen(release_head)) == 0)
         return add_release(self, state, finding, finding->id + strlen(release_head));
     count_hosts(self);
-    return (finding->condition == HOSTS_CRASHING || finding->condition == HOSTS_UNWELL) && state->sick > 0 &&
-           !self->has_missed;
+    return (finding->condition == HOSTS_CRASHING || finding->condition == HOSTS_UNWELL ||
+            finding->condition == HOSTS_FAILING) &&
+           count_sick(&state->counts) > 0 && !self->has_missed;
 }
 
 /* --- in words --- */
@@ -157,16 +166,20 @@ static const char *join_sentences(const char *first, const char *second, struct 
     return first == NULL ? second : second == NULL ? first : arena_printf(arena, "%s %s", first, second);
 }
 
-static const char *say_cause(const struct service_survey *survey, const char *harm)
+/* The headline, the release and the host each have an error rate. Only the first of them is stated. */
+static const char *say_cause(const struct service_survey *survey, const struct artifact_state *state)
 {
     const struct sick_host *sick = &survey->sick[0];
     struct arena *arena = survey->arena;
     const char *suspect = survey->suspicion.is_shared
                               ? "No change is suspect, because hosts without it fail too."
                               : survey->suspicion.text;
-    const char *host = survey->sick_count == 0
-                           ? NULL
-                           : words_line(arena_printf(arena, "%s: %s", sick->host_id, sick->reason), arena);
+    const char *harm = service_states_rate(survey) ? state->harm_without_rate : state->harm, *host = NULL;
+    const bool has_rate = service_states_rate(survey) || state->harm != state->harm_without_rate;
+    if (survey->sick_count > 0)
+        host = has_rate && sick->state == SERVING_ERRORS
+                   ? arena_printf(arena, "Requests fail on %s.", sick->host_id)
+                   : words_line(arena_printf(arena, "%s: %s", sick->host_id, sick->reason), arena);
     return join_sentences(suspect, join_sentences(harm, host, arena), arena);
 }
 
@@ -186,71 +199,92 @@ static const char *keep_text(const struct outage_search *self, const char *text)
     return text == NULL ? NULL : arena_text(self->arena, text, utf8_fit(text, NOTICE_TEXT_BYTES_MAX));
 }
 
-static void describe_outage(const struct outage_search *self, struct artifact_state *state,
+static void describe_outage(const struct outage_search *self, const struct artifact_state *state,
                             const struct service_question *question, struct outage *outage)
 {
     struct arena arena;
     arena_init(&arena, PLAN_LINEUP_BYTES);
     const struct service_survey *survey = service_survey(self->view, question, &arena);
-    state->is_unsettled |= service_may_have_errors(survey);
     outage->text =
         keep_text(self, arena_printf(&arena, "%s %s", outage->artifact, service_say_health(survey)));
     if (outage->is_worse) {
-        outage->detail = keep_text(self, say_cause(survey, state->harm));
+        outage->detail = keep_text(self, say_cause(survey, state));
         outage->remedy = keep_text(self, say_remedy(survey));
         outage->host_id = keep_text(self, survey->sick[0].host_id);
         outage->plan_id =
             state->plan_id != NULL ? state->plan_id : keep_text(self, survey->suspicion.plan_id);
-        if (survey->hosts[SERVING_ERRORS] > outage->hosts) /* the records are about to follow */
-            outage->hosts = survey->hosts[SERVING_ERRORS];
     }
     arena_done(&arena);
 }
 
 /* --- differences --- */
 
-/* An improvement is recorded without an alert, so that a relapse is news again. Silence is no recovery. */
-static bool find_change(const struct artifact_state *state, const char *artifact, struct outage *out)
+/* Neither silence nor an unknown error rate is a recovery. */
+static bool is_recovery_known(const struct outage_search *self, const struct artifact_state *state,
+                              const char *artifact)
+{
+    const struct pulse pulse = pulses_find(view_pulses(self->view), artifact);
+    for (size_t i = 0; i < pulse.version_count; i++)
+        if (pulse_awaits_rate(&pulse.versions[i]))
+            return false;
+    return !state->is_unsettled && state->counts.lost <= state->counts.up;
+}
+
+/* If the named host has recovered and as many are sick as before, another has taken its place. */
+static bool has_new_host(const struct artifact_state *state)
 {
     const struct outage *before = &state->recorded;
+    return count_sick(&state->counts) + (before->host_id != NULL && !state->has_named_host) > before->hosts;
+}
+
+/* An improvement is recorded without an alert, so that a relapse is news again. */
+static bool find_change(const struct outage_search *self, const struct artifact_state *state,
+                        const char *artifact, struct outage *out)
+{
+    const struct outage *before = &state->recorded;
+    const struct serving_counts *counts = &state->counts;
+    const uint64_t sick = count_sick(counts);
+    const bool has_only_errors = state->harmed == 0 && sick <= counts->hosts[SERVING_ERRORS] &&
+                                 counts->hosts[SERVING_DOWN] + counts->hosts[SERVING_CRASHING] == 0;
     *out = (struct outage){.artifact = artifact,
-                           .hosts = state->sick > state->harmed ? state->sick : state->harmed,
-                           .is_total = state->sick > 0 && state->sick == state->heard,
-                           .plan_id = before->plan_id};
-    out->is_worse = outage_is_worse(before, out);
+                           .hosts = sick > state->harmed ? sick : state->harmed,
+                           .is_total = sick > 0 && sick + counts->hosts[SERVING_SILENT] == counts->total &&
+                                       counts->hosts[SERVING_ERRORS] == 0,
+                           .plan_id = before->plan_id,
+                           .host_id = state->host_id != NULL ? state->host_id : before->host_id};
+    out->has_spread = !outage_is_worse(before, out) && has_new_host(state);
+    out->is_worse = out->has_spread || outage_is_worse(before, out);
+    out->looks_min = !out->is_worse    ? OUTAGE_CALM_LOOKS
+                     : has_only_errors ? OUTAGE_ERROR_LOOKS
+                     : out->has_spread ? OUTAGE_GROWTH_LOOKS
+                                       : 0;
     if (out->is_worse || before->hosts == 0 || state->is_held)
         return out->is_worse;
-    if (out->hosts == 0 && state->up == 0 && state->heard + state->silent > 0)
+    if (out->hosts == 0 && counts->up == 0 && counts->total > 0)
         return false;
-    if (out->hosts == 0 && (state->is_unsettled || state->lost > state->up))
+    if (out->hosts == 0 && !is_recovery_known(self, state, artifact))
         out->hosts = 1;
-    return 2 * out->hosts <= before->hosts || (before->is_total && !out->is_total);
+    return out->hosts < before->hosts || (before->is_total && !out->is_total);
 }
 
 struct outage_changes outage_search_finish(struct outage_search *self,
-                                           const struct attention_cluster *cluster,
-                                           const struct pulses *pulses)
+                                           const struct attention_cluster *cluster)
 {
     struct outage_changes changes = {.items =
                                          arena_new(self->arena, OUTAGE_CHANGES_MAX * sizeof *changes.items)};
     if (self->artifacts.count > 0)
         count_hosts(self);
     for (uint32_t i = 0; i < 2 * NAME_SLOTS && changes.count < OUTAGE_CHANGES_MAX; i++) { /* bad news first */
-        struct artifact_state *state = &self->states[i % NAME_SLOTS];
+        const struct artifact_state *state = &self->states[i % NAME_SLOTS];
         const char *artifact = self->artifacts.names[i % NAME_SLOTS];
         struct outage change;
-        if (!find_change(state, artifact, &change) || change.is_worse != (i < NAME_SLOTS))
+        if (!find_change(self, state, artifact, &change) || change.is_worse != (i < NAME_SLOTS))
             continue;
-        const struct service_question question = {.artifact = artifact,
-                                                  .now_ms = self->time->now_ms,
-                                                  .cluster = cluster,
-                                                  .pulse = pulses_find(pulses, artifact)};
+        const struct service_question question = {
+            .artifact = artifact, .now_ms = self->time->now_ms, .cluster = cluster};
         if (change.is_worse || change.hosts == 0)
             describe_outage(self, state, &question, &change);
-        if (change.hosts == 0 && state->is_unsettled && !find_change(state, artifact, &change))
-            self->time->holds_until_ms = self->time->now_ms; /* no record will say when the errors end */
-        else
-            changes.items[changes.count++] = change;
+        changes.items[changes.count++] = change;
     }
     return changes;
 }

@@ -3,9 +3,10 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "fsm/attention/confirmation.h"
 #include "fsm/attention/kept.h"
 #include "fsm/attention/search.h"
-#include "fsm/fleet/host_status.h"
+#include "fsm/attention/serving.h"
 #include "fsm/fleet/unheard.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
@@ -19,7 +20,8 @@
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/wanted/wanted.h"
 
-#define DROP_MS 60000u /* in which a host that is there drops a flag change */
+#define NO_HOST_TEXT "no host runs its version, so check which hosts its stages select"
+#define DROP_MS      60000u /* in which a host that is there drops a flag change */
 
 const char *const release_outcome_names[RELEASE_OUTCOME_COUNT] = {"completed", "rolled_back", "kept",
                                                                   "failed", "superseded"};
@@ -29,38 +31,13 @@ static bool find_host(void *context, const struct plan_node *node)
     return note_match(context, node->node_id);
 }
 
-/* A first installation holds no slot, so nothing tells whether the host had begun when it lost the offer. */
-static bool may_be_installing(const struct search *self, const struct plan_node *node,
-                              const struct host_artifact *row)
-{
-    return !node->ran && node->failed_ms == 0 && row->offer_id != NULL &&
-           !version_same(row->offer_id, row->told.offer_id) &&
-           self->now.wall_ms < self->plan->ended_ms + plan_wave_ms(self->plan);
-}
-
-static bool find_down_host(void *context, const struct plan_node *node)
-{
-    struct search *self = context;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
-    const struct host_artifact *row =
-        host_read_artifact(view_reader(self->view), node->node_id, self->plan->artifact.name, &one);
-    const bool is_down = row != NULL && !text_given(row->told.version) &&
-                         (host_last_status(row).version != NULL || may_be_installing(self, node, row));
-    arena_done(&one);
-    return note_host(self, node->node_id, is_down ? "not serving" : NULL);
-}
-
 /* A pin or a new label can take a host out of the stages in the middle of its switch. */
 static bool find_superseded_host(void *context, const struct plan_node *node)
 {
     struct search *self = context;
     if (node->stage != PLAN_STAGE_NONE)
         return note_host(self, node->node_id, "a later plan has it");
-    if (node->budget.slot == SLOT_RECALLED)
-        return note_host(self, node->node_id, "may be switching");
-    const bool is_named = node->budget.slot >= SLOT_DOWN && node->budget.slot <= SLOT_EXCUSED;
-    return is_named ? note_match(self, NULL) : find_down_host(self, node);
+    return note_host(self, node->node_id, node->budget.slot == SLOT_RECALLED ? "may be switching" : NULL);
 }
 
 /* A completed plan no longer watches its hosts, not even those that get the version later, as after a retry.
@@ -73,10 +50,9 @@ static const char *name_doubt(const struct search *self, const struct plan_node 
     const struct host_artifact *row = host_read(view_reader(self->view), node->node_id, arena, &host)
                                           ? host_artifact(&host, self->plan->artifact.name)
                                           : NULL;
-    if (row != NULL && host_row_is_unhealthy(row))
-        return "unhealthy";
     if (row != NULL && host_row_is_changing(row))
-        return host.silent_ms != 0 ? "silent, and may have changed its version" : "changing";
+        return serving_silent_ms(self->view, &host) != 0 ? "silent, and may have changed its version"
+                                                         : "changing";
     if (seconds != 0 && node->activated_ms > self->plan->ended_ms &&
         self->now.wall_ms < node->activated_ms + seconds * 1000)
         return arena_printf(arena, "not yet healthy for %" PRIu64 " s", seconds);
@@ -114,27 +90,35 @@ static void name_unserved(struct search *self)
     }
 }
 
+/* Only its state and its time remain valid. */
+static struct verdict read_verdict(const struct search *self, const char *host_id, const char *artifact)
+{
+    struct attention_time time = {self->now.wall_ms, UINT64_MAX};
+    struct verdict verdict = {.state = SERVING_ABSENT};
+    struct host host;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    if (host_read(view_reader(self->view), host_id, &one, &host))
+        verdict = serving_judge(self->view, &host, host_artifact(&host, artifact), &time);
+    arena_done(&one);
+    return (struct verdict){.state = verdict.state, .since_ms = verdict.since_ms};
+}
+
 static bool find_earlier_switch(void *context, const struct plan_node *node)
 {
     struct search *self = context;
-    const struct reader reader = view_reader(self->view);
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
-    const struct host_artifact *row =
-        node->budget.slot == SLOT_RECALLED
-            ? host_read_artifact(reader, node->node_id, self->plan->artifact.name, &one)
-            : NULL;
-    const bool is_earlier =
-        row != NULL && !text_given(row->told.version) &&
-        store_wall_ms(reader_meta(reader), row->since_ms) < self->plan->stages[0].opened_ms;
-    arena_done(&one);
+    if (node->budget.slot != SLOT_RECALLED)
+        return note_match(self, NULL);
+    const struct verdict verdict = read_verdict(self, node->node_id, self->plan->artifact.name);
+    const bool is_earlier = !verdict_is_up(&verdict) && verdict.since_ms != 0 &&
+                            verdict.since_ms < self->plan->stages[0].opened_ms;
     return note_match(self, is_earlier ? node->node_id : NULL);
 }
 
 /* A host that has been in one switch since before the plan began is only named: an earlier plan waits for it. */
 static bool awaits_switch(const struct search *self)
 {
-    struct search earlier = {.view = self->view, .arena = self->arena, .plan = self->plan};
+    struct search earlier = {.view = self->view, .arena = self->arena, .plan = self->plan, .now = self->now};
     if (self->plan->budget.slots[SLOT_RECALLED] > 0)
         release_hosts(self->view, self->plan, NODE_SUPERSEDED, find_earlier_switch, &earlier);
     return budget_count_switching(self->plan) > earlier.count;
@@ -146,12 +130,10 @@ static void name_down_canaries(struct search *self)
     const struct plan_flags *flags = &self->plan->flags;
     for (size_t i = 0; i < flags->canary_count; i++) {
         const struct plan_canary *canary = &flags->canaries[i];
-        struct arena one;
-        arena_init(&one, PLAN_ARENA_BYTES);
-        if (host_row_is_unhealthy(
-                host_read_artifact(view_reader(self->view), canary->host_id, canary->reader, &one)))
-            (void)note_host(self, canary->host_id, arena_printf(&one, "%s is unhealthy", canary->reader));
-        arena_done(&one);
+        const struct verdict verdict = read_verdict(self, canary->host_id, canary->reader);
+        if (verdict_is_sick(&verdict))
+            (void)note_host(self, canary->host_id,
+                            arena_printf(self->arena, "%s is unhealthy", canary->reader));
     }
 }
 
@@ -256,8 +238,8 @@ static bool find_available_host(void *context, const struct plan_node *node)
     struct host host;
     struct arena one;
     arena_init(&one, PLAN_ARENA_BYTES);
-    const bool answers =
-        host_read(view_reader(self->view), node->node_id, &one, &host) && host.silent_ms == 0;
+    const bool answers = host_read(view_reader(self->view), node->node_id, &one, &host) &&
+                         serving_silent_ms(self->view, &host) == 0;
     const struct host_artifact *row = answers ? host_artifact(&host, self->plan->artifact.name) : NULL;
     const bool is_available = answers && (row == NULL || host_waits(row) == NULL);
     arena_done(&one);
@@ -265,7 +247,7 @@ static bool find_available_host(void *context, const struct plan_node *node)
 }
 
 /* No gate judges the offers of a plan that has completed, so the outcome has to wait for their answers. */
-static enum release_outcome judge_late_offers(const struct search *self, bool has_kept_hosts)
+static enum release_outcome judge_late_offers(struct search *self, bool has_kept_hosts)
 {
     const struct plan *plan = self->plan;
     struct search available = {.view = self->view, .arena = self->arena, .plan = plan};
@@ -277,8 +259,12 @@ static enum release_outcome judge_late_offers(const struct search *self, bool ha
         return RELEASE_OUTCOME_NONE;
     if (has_kept_hosts || plan_sum(plan, NODE_FAILED) + budget_count_unserved(plan) > 0)
         return RELEASE_OUTCOME_FAILED;
-    return plan_exposed(plan) == 0 && count_unanswered(plan) > 0 ? RELEASE_OUTCOME_NONE
-                                                                 : RELEASE_OUTCOME_COMPLETED;
+    if (plan_exposed(plan) > 0)
+        return RELEASE_OUTCOME_COMPLETED;
+    if (count_unanswered(plan) > 0)
+        return RELEASE_OUTCOME_NONE;
+    (void)note_match(self, NO_HOST_TEXT);
+    return RELEASE_OUTCOME_FAILED;
 }
 
 /* Hosts that a guarded plan has left out are named, and not waited for, unless it was retried since or no host runs it. */
@@ -317,37 +303,17 @@ static enum release_outcome judge_rollout(struct search *self)
     if (plan_sum(plan, NODE_FAILED) > 0 || name_kept_hosts(self))
         return RELEASE_OUTCOME_FAILED;
     if (plan_exposed(plan) == 0)
-        (void)note_match(self, "no host runs its version, so check which hosts its stages select");
+        (void)note_match(self, NO_HOST_TEXT);
     release_hosts(self->view, plan, NODE_ACTIVATED, find_unproven_host, self);
     return self->count == 0 ? RELEASE_OUTCOME_COMPLETED : RELEASE_OUTCOME_NONE;
-}
-
-/* The plan has no slot for these hosts: another plan has taken them over, or they moved below level 5. */
-static void name_other_down_hosts(struct search *self, enum release_outcome outcome)
-{
-    static const enum node_state states[] = {NODE_FAILED, NODE_REVERTED, NODE_SUPERSEDED};
-    const bool has_named_them = outcome == RELEASE_OUTCOME_COMPLETED && plan_is_guarded(self->plan);
-    if (outcome == RELEASE_OUTCOME_KEPT && self->count == 0) /* or they had begun to go back */
-        release_hosts(self->view, self->plan, NODE_ACTIVATED, find_down_host, self);
-    if (outcome > RELEASE_OUTCOME_ROLLED_BACK || has_named_them || plan_stages_flags(self->plan))
-        return;
-    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++)
-        release_hosts(self->view, self->plan, states[i], find_down_host, self);
-}
-
-static bool is_named(const struct search *self, const char *host_id)
-{
-    for (uint32_t i = 0; i < self->count; i++)
-        if (strcmp(self->ids[i], host_id) == 0)
-            return true;
-    return false;
 }
 
 static bool find_unheard_host(void *context, const struct host *host)
 {
     struct search *self = context;
     const struct candidate who = candidate_host(self->plan, host);
-    const bool is_news = plan_stage_of(self->plan, &who) != PLAN_STAGE_NONE && !is_named(self, host->host_id);
+    const bool is_news =
+        plan_stage_of(self->plan, &who) != PLAN_STAGE_NONE && !search_has_named(self, host->host_id);
     return note_host(self, host->host_id, is_news ? "hasn't reported since the restore" : NULL);
 }
 
@@ -360,7 +326,8 @@ static void name_unheard_hosts(struct search *self)
         (void)note_match(self, "perhaps hosts that haven't reported since the restore (too many to check)");
 }
 
-static void find_outcome(struct search *search, struct plan_status *status)
+static void find_outcome(struct search *search, const struct host_answers *answers,
+                         struct plan_status *status)
 {
     const struct plan *plan = search->plan;
     uint32_t looks = LOOKS_MAX;
@@ -374,7 +341,8 @@ static void find_outcome(struct search *search, struct plan_status *status)
     status->outcome = is_taken_back           ? judge_rollback(search, &status->finding)
                       : plan_is_guarded(plan) ? judge_release(search)
                                               : judge_rollout(search);
-    name_other_down_hosts(search, status->outcome);
+    if (status->outcome <= RELEASE_OUTCOME_KEPT)
+        status->outcome = confirmation_judge(search, status->outcome, answers);
     if (status->outcome <= RELEASE_OUTCOME_KEPT)
         name_unheard_hosts(search);
     status->awaited = plan_awaited_names(search->view, plan, &looks, search->arena);
@@ -408,7 +376,7 @@ static enum plan_course find_course(const struct plan *plan, const struct plan_s
 }
 
 struct plan_status plan_status(struct view *view, const struct plan *plan, struct wall_time now,
-                               struct arena *arena)
+                               const struct host_answers *answers, struct arena *arena)
 {
     const struct reader reader = view_reader(view);
     struct attention_time time = {now.wall_ms, UINT64_MAX};
@@ -417,7 +385,7 @@ struct plan_status plan_status(struct view *view, const struct plan *plan, struc
                                  .blockers = plan_read_blockers(reader, plan, now, arena),
                                  .outcome = RELEASE_OUTCOME_NONE};
     struct monitor monitor;
-    find_outcome(&search, &status);
+    find_outcome(&search, answers, &status);
     status.may_run = count_may_run(plan, &status.finding);
     status.course = find_course(plan, &status);
     if (plan->phase == PLAN_ACTIVE && monitor_read(reader, plan->plan_id, arena, &monitor))

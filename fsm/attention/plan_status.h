@@ -31,7 +31,8 @@ struct plan_status {
     struct wall_time deadline;
 };
 
+/** @param answers  to a wait's question; may be NULL */
 struct plan_status plan_status(struct view *view, const struct plan *plan, struct wall_time now,
-                               struct arena *arena);
+                               const struct host_answers *answers, struct arena *arena);
 
 extern const struct schema plan_blocker_shape, plan_automatic_shape;

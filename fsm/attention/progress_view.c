@@ -4,7 +4,7 @@
 
 #include "base/schema/shape.h"
 #include "fsm/attention/charts.h"
-#include "fsm/fleet/host.h"
+#include "fsm/attention/serving.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/health/monitor_signal.h"
 #include "fsm/rollout/storage/series.h"
@@ -14,25 +14,27 @@
 struct tiling {
     struct reader reader;
     const struct plan *plan;
+    struct attention_time *time;
+    bool is_calm;
     struct arena one;
     json_t *groups;
 };
 
-static enum tile judge_node(struct tiling *self, const struct plan_node *node)
+static enum tile choose_tile(struct tiling *self, const struct plan_node *node)
 {
-    const uint64_t *hosts = &reader_meta(self->reader)->tally[TALLY_HOSTS];
-    const struct host_artifact *row = NULL;
+    struct view *view = self->reader.view;
+    struct verdict verdict = {.state = SERVING_ABSENT};
     struct host host;
-    if (hosts[HEALTH_SILENT] + hosts[HEALTH_UNWELL] > 0 &&
-        host_read(self->reader, node->node_id, &self->one, &host)) {
-        if (host.silent_ms != 0)
+    if (!self->is_calm && host_read(self->reader, node->node_id, &self->one, &host)) {
+        if (serving_silent_ms(view, &host) != 0)
             return TILE_SILENT;
-        row = host_artifact(&host, self->plan->artifact.name);
+        verdict = serving_judge(view, &host, host_artifact(&host, self->plan->artifact.name), self->time);
     }
-    if (node->state == NODE_FAILED || node->state == NODE_REVERT_FAILED || node->harmed)
+    if (node->state == NODE_FAILED || node->state == NODE_REVERT_FAILED || node->harmed ||
+        verdict_is_sick(&verdict))
         return TILE_FAILING;
     if (node->state == NODE_ACTIVATED)
-        return row != NULL && host_row_is_unhealthy(row) ? TILE_FAILING : TILE_TRYING;
+        return TILE_TRYING;
     return node->state == NODE_OFFERED || node->state == NODE_REVERT_OFFERED ? TILE_CHANGING : TILE_SETTLED;
 }
 
@@ -46,7 +48,7 @@ static bool add_tile(void *context, struct span key, struct span value)
         return false;
     if (node.stage < self->plan->stage_count)
         host_group_add(json_array_get(self->groups, node.stage),
-                       self->plan->node_count <= TILES_MAX ? node.node_id : NULL, judge_node(self, &node));
+                       self->plan->node_count <= TILES_MAX ? node.node_id : NULL, choose_tile(self, &node));
     return true;
 }
 
@@ -59,10 +61,14 @@ static void count_pruned_tiles(json_t *group, const struct plan_counts *counts)
                            state == NODE_FAILED || state == NODE_REVERT_FAILED ? TILE_FAILING : TILE_SETTLED);
 }
 
-static json_t *groups_json(struct view *view, const struct plan *plan)
+static json_t *groups_json(struct view *view, const struct plan *plan, struct attention_time *time)
 {
     const struct store_key all = plan_node_key(plan->plan_id, "");
-    struct tiling self = {.reader = view_reader(view), .plan = plan, .groups = json_array()};
+    struct tiling self = {.reader = view_reader(view),
+                          .plan = plan,
+                          .time = time,
+                          .is_calm = serving_is_calm(view),
+                          .groups = json_array()};
     for (size_t i = 0; i < plan->stage_count; i++)
         json_array_append_new(self.groups, host_group_new(plan->stages[i].spec.stage_id));
     if (pruned_at_ms(self.reader, plan) != 0) {
@@ -135,7 +141,7 @@ static json_t *progress_json(struct view *view, const struct plan *plan, struct 
         json_array_append_new(worst, json_string(series.worst[i]));
     return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o}", "summary",
                      release_summary_json(view, plan, time, arena), "gates", gates_json(plan, time->now_ms),
-                     "groups", groups_json(view, plan), "points", points, "worst", worst, "cross_check",
+                     "groups", groups_json(view, plan, time), "points", points, "worst", worst, "cross_check",
                      cross_check_json(&plan->guard.score.detail.signs, arena));
 }
 

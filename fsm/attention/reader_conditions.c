@@ -1,5 +1,6 @@
 /* Readers that don't serve after the rollback of flags or files. */
 #include "fsm/attention/search.h"
+#include "fsm/attention/serving.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -9,13 +10,14 @@
 
 struct readers {
     struct search search;
+    struct attention_time *time;
     const char *name;     /* of the first one */
     uint64_t returned_ms; /* when the last of their hosts went back */
 };
 
 /* The way back is an offer of its own, which excuses the readers that the files have harmed. So only times tell those from others. */
 static const char *find_harmed_by_files(const struct search *self, const struct host *host,
-                                        const struct host_artifact *files)
+                                        const struct host_artifact *files, struct attention_time *time)
 {
     const struct store_meta *meta = reader_meta(view_reader(self->view));
     const uint64_t opened_ms = self->plan->stages[0].opened_ms;
@@ -25,7 +27,8 @@ static const char *find_harmed_by_files(const struct search *self, const struct 
         const uint64_t down_ms = row->told.restarts > 0 && row->told.restarts_since_ms >= opened_ms
                                      ? row->told.restarts_since_ms
                                      : store_wall_ms(meta, row->since_ms);
-        if (row->evidence.has_worker && row->on != NULL && !text_given(row->told.version) &&
+        const struct verdict verdict = serving_judge(self->view, host, row, time);
+        if (row->evidence.has_worker && row->on != NULL && !verdict_is_up(&verdict) &&
             evidence_is_reader(&files->told, row->told.name) && evidence_was_failing(files, row->told.name) &&
             down_ms >= opened_ms && down_ms < store_wall_ms(meta, files->since_ms) + RECOVERY_MS)
             return row->told.name;
@@ -48,7 +51,7 @@ static bool find_down_reader(void *context, const struct plan_node *node)
     if (row != NULL && plan_stages_flags(plan))
         name = plan_flags_find_harmed(plan, &host);
     else if (row != NULL && !is_worker && row->action == HOST_REVERT)
-        name = find_harmed_by_files(&self->search, &host, row);
+        name = find_harmed_by_files(&self->search, &host, row, self->time);
     if (name != NULL) {
         const uint64_t returned_ms = store_wall_ms(reader_meta(reader), row->since_ms);
         self->name = self->name != NULL ? self->name : arena_printf(self->search.arena, "%s", name);
@@ -62,7 +65,7 @@ static bool find_down_reader(void *context, const struct plan_node *node)
 void readers_find_unserved(struct view *view, const struct plan *plan, struct attention_time *time,
                            struct arena *arena, struct finding *found)
 {
-    struct readers readers = {.search = {.view = view, .arena = arena, .plan = plan}};
+    struct readers readers = {.search = {.view = view, .arena = arena, .plan = plan}, .time = time};
     release_hosts(view, plan, NODE_REVERT_OFFERED, find_down_reader, &readers);
     release_hosts(view, plan, NODE_REVERTED, find_down_reader, &readers);
     if (readers.name == NULL)

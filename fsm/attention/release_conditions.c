@@ -291,7 +291,7 @@ static bool find_regression(struct release *self)
     found->total = regression->hosts;
     found->rate = words_percent(regression->error_rate_bps, self->arena);
     found->since_ms = regression->wall_ms;
-    if (is_released && !follows_rollback(self))
+    if (is_released && regression->wall_ms < plan->ended_ms + SUSPECT_BEFORE_MS && !follows_rollback(self))
         offer_undo(self);
     return true;
 }

@@ -1,7 +1,7 @@
 /* What the hosts' own records add to the sentence of one plan. Each function reads a bounded number of them. */
 #include "base/clock.h"
 #include "fsm/attention/search.h"
-#include "fsm/fleet/host_status.h"
+#include "fsm/attention/serving.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/view/view.h"
@@ -12,7 +12,7 @@
 struct host_sample {
     struct search search;
     struct attention_time *time;
-    void (*visit)(struct host_sample *self, const char *host_id, const struct host_artifact *row);
+    void (*visit)(struct host_sample *self, const struct host *host, const struct host_artifact *row);
     uint64_t matches, end_ms;
 };
 
@@ -23,9 +23,9 @@ static bool read_host(void *context, const char *host_id)
     struct arena one;
     struct host host;
     arena_init(&one, PLAN_ARENA_BYTES);
-    if (host_read(view_reader(self->search.view), host_id, &one, &host) && host.silent_ms == 0 &&
-        host_artifact(&host, artifact->name) != NULL)
-        self->visit(self, host_id, host_artifact(&host, artifact->name));
+    if (host_read(view_reader(self->search.view), host_id, &one, &host) &&
+        serving_silent_ms(self->search.view, &host) == 0 && host_artifact(&host, artifact->name) != NULL)
+        self->visit(self, &host, host_artifact(&host, artifact->name));
     arena_done(&one);
     return ++self->search.looks < SAMPLE_MAX;
 }
@@ -50,11 +50,12 @@ static const char *sample_stage(struct host_sample *self, uint64_t stage)
 
 /* --- after completion --- */
 
-static void match_sick(struct host_sample *self, const char *host_id, const struct host_artifact *row)
+static void match_sick(struct host_sample *self, const struct host *host, const struct host_artifact *row)
 {
-    if (version_same(host_last_status(row).version, self->search.plan->artifact.version) &&
-        fleet_row_is_sick(view_reader(self->search.view), row, self->time))
-        add_match(self, host_id);
+    const struct verdict verdict = serving_judge(self->search.view, host, row, self->time);
+    if (version_same(verdict.version, self->search.plan->artifact.version) && verdict_is_sick(&verdict) &&
+        !verdict_is_usable(&verdict))
+        add_match(self, host->host_id);
 }
 
 const char *release_name_sick(struct view *view, const struct plan *plan, struct attention_time *time,
@@ -67,14 +68,14 @@ const char *release_name_sick(struct view *view, const struct plan *plan, struct
 
 /* --- in an open stage --- */
 
-static void match_on_trial(struct host_sample *self, const char *host_id, const struct host_artifact *row)
+static void match_on_trial(struct host_sample *self, const struct host *host, const struct host_artifact *row)
 {
     const uint64_t healthy_ms =
                        store_wall_ms(reader_meta(view_reader(self->search.view)), row->evidence.healthy_ms),
                    end_ms = healthy_ms + self->search.plan->guard.spec.prove_seconds * 1000;
     if (row->evidence.healthy_ms == 0 || end_ms <= self->time->now_ms)
         return;
-    add_match(self, host_id);
+    add_match(self, host->host_id);
     self->end_ms = end_ms > self->end_ms ? end_ms : self->end_ms;
 }
 

@@ -139,13 +139,15 @@ static json_t *automatic_json(const struct plan_status *status)
         "deadline_at", json_of_time(status->deadline.wall_ms));
 }
 
-void attention_describe_plan(struct view *view, uint64_t now_ms, json_t *shown)
+void attention_describe_plan(struct view *view, uint64_t now_ms, const struct host_answers *answers,
+                             json_t *shown)
 {
     struct arena arena;
     struct plan plan;
     arena_init(&arena, 2 * PLAN_ARENA_BYTES);
     if (plan_read(view_reader(view), json_string_value(json_object_get(shown, "plan_id")), &arena, &plan)) {
-        const struct plan_status status = plan_status(view, &plan, (struct wall_time){now_ms}, &arena);
+        const struct plan_status status =
+            plan_status(view, &plan, (struct wall_time){now_ms}, answers, &arena);
         json_object_update_new(shown, release_verdict_json(view, &plan, &status.finding, &arena));
         finding_put_remedies(&status.finding, shown);
         json_object_set_new(shown, "failures", failures_json(view, &plan, &arena));

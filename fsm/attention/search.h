@@ -1,6 +1,8 @@
 /* A bounded search for the first few hosts to name. */
 #pragma once
 
+#include <string.h>
+
 #include "fsm/attention/conditions.h"
 #include "fsm/clocks.h"
 
@@ -36,4 +38,12 @@ static inline bool note_host(struct search *self, const char *host_id, const cha
     if (self->count > at)
         self->names[at] = arena_printf(self->arena, "%s (%s)", host_id, remark);
     return continues;
+}
+
+static inline bool search_has_named(const struct search *self, const char *host_id)
+{
+    for (uint32_t i = 0; i < self->count; i++)
+        if (strcmp(self->ids[i], host_id) == 0)
+            return true;
+    return false;
 }

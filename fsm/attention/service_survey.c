@@ -2,18 +2,11 @@
 #include <string.h>
 
 #include "fsm/attention/service.h"
-#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/wanted/wanted.h"
 
-#define PLANS_MAX      8u    /* the newest of the artifact */
-#define ERRORS_MAX_BPS 2000u /* whatever the baseline, which may date from an outage */
-
-bool service_state_is_current(const struct attention_cluster *cluster)
-{
-    return cluster->takes_changes && !cluster->is_behind && !cluster->is_copy;
-}
+#define PLANS_MAX 8u /* the newest of the artifact */
 
 static const char *keep_text(const struct service_survey *self, const char *text)
 {
@@ -27,22 +20,17 @@ static uint64_t divide(uint64_t count, uint64_t times, uint64_t requests)
     return requests < USAGE_REQUESTS_MIN ? SIGNAL_NO_VALUE : usage_scale(count, times, requests);
 }
 
-/* Until a version is accepted, its own errors mustn't raise its limit. A first release is its own baseline. */
-static struct monitor_signal measure_errors(const struct plan *plan, const struct usage *now,
-                                            uint64_t *excused_bps)
+/* A first release is its own baseline, once it has completed. */
+static struct monitor_signal measure_errors(const struct plan *plan, const struct usage *now)
 {
-    struct release_score score = plan->guard.score;
-    if (!plan->guard.has_completed)
-        score.seen = (struct monitor_counts){0};
-    const struct monitor_counts recent = {score.detail.recent.errors, score.detail.recent.requests},
-                                before = recent.requests > 0         ? recent
-                                         : score.before.requests > 0 ? score.before
-                                                                     : score.seen;
-    *excused_bps = release_score_final_limit_bps(&score);
+    const struct release_score *score = &plan->guard.score;
+    struct monitor_counts before = {score->detail.recent.errors, score->detail.recent.requests};
+    if (before.requests == 0)
+        before = score->before.requests == 0 && plan->guard.has_completed ? score->seen : score->before;
     struct monitor_signal signal = {.kind = SIGNAL_ERROR_RATE,
                                     .value = divide(now->errors, MONITOR_BPS, now->requests),
                                     .baseline = divide(before.errors, MONITOR_BPS, before.requests),
-                                    .limit = *excused_bps < ERRORS_MAX_BPS ? *excused_bps : ERRORS_MAX_BPS};
+                                    .limit = serving_find_limits(plan).limit_bps};
     if (signal.value != SIGNAL_NO_VALUE)
         signal.verdict = release_is_excess((struct monitor_counts){now->errors, now->requests}, signal.limit)
                              ? SIGNAL_EXCEEDED
@@ -93,17 +81,17 @@ static const char *say_unmeasured(const struct plan *plan, const struct pulse_ve
 static void measure_version(const struct service_survey *self, struct service_version *version)
 {
     const struct reader reader = view_reader(self->view);
-    const struct pulse *pulse = &self->question->pulse;
+    const struct pulse pulse = pulses_find(view_pulses(self->view), self->question->artifact);
     struct pulse_version heard = {0};
     struct plan plan;
-    for (size_t i = 0; i < pulse->version_count; i++)
-        if (version_same(pulse->versions[i].version, version->name))
-            heard = pulse->versions[i];
+    for (size_t i = 0; i < pulse.version_count; i++)
+        if (version_same(pulse.versions[i].version, version->name))
+            heard = pulse.versions[i];
     version->plan_id = plan_of_version(reader, self->question->artifact, version->name, self->arena);
     if (version->plan_id == NULL || !plan_read(reader, version->plan_id, self->arena, &plan))
         plan = (struct plan){.phase = PLAN_DRAFT};
     const struct usage *now = &heard.usage, *before = &plan.guard.score.detail.recent;
-    signals_add(&version->signals, measure_errors(&plan, now, &version->excused_bps));
+    signals_add(&version->signals, measure_errors(&plan, now));
     add_watched(self, &plan, &version->signals);
     add_unjudged(&version->signals, SIGNAL_SLOW_RATE, divide(now->slow, MONITOR_BPS, now->requests),
                  divide(before->slow, MONITOR_BPS, before->requests));
@@ -111,7 +99,7 @@ static void measure_version(const struct service_survey *self, struct service_ve
                  divide(before->latency_ms, 1000, before->timed));
     if (version->signals.all[0].value != SIGNAL_NO_VALUE)
         return;
-    version->awaits_rate = heard.counts && !heard.has_rate && !text_given(heard.unmeasured);
+    version->awaits_rate = pulse_awaits_rate(&heard);
     version->unmeasured =
         version->awaits_rate ? "the first counts are due within a minute" : say_unmeasured(&plan, &heard);
 }
@@ -144,62 +132,6 @@ static void drop_outdated_signals(struct service_version *version)
 
 /* --- hosts --- */
 
-static struct pulse_worker find_worker(const struct pulse *pulse, const char *host_id, const char *version)
-{
-    for (size_t i = 0; i < pulse->worker_count; i++)
-        if (strcmp(pulse->workers[i].host, host_id) == 0 && version_same(pulse->workers[i].version, version))
-            return pulse->workers[i];
-    return (struct pulse_worker){0};
-}
-
-/* Without a quorum the records stand still, so a worker's own report counts instead. */
-static enum serving judge_host(struct service_survey *self, const struct host *host,
-                               const struct host_artifact *row, const struct pulse_worker *worker)
-{
-    if (worker->host != NULL && !service_state_is_current(self->question->cluster))
-        return worker->is_down                                                     ? SERVING_DOWN
-               : worker->down_ago_ms != 0 && worker->down_ago_ms < RECOVERY_MS_MIN ? SERVING_CRASHING
-                                                                                   : SERVING_YES;
-    if (host->silent_ms != 0)
-        return SERVING_SILENT;
-    if (fleet_row_is_sick(view_reader(self->view), row, &self->time))
-        return text_given(row->told.version) ? SERVING_CRASHING : SERVING_DOWN;
-    if (text_given(row->told.version))
-        return SERVING_YES;
-    return host_row_is_changing(row) ? SERVING_CHANGING : SERVING_DOWN;
-}
-
-static void explain_sickness(const struct service_survey *self, const struct host_artifact *row,
-                             const struct pulse_worker *worker, struct sick_host *sick, struct arena *arena)
-{
-    const uint64_t rate = release_rate_bps((struct monitor_counts){worker->errors, worker->requests});
-    const uint64_t recorded_ms = row->told.restarts > 0 && sick->state != SERVING_ERRORS
-                                     ? row->told.restarts_since_ms
-                                     : store_wall_ms(reader_meta(view_reader(self->view)), row->since_ms);
-    sick->since_ms = worker->host != NULL ? self->time.now_ms - worker->began_ago_ms : recorded_ms;
-    if (sick->state != SERVING_ERRORS && host_row_is_unhealthy(row))
-        sick->since_ms = plan_earlier(sick->since_ms, recorded_ms);
-    sick->output = worker->output;
-    if (sick->state == SERVING_ERRORS)
-        sick->reason = arena_printf(arena, "it fails %s of its requests", words_percent(rate, arena));
-    else if (sick->state == SERVING_CRASHING)
-        sick->reason = "its worker is up again, but not for long yet";
-    else if (text_given(worker->reason))
-        sick->reason = worker->reason;
-    else if (row->told.failed)
-        sick->reason = words_failure(row->told.detail, arena, &sick->output);
-    else
-        sick->reason = "its worker is down, or fails its probe";
-}
-
-/* Errors that began out of this node's sight, or under the previous version, point to no change. */
-static bool may_be_older(const struct pulse_worker *worker, const struct service_version *version)
-{
-    return worker->is_undated ||
-           (version != NULL && !release_is_excess((struct monitor_counts){worker->errors, worker->requests},
-                                                  version->excused_bps));
-}
-
 static bool is_sicker(const struct sick_host *a, const struct sick_host *b)
 {
     return a->state != b->state ? a->state < b->state : text_given(a->output) && !text_given(b->output);
@@ -225,37 +157,28 @@ void service_count_host(void *context, const struct host *host, struct arena *ar
 {
     struct service_survey *self = context;
     const struct host_artifact *row = host_artifact(host, self->question->artifact);
-    const char *name = host_status(host, row).version;
-    if (row == NULL || version_same(row->told.version, HOST_NO_VERSION) ||
-        (name == NULL && !row->told.failed && !host_row_is_changing(row)))
+    const struct verdict verdict = serving_judge(self->view, host, row, &self->time);
+    if (verdict.state == SERVING_ABSENT)
         return;
-    struct service_version *version = find_version(self, name);
-    const struct pulse_worker worker = find_worker(&self->question->pulse, host->host_id, name);
-    struct sick_host sick = {
-        .host_id = host->host_id, .version = name, .state = judge_host(self, host, row, &worker)};
+    serving_count(&self->counts, &verdict);
+    self->unconfirmed += serving_is_unconfirmed(self->view, host);
+    struct service_version *version = find_version(self, verdict.version);
     if (version != NULL) {
-        if (sick.state == SERVING_YES &&
-            release_is_excess((struct monitor_counts){worker.errors, worker.requests},
-                              version->signals.all[0].limit))
-            sick.state = SERVING_ERRORS;
         version->hosts++;
-        version->serving +=
-            sick.state == SERVING_YES || sick.state == SERVING_ERRORS || sick.state == SERVING_CRASHING;
+        version->serving += verdict_is_up(&verdict);
     }
-    self->total++;
-    self->hosts[sick.state]++;
-    self->expected_workers += sick.state >= SERVING_CHANGING && row->evidence.has_worker;
-    if (sick.state == SERVING_SILENT) {
-        sick.reason = "its agent is silent, so its health is unknown";
-        sick.since_ms = store_wall_ms(reader_meta(view_reader(self->view)), host->silent_ms);
-    } else if (sick.state < SERVING_SILENT) {
-        explain_sickness(self, row, &worker, &sick, arena);
-        if (self->suspects != NULL && !(sick.state == SERVING_ERRORS && may_be_older(&worker, version)))
-            suspects_add_host(self->suspects, host, row, sick.since_ms);
-    }
+    if (self->suspects != NULL && verdict_is_sick(&verdict) && !verdict_has_old_errors(&verdict))
+        suspects_add_host(self->suspects, host, row, verdict.since_ms);
     const char *only = self->question->host_id;
-    if (sick.state < SERVING_CHANGING && (only == NULL || strcmp(only, host->host_id) == 0))
-        keep_sick(self, sick);
+    if ((verdict.state >= SERVING_CHANGING && !verdict.is_late) ||
+        (only != NULL && strcmp(only, host->host_id) != 0))
+        return;
+    struct sick_host sick = {.host_id = host->host_id,
+                             .version = verdict.version,
+                             .state = verdict.state,
+                             .since_ms = verdict.since_ms};
+    sick.reason = verdict_explain(&verdict, arena, &sick.output);
+    keep_sick(self, sick);
 }
 
 /* --- plans --- */
@@ -309,6 +232,6 @@ struct service_survey *service_survey(struct view *view, const struct service_qu
     fleet_each_with_flags(view, service_count_host, self);
     service_count_end(self);
     survey_plans(self);
-    self->suspicion = suspects_name(self->suspects, self->total - self->hosts[SERVING_SILENT]);
+    self->suspicion = suspects_name(self->suspects, self->counts.total - self->counts.hosts[SERVING_SILENT]);
     return self;
 }

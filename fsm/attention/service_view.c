@@ -10,17 +10,10 @@
 
 enum service_health { SERVICE_HEALTHY, SERVICE_DEGRADED, SERVICE_DOWN, SERVICE_UNKNOWN, SERVICE_ABSENT };
 static const char *const health_names[] = {"healthy", "degraded", "down", "unknown", "absent"};
-const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors",
-                                                  "silent", "changing", "healthy"};
 static const char *const action_names[ADVICE_COUNT] = {"kill_switch", "undo_flag",   "undo_release",
                                                        "see_cluster", "see_release", "see_host"};
 
 /* --- the verdict --- */
-
-static uint64_t count_serving(const struct service_survey *self)
-{
-    return self->hosts[SERVING_YES] + self->hosts[SERVING_ERRORS] + self->hosts[SERVING_CRASHING];
-}
 
 static const struct service_version *find_failing_version(const struct service_survey *self)
 {
@@ -30,39 +23,42 @@ static const struct service_version *find_failing_version(const struct service_s
     return NULL;
 }
 
-bool service_may_have_errors(const struct service_survey *self)
+bool service_states_rate(const struct service_survey *self)
+{
+    const struct service_version *failing = find_failing_version(self);
+    return failing != NULL && failing->serving > 0;
+}
+
+static bool awaits_rate(const struct service_survey *self)
 {
     for (uint32_t i = 0; i < self->version_count; i++)
         if (self->versions[i].awaits_rate)
             return true;
-    return self->hosts[SERVING_ERRORS] > 0 || find_failing_version(self) != NULL;
+    return false;
 }
 
 /* @return NULL: nothing speaks against what this node knows */
 static const char *say_doubt(const struct service_survey *self)
 {
     const struct attention_cluster *cluster = self->question->cluster;
-    const struct pulse *pulse = &self->question->pulse;
-    if (!service_state_is_current(cluster))
+    const struct pulses *pulses = view_pulses(self->view);
+    if (!cluster_is_current(cluster))
         return arena_printf(self->arena, "%s, so this is current only for hosts that report to node %s.",
                             cluster->has_majority ? "The records may be out of date" : "There is no quorum",
                             cluster->name);
-    if (!pulse->is_from_leader)
+    if (pulses == NULL || !pulses->is_from_leader)
         return arena_printf(self->arena,
                             "The leader sent no signals, so these cover only the hosts of node %s.",
                             cluster->name);
-    /* Until the cluster can tell which hosts are silent, a dead one keeps its healthy record. */
-    if (self->time.now_ms < cluster_silence_known_ms(cluster) && pulse->heard < self->expected_workers)
-        return arena_printf(self->arena,
-                            "The leader has heard from %s lately, and can't tell yet which hosts are silent.",
-                            words_of(pulse->heard, self->expected_workers, "worker", self->arena));
+    if (self->unconfirmed > 0 || !pulses_cover_all_hosts(pulses))
+        return "Some hosts have yet to answer the leader, so their records may be out of date.";
     return NULL;
 }
 
 static bool is_release_harmful(const struct service_survey *self)
 {
     return self->plan != NULL && condition_rule(self->release.condition)->rank == RANK_HARM &&
-           service_state_is_current(self->question->cluster);
+           cluster_is_current(self->question->cluster);
 }
 
 /* The workers' own counters may tell sooner than the leader's watch; those in Prometheus don't. */
@@ -77,15 +73,15 @@ static bool is_recovery_unconfirmed(const struct service_survey *self)
 
 static enum service_health judge_health(const struct service_survey *self)
 {
-    const uint64_t *hosts = self->hosts, sick = hosts[SERVING_DOWN] + hosts[SERVING_CRASHING];
-    if (sick > 0 && count_serving(self) == 0)
+    const uint64_t *hosts = self->counts.hosts, sick = hosts[SERVING_DOWN] + hosts[SERVING_CRASHING];
+    if ((sick > 0 && self->counts.up == 0) || serving_is_stalled(&self->counts))
         return SERVICE_DOWN;
     if (sick + hosts[SERVING_ERRORS] > 0 || find_failing_version(self) != NULL || is_release_harmful(self))
         return SERVICE_DEGRADED;
-    if (self->total == 0)
+    if (self->counts.total == 0)
         return SERVICE_ABSENT;
-    return hosts[SERVING_SILENT] > 0 || count_serving(self) == 0 || say_doubt(self) != NULL ||
-                   service_may_have_errors(self) || is_recovery_unconfirmed(self)
+    return hosts[SERVING_SILENT] > 0 || self->counts.up == 0 || say_doubt(self) != NULL ||
+                   self->counts.late > 0 || awaits_rate(self) || is_recovery_unconfirmed(self)
                ? SERVICE_UNKNOWN
                : SERVICE_HEALTHY;
 }
@@ -99,17 +95,17 @@ const char *service_say_health(const struct service_survey *self)
                                                         {"is switching", "are switching"}};
     const struct service_version *failing = find_failing_version(self);
     struct arena *arena = self->arena;
-    if (self->total == 0)
+    if (self->counts.total == 0)
         return "is on no host that has an agent";
     const char *text =
-        arena_printf(arena, "serves on %s", words_of(count_serving(self), self->total, "host", arena));
+        arena_printf(arena, "serves on %s", words_of(self->counts.up, self->counts.total, "host", arena));
     for (enum serving state = 0; state < SERVING_YES; state++)
         if (state == SERVING_ERRORS && failing != NULL && failing->serving > 0)
             text = arena_printf(arena, "%s; version %s fails %s of its requests", text, failing->name,
                                 words_percent(failing->signals.all[0].value, arena));
-        else if (self->hosts[state] > 0)
-            text = arena_printf(arena, "%s; %s %s", text, words_number(self->hosts[state], arena),
-                                clauses[state][self->hosts[state] > 1]);
+        else if (self->counts.hosts[state] > 0)
+            text = arena_printf(arena, "%s; %s %s", text, words_number(self->counts.hosts[state], arena),
+                                clauses[state][self->counts.hosts[state] > 1]);
     return self->sick_count == 0 && failing == NULL && is_release_harmful(self)
                ? arena_printf(arena, "%s, but a release has a problem", text)
                : text;
@@ -124,10 +120,10 @@ static json_t *count_json(uint64_t count)
 
 static json_t *hosts_json(const struct service_survey *self)
 {
-    json_t *json =
-        json_pack("{s:o, s:o}", "total", count_json(self->total), "serving", count_json(count_serving(self)));
+    json_t *json = json_pack("{s:o, s:o}", "total", count_json(self->counts.total), "serving",
+                             count_json(self->counts.up));
     for (enum serving state = 0; state < SERVING_COUNT; state++)
-        json_object_set_new(json, serving_names[state], count_json(self->hosts[state]));
+        json_object_set_new(json, serving_names[state], count_json(self->counts.hosts[state]));
     return json;
 }
 
@@ -218,7 +214,7 @@ enum error_code view_service(struct view *view, const struct service_question *q
     arena_init(&arena, PLAN_LINEUP_BYTES);
     const struct service_survey *survey = service_survey(view, question, &arena);
     const enum error_code code =
-        survey->total == 0 && survey->plan == NULL && view_result(view, NULL) == ERROR_OK
+        survey->counts.total == 0 && survey->plan == NULL && view_result(view, NULL) == ERROR_OK
             ? error_set(error, ERROR_NOT_FOUND, "no host and no release has an artifact \"%s\"",
                         question->artifact)
             : view_answer(view, service_json(survey), out, error);
@@ -302,38 +298,3 @@ static const struct field service_fields[] = {
     SHAPE_STRUCT("next", next_shape, .help = "null: nothing needs to be done", OR_NULL),
 };
 const struct schema service_shape = SHAPE("service", service_fields);
-
-/* Not fuzzed as "pulse version": only the leader sends it */
-static const struct field pulse_version_fields[] = {
-    ROW(pulse_version, version, FIELD_TEXT),
-    ROW(pulse_version, unmeasured, FIELD_TEXT),
-    ROW(pulse_version, counts, FIELD_BOOL),
-    ROW(pulse_version, has_rate, FIELD_BOOL),
-    ROW(pulse_version, usage, FIELD_STRUCT, .schema = &usage_schema),
-};
-static const struct schema pulse_version_schema =
-    SCHEMA("pulse version", struct pulse_version, pulse_version_fields);
-/* Not fuzzed as "pulse worker": only the leader sends it */
-static const struct field pulse_worker_fields[] = {
-    ROW(pulse_worker, host, FIELD_NAME, .required = true),
-    ROW(pulse_worker, version, FIELD_TEXT),
-    ROW(pulse_worker, reason, FIELD_TEXT),
-    ROW(pulse_worker, output, FIELD_TEXT),
-    ROW(pulse_worker, is_down, FIELD_BOOL),
-    ROW(pulse_worker, is_undated, FIELD_BOOL),
-    ROW(pulse_worker, errors, FIELD_U64, .max = MONITOR_COUNT_MAX),
-    ROW(pulse_worker, requests, FIELD_U64, .max = MONITOR_COUNT_MAX),
-    ROW(pulse_worker, began_ago_ms, FIELD_U64),
-    ROW(pulse_worker, down_ago_ms, FIELD_U64),
-};
-static const struct schema pulse_worker_schema =
-    SCHEMA("pulse worker", struct pulse_worker, pulse_worker_fields);
-static const struct field pulse_fields[] = {
-    ROW(pulse, is_from_leader, FIELD_BOOL),
-    ROW(pulse, versions, FIELD_LIST, .schema = &pulse_version_schema,
-        .count_offset = offsetof(struct pulse, version_count), .max = SERVICE_VERSIONS_MAX),
-    ROW(pulse, workers, FIELD_LIST, .schema = &pulse_worker_schema,
-        .count_offset = offsetof(struct pulse, worker_count), .max = PULSE_WORKERS_MAX),
-    ROW(pulse, heard, FIELD_U64),
-};
-const struct schema pulse_schema = SCHEMA("pulse", struct pulse, pulse_fields);

@@ -9,18 +9,19 @@
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 #include "fsm/trail/audit.h"
 
-#define HOSTS_MAX_SEEN 1000u
-#define RECORDS_MAX    64u /* of flags, and of restarts */
-#define SUSPECTS_MAX   (3 * RECORDS_MAX)
-#define NAMED_MAX      3u
-#define BEFORE_MS      600000u
-#define RECENT_MS      (24u * 3600u * 1000u)
-#define SKEW_MS        100u /* of a host's clock */
+#define HOSTS_MAX_SEEN  1000u
+#define RECORDS_MAX     64u /* of flags, and of restarts */
+#define SUSPECTS_MAX    (3 * RECORDS_MAX)
+#define LATER_PLANS_MAX 8u
+#define NAMED_MAX       3u
+#define RECENT_MS       (24u * 3600u * 1000u)
+#define SKEW_MS         100u /* of a host's clock */
 #define PERCENT_MIN                                                                                          \
     5u /* of the hosts that a change has reached; in a large fleet, some worker is always crashing */
 
@@ -34,7 +35,8 @@ struct suspect {
     uint64_t last_for;                 /* hosts on which no other change came later */
     uint64_t worker;                   /* the hash of the first one that it explains */
     uint64_t holders;                  /* unhealthy hosts that had it by then, for however long */
-    uint64_t returned;                 /* of `hosts`: a rollback has sent them to this plan */
+    uint64_t overtaken_ms;             /* when a later release began that was withdrawn; 0: there is none */
+    uint64_t old_holders;              /* of `holders`: they ran it long before their trouble */
     bool is_release;
 };
 
@@ -45,8 +47,9 @@ struct suspects {
     uint32_t count, records;
     bool has_records;
     uint64_t unhealthy, workers[HOSTS_MAX_SEEN]; /* the hashes of their names */
-    struct suspect *last;                        /* for the host that is being added, */
-    uint64_t last_ms;                            /* and when it came there */
+    struct suspect *rollback; /* stands for every return of a host; NULL: none has returned */
+    struct suspect *last;     /* for the host that is being added, */
+    uint64_t last_ms;         /* and when it came there */
 };
 
 static const struct {
@@ -106,6 +109,23 @@ static void read_records(struct suspects *self, struct audit_filter filter,
     (void)!view_audit(self->view, &filter, false, 0, add, self, &error);
 }
 
+static uint64_t find_overtaking_ms(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    const char *plan_ids[LATER_PLANS_MAX];
+    const uint32_t count = plan_started(reader, plan->artifact.name, arena, LATER_PLANS_MAX, plan_ids);
+    uint64_t began_ms = 0;
+    for (uint32_t i = 0; i < count && strcmp(plan_ids[i], plan->plan_id) != 0; i++) {
+        struct plan later;
+        struct arena one;
+        arena_init(&one, PLAN_ARENA_BYTES);
+        if (plan_read_alone(reader, plan_ids[i], &one, &later) && plan_is_withdrawn(&later) &&
+            plans_overlap(&later, plan))
+            began_ms = later.stages[0].opened_ms;
+        arena_done(&one);
+    }
+    return began_ms;
+}
+
 static struct suspect *find_plan(struct suspects *self, const char *plan_id)
 {
     struct suspect *found = NULL;
@@ -128,6 +148,8 @@ static struct suspect *find_plan(struct suspects *self, const char *plan_id)
                                   .is_release = !is_flags,
                                   .at_ms = plan.created_ms,
                                   .reached = guard_count_reached(&plan) + plan_sum(&plan, NODE_REVERTED)};
+        if (!is_flags && plan.phase == PLAN_COMPLETED)
+            found->overtaken_ms = find_overtaking_ms(view_reader(self->view), &plan, &one);
         const char *canary = plan.guard.score.detail.signs.host;
         if (guard_sends_back(&plan, canary)) {
             found->back_host = arena_printf(self->arena, "%s", canary);
@@ -172,7 +194,7 @@ static void read_changes(struct suspects *self)
 
 static bool is_shortly_before(uint64_t at_ms, uint64_t since_ms)
 {
-    return at_ms <= since_ms + SKEW_MS && since_ms <= at_ms + BEFORE_MS;
+    return at_ms <= since_ms + SKEW_MS && since_ms <= at_ms + SUSPECT_BEFORE_MS;
 }
 
 static void blame(struct suspects *self, struct suspect *suspect, uint64_t at_ms, uint64_t since_ms)
@@ -183,6 +205,7 @@ static void blame(struct suspects *self, struct suspect *suspect, uint64_t at_ms
     if (suspect->hosts == 0)
         suspect->worker = self->workers[self->unhealthy - 1];
     suspect->holders += at_ms <= since_ms + SKEW_MS;
+    suspect->old_holders += since_ms > at_ms + SUSPECT_BEFORE_MS;
     if (!is_shortly_before(at_ms, since_ms))
         return;
     if (suspect->hosts++ == 0 || gap_ms < suspect->gap_ms)
@@ -191,6 +214,22 @@ static void blame(struct suspects *self, struct suspect *suspect, uint64_t at_ms
         self->last = suspect;
         self->last_ms = at_ms;
     }
+}
+
+/* A host's return belongs to the release that was withdrawn. An undo of the plan that took it back would go back yet another version. */
+static void blame_move(struct suspects *self, struct suspect *mover, const struct host_artifact *row,
+                       uint64_t at_ms, uint64_t since_ms)
+{
+    const bool is_return =
+        mover != NULL && mover->is_release && mover->back_host == NULL &&
+        (row->action == HOST_REVERT || (mover->overtaken_ms != 0 && at_ms >= mover->overtaken_ms));
+    blame(self, mover, is_return ? 0 : at_ms, since_ms);
+    if (is_return && self->rollback == NULL && self->count < SUSPECTS_MAX) {
+        self->rollback = &self->all[self->count++];
+        *self->rollback = (struct suspect){.deed = "a rollback", .is_release = true};
+    }
+    if (is_return)
+        blame(self, self->rollback, at_ms, since_ms);
 }
 
 struct suspects *suspects_new(struct view *view, struct arena *arena)
@@ -209,7 +248,7 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
         return;
     self->workers[self->unhealthy - 1] = span_hash(span_text(worker->told.name));
     for (struct suspect *each = self->all; each < self->all + self->count; each++)
-        if ((each->plan_id == NULL || since_ms <= each->ended_ms) &&
+        if (!each->is_release && (each->plan_id == NULL || since_ms <= each->ended_ms) &&
             (each->artifact == NULL || strcmp(each->artifact, worker->told.name) == 0))
             blame(self, each, each->at_ms, since_ms);
     for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
@@ -218,10 +257,7 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
         const bool is_recent = is_shortly_before(at_ms, since_ms);
         if (row->plan_id == NULL || !(row == worker || host_name_is_staged(row->told.name) || is_recent))
             continue;
-        struct suspect *mover = find_mover(self, host, row);
-        blame(self, mover, at_ms, since_ms);
-        if (mover != NULL && mover->is_release && mover->back_host == NULL)
-            mover->returned += is_recent && row->action == HOST_REVERT;
+        blame_move(self, find_mover(self, host, row), row, at_ms, since_ms);
     }
     if (self->last != NULL)
         self->last->last_for++;
@@ -261,14 +297,16 @@ static bool clear_suspects(struct suspects *self, uint64_t hosts)
     return count > 0 && cleared == count;
 }
 
-/* Not by how many hosts it explains: an older change explains all that a newer one does. */
+/* Not by how many hosts it explains: an older change explains all that a newer one does. A version that half of the sick hosts
+ * ran long before is none. */
 static struct suspect *find_likeliest(struct suspects *self, uint64_t hosts)
 {
     const uint64_t seen = self->unhealthy < HOSTS_MAX_SEEN ? self->unhealthy : HOSTS_MAX_SEEN;
     struct suspect *best = NULL;
     for (struct suspect *each = self->all; each < self->all + self->count; each++) {
         const uint64_t reached = each->reached != 0 && each->reached < hosts ? each->reached : hosts;
-        if (each->hosts > 0 && each->hosts * self->unhealthy * 100 >= PERCENT_MIN * reached * seen &&
+        if (each->hosts > (each->is_release ? each->old_holders : 0) &&
+            each->hosts * self->unhealthy * 100 >= PERCENT_MIN * reached * seen &&
             (best == NULL || each->last_for > best->last_for ||
              (each->last_for == best->last_for && each->gap_ms < best->gap_ms)))
             best = each;
@@ -282,8 +320,6 @@ struct suspicion suspects_name(struct suspects *self, uint64_t hosts)
     struct suspect *next;
     char gap[DURATION_TEXT_BYTES];
     for (uint32_t i = 0; i < NAMED_MAX && (next = find_likeliest(self, hosts)) != NULL; i++) {
-        if (next->returned == next->hosts) /* an undo would go back yet another version */
-            *next = (struct suspect){.deed = "a rollback", .gap_ms = next->gap_ms};
         duration_format(next->gap_ms / 1000 + 1, gap);
         out.text = arena_printf(self->arena, "%s%s %s after %s", i == 0 ? "It began" : out.text,
                                 i == 0 ? "" : ", and", gap, next->deed);

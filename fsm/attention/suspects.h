@@ -3,6 +3,8 @@
 
 #include "fsm/view.h"
 
+#define SUSPECT_BEFORE_MS 600000u /* a change that came earlier than this before the trouble isn't suspect */
+
 struct host;
 struct host_artifact;
 struct suspects;

@@ -306,7 +306,7 @@ struct alerts *alerts_open(struct service *service, struct readings *readings)
     self->readings = readings;
     self->outside = outside_open(service->loop);
     self->lost = lost_open(service, self->outside);
-    self->lookout = lookout_open(service, readings);
+    self->lookout = lookout_open(service);
     return self;
 }
 

@@ -7,9 +7,9 @@
 #include "base/process/worker.h"
 #include "fsm/attention/census.h"
 #include "fsm/attention/notice.h"
+#include "fsm/attention/pulses.h"
 #include "fsm/trail/alert.h"
 #include "node/api/attention/routes_attention.h"
-#include "node/monitor/pulse.h"
 #include "node/requests/bulletin.h"
 #include "node/requests/change.h"
 #include "node/requests/internal.h"
@@ -23,14 +23,10 @@ struct look {
 };
 
 struct lookout {
-    struct worker_job
-        job; /* while it runs, `now`, `cluster`, `pulses`, `wall_ms` and `memo` are the worker's */
+    struct worker_job job; /* while it runs, `now`, `cluster`, `wall_ms` and `memo` are the worker's */
     struct service *service;
-    struct readings *readings;
     struct look looks[2], *now, *before;
     struct attention_cluster cluster;
-    const struct pulses *pulses;
-    struct arena pulse_arena;
     struct notice_memo memo;
     uint64_t wall_ms, next_ms;
     bool is_looking, has_looked;
@@ -39,8 +35,7 @@ struct lookout {
 
 static void compare_state(struct lookout *self, struct view *view)
 {
-    self->now->changes =
-        notices_compare(view, &self->cluster, self->pulses, self->wall_ms, &self->memo, &self->now->arena);
+    self->now->changes = notices_compare(view, &self->cluster, self->wall_ms, &self->memo, &self->now->arena);
     if (view_result(view, NULL) != ERROR_OK) { /* a row that can't be read hasn't ended */
         self->now->changes = (struct notice_changes){0};
         self->memo.holds_until_ms = 0;
@@ -51,7 +46,7 @@ static void post_census(struct lookout *self, struct view *view)
 {
     struct bytes census;
     bytes_init(&census, 0);
-    census_take(view, &self->cluster, self->pulses, self->wall_ms, &census);
+    census_take(view, &self->cluster, self->wall_ms, &census);
     if (view_result(view, NULL) == ERROR_OK)
         bulletin_post(self->service, bytes_span(&census));
     bytes_done(&census);
@@ -64,11 +59,17 @@ static void read_state(struct worker_job *job)
     struct view *view;
     if (service_view(self->service, &view, &error) != ERROR_OK)
         return;
+    struct pulses *pulses = bulletin_hold_pulses(self->service);
+    struct pulses for_alerts = pulses != NULL ? *pulses : (struct pulses){0};
+    for_alerts.unheard_count = 0; /* a host is worth a page only after fleet.stale_after */
+    view_set_pulses(view, &for_alerts);
     if (self->compares)
         compare_state(self, view);
+    view_set_pulses(view, pulses);
     if (self->counts)
         post_census(self, view);
     service_view_close(self->service, view);
+    bulletin_drop_pulses(pulses);
 }
 
 static void end_look(struct worker_job *job)
@@ -98,10 +99,6 @@ static void begin_look(struct lookout *self)
     self->is_looking = self->compares || self->counts;
     if (!self->is_looking)
         return;
-    arena_clear(&self->pulse_arena);
-    self->pulses = self->counts || self->before->changes.outage_count > 0 /* a first look sends nothing */
-                       ? pulse_take_all(self->readings, clock_now_ms(&service->clock), &self->pulse_arena)
-                       : NULL;
     self->cluster = attention_see_cluster(service, &look->arena);
     self->wall_ms = service_wall_ms(service);
     self->job = (struct worker_job){.work = read_state, .done = end_look};
@@ -152,16 +149,14 @@ void lookout_turn(struct lookout *self)
         begin_look(self);
 }
 
-struct lookout *lookout_open(struct service *service, struct readings *readings)
+struct lookout *lookout_open(struct service *service)
 {
     struct lookout *self = memory_zero(1, sizeof *self);
     self->service = service;
-    self->readings = readings;
     self->now = &self->looks[0];
     self->before = &self->looks[1];
     arena_init(&self->now->arena, NOTICE_ARENA_BYTES);
     arena_init(&self->before->arena, NOTICE_ARENA_BYTES);
-    arena_init(&self->pulse_arena, NOTICE_ARENA_BYTES);
     return self;
 }
 
@@ -169,6 +164,5 @@ void lookout_close(struct lookout *self)
 {
     arena_done(&self->now->arena);
     arena_done(&self->before->arena);
-    arena_done(&self->pulse_arena);
     free(self);
 }

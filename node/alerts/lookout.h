@@ -5,10 +5,9 @@
 #pragma once
 
 struct lookout;
-struct readings;
 struct service;
 
-struct lookout *lookout_open(struct service *service, struct readings *readings);
+struct lookout *lookout_open(struct service *service);
 /** Call it in each background pass while this node leads. */
 void lookout_turn(struct lookout *self);
 /** After the store's worker was drained. */

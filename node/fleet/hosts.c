@@ -36,6 +36,8 @@ struct heard {
     uint64_t hash;
     char *host_id;
     uint64_t heard_ms, noted_ms, touched_index; /* by this node, and by any */
+    uint64_t contact_ms, own_contact_ms;        /* see struct host_heard */
+    uint64_t released_ms, fresh_ms; /* when a wait last ended; its newest request was made after this time */
     char agent[HOST_AGENT_BYTES], former_agent[HOST_AGENT_BYTES];
     uint64_t number;     /* of its newest request */
     struct link waiting; /* in hosts.waiting or hosts.paused, while `call` waits */
@@ -120,7 +122,8 @@ static void end_wait_with(struct hosts *self, struct heard *host, enum error_cod
     if (link_is_empty(&host->waiting))
         return;
     link_remove(&host->waiting);
-    host->sent_away_ms = self->service->now.stale ? clock_now_ms(&self->service->clock) : 0;
+    host->released_ms = clock_now_ms(&self->service->clock);
+    host->sent_away_ms = self->service->now.stale ? host->released_ms : 0;
     answer(self, &host->call, code, message);
 }
 
@@ -455,6 +458,10 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
     host->has_moved = false;
     host->number = call->number;
     host->heard_ms = host->noted_ms = now_ms;
+    if (!call->is_repeat) {
+        host->contact_ms = host->own_contact_ms = now_ms;
+        host->fresh_ms = host->released_ms;
+    }
     end_wait_with(self, host, ERROR_TIMEOUT, "the host has asked again");
     if (!call->is_repeat || call->differs)
         pass_samples(self, report, call->differs, arena);
@@ -505,7 +512,9 @@ void hosts_each(struct hosts *self, hosts_visit_fn *visit, void *context)
             const bool waits = !link_is_empty(&host->waiting);
             const struct host_heard known = {.host_id = host->host_id,
                                              .heard_ms = waits ? now_ms : host->noted_ms,
-                                             .here = waits || host->heard_ms == host->noted_ms};
+                                             .here = waits || host->heard_ms == host->noted_ms,
+                                             .contact_ms = host->contact_ms,
+                                             .own_contact_ms = host->own_contact_ms};
             if (!visit(context, &known))
                 return;
         }
@@ -516,6 +525,24 @@ void hosts_note(struct hosts *self, const char *host_id, uint64_t heard_ms)
     struct heard *host = meet(self, host_id);
     if (heard_ms > host->noted_ms)
         host->noted_ms = heard_ms;
+}
+
+void hosts_note_contact(struct hosts *self, const char *host_id, uint64_t contact_ms)
+{
+    struct heard *host = meet(self, host_id);
+    host->contact_ms = contact_ms > host->contact_ms ? contact_ms : host->contact_ms;
+    hosts_note(self, host_id, contact_ms);
+}
+
+bool hosts_ask(struct hosts *self, const char *host_id, uint64_t age_ms)
+{
+    struct heard *host = find(self, span_hash(span_text(host_id)), host_id);
+    if (host == NULL)
+        return false;
+    if (host->fresh_ms != 0 && clock_now_ms(&self->service->clock) - host->fresh_ms <= age_ms)
+        return host->is_recorded && host->touched_index <= host->call.index;
+    end_wait_with(self, host, ERROR_TIMEOUT, "a wait has asked for a new report");
+    return false;
 }
 
 static bool has_twin(const struct heard *host, uint64_t now_ms)

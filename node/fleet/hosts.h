@@ -40,13 +40,18 @@ void hosts_turn(struct hosts *self);
 struct host_heard {
     const char *host_id;
     uint64_t heard_ms;
-    bool here; /* by this node itself */
+    bool here;                           /* by this node itself */
+    uint64_t contact_ms, own_contact_ms; /* its last request to any node, and to this one; 0: none is known */
 };
 typedef bool hosts_visit_fn(void *context, const struct host_heard *host);
 /** Visits all of them; stops when `visit` returns false. */
 void hosts_each(struct hosts *self, hosts_visit_fn *visit, void *context);
 /** Somebody else has heard it. */
 void hosts_note(struct hosts *self, const char *host_id, uint64_t heard_ms);
+/** It has sent a request to another node then. */
+void hosts_note_contact(struct hosts *self, const char *host_id, uint64_t contact_ms);
+/** Has it made a report within the last `age_ms` that its record agrees with? If it hasn't, its poll ends, so that it does. */
+bool hosts_ask(struct hosts *self, const char *host_id, uint64_t age_ms);
 /** Lets go of a host that nobody has heard since then. @param host_id  NULL: of all such hosts */
 void hosts_forget(struct hosts *self, const char *host_id, uint64_t before_ms);
 /** SERVICE_REACH: {hosts, hosts_behind, lagging, heard, index}, of those that ask this node, or only of {host};

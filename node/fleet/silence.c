@@ -41,7 +41,7 @@ struct silence {
     bool forgetting, has_forgotten; /* host.forget is on its way; it may have left work */
     struct client_call *call;
     struct teller {
-        uint64_t node_id, told_ms;
+        uint64_t node_id, told_ms, exchanged_ms;
     } tellers[NODES_MAX];
     uint32_t teller_count;
 };
@@ -143,12 +143,27 @@ void silence_heard_run(struct operation *operation)
     const char *node_id = json_string_value(json_object_get(operation->body, "node_id"));
     const json_t *names = json_object_get(operation->body, "hosts"), *name;
     size_t i;
-    json_array_foreach(names, i, name) hosts_note(self->hosts, json_string_value(name), now_ms);
-    teller_of(self, strtoull(node_id, NULL, 16))->told_ms = now_ms;
+    struct teller *teller = teller_of(self, strtoull(node_id, NULL, 16));
+    const bool is_old = now_ms > teller->exchanged_ms + STALL_MS && now_ms > self->led_ms + STALL_MS;
+    json_array_foreach(names, i, name)
+    {
+        (is_old ? hosts_note_contact : hosts_note)(self->hosts, json_string_value(name), now_ms);
+    }
+    teller->told_ms = now_ms;
     operation_answer(operation, 200, json_pack("{s:I}", "heard", (json_int_t)json_array_size(names)));
 }
 
+void silence_note_exchange(struct silence *self, const char *node_id)
+{
+    teller_of(self, strtoull(node_id, NULL, 16))->exchanged_ms = clock_now_ms(&self->service->clock);
+}
+
 /* --- the leader decides --- */
+
+bool silence_knows_all_names(const struct silence *self)
+{
+    return self->term == self->service->now.term && !self->loading;
+}
 
 struct loading {
     struct silence *self;

@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/schema/repeat.h"
 #include "base/semver.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/held_question.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/result.h"
@@ -281,7 +282,7 @@ static bool lacks_facts(const struct host_sync *self, uint32_t level)
         return false;
     for (size_t i = 0; i < self->report.artifact_count; i++) {
         const struct host_told *told = &self->report.artifacts[i];
-        if (!host_has_facts(told) && (told->failed || told->restarts > 0 || !text_given(told->version)))
+        if (!host_has_facts(told) && (told->failed || told->restarts > 0 || !evidence_says_up(told)))
             return true;
     }
     return false;

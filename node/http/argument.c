@@ -158,6 +158,11 @@ static const struct argument arguments[] = {
      .type = ARGUMENT_YES_NO,
      .otherwise = "false",
      .help = "name all hosts that ask this node"},
+    {.name = "asked_ms",
+     .type = ARGUMENT_NUMBER,
+     .max = INT64_MAX,
+     .help = "asks the hosts of an ended plan, and gives a good `outcome` only on answers from the last so "
+             "many milliseconds; begin with 0, and repeat with the time since then. A stale read ignores it"},
     {.name = "nodes",
      .type = ARGUMENT_YES_NO,
      .otherwise = "true",

@@ -10,6 +10,7 @@
 #include "base/schema/value_line.h"
 #include "fsm/result.h"
 #include "fsm/view.h"
+#include "fsm/view_pulses.h"
 #include "node/api/routes.h"
 #include "node/http/access.h"
 #include "node/http/body.h"
@@ -17,6 +18,7 @@
 #include "node/http/precheck.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
+#include "node/requests/bulletin.h"
 
 /* Fuzzed by: route */
 
@@ -275,6 +277,8 @@ static void read_now(struct request *request)
         problem_error(request, &error);
         return;
     }
+    struct pulses *pulses = bulletin_hold_pulses(request->service);
+    view_set_pulses(view, pulses);
     request->answer.index = view_index(view);
     request->answer.term = request->outcome.term;
     enum error_code code = request->route->view(request, view, &json, &error);
@@ -282,6 +286,7 @@ static void read_now(struct request *request)
         json_decref(
             json); /* something of it couldn't be read or shown, whether the route has looked or not */
     service_view_close(request->service, view);
+    bulletin_drop_pulses(pulses);
     if (code != ERROR_OK) {
         view_problem(request, &error);
         return;
@@ -292,17 +297,12 @@ static void read_now(struct request *request)
         answer_json(request, 200, json);
 }
 
-void flow_scan(struct request *request)
-{
-    request_lane(request, LANE_SCAN, read_now);
-}
-
 static void read_somewhere(struct request *request)
 {
     if (request->route->previews)
         request_lane(request, LANE_PREVIEW, read_now);
     else if (request->route->kind == ROUTE_SCAN)
-        (request->route->fetch != NULL ? request->route->fetch : flow_scan)(request);
+        request_lane(request, LANE_SCAN, read_now);
     else if (request->route->kind == ROUTE_WALK)
         request_lane(request, LANE_WALK, read_now);
     else
@@ -329,12 +329,24 @@ static void read_confirmed(struct request *request)
         read_somewhere(request);
 }
 
+void flow_read_again(struct request *request)
+{
+    request_confirm(request, read_confirmed);
+}
+
+static void fetch_and_read(struct request *request)
+{
+    if (request->outcome.error != ERROR_OK || request->route->fetch == NULL ||
+        !request->route->fetch(request))
+        read_confirmed(request);
+}
+
 static void read_fresh(struct request *request)
 {
     if (stale(request))
         read_somewhere(request);
     else
-        request_confirm(request, read_confirmed);
+        request_confirm(request, fetch_and_read);
 }
 
 static void read_waited(struct request *request);

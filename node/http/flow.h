@@ -30,5 +30,5 @@ uint64_t flow_age_of(const struct service_status *node, uint64_t now_ms);
 /** Does a read as the query says: at once, or after leadership was confirmed, or when something newer is
  * there. */
 void flow_read(struct request *request);
-/** Continues a ROUTE_SCAN after its `fetch`. */
-void flow_scan(struct request *request);
+/** Continues a read after its route's `fetch`, with a state that is confirmed once more. */
+void flow_read_again(struct request *request);

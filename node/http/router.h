@@ -29,8 +29,9 @@ struct route {
     const char *not_found;              /* problem code when a view has no such thing */
     const char *query; /* arguments that it takes beyond those of its kind, with blanks between: argument.c */
     void (*serve)(struct request *request);
-    /** Of ROUTE_SCAN: first fetches something that the state doesn't have, and then calls flow_scan(). */
-    void (*fetch)(struct request *request);
+    /** Of a read: may first fetch something that the state doesn't have.
+     * @return whether it does; then it answers, or calls flow_read_again() */
+    bool (*fetch)(struct request *request);
     enum service_act act; /* that flow_act() serves */
     /** Sets `out`, or answers by itself when it isn't JSON. */
     enum error_code (*view)(struct request *request, struct view *view, json_t **out, struct error *error);

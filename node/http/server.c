@@ -487,7 +487,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
     self->repeats = repeats_new(REPEATS_BYTES_MAX);
     self->evaluator = evaluator_new(options->local_switches);
     self->strangers = strangers_new();
-    self->surveys = surveys_new(options->stale_after_ms);
+    self->surveys = surveys_new();
     for (size_t i = 0; i < LANE_COUNT; i++)
         self->lanes[i] = lane_new();
     if (self->options.streams.streams_max == 0)

@@ -44,7 +44,6 @@ struct http_options {
                                   for a body */
     uint32_t idle_timeout_s;   /* between two requests, and until more of an answer is taken: 60 */
     uint64_t write_timeout_ms; /* how long a change may wait for its outcome: 5,000 */
-    uint64_t stale_after_ms;   /* fleet.stale_after: when silent hosts will be known */
     struct local_switches *local_switches; /* outlives the server; NULL: none are kept */
     struct files *files;                   /* likewise */
     struct stream_options streams;         /* of GET /v1/events; streams_max: half the connections */

@@ -1,181 +1,203 @@
 #include "node/monitor/pulse.h"
 
-#include <jansson.h>
-#include <stdio.h>
 #include <string.h>
 
-#include "fsm/attention/pulses.h"
-#include "node/client/client.h"
+#include "fsm/attention/name_table.h"
+#include "fsm/attention/serving.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
 #include "node/monitor/readings.h"
-#include "node/requests/operation.h"
-#include "node/requests/status.h"
 
-/* Not fuzzed. Input: the leader's answer, which the route takes by pulse_schema */
+#define FRESH_MS    90000u /* three reports of an idle agent */
+#define RATE_MS     20000u
+#define WORKERS_MAX 1000u /* of all artifacts together, beyond the first few of each */
+#define WORKERS_MIN 3u
 
-#define FRESH_MS     90000u /* three reports of an idle agent */
-#define RATE_MS      20000u
-#define LEADER_MS    1000u
-#define ANSWER_BYTES (1u << 20)
-
+/* One artifact. */
 struct collection {
-    const char *artifact;
-    uint64_t now_ms;
     struct pulse pulse;
-    size_t replaced; /* the workers before this place are all down */
+    struct pulse_version versions[PULSE_VERSIONS_MAX];
+    struct error_limits limits[PULSE_VERSIONS_MAX]; /* zeros: not read yet */
+    struct bytes workers;
+    uint32_t listed[2]; /* by whether they fail requests */
 };
 
-static void add_usage(struct pulse *pulse, const struct kept_reading *kept, const struct usage *lately)
+struct collector {
+    struct view *view;
+    const struct pulses *inherited;
+    struct pulses *out;
+    struct arena *arena;
+    uint64_t now_ms, listed;
+    struct name_table names;
+    struct collection *all[NAME_SLOTS];
+    struct bytes candidates; /* struct candidate_worker */
+};
+
+/* A worker that may be listed, once its version's sum is known. */
+struct candidate_worker {
+    const struct kept_reading *kept;
+    struct collection *collection;
+    size_t version;
+    struct monitor_counts lately;
+    const struct pulse_worker *inherited;
+};
+
+static const char *copy_text(struct collector *self, const char *text)
+{
+    return text[0] == '\0' ? NULL : arena_text(self->arena, text, strlen(text));
+}
+
+/* --- versions --- */
+
+/* @return NULL: there is no room for another artifact */
+static struct collection *find_collection(struct collector *self, const char *artifact)
+{
+    const uint32_t slot = name_table_add(&self->names, artifact, self->arena);
+    if (slot == NAME_SLOTS)
+        return NULL;
+    if (self->all[slot] == NULL) {
+        struct collection *added = self->all[slot] = arena_new(self->arena, sizeof *added);
+        added->pulse = (struct pulse){.artifact = self->names.names[slot], .versions = added->versions};
+        bytes_init(&added->workers, 0);
+    }
+    return self->all[slot];
+}
+
+/* @return the version's place; PULSE_VERSIONS_MAX: there is no room for it */
+static size_t add_usage(struct collector *self, struct pulse *pulse, const struct kept_reading *kept,
+                        const struct usage *lately)
 {
     size_t at = 0;
     while (at < pulse->version_count && strcmp(pulse->versions[at].version, kept->version) != 0)
         at++;
-    if (at == SERVICE_VERSIONS_MAX)
-        return;
+    if (at == PULSE_VERSIONS_MAX)
+        return at;
     struct pulse_version *version = &pulse->versions[at];
     if (at == pulse->version_count)
-        pulse->versions[pulse->version_count++] = (struct pulse_version){.version = kept->version};
+        pulse->versions[pulse->version_count++].version = arena_printf(self->arena, "%s", kept->version);
     version->counts |= kept->reading.counts;
     version->has_rate |=
         kept->past.count > 1 || kept->past.slices[0].to_ms >= kept->past.slices[0].from_ms + RATE_MS;
-    if (kept->unmeasured[0] != '\0')
-        version->unmeasured = kept->unmeasured;
+    if (version->unmeasured == NULL)
+        version->unmeasured = copy_text(self, kept->unmeasured);
     usage_extend(&version->usage, lately);
+    return at;
 }
 
-/* In a full list, a worker that is down replaces one that isn't. */
-static void add_worker(struct collection *self, struct pulse_worker worker)
+static bool has_news(const struct collector *self, const struct kept_reading *kept)
 {
-    struct pulse *pulse = &self->pulse;
-    while (self->replaced < pulse->worker_count && pulse->workers[self->replaced].is_down)
-        self->replaced++;
-    if (pulse->worker_count < PULSE_WORKERS_MAX)
-        pulse->workers[pulse->worker_count++] = worker;
-    else if (worker.is_down && self->replaced < PULSE_WORKERS_MAX)
-        pulse->workers[self->replaced] = worker;
+    return self->out->records_are_behind || kept->trouble.down_ms != 0 || kept->output[0] != '\0';
 }
 
 static bool add_reading(void *context, struct kept_reading *kept)
 {
-    struct collection *self = context;
-    if (strcmp(kept->artifact, self->artifact) != 0 || self->now_ms > kept->heard_ms + FRESH_MS)
+    struct collector *self = context;
+    const bool is_fresh = self->now_ms <= kept->heard_ms + FRESH_MS && !host_name_is_staged(kept->artifact);
+    struct collection *collection = is_fresh ? find_collection(self, kept->artifact) : NULL;
+    if (collection == NULL)
         return true;
     const struct usage lately = readings_sum_lately(kept);
-    add_usage(&self->pulse, kept, &lately);
-    self->pulse.heard++;
-    if (kept->trouble.began_ms != 0 || kept->output[0] != '\0')
-        add_worker(
-            self,
-            (struct pulse_worker){
-                .host = kept->host,
-                .version = kept->version,
-                .reason = kept->probe_reason,
-                .output = kept->output,
-                .is_down = !kept->reading.probe_ok,
-                .is_undated = kept->trouble.is_undated,
-                .errors = lately.errors,
-                .requests = lately.requests,
-                .began_ago_ms = kept->trouble.began_ms != 0 ? self->now_ms - kept->trouble.began_ms : 0,
-                .down_ago_ms = kept->trouble.down_ms != 0 ? self->now_ms - kept->trouble.down_ms + 1 : 0});
+    const struct candidate_worker candidate = {
+        .kept = kept,
+        .collection = collection,
+        .version = add_usage(self, &collection->pulse, kept, &lately),
+        .lately = {lately.errors, lately.requests},
+        .inherited = lately.requests < USAGE_REQUESTS_MIN
+                         ? pulses_find_worker(self->inherited, kept->artifact, kept->host, kept->version)
+                         : NULL};
+    collection->pulse.heard++;
+    if (lately.errors > 0 || candidate.inherited != NULL || has_news(self, kept))
+        bytes_append(&self->candidates, &candidate, sizeof candidate);
     return true;
 }
 
-/* --- all artifacts --- */
+/* --- workers --- */
 
-struct collections {
-    struct arena *arena;
-    uint64_t now_ms;
-    struct pulses pulses;
-    struct collection all[NAME_SLOTS];
-};
-
-static bool sort_reading(void *context, struct kept_reading *kept)
+static struct error_limits read_limits(struct view *view, const char *artifact, const char *version)
 {
-    struct collections *self = context;
-    const uint32_t slot = name_table_add(&self->pulses.artifacts, kept->artifact, self->arena);
-    if (slot == NAME_SLOTS)
-        return true;
-    if (self->all[slot].artifact == NULL)
-        self->all[slot] = (struct collection){
-            .artifact = kept->artifact,
-            .now_ms = self->now_ms,
-            .pulse = {.is_from_leader = true,
-                      .versions = arena_new(self->arena, SERVICE_VERSIONS_MAX * sizeof(struct pulse_version)),
-                      .workers = arena_new(self->arena, PULSE_WORKERS_MAX * sizeof(struct pulse_worker))}};
-    return add_reading(&self->all[slot], kept);
+    const struct reader reader = view_reader(view);
+    struct plan plan;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const char *plan_id = plan_of_version(reader, artifact, version, &one);
+    if (plan_id == NULL || !plan_read_alone(reader, plan_id, &one, &plan))
+        plan = (struct plan){0};
+    const struct error_limits limits = serving_find_limits(&plan);
+    arena_done(&one);
+    return limits;
 }
 
-static void own_text(const char **text, struct arena *arena)
+static struct pulse_worker rate_worker(const struct collector *self, const struct candidate_worker *candidate)
 {
-    if (*text != NULL)
-        *text = arena_text(arena, *text, strlen(*text));
-}
-
-const struct pulses *pulse_take_all(struct readings *readings, uint64_t now_ms, struct arena *arena)
-{
-    struct collections *self = arena_new(arena, sizeof *self);
-    self->arena = arena;
-    self->now_ms = now_ms;
-    readings_each(readings, sort_reading, self);
-    for (uint32_t slot = 0; slot < NAME_SLOTS; slot++) {
-        const struct pulse pulse = self->pulses.all[slot] = self->all[slot].pulse;
-        for (size_t i = 0; i < pulse.version_count; i++) {
-            own_text(&pulse.versions[i].version, arena);
-            own_text(&pulse.versions[i].unmeasured, arena);
-        }
-        for (size_t i = 0; i < pulse.worker_count; i++) {
-            own_text(&pulse.workers[i].host, arena);
-            own_text(&pulse.workers[i].version, arena);
-            own_text(&pulse.workers[i].reason, arena);
-            own_text(&pulse.workers[i].output, arena);
-        }
+    const struct kept_reading *kept = candidate->kept;
+    struct pulse_worker worker = {
+        .is_undated = kept->trouble.is_undated || kept->trouble.began_ms == 0,
+        .errors = candidate->lately.errors,
+        .requests = candidate->lately.requests,
+        .began_ago_ms =
+            self->now_ms - (kept->trouble.began_ms != 0 ? kept->trouble.began_ms : kept->heard_ms)};
+    if (candidate->inherited != NULL && candidate->inherited->rating != ERRORS_ACCEPTABLE) {
+        worker = *candidate->inherited;
+        worker.is_undated = true;
+    } else if (worker.errors > 0 && candidate->version < PULSE_VERSIONS_MAX) {
+        const struct usage *all = &candidate->collection->versions[candidate->version].usage;
+        struct error_limits *limits = &candidate->collection->limits[candidate->version];
+        if (limits->limit_bps == 0)
+            *limits = read_limits(self->view, kept->artifact, kept->version);
+        worker.rating = serving_rate_errors(
+            candidate->lately, (struct monitor_counts){all->errors, all->requests}, limits->limit_bps);
+        worker.is_excused = !release_is_excess(candidate->lately, limits->excused_bps);
     }
-    return &self->pulses;
+    return worker;
 }
 
-/* --- one artifact --- */
-
-static const char *artifact_of(const struct operation *operation)
+/* Without a quorum the list stays on this node, so it needs no bound of its own. */
+static void add_worker(struct collector *self, const struct candidate_worker *candidate)
 {
-    return json_string_value(json_object_get(operation->body, "artifact"));
+    const struct kept_reading *kept = candidate->kept;
+    struct pulse_worker worker = rate_worker(self, candidate);
+    const bool fails = worker.rating != ERRORS_ACCEPTABLE;
+    uint32_t *listed = &candidate->collection->listed[fails];
+    const uint32_t listed_max = self->listed >= WORKERS_MAX     ? WORKERS_MIN
+                                : worker.rating == ERRORS_MINOR ? PULSE_WORKERS_MAX / 2
+                                                                : PULSE_WORKERS_MAX;
+    if (!self->out->records_are_behind && (*listed >= listed_max || !(fails || has_news(self, kept))))
+        return;
+    worker.host = copy_text(self, kept->host);
+    worker.version = copy_text(self, kept->version);
+    worker.reason = copy_text(self, kept->probe_reason);
+    worker.output = copy_text(self, kept->output);
+    worker.is_down = !kept->reading.probe_ok;
+    worker.down_ago_ms = kept->trouble.down_ms != 0 ? self->now_ms - kept->trouble.down_ms + 1 : 0;
+    worker.heard_ago_ms = self->now_ms - kept->heard_ms;
+    bytes_append(&candidate->collection->workers, &worker, sizeof worker);
+    (*listed)++;
+    self->listed++;
 }
 
-static void answer_from_memory(struct operation *operation)
+static struct pulse finish_collection(struct collection *self, struct arena *arena)
 {
-    struct pulse_version versions[SERVICE_VERSIONS_MAX];
-    struct pulse_worker workers[PULSE_WORKERS_MAX];
-    struct collection all = {
-        .artifact = artifact_of(operation),
-        .now_ms = clock_now_ms(&operation->service->clock),
-        .pulse = {.is_from_leader = leads(operation->service), .versions = versions, .workers = workers}};
-    readings_each(operation_room(operation), add_reading, &all);
-    operation_answer(operation, 200, schema_to_json(&pulse_schema, &all.pulse));
+    self->pulse.worker_count = self->workers.length / sizeof *self->pulse.workers;
+    if (self->pulse.worker_count > 0)
+        self->pulse.workers =
+            memcpy(arena_new(arena, self->workers.length), self->workers.data, self->workers.length);
+    bytes_done(&self->workers);
+    return self->pulse;
 }
 
-static void on_leader_answer(void *context, const struct client_answer *answer)
+void pulse_collect(struct readings *readings, struct view *view, const struct pulses *inherited,
+                   uint64_t now_ms, struct arena *arena, struct pulses *out)
 {
-    struct operation *operation = context;
-    json_t *json = answer->error == ERROR_OK && answer->status == 200
-                       ? json_loadb((const char *)answer->body.data, answer->body.bytes, 0, NULL)
-                       : NULL;
-    operation->call = NULL;
-    if (json != NULL)
-        operation_answer(operation, 200, json);
-    else
-        answer_from_memory(operation);
-}
-
-void pulse_run(struct operation *operation)
-{
-    char path[NAME_BYTES_MAX + sizeof "/v1/internal/pulse/"];
-    struct error error = {0};
-    snprintf(path, sizeof path, "/v1/internal/pulse/%s", artifact_of(operation));
-    const struct client_request request = {.base = leader_elsewhere(operation->service),
-                                           .path = path,
-                                           .timeout_ms = LEADER_MS,
-                                           .answer_bytes_max = ANSWER_BYTES,
-                                           .done = on_leader_answer,
-                                           .context = operation};
-    if (request.base == NULL || !json_is_true(json_object_get(operation->body, "asks_leader")) ||
-        client_send(operation->service->client, &request, &operation->call, &error) != ERROR_OK)
-        answer_from_memory(operation);
+    struct collector self = {
+        .view = view, .inherited = inherited, .out = out, .arena = arena, .now_ms = now_ms};
+    struct candidate_worker candidate;
+    bytes_init(&self.candidates, 0);
+    readings_each(readings, add_reading, &self);
+    for (size_t at = 0; at < self.candidates.length; at += sizeof candidate)
+        add_worker(&self, memcpy(&candidate, self.candidates.data + at, sizeof candidate));
+    bytes_done(&self.candidates);
+    out->artifacts = arena_new(arena, (self.names.count + 1) * sizeof *out->artifacts);
+    for (uint32_t slot = 0; slot < NAME_SLOTS; slot++)
+        if (self.all[slot] != NULL)
+            out->artifacts[out->artifact_count++] = finish_collection(self.all[slot], arena);
 }

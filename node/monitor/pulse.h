@@ -1,5 +1,4 @@
-/* What the workers of one artifact have reported lately, as a struct pulse. Only the leader hears all hosts, so another node asks it,
- * and answers from its own readings if that fails.
+/* Sums up a node's readings as the pulses of all artifacts (fsm/attention/pulses.h).
  *
  * Threads: the loop thread. */
 #pragma once
@@ -7,11 +6,12 @@
 #include <stdint.h>
 
 struct arena;
-struct operation;
 struct pulses;
 struct readings;
+struct view;
 
-/** Its room is the struct readings. */
-void pulse_run(struct operation *operation);
-/** Those of all artifacts at the leader, as a copy that another thread may read. */
-const struct pulses *pulse_take_all(struct readings *readings, uint64_t now_ms, struct arena *arena);
+/** Fills in `artifacts`, as a copy that other threads may read.
+ * @param inherited  the last leader's, for workers whose error rate this node doesn't know yet; may be NULL
+ * @param out        has `wall_ms` and `records_are_behind` already */
+void pulse_collect(struct readings *readings, struct view *view, const struct pulses *inherited,
+                   uint64_t now_ms, struct arena *arena, struct pulses *out);

@@ -9,6 +9,7 @@
 
 #define BUCKETS   16384u /* a power of 2 */
 #define LATELY_MS 2000u
+#define LONGER_MS 20000u
 #define QUIET_MS  60000u
 
 struct readings {
@@ -64,9 +65,14 @@ static const char *copy(char out[NAME_BYTES_MAX + 1], const char *text)
     return copy_text(out, NAME_BYTES_MAX + 1, text);
 }
 
+/* An early report, as for a wait's question, mustn't replace a rate by a handful of requests. */
 struct usage readings_sum_lately(const struct kept_reading *kept)
 {
-    return kept->unmeasured[0] == '\0' ? past_sum(&kept->past, LATELY_MS) : (struct usage){0};
+    if (kept->unmeasured[0] != '\0')
+        return (struct usage){0};
+    const struct usage newest = past_sum(&kept->past, LATELY_MS);
+    return newest.requests >= USAGE_REQUESTS_MIN || kept->past.count < 2 ? newest
+                                                                         : past_sum(&kept->past, LONGER_MS);
 }
 
 /* A changed flag makes agents report, so errors that were dated by their report would make a suspect of the flag that ended them.
@@ -111,6 +117,8 @@ static void keep(struct kept_reading *kept, const struct monitor_reading *readin
     const uint64_t errors_ms = date_errors(kept, reading, now_ms);
     if (reading->version != NULL && strcmp(kept->version, reading->version) != 0)
         kept->trouble = (struct worker_trouble){0};
+    if (strcmp(kept->process, reading->process) != 0)
+        kept->former_process = span_hash(span_text(kept->process));
     kept->reading = *reading;
     kept->reading.plan_id = NULL;
     kept->reading.host = copy(kept->host, reading->host);
@@ -133,12 +141,22 @@ bool readings_overflow(const struct readings *self, uint64_t now_ms)
     return self->refused_ms != 0 && now_ms < self->refused_ms + READINGS_KEEP_MS;
 }
 
+/* A node that was frozen passes on old readings as new ones, and after an election every node passes on all that it has. */
+static bool is_overtaken(const struct kept_reading *kept, const struct monitor_reading *reading,
+                         uint64_t heard_ms)
+{
+    const bool is_known = strcmp(kept->process, reading->process) == 0 ||
+                          (kept->former_process == span_hash(span_text(reading->process)) &&
+                           heard_ms < kept->heard_ms + QUIET_MS);
+    return is_known ? reading->seq <= kept->reading.seq : heard_ms < kept->heard_ms;
+}
+
 bool readings_hear(struct readings *self, const struct monitor_reading *reading, bool from_zero, bool beside,
                    uint64_t now_ms)
 {
     struct kept_reading *kept = readings_find(self, reading->host, reading->artifact);
     if (kept) {
-        if (strcmp(kept->process, reading->process) == 0 && reading->seq <= kept->reading.seq)
+        if (is_overtaken(kept, reading, now_ms))
             return false;
         keep(kept, reading, now_ms);
         return true;

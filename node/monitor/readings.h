@@ -33,6 +33,7 @@ struct kept_reading {
     } trouble;
     bool was_measured; /* so this node would see errors begin */
     uint64_t heard_ms;
+    uint64_t former_process; /* the hash of the one before */
     bool news;               /* the leader hasn't heard it */
     struct counted own;      /* in the watch of the version that it runs, */
     struct counted compared; /* and in that of a newer one */
@@ -44,7 +45,7 @@ struct kept_reading {
 struct readings *readings_open(void);
 void readings_close(struct readings *self);
 uint32_t readings_count(const struct readings *self);
-/** Keeps a reading, unless a newer one of its process is there.
+/** Keeps a reading, unless a newer one is there.
  * @param from_zero  all that a new host has counted is news; else its first reading is the baseline
  * @param beside     its version isn't watched: it is there to compare with, and to count from once a newer one runs. It leaves
  *                   room for others

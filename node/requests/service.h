@@ -136,7 +136,8 @@ enum error_code service_view(struct service *self, struct view **out, struct err
 enum error_code service_view_doubted(struct service *self, struct view **out, struct error *error) MUST_USE;
 void service_view_close(struct service *self, struct view *view);
 
-#define HOSTS_HEARD_MAX 10000u /* in one SERVICE_HEARD; with more there is another */
+#define HOST_CONTACTS_MAX 2000u  /* in one SERVICE_EXCHANGE; with more there is another */
+#define HOSTS_HEARD_MAX   10000u /* in one SERVICE_HEARD; with more there is another */
 
 /** Operations: what takes more than one command. JSON in, JSON out. They are forwarded whole to the leader. */
 enum service_act {
@@ -164,7 +165,8 @@ enum service_act {
     SERVICE_TEST_REACH,      /* {test_switch, hosts}; on this node */
     SERVICE_SAMPLE,          /* POST /v1/rollouts/{plan_id}/samples: on this node */
     SERVICE_READINGS,        /* POST /v1/internal/samples {readings}: on this node */
-    SERVICE_PULSE,           /* {artifact, asks_leader}: see node/monitor/pulse.h; on this node */
+    SERVICE_EXCHANGE,        /* POST /v1/internal/pulses {node_id, contacts}: on this node */
+    SERVICE_ASK_HOSTS,       /* see node/fleet/questions.h; on this node */
     SERVICE_REACH,           /* {}: how many hosts have all flags; on this node */
     SERVICE_HEARD,           /* POST /v1/internal/heard {node_id, hosts}: on this node */
     SERVICE_SCRUB_REPORT,    /* POST /v1/internal/scrub: on this node */

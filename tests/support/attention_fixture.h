@@ -5,6 +5,7 @@
 #include "support/fleet_fixture.h"
 
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/pulses.h"
 #include "fsm/flags/kill_switch.h"
 
 #define MINUTE_MS 60000u
@@ -19,6 +20,7 @@
 
 static bool seen[CONDITION_COUNT];
 static struct attention_cluster cluster;
+static struct pulses pulses;
 static uint64_t holds_until_ms; /* of the last survey */
 static unsigned checks;
 
@@ -33,8 +35,8 @@ static int set_up(void **state)
         .has_majority = true,
         .has_leader = true,
         .takes_changes = true,
-        .leader_ms = FIXTURE_START_MS - HOUR_MS,
-        .stale_after_ms = MINUTE_MS};
+        .leader_ms = FIXTURE_START_MS - HOUR_MS};
+    pulses = (struct pulses){.is_from_leader = true};
     return 0;
 }
 
@@ -55,6 +57,7 @@ static json_t *attention_get(struct fixture *self)
     struct attention_survey *survey = NULL;
     struct error error = {0};
     struct view *view = view_open(self->fsm);
+    view_set_pulses(view, &pulses);
     if (attention_survey_new(view, &time, &survey, &error) != ERROR_OK)
         fail_msg("%s", error.message);
     view_close(view);
@@ -102,7 +105,7 @@ static json_t *page_get(struct fixture *self, const char *plan_id)
 {
     json_t *plan = plan_get(self, plan_id);
     struct view *view = view_open(self->fsm);
-    attention_describe_plan(view, self->log->wall_ms, plan);
+    attention_describe_plan(view, self->log->wall_ms, NULL, plan);
     assert_int_equal(view_result(view, NULL), ERROR_OK);
     view_close(view);
     return plan;

@@ -377,7 +377,7 @@ static void read_as_console(struct bench *self, const char *plan_id)
     end_read(self, began, json, "/v1/artifacts");
     began = processor_ms();
     CHECK(view_plan_with(view, plan_id, time.now_ms, false, &json, &error) == ERROR_OK, "%s", error.message);
-    attention_describe_plan(view, time.now_ms, json);
+    attention_describe_plan(view, time.now_ms, NULL, json);
     end_read(self, began, json, "/v1/rollouts/ID");
     view_close(view);
 }

@@ -59,7 +59,7 @@ static void print_plans(struct printer *self, struct view *view)
     for (size_t i = 0; i < json_array_size(items); i++) {
         const char *id = json_string_value(json_object_get(json_array_get(items, i), "plan_id"));
         MUST(view_plan_with(view, id, 0, false, &plan, &error));
-        attention_describe_plan(view, view_wall_ms(view), plan);
+        attention_describe_plan(view, view_wall_ms(view), NULL, plan);
         print_changes(self, "plan", id, plan);
         json_decref(plan);
     }

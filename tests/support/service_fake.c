@@ -594,12 +594,23 @@ uint64_t service_now_ms(struct service *self)
     return monotonic_ms(self);
 }
 
-/* Commands are stamped with it here. */
 void bulletin_read(struct service *service, struct bytes *out)
 {
     (void)service, (void)out;
 }
 
+struct pulses *bulletin_hold_pulses(struct service *service)
+{
+    (void)service;
+    return NULL;
+}
+
+void bulletin_drop_pulses(struct pulses *pulses)
+{
+    (void)pulses;
+}
+
+/* Commands are stamped with it here. */
 uint64_t service_state_time_ms(struct service *self)
 {
     return service_wall_ms(self);

@@ -1,4 +1,4 @@
-/* A walk serves each request that came before it began, and later ones while the state stays the same. So however many
+/* A walk serves each request that came before it began, and later ones while the state and the pulses stay the same. So however many
  * consoles ask, each waits for one walk of its own at most, and nothing is done while nobody asks. */
 #include "node/api/attention/routes_attention.h"
 
@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "fsm/attention/attention.h"
 #include "fsm/attention/charts.h"
+#include "fsm/attention/pulses.h"
 #include "fsm/rollout/view/uploads.h"
 #include "node/api/rollout/archives.h"
 #include "node/api/routes.h"
@@ -30,7 +31,7 @@
 
 /* Which state a walk has seen, and when. */
 struct stamp {
-    uint64_t generation, index;
+    uint64_t generation, index, pulses_hash;
     uint8_t digest[DIGEST_BYTES];
     struct attention_time time; /* all 0: there was no walk */
 };
@@ -42,7 +43,6 @@ struct kept_page {
 };
 
 struct surveys {
-    uint64_t stale_after_ms;
     struct stamp stamp;
     struct attention_survey *survey;
     json_t *needed_archives; /* of the same walk */
@@ -55,11 +55,9 @@ struct question {
     const struct page *page;
 };
 
-struct surveys *surveys_new(uint64_t stale_after_ms)
+struct surveys *surveys_new(void)
 {
-    struct surveys *self = memory_zero(1, sizeof *self);
-    self->stale_after_ms = stale_after_ms;
-    return self;
+    return memory_zero(1, sizeof(struct surveys));
 }
 
 static void forget_page(struct kept_page *page)
@@ -86,6 +84,7 @@ static struct stamp stamp_now(struct request *request, struct view *view)
     const struct store_meta *meta = reader_meta(view_reader(view));
     const uint64_t wall_ms = service_wall_ms(request->service);
     struct stamp stamp = {.generation = meta->generation, .index = meta->index};
+    stamp.pulses_hash = view_pulses(view) != NULL ? view_pulses(view)->hash : 0;
     memcpy(stamp.digest, meta->digest, DIGEST_BYTES);
     stamp.time.now_ms = wall_ms > view_wall_ms(view) ? wall_ms : view_wall_ms(view);
     stamp.time.holds_until_ms = UINT64_MAX;
@@ -97,7 +96,7 @@ static bool stamp_serves(const struct stamp *kept, const struct stamp *now, cons
 {
     const struct question *question = request->parsed;
     if (now->time.now_ms < kept->time.now_ms || now->time.now_ms >= kept->time.holds_until_ms ||
-        kept->generation != now->generation)
+        kept->generation != now->generation || kept->pulses_hash != now->pulses_hash)
         return false;
     if (kept->index >= now->index)
         return memcmp(kept->digest, now->digest, DIGEST_BYTES) == 0;
@@ -211,7 +210,6 @@ struct attention_cluster attention_see_node(struct request *request, struct view
     struct switch_local *acts = arena_new(arena, LOCAL_ACTS_MAX * sizeof *acts);
     service_update_status(request->service);
     struct attention_cluster cluster = attention_see_cluster(request->service, &request->arena);
-    cluster.stale_after_ms = server_surveys(request->server)->stale_after_ms;
     cluster.local_acts = acts;
     cluster.local_act_count =
         local_switches_holding(server_local_switches(request->server), view_reader(view), arena, acts);

@@ -8,13 +8,12 @@
 #include "node/http/request.h"
 
 struct surveys;
-/** @param stale_after_ms  fleet.stale_after */
-struct surveys *surveys_new(uint64_t stale_after_ms) __attribute__((returns_nonnull));
+struct surveys *surveys_new(void) __attribute__((returns_nonnull));
 void surveys_free(struct surveys *self);
 struct surveys *server_surveys(struct http_server *self); /* server.c */
 
 enum error_code attention_get(struct request *request, struct view *view, json_t **out, struct error *error);
-/** From the published status, without local switches and `stale_after_ms`. Any thread may call it. */
+/** From the published status, without local switches. Any thread may call it. */
 struct attention_cluster attention_see_cluster(struct service *service, struct arena *arena);
-/** The same with both, in a lane. */
+/** The same with them, in a lane. */
 struct attention_cluster attention_see_node(struct request *request, struct view *view, struct arena *arena);

@@ -230,11 +230,13 @@ static enum error_code host_list(struct request *request, struct view *view, jso
     bool troubled = false;
     if (query_bool(request, "troubled", &troubled, error) != ERROR_OK)
         return error->code;
+    view_pass_time(view, service_state_time_ms(request->service));
     return view_hosts(view, request->parsed, troubled, out, error);
 }
 
 static enum error_code host_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
+    view_pass_time(view, service_state_time_ms(request->service));
     return view_host(view, request_parameter(request, "host_id"), out, error);
 }
 

@@ -116,7 +116,7 @@ static enum error_code rollout_get(struct request *request, struct view *view, j
     if (code == ERROR_OK)
         code = view_plan_with(view, request_parameter(request, "plan_id"), now_ms, with_nodes, out, error);
     if (code == ERROR_OK)
-        attention_describe_plan(view, now_ms, *out);
+        attention_describe_plan(view, now_ms, request->parsed, *out);
     return code;
 }
 
@@ -148,7 +148,7 @@ static enum error_code artifact_rollout(struct request *request, struct view *vi
     const enum error_code code =
         view_artifact_plan(view, request_parameter(request, "artifact"), now_ms, out, error);
     if (code == ERROR_OK)
-        attention_describe_plan(view, now_ms, *out);
+        attention_describe_plan(view, now_ms, NULL, *out);
     return code;
 }
 
@@ -232,9 +232,9 @@ const struct route rollout_routes[] = {
     READ("/v1/rollouts/stuck", rollout_stuck, NULL, .prepare = rollout_stuck_check,
          .query = "threshold_seconds", AGENTS_TOO, .id = "list_stuck_rollouts",
          .about = "Plans that have not moved for a while, longest stall first.", ANSWERS(&plan_stuck_shape)),
-    READ("/v1/rollouts/{plan_id}", rollout_get, "plan_not_found", .query = "nodes", AGENTS_TOO,
-         .id = "get_rollout", .about = "One plan in full: its stages, gates and hosts.",
-         ANSWERS(&plan_answer_shape)),
+    READ("/v1/rollouts/{plan_id}", rollout_get, "plan_not_found", .query = "nodes asked_ms",
+         .fetch = rollout_ask_hosts, AGENTS_TOO, .id = "get_rollout",
+         .about = "One plan in full: its stages, gates and hosts.", ANSWERS(&plan_answer_shape)),
     CHANGE("DELETE", "/v1/rollouts/{plan_id}", &rollout_delete_command, .query = "reason",
            .prepare = query_reason, .id = "delete_rollout",
            .about = "Deletes a draft; any other plan stays on record.",

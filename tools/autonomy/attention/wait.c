@@ -1,5 +1,6 @@
 #include "tools/autonomy/attention/wait.h"
 
+#include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,8 @@
 #define POLL_MS        500u /* a long poll ends after this, since a node's status changes without a log entry */
 #define UNHEARD_MS                                                                                           \
     300000u /* without --wait, a release is followed until no node has answered for this long */
+#define ASK_PAUSE_MS    20u
+#define ANSWER_AGE_MS   20000u /* after which a wait that continues asks its hosts again */
 #define SPINNER_COLUMNS 14u
 
 const struct flag with_wait[] = {
@@ -50,6 +53,8 @@ struct wait {
     const struct awaited *current;
     uint64_t deadline_ms;
     bool was_answered; /* by any node, if only with a refusal */
+    uint64_t asked_ms; /* when a plan looked finished, and its hosts were first asked; 0: they weren't */
+    bool cannot_ask;   /* a node of 0.5.0 has refused that question */
     bool is_left;      /* under way, but there is no point in waiting */
     struct release_log log;
     json_t *findings;   /* of a release, for its JSON */
@@ -99,6 +104,8 @@ static enum cli_exit ask_cluster(struct cli *cli, const char *path, json_t **out
     if (answer.exit == CLI_DONE && answer.json != NULL) {
         *out = json_incref(answer.json);
         exit = CLI_DONE;
+    } else if (answer.status == 422 && self->asked_ms != 0 && !self->cannot_ask) {
+        self->cannot_ask = true;
     } else if (strcmp(answer.code, "route_not_found") == 0 ||
                (answer.status == 422 && strchr(path, '?') != NULL)) {
         exit = skip_old_node(cli);
@@ -200,11 +207,22 @@ static enum cli_exit find_plan_exit(struct cli *cli, const json_t *plan)
                                                                                           : CLI_HOSTS_FAILED;
 }
 
+/* A plan's records may be old, so its first success only makes the wait ask the hosts. */
+static enum cli_exit confirm_plan_exit(struct cli *cli, const json_t *plan)
+{
+    struct wait *self = cli->wait;
+    const enum cli_exit exit = find_plan_exit(cli, plan);
+    if (exit != CLI_DONE || self->asked_ms != 0)
+        return exit;
+    self->asked_ms = clock_monotonic_ms();
+    return CLI_UNDER_WAY;
+}
+
 static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
 {
     if (json_object_get(plan, "outcome") == NULL)
         return skip_old_node(cli);
-    const enum cli_exit exit = find_plan_exit(cli, plan);
+    const enum cli_exit exit = confirm_plan_exit(cli, plan);
     const char *subject = member_text(cli, plan, "subject"), *detail = member_text(cli, plan, "detail"),
                *hosts = member_text(cli, plan, "awaited");
     if (exit == CLI_SUPERSEDED)
@@ -226,7 +244,7 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
 static enum cli_exit judge_release(struct cli *cli, const json_t *plan)
 {
     const enum cli_exit exit =
-        release_show_findings(cli, plan, find_plan_exit(cli, plan), &cli->wait->log, cli->wait->findings);
+        release_show_findings(cli, plan, confirm_plan_exit(cli, plan), &cli->wait->log, cli->wait->findings);
     if (!cli_on(cli, "wait")) {
         cli->wait->deadline_ms = clock_monotonic_ms() + UNHEARD_MS;
         cli->wait->is_left = json_is_string(json_object_get(json_object_get(plan, "guard"), "waits"));
@@ -307,14 +325,30 @@ static void show_progress(struct cli *cli)
     progress_say(&cli->progress, "%s", line);
 }
 
+static const char *spell_question(struct cli *cli)
+{
+    struct wait *self = cli->wait;
+    if (self->asked_ms == 0 || self->cannot_ask)
+        return "";
+    if (clock_monotonic_ms() > self->asked_ms + ANSWER_AGE_MS)
+        self->asked_ms = clock_monotonic_ms();
+    return arena_printf(&cli->arena, "&asked_ms=%" PRIu64, clock_monotonic_ms() - self->asked_ms);
+}
+
+/* Answers take a moment, and cause no log entry. Even a wait whose time is up gets that moment. */
+static bool has_just_asked(const struct wait *self)
+{
+    return self->asked_ms != 0 && clock_monotonic_ms() < self->asked_ms + REQUEST_MIN_MS;
+}
+
 static enum cli_exit look_at_goal(struct cli *cli)
 {
     const struct goal_rule *rule = &rules[cli->wait->current->goal];
     json_t *answer = NULL;
-    enum cli_exit exit = ask_cluster(
-        cli,
-        arena_printf(&cli->arena, "%s%s%s", rule->path, name_resource(cli), rule->query ? rule->query : ""),
-        &answer);
+    enum cli_exit exit = ask_cluster(cli,
+                                     arena_printf(&cli->arena, "%s%s%s%s", rule->path, name_resource(cli),
+                                                  rule->query ? rule->query : "", spell_question(cli)),
+                                     &answer);
     if (exit == CLI_DONE)
         exit = rule->judge(cli, answer);
     json_decref(cli->wait->remedies);
@@ -341,16 +375,21 @@ static enum cli_exit await_goal(struct cli *cli)
     enum cli_exit exit;
     cli->watch = &watch;
     cli->wait->message[0] = '\0';
+    cli->wait->asked_ms = 0;
     for (;;) {
         const uint64_t waited_ms = clock_monotonic_ms() - began_ms;
         watch.timeout_ms = choose_request_ms(cli->wait);
         exit = watch_look(cli, look_at_goal);
         if (cli->wait->trouble[0])
             members_recall(cli->client); /* an earlier look may have found other nodes */
-        if (exit != CLI_UNDER_WAY || cli->wait->is_left || interrupt_seen() ||
-            clock_monotonic_ms() >= cli->wait->deadline_ms)
+        const bool is_asking = has_just_asked(cli->wait);
+        const bool is_over = cli->wait->is_left || clock_monotonic_ms() >= cli->wait->deadline_ms;
+        if (exit != CLI_UNDER_WAY || interrupt_seen() || (is_over && !is_asking))
             break;
-        clock_sleep(waited_ms < WATCH_PAUSE_MS ? waited_ms : WATCH_PAUSE_MS);
+        const uint64_t pause_ms =
+            is_asking ? ASK_PAUSE_MS + clock_monotonic_ms() - cli->wait->asked_ms : waited_ms;
+        watch.index = is_asking ? 0 : watch.index;
+        clock_sleep(pause_ms < WATCH_PAUSE_MS ? pause_ms : WATCH_PAUSE_MS);
     }
     cli->watch = NULL;
     progress_say(&cli->progress, "%s", "");

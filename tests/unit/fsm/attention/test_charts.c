@@ -27,7 +27,7 @@ static size_t report_notices(struct fixture *self)
         .name = "n1", .has_majority = true, .has_leader = true, .takes_changes = true, .leader_ms = 1};
     struct view *view = view_open(self->fsm);
     const struct notice_changes changes =
-        notices_compare(view, &calm, NULL, self->log->wall_ms, &memo, &self->arena);
+        notices_compare(view, &calm, self->log->wall_ms, &memo, &self->arena);
     assert_int_equal(view_result(view, NULL), ERROR_OK);
     view_close(view);
     for (size_t i = 0; i < 2 * changes.count; i++) {

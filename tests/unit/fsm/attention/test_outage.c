@@ -31,8 +31,11 @@ static void look_once(struct fixture *self)
     const struct attention_cluster cluster = {
         .name = "n1", .has_majority = true, .has_leader = true, .takes_changes = true, .leader_ms = 1};
     struct view *view = view_open(self->fsm);
+    pulses.wall_ms = self->log->wall_ms;
+    pulses_finish(&pulses);
+    view_set_pulses(view, &pulses);
     const struct notice_changes changes =
-        notices_compare(view, &cluster, &pulses, self->log->wall_ms, &memo, &self->arena);
+        notices_compare(view, &cluster, self->log->wall_ms, &memo, &self->arena);
     assert_int_equal(view_result(view, NULL), ERROR_OK);
     view_close(view);
     const struct outage_changes now = {changes.outages, changes.outage_count},
@@ -131,7 +134,7 @@ static void long_sick_hosts_do_not_hide_the_fleet(void **state)
     static const struct {
         unsigned hosts;
         bool alerts;
-    } steps[] = {{1, true}, {8, true}, {1, false}, {5, true}, {7, false}, {8, true}};
+    } steps[] = {{1, true}, {8, true}, {1, false}, {5, true}, {7, true}, {6, false}, {7, true}, {8, true}};
     struct fixture *self = begin(state, FSM_LEVEL);
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
         crash(self, steps[i].hosts, 0);
@@ -148,21 +151,68 @@ static void silence_alerts_and_ends_nothing(void **state)
     assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), "problem.began hosts/silent;");
 }
 
+static struct pulse_version heard;
+static struct pulse_worker worker;
+
+/* The worker of h7 passes its probe. */
+static void rate_errors(enum error_rating rating)
+{
+    static struct pulse pulse = {
+        .artifact = "web", .versions = &heard, .version_count = 1, .workers = &worker, .worker_count = 1};
+    heard = (struct pulse_version){.version = "1", .counts = true, .has_rate = true};
+    worker =
+        (struct pulse_worker){.host = "h7", .version = "1", .errors = 300, .requests = 900, .rating = rating};
+    pulses = (struct pulses){.artifacts = &pulse, .artifact_count = 1};
+}
+
 static void errors_keep_an_outage_open(void **state)
 {
     struct fixture *self = begin(state, FSM_LEVEL);
-    struct pulse_version heard = {.version = "1", .counts = true};
-    pulses.all[name_table_add(&pulses.artifacts, "web", &self->arena)] =
-        (struct pulse){.versions = &heard, .version_count = 1};
+    rate_errors(ERRORS_ACCEPTABLE);
+    heard.has_rate = false;
     crash(self, 8, 0);
     assert_string_equal(alerts_after(self, 2), WEB_BEGAN);
     crash(self, 0, 0);
     assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), "");
-    heard.has_rate = true;
-    heard.usage = (struct usage){.requests = 900, .errors = 300};
-    assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), "");
-    heard.usage.errors = 0;
+    rate_errors(ERRORS_SERIOUS);
+    assert_string_equal(alerts_after(self, 2 * OUTAGE_CALM_LOOKS), "");
+    rate_errors(ERRORS_ACCEPTABLE);
     assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), WEB_ENDED);
+}
+
+static void errors_that_outlast_one_report_begin_an_outage(void **state)
+{
+    struct fixture *self = begin(state, LEVEL_5);
+    crash(self, 0, 0);
+    for (unsigned looks = OUTAGE_ERROR_LOOKS - 1; looks <= OUTAGE_ERROR_LOOKS; looks++) {
+        rate_errors(ERRORS_ACCEPTABLE);
+        assert_string_equal(alerts_after(self, 2), "");
+        rate_errors(ERRORS_SERIOUS);
+        assert_string_equal(alerts_after(self, looks), looks == OUTAGE_ERROR_LOOKS ? WEB_BEGAN : "");
+    }
+}
+
+static void minor_errors_neither_alert_nor_swallow_an_alert(void **state)
+{
+    struct fixture *self = begin(state, FSM_LEVEL);
+    rate_errors(ERRORS_MINOR);
+    for (unsigned round = 0; round < 2; round++) {
+        crash(self, 1, 0);
+        assert_string_equal(alerts_after(self, 2), WEB_BEGAN);
+        crash(self, 0, 0);
+        assert_string_equal(alerts_after(self, 2 * OUTAGE_ERROR_LOOKS), WEB_ENDED);
+    }
+}
+
+static void host_that_fails_as_another_recovers_is_news(void **state)
+{
+    struct fixture *self = begin(state, LEVEL_5);
+    crash(self, 1, 0);
+    assert_string_equal(alerts_after(self, 2), WEB_BEGAN);
+    crash(self, 0, 0);
+    host_says(self, "h5", "\"artifacts\": [{\"name\": \"web\", \"version\": \"1\", \"restarts\": 3}]");
+    assert_string_equal(alerts_after(self, OUTAGE_GROWTH_LOOKS), WEB_BEGAN);
+    assert_string_equal(alerts_after(self, 2 * OUTAGE_CALM_LOOKS), "");
 }
 
 static void silence_of_most_sick_hosts_is_no_recovery(void **state)
@@ -221,6 +271,9 @@ int main(void)
         outage_test(second_service_on_the_same_hosts_alerts),
         outage_test(long_sick_hosts_do_not_hide_the_fleet),
         outage_test(errors_keep_an_outage_open),
+        outage_test(errors_that_outlast_one_report_begin_an_outage),
+        outage_test(minor_errors_neither_alert_nor_swallow_an_alert),
+        outage_test(host_that_fails_as_another_recovers_is_news),
         outage_test(silence_alerts_and_ends_nothing),
         outage_test(silence_of_most_sick_hosts_is_no_recovery),
         outage_test(stalled_rollback_and_other_release_alert_by_themselves),

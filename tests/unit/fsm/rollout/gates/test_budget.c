@@ -304,7 +304,7 @@ static void giving_up_names_the_hosts_that_are_down(void **state)
     struct view *view = view_open(fixture->fsm);
     assert_true(plan_read(view_reader(view), "p2", &fixture->arena, &plan));
     const struct plan_status status =
-        plan_status(view, &plan, (struct wall_time){view_wall_ms(view)}, &fixture->arena);
+        plan_status(view, &plan, (struct wall_time){view_wall_ms(view)}, NULL, &fixture->arena);
     view_close(view);
     assert_int_equal(status.outcome, RELEASE_OUTCOME_KEPT);
     assert_non_null(status.awaited);

@@ -22,7 +22,7 @@ static json_t *read_views(void)
     struct view *view = view_open(fleet.fixture->fsm);
     settled_list_work(view, work);
     assert_int_equal(view_plan(view, "p", &plan, &error), ERROR_OK);
-    attention_describe_plan(view, reader_meta(view_reader(view))->time_ms, plan);
+    attention_describe_plan(view, reader_meta(view_reader(view))->time_ms, NULL, plan);
     assert_int_equal(view_plan_nodes(view, "p", NULL, &page, &nodes, &error), ERROR_OK);
     assert_int_equal(view_host(view, "h1", &host, &error), ERROR_OK);
     assert_int_equal(view_hosts(view, &page, false, &hosts, &error), ERROR_OK);

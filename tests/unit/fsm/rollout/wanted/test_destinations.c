@@ -67,7 +67,7 @@ static void assert_shown(const struct fleet *fleet, const char *path, const char
 {
     json_t *plan = plan_get(fleet->fixture, "p");
     struct view *view = view_open(fleet->fixture->fsm);
-    attention_describe_plan(view, view_wall_ms(view), plan);
+    attention_describe_plan(view, view_wall_ms(view), NULL, plan);
     view_close(view);
     assert_string_equal(read_member(fleet, plan, path), expected);
 }

@@ -73,7 +73,7 @@ static void assert_failure_is_shown(struct fixture *fixture)
 {
     json_t *plan = plan_get(fixture, "p4");
     struct view *view = view_open(fixture->fsm);
-    attention_describe_plan(view, view_wall_ms(view), plan);
+    attention_describe_plan(view, view_wall_ms(view), NULL, plan);
     view_close(view);
     assert_string_equal(json_string_value(json_at(plan, "text")), "could not be rolled back on 8 of 8 hosts");
     assert_non_null(

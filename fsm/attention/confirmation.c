@@ -1,0 +1,135 @@
+#include "fsm/attention/confirmation.h"
+
+#include <string.h>
+
+#include "fsm/attention/serving.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+/* What one host means for a wait. */
+enum bearing { BEARING_NONE, BEARING_GOOD, BEARING_OPEN, BEARING_BAD, BEARING_COUNT };
+
+struct confirmation {
+    struct search *search;
+    const struct host_answers *answers;
+    struct host_answers chosen;
+    uint32_t looks, awaited, unhealthy;
+    uint32_t hosts[BEARING_COUNT], moved[BEARING_COUNT]; /* all that count; those that a rollback has moved */
+};
+
+/* A host that has come up since the others were chosen has yet to be asked. */
+static bool owes_answer(const struct host_answers *answers, const char *host_id)
+{
+    for (uint32_t i = 0; i < answers->count; i++)
+        if (strcmp(answers->hosts[i], host_id) == 0)
+            return !answers->has_answered[i];
+    return true;
+}
+
+/* Without a question, only a sick host speaks against an outcome. */
+static enum bearing weigh_host(const struct confirmation *self, const struct verdict *verdict, bool owes)
+{
+    const bool is_recent = self->search->now.wall_ms < verdict->since_ms + CONFIRM_PATIENCE_MS;
+    if (verdict->state == SERVING_ABSENT ||
+        (self->answers == NULL && !verdict_is_up(verdict) && !verdict_is_sick(verdict)))
+        return BEARING_NONE;
+    if (owes || verdict->state == SERVING_SILENT)
+        return self->answers != NULL && self->answers->waited_ms < CONFIRM_PATIENCE_MS ? BEARING_OPEN
+                                                                                       : BEARING_BAD;
+    if (verdict_is_usable(verdict))
+        return BEARING_GOOD;
+    return is_recent || verdict->state == SERVING_CRASHING || verdict->state == SERVING_CHANGING
+               ? BEARING_OPEN
+               : BEARING_BAD;
+}
+
+/* A first installation holds no slot, so nothing tells whether the host had begun when it lost the offer. */
+static bool may_be_installing(const struct search *search, const struct plan_node *node,
+                              const struct host_artifact *row)
+{
+    return row != NULL && !node->ran && node->failed_ms == 0 && row->offer_id != NULL &&
+           !version_same(row->offer_id, row->told.offer_id) &&
+           search->now.wall_ms < search->plan->ended_ms + plan_wave_ms(search->plan);
+}
+
+static void check_host(struct confirmation *self, const struct plan_node *node, const struct host *host)
+{
+    static const char *const remarks[SERVING_ABSENT + 1] = {"not serving", "keeps crashing", "fails requests",
+                                                            "silent", "not serving"};
+    struct search *search = self->search;
+    const struct host_artifact *row = host_artifact(host, search->plan->artifact.name);
+    const struct verdict verdict =
+        serving_judge(search->view, host, row, &(struct attention_time){search->now.wall_ms, UINT64_MAX});
+    const bool counts = search->plan->phase != PLAN_COMPLETED || node->state == NODE_ACTIVATED;
+    const bool can_answer = counts && host->answers && verdict_is_up(&verdict);
+    const bool is_chosen = can_answer && self->chosen.count < CONFIRM_HOSTS_MAX;
+    const bool owes = is_chosen && self->answers != NULL && owes_answer(self->answers, host->host_id);
+    const bool may_start = verdict.state == SERVING_ABSENT && may_be_installing(search, node, row);
+    if (!search_has_named(search, host->host_id))
+        (void)note_host(search, host->host_id,
+                        owes ? "doesn't answer" : remarks[may_start ? SERVING_CHANGING : verdict.state]);
+    if (!counts)
+        return;
+    const enum bearing bearing = weigh_host(self, &verdict, owes);
+    if (bearing == BEARING_GOOD && can_answer && !is_chosen && self->answers != NULL)
+        return; /* its record alone mustn't make the wait succeed */
+    self->hosts[bearing]++;
+    self->moved[bearing] += node->state == NODE_REVERTED;
+    self->awaited += owes && bearing == BEARING_OPEN;
+    self->unhealthy += verdict_is_sick(&verdict) && bearing != BEARING_GOOD;
+    if (is_chosen)
+        self->chosen.hosts[self->chosen.count++] = arena_printf(search->arena, "%s", host->host_id);
+}
+
+/* A host without an agent has no record, and no verdict. */
+static bool read_host(void *context, const struct plan_node *node)
+{
+    struct confirmation *self = context;
+    struct host host;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    if (host_read(view_reader(self->search->view), node->node_id, &one, &host))
+        check_host(self, node, &host);
+    arena_done(&one);
+    return ++self->looks < LOOKS_MAX;
+}
+
+static void check_hosts(struct confirmation *self)
+{
+    static const enum node_state states[] = {NODE_ACTIVATED, NODE_REVERTED, NODE_FAILED, NODE_SUPERSEDED};
+    for (size_t i = 0; i < sizeof states / sizeof states[0] && !plan_stages_flags(self->search->plan); i++)
+        release_hosts(self->search->view, self->search->plan, states[i], read_host, self);
+}
+
+void confirmation_choose_hosts(struct view *view, const char *plan_id, struct wall_time now,
+                               struct arena *arena, struct host_answers *out)
+{
+    struct plan plan;
+    struct arena one;
+    struct confirmation self = {
+        .search = &(struct search){.view = view, .arena = arena, .plan = &plan, .now = now}};
+    arena_init(&one, PLAN_ARENA_BYTES);
+    if (name_valid(plan_id) && plan_read(view_reader(view), plan_id, &one, &plan) &&
+        plan_phase_terminal(plan.phase))
+        check_hosts(&self);
+    arena_done(&one);
+    *out = self.chosen;
+}
+
+enum release_outcome confirmation_judge(struct search *search, enum release_outcome outcome,
+                                        const struct host_answers *answers)
+{
+    struct confirmation self = {.search = search, .answers = answers};
+    check_hosts(&self);
+    if (outcome != RELEASE_OUTCOME_COMPLETED && answers == NULL)
+        return outcome; /* only a wait for the rollback itself takes it for a success */
+    const uint32_t *decisive = self.hosts[BEARING_GOOD] == 0 ? self.hosts : self.moved;
+    if (self.awaited + decisive[BEARING_OPEN] > 0)
+        return RELEASE_OUTCOME_NONE;
+    if (decisive[BEARING_BAD] > 0)
+        return RELEASE_OUTCOME_FAILED;
+    const bool needs_all = outcome == RELEASE_OUTCOME_COMPLETED && !plan_is_guarded(search->plan);
+    return needs_all && self.unhealthy > 0 ? RELEASE_OUTCOME_NONE : outcome;
+}

@@ -1,0 +1,283 @@
+#include "fsm/attention/serving.h"
+
+#include "fsm/attention/conditions.h"
+#include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_internal.h"
+#include "fsm/rollout/record/record.h"
+
+#define ERRORS_MAX_BPS 2000u /* whatever the baseline, which may date from an outage */
+
+const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors",
+                                                  "silent", "changing", "healthy"};
+
+static uint64_t to_wall_ms(struct view *view, uint64_t state_ms)
+{
+    return store_wall_ms(reader_meta(view_reader(view)), state_ms);
+}
+
+static bool fails_most(uint64_t errors, uint64_t requests)
+{
+    return 2 * errors > requests;
+}
+
+/* --- the host --- */
+
+uint64_t serving_silent_ms(struct view *view, const struct host *host)
+{
+    if (host->silent_ms != 0)
+        return to_wall_ms(view, host->silent_ms);
+    const struct pulse_host *unheard = pulses_find_unheard(view_pulses(view), host->host_id);
+    return unheard != NULL ? unheard->silent_ms : 0;
+}
+
+bool serving_is_unconfirmed(struct view *view, const struct host *host)
+{
+    return pulses_find_unheard(view_pulses(view), host->host_id) != NULL &&
+           serving_silent_ms(view, host) == 0;
+}
+
+bool serving_is_calm(struct view *view)
+{
+    const uint64_t *hosts = &reader_meta(view_reader(view))->tally[TALLY_HOSTS];
+    const struct pulses *pulses = view_pulses(view);
+    uint64_t troubles =
+        hosts[HEALTH_UNWELL] + hosts[HEALTH_SILENT] + (pulses != NULL ? pulses->unheard_count : 0);
+    for (size_t i = 0; pulses != NULL && i < pulses->artifact_count; i++)
+        troubles += pulses->artifacts[i].worker_count;
+    return troubles == 0;
+}
+
+/* --- its record --- */
+
+/* An agent says "crashing" for an hour after the last exit. */
+static uint64_t find_recovery_ms(struct view *view, const struct host_artifact *row)
+{
+    const struct host_told *told = &row->told;
+    const uint64_t healthy_ms = plan_earlier(row->since_ms, row->evidence.healthy_ms),
+                   exited_ms = row->evidence.exited_ms,
+                   up_ms = to_wall_ms(view, exited_ms > healthy_ms ? exited_ms : healthy_ms);
+    const uint64_t usual_ms = told->restarts > 1 && up_ms > told->restarts_since_ms
+                                  ? (up_ms - told->restarts_since_ms) / (told->restarts - 1)
+                                  : 0;
+    return up_ms + (2 * usual_ms > SERVING_RECOVERY_MS ? 2 * usual_ms : SERVING_RECOVERY_MS);
+}
+
+/* An agent repeats its last failure until it has finished another offer. */
+static bool has_failed_its_offer(const struct host_artifact *row)
+{
+    return row->told.failed && (host_text_same(row->told.offer_id, row->offer_id) ||
+                                (text_given(row->told.on) && host_text_same(row->told.on, row->version)));
+}
+
+/* Only the agent knows how long a drain or a start may take. So a late switch is down once the agent has given up on it. */
+static void judge_switch(struct view *view, struct verdict *self, struct attention_time *time)
+{
+    const struct host_artifact *row = self->row;
+    const bool has_failed = has_failed_its_offer(row);
+    const uint64_t began_ms = has_failed ? to_wall_ms(view, row->offered_ms) : self->since_ms;
+    const bool is_late = row->evidence.ran_count > 0 && self->version != NULL &&
+                         ((evidence_was_failing(row, row->told.name) && row->restart_id == NULL) ||
+                          !time_is_before(time, began_ms + SERVING_SWITCH_MS));
+    self->state = is_late && has_failed ? SERVING_DOWN : SERVING_CHANGING;
+    self->is_late = is_late && self->state == SERVING_CHANGING;
+}
+
+static struct verdict judge_record(struct view *view, const struct host_artifact *row,
+                                   struct attention_time *time)
+{
+    const struct host_status status = host_last_status(row);
+    const bool is_crashing = status.health == ARTIFACT_CRASHING;
+    struct verdict self = {
+        .since_ms = to_wall_ms(view, row->since_ms), .version = status.version, .row = row};
+    if (text_given(row->told.version)) {
+        self.state =
+            is_crashing && time_is_before(time, find_recovery_ms(view, row)) ? SERVING_CRASHING : SERVING_YES;
+    } else if (is_crashing || status.health == ARTIFACT_UNHEALTHY) {
+        self.state = SERVING_DOWN;
+    } else if (host_row_is_changing(row)) {
+        judge_switch(view, &self, time);
+    } else {
+        self.is_secondary = host_row_has_nothing(row);
+        const bool is_wanted = row->told.failed && row->version != NULL && !host_row_is_removal(row);
+        self.state = status.version != NULL || is_wanted ? SERVING_DOWN : SERVING_ABSENT;
+    }
+    self.keeps_exiting = is_crashing && self.state != SERVING_YES;
+    if (self.keeps_exiting && row->told.restarts > 0)
+        self.since_ms = row->told.restarts_since_ms;
+    return self;
+}
+
+/* --- its reading --- */
+
+/* @return whether the reading is newer than the record */
+static bool add_reading(struct verdict *self, const struct pulses *pulses, uint64_t recorded_ms)
+{
+    const struct pulse_worker *worker = self->worker;
+    const enum serving recorded = self->state;
+    const bool is_newer = pulses->records_are_behind && worker->heard_ago_ms < SERVING_CONTACT_MS &&
+                          pulses->wall_ms - worker->heard_ago_ms > recorded_ms;
+    if (is_newer) {
+        const bool was_down = worker->down_ago_ms != 0 && worker->down_ago_ms < SERVING_RECOVERY_MS;
+        self->state = worker->is_down                            ? SERVING_DOWN
+                      : was_down || recorded == SERVING_CRASHING ? SERVING_CRASHING
+                                                                 : SERVING_YES;
+        self->keeps_exiting &= self->state != SERVING_YES;
+        self->is_late = false;
+    }
+    if (self->state == SERVING_YES && worker->rating != ERRORS_ACCEPTABLE) {
+        self->state = SERVING_ERRORS;
+        self->is_minor = worker->rating == ERRORS_MINOR;
+        self->is_secondary = self->row->told.files; /* their reading is the sum of their readers' */
+    }
+    const uint64_t began_ms = pulses->wall_ms - worker->began_ago_ms;
+    if (verdict_is_sick(self) && (self->state != recorded || began_ms < self->since_ms))
+        self->since_ms = began_ms;
+    return is_newer;
+}
+
+static struct verdict judge_row(struct view *view, const struct host *host, const struct host_artifact *row,
+                                struct attention_time *time)
+{
+    if (row == NULL || host_name_is_staged(row->told.name) ||
+        host_text_same(row->told.version, HOST_NO_VERSION))
+        return (struct verdict){.state = SERVING_ABSENT};
+    struct verdict self = judge_record(view, row, time);
+    if (self.state == SERVING_ABSENT)
+        return self;
+    self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
+    if (self.worker != NULL && add_reading(&self, view_pulses(view), to_wall_ms(view, row->since_ms)))
+        return self;
+    const uint64_t silent_ms = serving_silent_ms(view, host);
+    return silent_ms == 0 ? self
+                          : (struct verdict){.state = SERVING_SILENT,
+                                             .since_ms = silent_ms,
+                                             .version = self.version,
+                                             .row = row,
+                                             .was_sick = verdict_is_harm(&self)};
+}
+
+/* Files are as sick as the worst reader that they name. If they name none, nothing shows which worker depends on them. */
+struct verdict serving_judge(struct view *view, const struct host *host, const struct host_artifact *row,
+                             struct attention_time *time)
+{
+    struct verdict self = judge_row(view, host, row, time);
+    for (size_t i = 0; verdict_is_up(&self) && i < row->told.reader_count; i++) {
+        struct verdict reader = judge_row(view, host, host_artifact(host, row->told.readers[i]), time);
+        if (!verdict_is_harm(&reader) || reader.state >= self.state)
+            continue;
+        reader.version = self.version;
+        reader.is_secondary = true;
+        self = reader;
+    }
+    return self;
+}
+
+/* --- what a verdict means --- */
+
+bool verdict_is_sick(const struct verdict *self)
+{
+    return self->state <= SERVING_ERRORS;
+}
+
+bool verdict_is_up(const struct verdict *self)
+{
+    return self->state == SERVING_YES || self->state == SERVING_ERRORS || self->state == SERVING_CRASHING;
+}
+
+bool verdict_is_usable(const struct verdict *self)
+{
+    return self->state == SERVING_YES ||
+           (self->state == SERVING_ERRORS && !fails_most(self->worker->errors, self->worker->requests));
+}
+
+bool verdict_is_harm(const struct verdict *self)
+{
+    return verdict_is_sick(self) && !self->is_minor && !self->is_secondary;
+}
+
+bool verdict_has_old_errors(const struct verdict *self)
+{
+    return self->state == SERVING_ERRORS && (self->worker->is_undated || self->worker->is_excused);
+}
+
+enum artifact_health verdict_health(const struct verdict *self)
+{
+    if (self->keeps_exiting)
+        return ARTIFACT_CRASHING;
+    if (verdict_is_sick(self) && !(self->is_secondary && host_row_has_nothing(self->row)))
+        return ARTIFACT_UNHEALTHY;
+    return self->state == SERVING_YES ? ARTIFACT_HEALTHY : ARTIFACT_HEALTH_UNKNOWN;
+}
+
+/* Is its detail about a version that the host has left? */
+static bool has_left_its_failure(const struct verdict *self)
+{
+    const struct host_artifact *row = self->row;
+    return row->told.failed && host_version_is_known(self->version) && !host_row_is_changing(row) &&
+           !text_given(row->told.on) &&
+           !(has_failed_its_offer(row) && host_text_same(row->version, self->version));
+}
+
+const char *verdict_explain(const struct verdict *self, struct arena *arena, const char **output)
+{
+    const struct pulse_worker worker = self->worker != NULL ? *self->worker : (struct pulse_worker){0};
+    const uint64_t rate_bps = release_rate_bps((struct monitor_counts){worker.errors, worker.requests});
+    *output = NULL; /* a reader's output is for those who may see that artifact's */
+    if (self->is_secondary && self->row->evidence.has_worker && !host_row_has_nothing(self->row))
+        return arena_printf(arena, "its reader %s is unhealthy", self->row->told.name);
+    *output = worker.output;
+    if (self->state == SERVING_SILENT)
+        return "its agent is silent, so its health is unknown";
+    if (self->state == SERVING_CHANGING)
+        return "it hasn't come up yet";
+    if (self->state == SERVING_ERRORS)
+        return arena_printf(arena, "it fails %s of its requests", words_percent(rate_bps, arena));
+    if (self->state == SERVING_CRASHING)
+        return "its worker is up again, but not for long yet";
+    if (text_given(worker.reason))
+        return worker.reason;
+    if (text_given(self->row->told.detail) && !has_left_its_failure(self))
+        return words_failure(self->row->told.detail, arena, output);
+    return "its worker is down, or fails its probe";
+}
+
+/* --- the hosts of one artifact --- */
+
+void serving_count(struct serving_counts *self, const struct verdict *verdict)
+{
+    if (verdict->state == SERVING_ABSENT)
+        return;
+    self->hosts[verdict->state]++;
+    self->total++;
+    self->up += verdict_is_up(verdict);
+    self->late += verdict->is_late;
+    self->harmed += verdict_is_harm(verdict);
+    self->lost += verdict->was_sick;
+}
+
+bool serving_is_stalled(const struct serving_counts *self)
+{
+    return self->up == 0 && self->late > 0;
+}
+
+/* --- errors --- */
+
+/* Until a version is accepted, its own errors mustn't raise its limit. */
+struct error_limits serving_find_limits(const struct plan *plan)
+{
+    struct release_score score = plan->guard.score;
+    if (!plan->guard.has_completed)
+        score.seen = (struct monitor_counts){0};
+    const uint64_t excused_bps = release_score_final_limit_bps(&score);
+    return (struct error_limits){excused_bps < ERRORS_MAX_BPS ? excused_bps : ERRORS_MAX_BPS, excused_bps};
+}
+
+enum error_rating serving_rate_errors(struct monitor_counts worker, struct monitor_counts version,
+                                      uint64_t limit_bps)
+{
+    if (release_is_excess(version, limit_bps) && release_rate_bps(worker) > limit_bps)
+        return ERRORS_SERIOUS;
+    if (!release_is_excess(worker, limit_bps))
+        return ERRORS_ACCEPTABLE;
+    return fails_most(worker.errors, worker.requests) ? ERRORS_SERIOUS : ERRORS_MINOR;
+}

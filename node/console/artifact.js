@@ -3,7 +3,7 @@ import { now, query, read } from "./api.js";
 import { box, chart, meter, scale, staircase } from "./chart.js";
 import { body, button, card, link, linkTo, mark, markOf, table, time, verdict } from "./parts.js";
 import { rollBack } from "./remedies.js";
-import { evidence, failingHosts, isSick, readService, remedy, serviceCause, serviceMark, serviceSentence } from "./service.js";
+import { evidence, isSick, planFails, readService, remedy, serviceCause, serviceMark, serviceSentence, versionFails } from "./service.js";
 import { sheet } from "./sheet.js";
 import { openedSteps, sentence } from "./stairs.js";
 import { siteName, size } from "./tiles.js";
@@ -23,31 +23,32 @@ function goBack({ subject, go_back: plan }) {
       text: `This is a new rollout, which starts with one host. Each stage must stay healthy for ${duration(plan.guard.prove_seconds * 1000)}.` } });
 }
 
-function planRow(plan, most, failing) {
+function planRow(plan, most, fails) {
   const isBack = plan.phase === "rolled_back";
   return h("tr", { "data-id": plan.plan_id },
-    h("th", { scope: "row" }, h("div", { class: "say" }, plan.running > 0 && failing.some(host => host.version === plan.version) ? mark("harm") : markOf(plan),
+    h("th", { scope: "row" }, h("div", { class: "say" }, fails ? mark("harm") : markOf(plan),
       h("div", null, link(`rollout/${plan.plan_id}`, plan.version), h("small", null, time(plan.start_at))))),
     h("td", null, h("span", { class: plan.rank }, plan.condition === "completed" && plan.running === 0 ? "Completed; no host runs it now" : capital(plan.text)),
       h("small", null, plan.reason && `${plan.reason} · `, who(plan.created_by))),
-    h("td", { class: "reach" }, count(plan.reached, "host"), meter([[plan.reached, isBack ? "f-harm" : plan.ended_at ? "f-grey" : "f-new"]], most)),
+    h("td", { class: "reach" }, count(plan.reached, "host"), meter([[plan.reached, isBack || fails ? "f-harm" : plan.ended_at ? "f-grey" : "f-new"]], most)),
     h("td", { class: "r num wide" }, percent(plan.requests > 0 ? plan.errors / plan.requests : null)), h("td", { class: "r num wide" }, duration(took(plan))),
     h("td", { class: "r" }, plan.go_back && button(`Go back to ${plan.version}…`, () => goBack(plan), "small exposes")));
 }
 
-function lane(plan, hosts) {
+function lane(plan, hosts, fails) {
   const isBack = plan.phase === "rolled_back", x = scale(ms(plan.start_at), ms(plan.start_at) + took(plan), 8, 80);
-  const kinds = isBack ? ["f-harm", "l-harm"] : plan.ended_at ? ["f-wash", "l-old"] : ["f-new", "l-new"];
-  return h("li", null, h("b", { class: isBack && "harm" }, plan.version), h("small", null, plan.phase.replace("_", " ")),
+  const kinds = isBack || fails ? ["f-harm", "l-harm"] : plan.ended_at ? ["f-wash", "l-old"] : ["f-new", "l-new"];
+  return h("li", null, h("b", { class: (isBack || fails) && "harm" }, plan.version), h("small", null, plan.phase.replace("_", " ")),
     chart("h3", `Its stages reached ${count(plan.reached, "host")}`, box(0, 100, 0, 100, "f-well"), staircase(openedSteps(plan, x, scale(0, hosts, 100, 0)), isBack ? 85 : 100, 100, ...kinds)),
     h("small", null, hour(plan.start_at)));
 }
 
-function siteRow(group, groups, versions, name) {
+function siteRow(group, groups, versions, service) {
+  const fill = version => service.versions.some(one => one.version === version && versionFails(one, service)) ? "f-harm" : FILLS[versions.indexOf(version) % FILLS.length];
   const here = versions.filter(version => group.versions[version]), { silent } = group.counts;
-  const hostsOn = version => h("a", { href: `#/hosts${query({ runs: `${name} ${version}` })}` }, `${version} on ${number(group.versions[version])}`);
+  const hostsOn = version => h("a", { href: `#/hosts${query({ runs: `${service.artifact} ${version}` })}` }, `${version} on ${number(group.versions[version])}`);
   return h("li", null, h("b", null, siteName(group, groups)), h("div", null,
-    meter([...here.map(version => [group.versions[version], FILLS[versions.indexOf(version) % FILLS.length]]), [silent, "f-hatch-waits"]], size(group), "thick"),
+    meter([...here.map(version => [group.versions[version], fill(version)]), [silent, "f-hatch-waits"]], size(group), "thick"),
     h("p", null, here.map((version, i) => [i > 0 && ", ", hostsOn(version)]), silent && h("span", { class: "waits" }, ` (${number(silent)} silent)`))));
 }
 
@@ -72,10 +73,10 @@ export async function artifact({ all }, name) {
         detail: [serviceCause(service), urgent && !isSick(service) && [" ", link(`rollout/${urgent.plan_id}`, sentence(urgent)), "."]],
         buttons: isSick(service) && remedy(service) || current && rollBackButton(current, !isSick(service) && "safer") }), evidence(service)),
     h("div", { class: "split" },
-      total > 0 && card("How far each release got", { about: "The time between releases is left out." }, body(h("ol", { class: "lanes" }, items.slice(0, DRAWN).reverse().map(plan => lane(plan, most))))),
-      groups.length > 0 && card("What runs where", { about: spread }, body(h("ul", { class: "groups" }, groups.map(group => siteRow(group, groups, versions, name)))))),
+      total > 0 && card("How far each release got", { about: "The time between releases is left out." }, body(h("ol", { class: "lanes" }, items.slice(0, DRAWN).reverse().map(plan => lane(plan, most, planFails(plan, [service])))))),
+      groups.length > 0 && card("What runs where", { about: spread }, body(h("ul", { class: "groups" }, groups.map(group => siteRow(group, groups, versions, service)))))),
     total > 0 && [figures(items), card("Its releases", { about: "newest first" },
-      table("stacks", [["Version"], ["Outcome"], ["Reached"], ["Errors", "r"], ["Took", "r"], ["Going back", "r"]], items.map(plan => planRow(plan, most, failingHosts(service)))),
+      table("stacks", [["Version"], ["Outcome"], ["Reached"], ["Errors", "r"], ["Took", "r"], ["Going back", "r"]], items.map(plan => planRow(plan, most, planFails(plan, [service])))),
       total > items.length && h("p", { class: "foot" }, h("a", { href: `${linkTo(`artifact/${name}`)}?all=1` }, count(total - items.length, "older release"))))],
   ];
 }

@@ -27,6 +27,7 @@ export function curve(points, kind) {
 
 /** The corners of a staircase that rises from `floor` at each point, and lasts until `end`. */
 export const corners = (points, end, floor) => [...points.flatMap(([x, y], i) => [[x, points[i - 1]?.[1] ?? floor], [x, y]]), [end, points.at(-1)[1]]];
+export const FAILING_STAIRS = ["f-harm-soft", "l-harm"];
 export const staircase = (points, end, floor, fill = "f-wash", line = "l-new") =>
   points.length > 0 && [curve([...corners(points, end, floor), [end, floor]], fill), curve(corners(points, end, floor), line)];
 

@@ -1,5 +1,5 @@
 // A rollout's error rate, beside the old version's and the limit.
-import { across, box, chart, curve, dot, label, scale, staircase, timeAxis, upright } from "./chart.js";
+import { FAILING_STAIRS, across, box, chart, curve, dot, label, scale, staircase, timeAxis, upright } from "./chart.js";
 import { body, card, table, unread } from "./parts.js";
 import { h } from "./view.js";
 import { clock, hour, ms, number, percent, sum } from "./words.js";
@@ -44,7 +44,7 @@ const describe = points => `The latest rate is ${percent(latest(points, newRate)
 export const glance = ({ points = [] }) => points.length > 1 && points.some(point => point.requests > 0) && h("div", { class: "glance" },
   chart("", describe(points), rateLines(points, scale(ms(points[0].to), ms(points.at(-1).to)), scale(0, highest(points), 100, 0), "harm", 26)));
 
-function errorChart({ points, summary }, events) {
+function errorChart({ points, summary }, events, fails) {
   const from = ms(points[0].from), to = ms(points.at(-1).to), known = runs(points, newRate);
   const top = highest(points) * 1.15, x = scale(from, to), y = scale(0, top, ZERO, 0), hosts = scale(0, summary.hosts, 100, ZERO + 8);
   const step = [.001, .002, .005, .01, .02, .05, .1, .2, .5].find(one => one * 4 >= top);
@@ -53,21 +53,21 @@ function errorChart({ points, summary }, events) {
   return chart("h5", "Error rates over time",
     curve([[0, 0], [0, y(limit(points[0]))], ...points.map(point => [x(ms(point.to)), y(limit(point))]), [100, 0]], "f-harm-wash"),
     [0, 1, 2, 3, 4].map(i => i * step).filter(rate => rate <= top).map(rate => [across(y(rate), rate ? "grid" : "rule"), label(0, y(rate), percent(rate), "last", -6)]),
-    unknown, staircase(points.map(point => [x(ms(point.to)), hosts(point.hosts)]), 100, 100), across(100, "rule"),
-    label(0, 96, "Hosts", "last", -6), label(100, 96, `${number(points.at(-1).hosts)} of ${number(summary.hosts)}`, "new", 8),
+    unknown, staircase(points.map(point => [x(ms(point.to)), hosts(point.hosts)]), 100, 100, ...fails ? FAILING_STAIRS : []), across(100, "rule"),
+    label(0, 96, "Hosts", "last", -6), label(100, 96, `${number(points.at(-1).hosts)} of ${number(summary.hosts)}`, fails ? "harm" : "new", 8),
     events.map(({ timestamp }, i) => [upright(x(ms(timestamp)), "rule dotted"), dot(pin = Math.max(x(ms(timestamp)), pin + 3), -6, 8.5, "pin"), label(pin, -6, i + 1, "mid ink")]),
-    rateLines(points, x, y, latest(points, newRate) > latest(points, limit) ? "harm" : "new", 5.5), timeAxis(from, to));
+    rateLines(points, x, y, fails || latest(points, newRate) > latest(points, limit) ? "harm" : "new", 5.5), timeAxis(from, to));
 }
 
 const pointRow = point => h("tr", null, h("th", { scope: "row" }, clock(point.to)), [newRate, oldRate, limit].map(rate => h("td", { class: "r" }, percent(rate(point)))));
 
-/** @param trail  a page of the records to mark, newest first */
-export function errorCard(progress, trail) {
+/** @param trail  a page of the records to mark, newest first @param fails  the node says so of the running rollout */
+export function errorCard(progress, trail, fails) {
   const { points = [], error, summary } = progress, requests = sum(points.map(point => point.requests));
   if (requests === 0) return error && card("Requests that fail", {}, body(unread(error)));
   const events = trail.items?.filter(event => !summary.steps.some(step => step.is_omitted && event.resource === `${summary.plan_id}/${step.stage_id}`)).reverse() ?? [];
   return card(summary.ended_at ? "Requests that failed during the rollout" : "Requests that fail", { about: summary.ended_at ? `It ended at ${clock(summary.ended_at)}.` : describe(points) },
-    body(h("div", { class: "axes" }, errorChart(progress, events))),
+    body(h("div", { class: "axes" }, errorChart(progress, events, fails))),
     trail.error && h("p", { class: "foot" }, `Events are not known: ${trail.error.message}`),
     events.length > 0 && h("ol", { class: "foot events" }, events.map(event => h("li", null, `${hour(event.timestamp)} ${event.text}`))),
     h("details", { "data-id": "table" }, h("summary", null, "The last checks as a table"),

@@ -77,7 +77,7 @@ export async function overview() {
   markFailing(fleet.groups, services.items.flatMap(failingHosts));
   return [
     await verdictCard(attention, services, open), quorum,
-    running.total !== 0 && card("Under way", { about: running.total > 0 && "A step is as high as its share of the hosts. Dotted steps are planned.", end: h("a", { href: "#/releases" }, "All releases →") }, stairs(running)),
+    running.total !== 0 && card("Under way", { about: running.total > 0 && "A step is as high as its share of the hosts. Dotted steps are planned.", end: h("a", { href: "#/releases" }, "All releases →") }, stairs(running, services.items)),
     h("div", { class: "trio" }, fleetCard(fleet, attention.hosts), clusterCard(cluster),
       (changed.items?.length !== 0 || changed.searched_to) && card("Recent changes", { end: h("a", { href: "#/record" }, "Record →") }, changes(changed, open.items?.length === 0))),
   ];

@@ -6,7 +6,7 @@ import { openIncident } from "./incident.js";
 import { body, button, card, command, facts, link, mark, names, person, row, rows, section, stateOf, unread, verdict } from "./parts.js";
 import { readHistory } from "./record.js";
 import { readPlan, recover, rollBack, rollback } from "./remedies.js";
-import { failingHosts, isSick, readService, sickCard } from "./service.js";
+import { failingHosts, isSick, planFails, readService, sickCard } from "./service.js";
 import { sheet } from "./sheet.js";
 import { comparisonCard, crossCheckCard, signalCard } from "./signals.js";
 import { earliestEnd, isWaiting, sentence, stagedValues } from "./stairs.js";
@@ -62,7 +62,8 @@ function rung(plan, { summary, groups }, place) {
   const times = stage.opened_at && (stage.closed_at ? ` · ${hour(stage.opened_at)} to ${hour(stage.closed_at)}` : ` since ${hour(stage.opened_at)}`);
   return !step?.is_omitted && h("li", { "data-id": stage.stage_id, "aria-current": isOpen && "step" },
     h("h2", null, mark(groups?.[place].counts.failing > 0 ? "harm" : isOpen && plan.rank || state), stage.stage_id, h("span", null, plan.guard && step ? `up to ${count(step.hosts, "host")}` : whom(stage.target ?? {}))),
-    groups && stateMeter(groups[place], size(groups[place])), h("p", null, stage.forced ? "Skipped" : !stage.opened_at && plan.ended_at ? "Never opened" : word, times),
+    groups && stateMeter(groups[place], size(groups[place]), "", plan.rank === "harm" ? { trying: "f-harm" } : {}),
+    h("p", null, stage.forced ? "Skipped" : !stage.opened_at && plan.ended_at ? "Never opened" : word, times),
     h("small", null, stage.no_host || (stage.opened_at && hostCounts(stage.nodes))), stage.approved_by && h("small", null, "Approved by ", person(stage.approved_by)),
     step?.left_ms > 0 && plan.published_at && !isWaiting(plan) && h("small", null, `Ends at ${hour(earliestEnd(summary, place))} at the earliest`));
 }
@@ -102,17 +103,18 @@ export async function release(_, id) {
   const { artifact, flags } = plan, staged = stagedValues(progress.summary);
   const [service, monitor] = await Promise.all([!flags && plan.may_run > 0 && readService(artifact.name), plan.monitor?.state ? optional(read(path`/v1/monitors/${id}`, {}, CHART_MS)) : {}]);
   const failing = service && isSick(service) ? failingHosts(service).filter(host => host.version === artifact.version) : [];
+  const fails = planFails(plan, service ? [service] : []);
   const unmeasured = progress.summary?.requests === 0 && `Not known: ${plan.monitor ? "no requests have been counted" : "it has no monitor"}`;
   markFailing(progress.groups, failing);
   return [
-    verdict({ text: sentence(plan), mark: failing.length > 0 ? "harm" : stateOf(plan), buttons: deeds(plan, service.shared_cause || service.suspect?.flag),
+    verdict({ text: sentence(plan), mark: fails ? "harm" : stateOf(plan), buttons: deeds(plan, service.shared_cause || service.suspect?.flag),
       detail: [staged && `It sets ${staged}. `, plan.detail, plan.pending && ` ${PENDING}`],
       crumbs: flags ? [names("flag", flags), ` / ${id}`] : [link(`artifact/${artifact.name}`), ` / ${artifact.version}`] }),
     service && sickCard(service, service.next?.target !== id),
     h("ol", { class: "card ladder", "aria-label": "Stages" }, plan.stages.map((_, place) => rung(plan, progress, place))),
     plan.failures.length > 0 && card("Why hosts failed", {}, rows(plan.failures.map(failureRow))),
     comparisonCard(plan.guard), crossCheckCard(progress, monitor),
-    h("div", { class: "split", "data-id": "checks" }, errorCard(progress, trail), gateCard(plan, progress)), signalCard(progress, monitor),
+    h("div", { class: "split", "data-id": "checks" }, errorCard(progress, trail, fails && !plan.ended_at), gateCard(plan, progress)), signalCard(progress, monitor),
     h("div", { class: "split", "data-id": "cards" }, hostCard(plan, progress),
       section("About it", facts([["Why", plan.reason || "No reason was given"], ["Who", person(plan.created_by)], ["When", when(plan.published_at ?? plan.created_at)],
         ["The rollback", plan.revert && capital(plan.revert.message)], ["Error rate", unmeasured],

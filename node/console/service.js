@@ -12,7 +12,7 @@ import { capital, count, number } from "./words.js";
  * @typedef {{host_id: string, state: string, reason: string, version?: string, output?: string}} SickHost
  * @typedef {{version: string, plan_id?: string, hosts: number, serving: number, signals: import("./signals.js").Signal[], unmeasured?: string}} Version
  * @typedef {{artifact: string, health: string, text: string, doubt?: string, sick: SickHost[], versions: Version[], changes: {at: string, text: string}[],
- *   suspect?: {text: string}, shared_cause?: boolean, output_hidden?: boolean, next?: {action: string, target: string} | null}} Service
+ *   release?: {plan_id: string, rank?: string} | null, suspect?: {text: string}, shared_cause?: boolean, output_hidden?: boolean, next?: {action: string, target: string} | null}} Service
  */
 
 const SERVICES_MAX = 8; // on one screen: each costs the node a walk through the fleet
@@ -44,6 +44,13 @@ export const failingHosts = service => service.sick.filter(host => host.state !=
 /** @param {Version} version */
 const hasExceeded = version => version.signals.some(signal => signal.verdict === "exceeded");
 
+/** Does the node blame this version's signals, hosts or release? @param {Version} one @param {Service} service */
+export const versionFails = (one, service) => hasExceeded(one) || failingHosts(service).some(host => host.version === one.version)
+  || (service.release?.rank === "harm" && service.release.plan_id === one.plan_id);
+/** A host can fail before its plan's next check. @param {{plan_id: string, rank?: string}} plan @param {Service[]} services */
+export const planFails = (plan, services) =>
+  plan.rank === "harm" || services.some(service => service.versions.some(one => one.plan_id === plan.plan_id && versionFails(one, service)));
+
 /** Do its workers show the trouble? If only a release does, that release's sentence says more. @param {Service} service */
 export const isSick = service => serviceMark(service) === "harm" && (failingHosts(service).length > 0 || service.versions.some(hasExceeded));
 
@@ -63,7 +70,7 @@ export function remedy(service) {
 function versionRow(one, service) {
   const { version, plan_id: id, hosts, serving, signals, unmeasured } = one;
   const shown = signals.filter((signal, i) => signal.value != null && (i === 0 || signal.value > 0 || isBad(signal)));
-  const fails = hasExceeded(one) || failingHosts(service).some(host => host.version === version);
+  const fails = versionFails(one, service);
   return row({ id: version, mark: fails ? "harm" : serving < hosts || service.doubt ? "unknown" : "done",
     text: [id ? link(`rollout/${id}`, `Version ${version}`) : `Version ${version}`, ` serves on ${number(serving)} of ${count(hosts, "host")}`],
     more: [meter([[serving, fails ? "f-harm" : "f-new"]], hosts), serving > 0 && unmeasured && h("small", null, `Errors aren't measured: ${unmeasured}`),

@@ -17,7 +17,8 @@ const TILES_MAX = 600, NAMED_MAX = 24;
 
 export const size = group => sum(Object.values(group.counts));
 export const siteName = (group, groups) => group.name || (groups.length > 1 ? "other" : "all");
-export const stateMeter = (group, total, kind) => meter(ORDER.map(state => [group.counts[state], STATES[state].fill]), total, kind);
+/** @param fills  for states that have another colour here */
+export const stateMeter = (group, total, kind, fills = {}) => meter(ORDER.map(state => [group.counts[state], fills[state] ?? STATES[state].fill]), total, kind);
 const hostsIn = (group, state) => Object.keys(group.hosts).filter(name => group.hosts[name] === state);
 
 /** Tiles are no tab stops: the table of hosts is. Hosts of a later stage may have no names yet. */

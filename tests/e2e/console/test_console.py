@@ -112,6 +112,7 @@ def keys_end_a_bad_release(browser: Browser, cluster: Cluster, fleet: Fleet) -> 
     browser.go("release/web-2.5.0", "A person must approve")
     browser.sees("60 % limit", ".axes")
     assert "Stage canary" in browser.text(".events") and browser.count(".tiles .trying") == 2 and "2 without it" in browser.text()
+    assert browser.count(".ladder .f-harm") and not browser.count(".ladder .f-runs, .axes .l-new"), "red, even below the limit"
     browser.look("release")
     browser.go("", "Recent changes")
 

@@ -10,6 +10,10 @@ def texts(browser, selector):
     return browser.run("return [...document.querySelectorAll(arguments[0])].map(one => one.textContent)", selector)
 
 
+def is_red(browser, picture):
+    return browser.count(f"{picture} :is(.f-harm, .l-harm)") and not browser.count(f"{picture} :is(.f-new, .l-new, .f-runs, .f-wash)")
+
+
 def shows(browser, place, picture, *causes):
     browser.go(place, "shop")
     for cause in causes:
@@ -52,7 +56,13 @@ def test_failing_canary():
         canary = f"web-{versions(shop.hosts, 'shop').index('2')}"
         shows(browser, "release/shop-2", "canary-release", "version 2 fails", "Version 1 serves on 2 of 2 hosts")
         assert texts(browser, ".tiles .failing") == [canary] and browser.count(".ladder li") == 2
+        assert is_red(browser, ".ladder") and is_red(browser, ".axes")
+        shows(browser, "artifact/shop", "canary-artifact", "version 2 fails")
+        for picture in ".lanes li:last-child", ".groups", "[data-id=shop-2] .reach":
+            assert is_red(browser, picture), picture
+        assert not browser.count(".lanes li:first-child .f-harm"), "the old version is healthy"
         shows(browser, "", "canary-now", "after plan shop-2 changed shop", "Stage 1 of 2")
+        assert is_red(browser, ".stairs")
         cure(browser, shop, "Roll back…", "Roll back 1 host")
         assert versions(shop.hosts, "shop") == ["1"] * 3
 

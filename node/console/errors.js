@@ -6,6 +6,7 @@ import { clock, hour, ms, number, percent, sum } from "./words.js";
 
 const ZERO = 74; // the hosts are drawn below it
 const TABLE_ROWS = 30;
+const DOTS_MAX = 15; // more would run into each other
 const REPORT_MS = 45000; // a host's report covers the checks since its last one, up to this long ago
 
 const newRate = point => point.requests > 0 ? point.rate_bps / 10000 : null;
@@ -16,25 +17,35 @@ const followsGap = (points, i) => i > 0 && (points[i].has_gap || points[i].from 
 
 const latest = (points, rate) => rate(points.findLast(point => rate(point) !== null && ms(points.at(-1).to) - ms(point.to) < REPORT_MS) ?? {});
 
-/** The stretches of time with data, each as [time, rate] points. */
+/** The stretches of time with data, each as a list of samples {from, to, value}. */
 function runs(points, rate) {
   const found = [];
   let run = null;
   points.forEach((point, i) => {
-    if (followsGap(points, i) || ms(point.from) - run?.at(-1)[0] > REPORT_MS) run = null;
+    if (followsGap(points, i) || ms(point.from) - run?.at(-1).to > REPORT_MS) run = null;
     if (rate(point) === null) return;
-    if (!run) found.push(run = point.has_gap ? [] : [[ms(point.from), rate(point)]]);
-    run.push([ms(point.to), rate(point)]);
+    if (!run) found.push(run = []);
+    run.push({ from: run.at(-1)?.to ?? ms(point.has_gap ? point.to : point.from), to: ms(point.to), value: rate(point) });
   });
   return found;
 }
 
+/** A sample is level over the time that it covers. A slope would show rates that were never measured. */
+const levels = (run, x, y) => run.flatMap(({ from, to, value }) => [[x(from), y(value)], [x(to), y(value)]]);
+const stepLine = (found, x, y, line) => curve(found.flatMap(run => [null, ...levels(run, x, y)]), line);
+
+/** Samples are dots while they are few. A lone sample is always a dot, and has no line. */
+function samples(found, x, y, line, fill, radius) {
+  const dotted = found.flat().length <= DOTS_MAX ? found : found.filter(run => run.length === 1);
+  return [stepLine(found.filter(run => run.length > 1), x, y, line), dotted.flat().map(({ to, value }) => dot(x(to), y(value), radius, fill))];
+}
+
 /** The three lines, each with its last value. The labels keep `room` between them. */
 function rateLines(points, x, y, kind, room) {
-  const all = [[limit, "l-limit", "", "limit"], [oldRate, "l-old", "ink", "old"], [newRate, `l-${kind}`, `${kind} bold`, "new"]];
+  const all = [[limit, "", "limit"], [oldRate, "ink", "old"], [newRate, `${kind} bold`, "new"]];
   let lowest = -Infinity;
-  return [all.map(([rate, line]) => curve(runs(points, rate).flatMap(run => [null, ...run.map(([time, value]) => [x(time), y(value)])]), line)),
-    all.map(([rate, , ...rest]) => [latest(points, rate), ...rest]).filter(([value]) => value !== null).sort(([a], [b]) => b - a)
+  return [stepLine(runs(points, limit), x, y, "l-limit"), samples(runs(points, oldRate), x, y, "l-old", "f-grey", 2.5), samples(runs(points, newRate), x, y, `l-${kind}`, `f-${kind}`, 3.5),
+    all.map(([rate, ...rest]) => [latest(points, rate), ...rest]).filter(([value]) => value !== null).sort(([a], [b]) => b - a)
       .map(([value, text, name]) => label(100, lowest = Math.max(y(value), lowest + room), `${percent(value)} ${name}`, text, 8))];
 }
 
@@ -48,10 +59,10 @@ function errorChart({ points, summary }, events, fails) {
   const from = ms(points[0].from), to = ms(points.at(-1).to), known = runs(points, newRate);
   const top = highest(points) * 1.15, x = scale(from, to), y = scale(0, top, ZERO, 0), hosts = scale(0, summary.hosts, 100, ZERO + 8);
   const step = [.001, .002, .005, .01, .02, .05, .1, .2, .5].find(one => one * 4 >= top);
-  const unknown = [[[from]], ...known].map((run, i) => box(x(run.at(-1)[0]), x(known[i]?.[0][0] ?? to), 0, ZERO, "f-hatch"));
+  const unknown = [[{ to: from }], ...known].map((run, i) => box(x(run.at(-1).to), x(known[i]?.[0].from ?? to), 0, ZERO, "f-hatch"));
   let pin = -Infinity;
   return chart("h5", "Error rates over time",
-    curve([[0, 0], [0, y(limit(points[0]))], ...points.map(point => [x(ms(point.to)), y(limit(point))]), [100, 0]], "f-harm-wash"),
+    curve([[0, 0], ...levels(runs(points, limit).flat(), x, y), [100, 0]], "f-harm-wash"),
     [0, 1, 2, 3, 4].map(i => i * step).filter(rate => rate <= top).map(rate => [across(y(rate), rate ? "grid" : "rule"), label(0, y(rate), percent(rate), "last", -6)]),
     unknown, staircase(points.map(point => [x(ms(point.to)), hosts(point.hosts)]), 100, 100, ...fails ? FAILING_STAIRS : []), across(100, "rule"),
     label(0, 96, "Hosts", "last", -6), label(100, 96, `${number(points.at(-1).hosts)} of ${number(summary.hosts)}`, fails ? "harm" : "new", 8),

@@ -157,6 +157,30 @@ def test_times_of_other_days_fit_a_phone() -> None:
         assert not (crowded := browser.run(CROWDED)), crowded[:5]
 
 
+def draw_errors(browser: Browser, *percents: int | None) -> tuple[int, str]:
+    """The new version's dots and line, for checks 20 s apart. None is a check without requests."""
+    dots, line = browser.run("""return import("./errors.js").then(({ errorCard }) => {
+        const at = i => new Date(1e12 + i * 20000).toISOString();
+        const points = arguments[0].map((rate, i) =>
+            ({ from: at(i), to: at(i + 1), hosts: 1, requests: rate === null ? 0 : 100, rate_bps: rate * 100, limit_bps: 100 }));
+        const card = errorCard({ points, summary: { hosts: 3 } }, {});
+        return [card.querySelectorAll("circle.f-harm").length, card.querySelector(".l-harm").getAttribute("d")];
+    })""", percents)
+    return dots, line
+
+
+def test_a_sample_is_a_point_and_never_a_ramp() -> None:
+    with Cluster(1) as cluster, Browser() as browser:
+        enter(browser, cluster.nodes[0])
+        assert draw_errors(browser, 33) == draw_errors(browser, None, 33) == (1, "")
+        assert draw_errors(browser, 0, None, None, None, 33) == (2, ""), "no line bridges a gap"
+        assert draw_errors(browser, *[0] * 40, None, None, None, 33)[0] == 1, "a lone sample stays visible among many"
+        dots, line = draw_errors(browser, 0, 33)
+        corners = [corner.split(",") for corner in line.replace("h0", "").lstrip("M").split("L")]
+        assert dots == 2 and len({y for _, y in corners}) == 2, line
+        assert all(a[0] == b[0] or a[1] == b[1] for a, b in zip(corners, corners[1:], strict=False)), line
+
+
 def test_the_cluster_is_drilled_and_loses_a_node() -> None:
     cluster = Cluster(3)
     for node, zone in zip(cluster.nodes, ("ams", "ams", "fra")):

@@ -3,7 +3,7 @@ import { ask, now, optional, read } from "./api.js";
 import { across, box, chart, curve, label, scale, timeAxis, upright } from "./chart.js";
 import { drillButton, drillCard, readDrills } from "./drills.js";
 import { attentionRow, body, card, command, facts, row, rows, section, soft, time, unread, verdict } from "./parts.js";
-import { quorumCards } from "./quorum.js";
+import { lacksQuorum, quorumCards } from "./quorum.js";
 import { readServices, sickCard } from "./service.js";
 import { sentence } from "./stairs.js";
 import { h } from "./view.js";
@@ -112,7 +112,7 @@ export async function cluster({ drill }, _, withHosts) {
   const [{ ha, backups }, attention, epochs, drills] = await Promise.all([readCluster(28), read("/v1/attention"), optional(ask("GET", "/v1/ha/epochs?limit=50")), optional(readDrills(drill))]);
   const items = attention.items.filter(({ id }) => !/^(rollout|switch)\//.test(id) && (withHosts || !id.startsWith("hosts/"))), worst = items[0]?.rank === "harm" && items.shift();
   const isSure = ha.quorum.write_ready && ha.can_lose.voters !== null, ends = ha.certificate_ends_at;
-  const quorum = await quorumCards(attention), services = quorum || withHosts ? (await readServices(attention)).items : [];
+  const services = lacksQuorum(attention) || withHosts ? (await readServices(attention)).items : [], quorum = lacksQuorum(attention) && await quorumCards(services);
   return [
     verdict({ buttons: !quorum && drillButton(drills, ha), ...worst ? { text: sentence(worst), mark: "harm", detail: [`${worst.detail} `, time(worst.since)] } : {
       text: isSure ? `The cluster takes changes, and survives ${survives(ha.can_lose)}` : `${ha.node_id} sees no healthy majority`,

@@ -33,7 +33,7 @@ export async function flags({ find, cursor }) {
   const onFirst = all.items.toSorted((a, b) => isOn(b) - isOn(a)), none = kind => body(soft(`No ${kind} has "${find}" in its name.`));
   return [
     verdict({ text: "Flags and kill switches" }), filters(filter("find", "Find by name")),
-    card("Kill switches", { about: all.next_cursor && "There are more: search for them. Now lists all that are on." }, rows(onFirst.map(switchRow)) || none("kill switch")),
+    card("Kill switches", { about: all.next_cursor && "There are more: search for them. Now lists all that are on." }, rows(onFirst.map(one => switchRow(one))) || none("kill switch")),
     card("What programs get now", {}, rows(flagRows) || none("flag"), next(page)),
   ];
 }

@@ -4,7 +4,7 @@ import { clusterCard, readCluster } from "./cluster.js";
 import { glance } from "./errors.js";
 import { incidentRow, openIncident } from "./incident.js";
 import { attentionRow, body, button, card, column, line, lines, link, rows, soft, unread, verdict } from "./parts.js";
-import { quorumCards } from "./quorum.js";
+import { lacksQuorum, quorumCards } from "./quorum.js";
 import { planOf, undoButton } from "./remedies.js";
 import { evidence, failingHosts, isSick, readServices, remedy, serviceCause, serviceMark, serviceRow, serviceSentence } from "./service.js";
 import { sentence, stairs } from "./stairs.js";
@@ -73,7 +73,7 @@ function fleetCard(fleet, { total, silent, known }) {
 export async function overview() {
   const [attention, changed, open, running, fleet, cluster] = await Promise.all([read("/v1/attention"), ...[read("/v1/changes", { limit: 5 }),
     read("/v1/incidents", { state: "open" }), read("/v1/releases", { limit: 6 }), read("/v1/fleet", { limit: 1 }), readCluster(1)].map(optional)]);
-  const [services, quorum] = await Promise.all([readServices(attention), quorumCards(attention)]);
+  const services = await readServices(attention), quorum = lacksQuorum(attention) && await quorumCards(services.items);
   markFailing(fleet.groups, services.items.flatMap(failingHosts));
   return [
     await verdictCard(attention, services, open), quorum,

@@ -52,9 +52,9 @@ function reset({ name }) {
 
 const approve = ({ name }) => sheet({ path: path`/v1/kill-switches/${name}/approve-reset`, fields: [], exposes: true, done: `Kill switch ${name} is reset` });
 
-export const switchRow = one => row({
+export const switchRow = (one, isMain = true) => row({
   id: one.name, mark: isOn(one) ? "held" : "later", href: linkTo(`switch/${one.name}`), text: sentence(one), detail: why(one),
-  at: isOn(one) && (one.local?.at ?? one.activated_at), action: !isOn(one) && button("Turn on…", () => turnOn(one.name), "safer"),
+  at: isOn(one) && (one.local?.at ?? one.activated_at), action: !isOn(one) && button("Turn on…", () => turnOn(one.name), isMain && "safer"),
 });
 
 export async function killSwitch(_, name) {

@@ -100,11 +100,30 @@ def test_bad_flag_without_a_quorum():
         enter(browser, shop.node)
         for place, picture in ("", "quorum-now"), ("cluster", "quorum-cluster"):
             shows(browser, place, picture, "serves on 0 of 3 hosts", "no majority", "set NEW_CART", outages.CRASH_LINE, "Open the runbook")
+            assert texts(browser, "#screen .safer") == ["Turn on kill switch cart…"]
         assert not browser.find("Start a drill")
         runbook = browser.run("return fetch(arguments[0].href).then(answer => answer.text())", browser.find("Open the runbook"))
         assert runbook == (ROOT / "docs/runbooks/quorum-loss.md").read_text()
         cure(browser, shop, "Turn on kill switch cart…", "Turn it on without a majority")
         browser.go("", "shop serves on 3 of 3 hosts")
+
+
+def test_global_switch_leads_without_a_quorum_only_if_a_service_is_down():
+    with outages.shop(nodes=3, host_count=1) as shop, Browser() as browser:
+        shop.cluster.wait_equal()
+        for node in shop.cluster.nodes[1:]:
+            node.kill()
+        enter(browser, shop.node)
+        for place in "cluster", "":
+            browser.go(place, "Kill switches still work")
+            assert browser.find("Turn on…", "DISABLE_NEW") and not texts(browser, "#screen .safer")
+        browser.look("quorum-serving")
+        shop.set_fault("database")
+        shop.wait_down()
+        for place in "cluster", "":
+            browser.go(place, "serves on 0 of 1 host")
+            assert browser.count("#screen .safer") == browser.count("[data-id=DISABLE_NEW] .safer") == 1
+        assert not (faults := browser.faults()), faults
 
 
 if __name__ == "__main__":

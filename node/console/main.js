@@ -50,7 +50,7 @@ function lost() {
 const toldUntil = () => now() - silence() - (status.age_ms ?? 0);
 
 function showDoubt() {
-  const others = status.others.filter(other => /^https?:\/\//.test(other.url))
+  const others = status.others.filter(other => !status.missing.includes(other.name) && /^https?:\/\//.test(other.url))
     .map(other => [h("a", { href: `${other.url}/console/${location.hash}` }, other.name), ", "]);
   const elsewhere = ["Try ", others, others.length > 0 && "or ", "the command line."];
   const alone = status.quorum === false && h("p", null, `${status.node} has no majority, so this may be out of date. `, elsewhere);

@@ -372,6 +372,8 @@ def test_it_is_never_calm_when_it_does_not_know() -> None:
         browser.driver.refresh()
         browser.verdict("no majority")
         wait_for("the missing nodes", lambda: "n2" in browser.text(".alarm") and "n3" in browser.text(".alarm"))
+        browser.sees("Try the command line.", "#doubt")
+        assert not browser.count("#doubt a"), "dead nodes are no place to go"
         browser.look("no-majority")
         browser.go("switches", "Kill switch DISABLE_NEW is not on")
         browser.sees("n1 has no majority", "#doubt")

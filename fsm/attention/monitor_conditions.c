@@ -110,7 +110,11 @@ static const char *say_error_limit(struct reader reader, const struct plan *plan
         return arena_printf(arena,
                             "It waits for a person: %s. Its monitor rolls it back only if it stays above %s.",
                             blocker_rule(wait)->text, limit);
-    return arena_printf(arena, "Its monitor rolls it back above %s.", limit);
+    const uint32_t checks = plan_count_checks_to_rollback(reader, plan, monitor);
+    if (checks == 0)
+        return arena_printf(arena, "Its monitor rolls it back above %s.", limit);
+    return arena_printf(arena, "Its monitor rolls it back above %s. At this rate, that takes %s.", limit,
+                        words_count(checks, "more bad check", arena));
 }
 
 bool monitor_find_harm(struct view *view, const struct plan *plan, struct attention_time *time,

@@ -83,7 +83,7 @@ static void release_with_a_baseline_keeps_its_promise(void **state)
     struct fixture *self = *state;
     release_with(self, "", GUARDED);
     check(self, 2, HALF_FAIL OLD(20));
-    assert_detail("Its monitor rolls it back above 5 %.");
+    assert_detail("Its monitor rolls it back above 5 %. At this rate, that takes 1 more bad check.");
     check(self, 1, HALF_FAIL OLD(20));
     assert_page("phase", "rolled_back");
     assert_page("automatic.next", "rollback");
@@ -110,6 +110,72 @@ static void errors_of_the_old_version_raise_the_promised_limit(void **state)
     check(self, 6, "\"errors\": 1000, \"requests\": 1000" OLD(900));
     assert_detail("No automatic rollback will come: its monitor allows any error rate now.");
     assert_page("phase", "active");
+}
+
+/* The alert must name the checks that are left before each one, and exactly the last must roll back. */
+static void assert_countdown(struct fixture *self, unsigned left, const char *sums)
+{
+    for (; left > 0; left--) {
+        const char *alert = alert_says(self, "rollout_plan", "p");
+        if (strstr(alert, arena_printf(&self->arena, "that takes %u more bad check", left)) == NULL)
+            fail_msg("%u checks are left, but the alert says: %s", left, alert);
+        assert_page("phase", "active");
+        check(self, 1, sums);
+    }
+    assert_page("phase", "rolled_back");
+}
+
+static void guarded_release_counts_down_to_its_rollback(void **state)
+{
+    struct fixture *self = *state;
+    release_with(self, "", GUARDED);
+    check(self, 1, HALF_FAIL OLD(20));
+    assert_countdown(self, 2, HALF_FAIL OLD(20));
+}
+
+static void few_errors_take_more_checks(void **state)
+{
+    struct fixture *self = *state;
+    const char *sums = "\"errors\": 1, \"requests\": 10" OLD(20);
+    release_with(self, "", GUARDED);
+    check(self, 6, sums);
+    assert_countdown(self, 6, sums);
+}
+
+static void ceiling_counts_down_without_a_baseline(void **state)
+{
+    struct fixture *self = *state;
+    release_with(self, "", GUARDED ", \"monitor\": {\"error_rate_bps\": 3000}");
+    check(self, 1, HALF_FAIL);
+    assert_countdown(self, 2, HALF_FAIL);
+}
+
+static void window_counts_down_as_it_fills(void **state)
+{
+    struct fixture *self = *state;
+    release_with(self, "", WATCHED);
+    check(self, 1, HALF_FAIL);
+    check(self, 1, "\"requests\": 0"); /* checks come sooner now than hosts report */
+    assert_countdown(self, 3, HALF_FAIL);
+}
+
+static void healthy_past_takes_more_checks(void **state)
+{
+    struct fixture *self = *state;
+    release_with(self, "", WATCHED);
+    check(self, 5, GOOD);
+    check(self, 2, HALF_FAIL);
+    assert_countdown(self, 3, HALF_FAIL);
+}
+
+static void failing_probes_pause_first_so_no_count_is_promised(void **state)
+{
+    struct fixture *self = *state;
+    release_with(self, "", WATCHED);
+    check(self, 1, HALF_FAIL ", \"probe_failures\": 1");
+    assert_detail("Its monitor rolls it back above 20 %.");
+    check(self, 4, HALF_FAIL ", \"probe_failures\": 1");
+    assert_page("phase", "paused");
 }
 
 static void hosts_without_a_way_back_are_promised_none(void **state)
@@ -244,6 +310,12 @@ int main(void)
         status_test(release_with_a_baseline_keeps_its_promise),
         status_test(ceiling_is_the_limit_without_a_baseline),
         status_test(errors_of_the_old_version_raise_the_promised_limit),
+        status_test(guarded_release_counts_down_to_its_rollback),
+        status_test(few_errors_take_more_checks),
+        status_test(ceiling_counts_down_without_a_baseline),
+        status_test(window_counts_down_as_it_fills),
+        status_test(healthy_past_takes_more_checks),
+        status_test(failing_probes_pause_first_so_no_count_is_promised),
         status_test(hosts_without_a_way_back_are_promised_none),
         status_test(stopped_monitor_makes_a_release_wait),
         status_test(blockers_clear_one_by_one),

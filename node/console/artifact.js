@@ -3,7 +3,7 @@ import { now, query, read } from "./api.js";
 import { box, chart, meter, scale, staircase } from "./chart.js";
 import { body, button, card, link, linkTo, mark, markOf, table, time, verdict } from "./parts.js";
 import { rollBack } from "./remedies.js";
-import { evidence, isSick, planFails, readService, remedy, serviceCause, serviceMark, serviceSentence, versionFails } from "./service.js";
+import { evidence, isSick, planFails, readService, remedy, serviceCause, serviceMark, serviceSentence } from "./service.js";
 import { sheet } from "./sheet.js";
 import { openedSteps, sentence } from "./stairs.js";
 import { siteName, size } from "./tiles.js";
@@ -43,10 +43,10 @@ function lane(plan, hosts, fails) {
     h("small", null, hour(plan.start_at)));
 }
 
-function siteRow(group, groups, versions, service) {
-  const fill = version => service.versions.some(one => one.version === version && versionFails(one, service)) ? "f-harm" : FILLS[versions.indexOf(version) % FILLS.length];
+function siteRow(group, groups, versions, name, plans) {
+  const fill = version => plans.some(plan => plan.version === version && plan.rank === "harm") ? "f-harm" : FILLS[versions.indexOf(version) % FILLS.length];
   const here = versions.filter(version => group.versions[version]), { silent } = group.counts;
-  const hostsOn = version => h("a", { href: `#/hosts${query({ runs: `${service.artifact} ${version}` })}` }, `${version} on ${number(group.versions[version])}`);
+  const hostsOn = version => h("a", { href: `#/hosts${query({ runs: `${name} ${version}` })}` }, `${version} on ${number(group.versions[version])}`);
   return h("li", null, h("b", null, siteName(group, groups)), h("div", null,
     meter([...here.map(version => [group.versions[version], fill(version)]), [silent, "f-hatch-waits"]], size(group), "thick"),
     h("p", null, here.map((version, i) => [i > 0 && ", ", hostsOn(version)]), silent && h("span", { class: "waits" }, ` (${number(silent)} silent)`))));
@@ -74,7 +74,7 @@ export async function artifact({ all }, name) {
         buttons: isSick(service) && remedy(service) || current && rollBackButton(current, !isSick(service) && "safer") }), evidence(service)),
     h("div", { class: "split" },
       total > 0 && card("How far each release got", { about: "The time between releases is left out." }, body(h("ol", { class: "lanes" }, items.slice(0, DRAWN).reverse().map(plan => lane(plan, most, planFails(plan, [service])))))),
-      groups.length > 0 && card("What runs where", { about: spread }, body(h("ul", { class: "groups" }, groups.map(group => siteRow(group, groups, versions, service)))))),
+      groups.length > 0 && card("What runs where", { about: spread }, body(h("ul", { class: "groups" }, groups.map(group => siteRow(group, groups, versions, name, items)))))),
     total > 0 && [figures(items), card("Its releases", { about: "newest first" },
       table("stacks", [["Version"], ["Outcome"], ["Reached"], ["Errors", "r"], ["Took", "r"], ["Going back", "r"]], items.map(plan => planRow(plan, most, planFails(plan, [service])))),
       total > items.length && h("p", { class: "foot" }, h("a", { href: `${linkTo(`artifact/${name}`)}?all=1` }, count(total - items.length, "older release"))))],

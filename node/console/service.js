@@ -45,7 +45,7 @@ export const failingHosts = service => service.sick.filter(host => host.state !=
 const hasExceeded = version => version.signals.some(signal => signal.verdict === "exceeded");
 
 /** Does the node blame this version's signals, hosts or release? @param {Version} one @param {Service} service */
-export const versionFails = (one, service) => hasExceeded(one) || failingHosts(service).some(host => host.version === one.version)
+const versionFails = (one, service) => hasExceeded(one) || failingHosts(service).some(host => host.version === one.version)
   || (service.release?.rank === "harm" && service.release.plan_id === one.plan_id);
 /** A host can fail before its plan's next check. @param {{plan_id: string, rank?: string}} plan @param {Service[]} services */
 export const planFails = (plan, services) =>

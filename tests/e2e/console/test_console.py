@@ -87,7 +87,7 @@ def test_files_are_few_and_strictly_served() -> None:
             response, body = fetch(f"/console/{path.name}")
             assert body == path.read_bytes() and response.getheader("Cache-Control") == "no-cache", path
             again, _ = fetch(f"/console/{path.name}", **{"If-None-Match": response.getheader("ETag")})
-            assert (again.status, again.getheader("Content-Length")) == (304, str(len(body))), path
+            assert (again.status, again.getheader("Content-Length")) == (304, None), path
         assert connection.sock is socket, "one connection serves all"
         assert fetch("/console/..%2Fconfig.yaml")[0].status == 404
         assert b'href="console/"' in fetch("/console")[1]

@@ -44,8 +44,7 @@ export async function hosts({ find, runs: chosen = "", label, state, cursor }) {
   const [artifact, ...version] = chosen.split(" ");
   const [fleet, attention] = await Promise.all([read("/v1/fleet", { find, artifact, version: version.join(" "), label, state, cursor, limit: PAGE_ROWS }), read("/v1/attention")]);
   const conditions = attention.items.filter(item => item.id.startsWith("hosts/") || (item.id.startsWith("rollout/") && item.rank === "harm"));
-  const sick = (await readServices(attention)).items.filter(isSick), failing = new Set(sick.flatMap(failingHosts).map(one => one.host_id));
-  for (const item of fleet.items.filter(one => failing.has(one.host.host_id))) item.state = "failing";
+  const sick = (await readServices(attention)).items.filter(isSick);
   return [
     fleetVerdict(fleet, attention, conditions, sick), sick.map(service => sickCard(service)),
     conditions.length > 0 && card("Needs attention", {}, rows(conditions.map(item => attentionRow(item, sick.length === 0 && undoButton(item))))),

@@ -6,9 +6,9 @@ import { incidentRow, openIncident } from "./incident.js";
 import { attentionRow, body, button, card, column, line, lines, link, rows, soft, unread, verdict } from "./parts.js";
 import { lacksQuorum, quorumCards } from "./quorum.js";
 import { planOf, undoButton } from "./remedies.js";
-import { evidence, failingHosts, isSick, readServices, remedy, serviceCause, serviceMark, serviceRow, serviceSentence } from "./service.js";
+import { evidence, isSick, readServices, remedy, serviceCause, serviceMark, serviceRow, serviceSentence } from "./service.js";
 import { sentence, stairs } from "./stairs.js";
-import { markFailing, tiles } from "./tiles.js";
+import { tiles } from "./tiles.js";
 import { h } from "./view.js";
 import { count, number, when } from "./words.js";
 
@@ -74,7 +74,6 @@ export async function overview() {
   const [attention, changed, open, running, fleet, cluster] = await Promise.all([read("/v1/attention"), ...[read("/v1/changes", { limit: 5 }),
     read("/v1/incidents", { state: "open" }), read("/v1/releases", { limit: 6 }), read("/v1/fleet", { limit: 1 }), readCluster(1)].map(optional)]);
   const services = await readServices(attention), quorum = lacksQuorum(attention) && await quorumCards(services.items);
-  markFailing(fleet.groups, services.items.flatMap(failingHosts));
   return [
     await verdictCard(attention, services, open), quorum,
     running.total !== 0 && card("Under way", { about: running.total > 0 && "A step is as high as its share of the hosts. Dotted steps are planned.", end: h("a", { href: "#/releases" }, "All releases →") }, stairs(running, services.items)),

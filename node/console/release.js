@@ -6,11 +6,11 @@ import { openIncident } from "./incident.js";
 import { body, button, card, command, facts, link, mark, names, person, row, rows, section, stateOf, unread, verdict } from "./parts.js";
 import { readHistory } from "./record.js";
 import { readPlan, recover, rollBack, rollback } from "./remedies.js";
-import { failingHosts, isSick, planFails, readService, sickCard } from "./service.js";
+import { planFails, readService, sickCard } from "./service.js";
 import { sheet } from "./sheet.js";
 import { comparisonCard, crossCheckCard, signalCard } from "./signals.js";
 import { earliestEnd, isWaiting, sentence, stagedValues } from "./stairs.js";
-import { markFailing, size, stateMeter, tiles } from "./tiles.js";
+import { size, stateMeter, tiles } from "./tiles.js";
 import { h } from "./view.js";
 import { PENDING, capital, count, duration, hour, number, some, sum, when } from "./words.js";
 
@@ -102,10 +102,8 @@ export async function release(_, id) {
     optional(readHistory({ resource: id, event_type: MARKED, outcome: "success", limit: 9 }, CHART_MS))]);
   const { artifact, flags } = plan, staged = stagedValues(progress.summary);
   const [service, monitor] = await Promise.all([!flags && plan.may_run > 0 && readService(artifact.name), plan.monitor?.state ? optional(read(path`/v1/monitors/${id}`, {}, CHART_MS)) : {}]);
-  const failing = service && isSick(service) ? failingHosts(service).filter(host => host.version === artifact.version) : [];
   const fails = planFails(plan, service ? [service] : []);
   const unmeasured = progress.summary?.requests === 0 && `Not known: ${plan.monitor ? "no requests have been counted" : "it has no monitor"}`;
-  markFailing(progress.groups, failing);
   return [
     verdict({ text: sentence(plan), mark: fails ? "harm" : stateOf(plan), buttons: deeds(plan, service.shared_cause || service.suspect?.flag),
       detail: [staged && `It sets ${staged}. `, plan.detail, plan.pending && ` ${PENDING}`],

@@ -32,17 +32,6 @@ function namedTiles(group, state) {
   return [hosts.map(host => h("a", { class: `tile named ${state}`, href: linkTo(`host/${host}`), tabindex: -1 }, host)), nameless > 0 && h("span", { class: "soft" }, `${nameless} not chosen yet`)];
 }
 
-/** A worker that answers with errors is healthy on record. Only its service's `sick` hosts say otherwise. */
-export function markFailing(groups, sick) {
-  for (const { hosts, counts } of groups ?? []) {
-    for (const { host_id: name } of sick.filter(host => Object.hasOwn(hosts, host.host_id))) {
-      counts[hosts[name]]--;
-      counts.failing = (counts.failing ?? 0) + 1;
-      hosts[name] = "failing";
-    }
-  }
-}
-
 function trouble(groups, state) {
   const hosts = groups.flatMap(group => hostsIn(group, state));
   return hosts.length > 0 && h("p", { class: "trouble" }, h("b", null, state === "silent" ? "Silent: " : "Failing: "), names("host", hosts.slice(0, 8), hosts.length));

@@ -42,7 +42,7 @@ def test_errors_after_completion():
         for place, picture in ("release/shop-2", "errors-release"), ("artifact/shop", "errors-artifact"), ("hosts", None), ("", "errors-now"):
             shows(browser, place, picture, "version 2 fails", "(baseline 0 %, limit ", "after plan shop-2 changed shop")
             assert "Stage early" not in browser.text(".events"), "it was omitted"
-        assert texts(browser, ".tiles .failing") == ["web-0", "web-1", "web-2"]
+        wait_for("three red tiles", lambda: texts(browser, ".tiles .failing") == ["web-0", "web-1", "web-2"])
         cure(browser, shop, "Roll back…", "Roll back 3 hosts")
         assert versions(shop.hosts, "shop") == ["1"] * 3
         browser.verdict("No ")
@@ -55,7 +55,8 @@ def test_failing_canary():
         run(shop.cluster, "rollout", "pause", "shop-2")  # or its monitor may be faster than the browser
         canary = f"web-{versions(shop.hosts, 'shop').index('2')}"
         shows(browser, "release/shop-2", "canary-release", "version 2 fails", "Version 1 serves on 2 of 2 hosts")
-        assert texts(browser, ".tiles .failing") == [canary] and browser.count(".ladder li") == 2
+        wait_for("the canary's red tile", lambda: texts(browser, ".tiles .failing") == [canary])
+        assert browser.count(".ladder li") == 2
         assert is_red(browser, ".ladder") and is_red(browser, ".axes")
         shows(browser, "artifact/shop", "canary-artifact", "version 2 fails")
         for picture in ".lanes li:last-child", ".groups", "[data-id=shop-2] .reach":
@@ -63,6 +64,8 @@ def test_failing_canary():
         assert not browser.count(".lanes li:first-child .f-harm"), "the old version is healthy"
         shows(browser, "", "canary-now", "after plan shop-2 changed shop", "Stage 1 of 2")
         assert is_red(browser, ".stairs")
+        browser.go("hosts?state=failing", "1 host is failing")
+        assert texts(browser, ".hosts tbody th") == [canary]
         cure(browser, shop, "Roll back…", "Roll back 1 host")
         assert versions(shop.hosts, "shop") == ["1"] * 3
 

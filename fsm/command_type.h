@@ -42,7 +42,7 @@ enum command_touches {
     TOUCHES_COUNT
 };
 
-/** The state that a preview's token depends on (fsm/preview/preview.c). "Plainly" means that the preview only names the
+/** The state that a preview's token depends on (fsm/preview/preview_token.c). "Plainly" means that the preview only names the
  * command; the others also describe its effect. */
 enum command_previews {
     PREVIEWS_PLAINLY,

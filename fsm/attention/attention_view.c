@@ -223,9 +223,7 @@ static const char *say_who_answers(const struct attention_survey *self,
         return arena_printf(arena, "%s No host has enrolled yet.", start);
     if (knows->known_ms == 0)
         return arena_printf(arena, "%s What node %s knows may be out of date.", start, cluster->name);
-    return arena_printf(arena, "%s %s %s yet to answer the new leader.", start,
-                        words_of(hosts->unconfirmed, hosts->total, "host", arena),
-                        hosts->unconfirmed == 1 ? "has" : "have");
+    return arena_printf(arena, "%s %s", start, words_unconfirmed(hosts->unconfirmed, hosts->total, arena));
 }
 
 static const char *say_under_way(const struct attention_survey *self, struct arena *arena)

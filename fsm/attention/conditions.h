@@ -150,6 +150,8 @@ bool time_is_before(struct attention_time *time, uint64_t until_ms);
 const char *words_number(uint64_t number, struct arena *arena);                  /* "1,000" */
 const char *words_count(uint64_t number, const char *noun, struct arena *arena); /* "1 host", "2 hosts" */
 const char *words_of(uint64_t count, uint64_t total, const char *noun, struct arena *arena);
+/** "1 of 3 hosts has yet to answer the new leader." */
+const char *words_unconfirmed(uint64_t count, uint64_t total, struct arena *arena);
 const char *words_percent(uint64_t bps, struct arena *arena); /* "14 %", "0.4 %" */
 /** "03:17:00Z", with its day unless that is today or the time is near. */
 const char *words_time(uint64_t wall_ms, uint64_t now_ms, struct arena *arena);

@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/kept.h"
+#include "fsm/attention/serving.h"
 #include "fsm/fleet/host_leave.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
@@ -415,8 +416,7 @@ static bool guess_switch_for(const struct release *self, const struct host_artif
     if (host_row_is_interrupted(row) &&
         (version_same(row->plan_id, plan->plan_id) || row->since_ms < row->offered_ms))
         return true;
-    const bool has_not_returned =
-        host_activity_is_switch(status.activity) || status.health == ARTIFACT_UNHEALTHY;
+    const bool has_not_returned = host_activity_is_switch(status.activity) || serving_was_left_down(row);
     return row->version == NULL && status.failure != FAILURE_NONE && has_not_returned &&
            since.wall_ms <= plan->ended_ms + plan_wave_ms(plan);
 }

@@ -50,8 +50,10 @@ static const char *say_doubt(const struct service_survey *self)
         return arena_printf(self->arena,
                             "The leader sent no signals, so these cover only the hosts of node %s.",
                             cluster->name);
-    if (self->unconfirmed > 0 || !pulses_cover_all_hosts(pulses))
-        return "Some hosts have yet to answer the leader, so their records may be out of date.";
+    if (!pulses_cover_all_hosts(pulses))
+        return "The leader can't tell yet which hosts answer.";
+    if (self->unconfirmed > 0)
+        return words_unconfirmed(self->unconfirmed, self->counts.total, self->arena);
     return NULL;
 }
 

@@ -49,6 +49,11 @@ bool serving_is_calm(struct view *view)
 
 /* --- its record --- */
 
+bool serving_was_left_down(const struct host_artifact *row)
+{
+    return host_last_status(row).health == ARTIFACT_UNHEALTHY;
+}
+
 /* An agent says "crashing" for an hour after the last exit. */
 static uint64_t find_recovery_ms(struct view *view, const struct host_artifact *row)
 {
@@ -238,6 +243,8 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
         return worker.reason;
     if (text_given(self->row->told.detail) && !has_left_its_failure(self))
         return words_failure(self->row->told.detail, arena, output);
+    if (host_last_status(self->row).owes_undrain)
+        return "its `undrain` hook fails";
     return "its worker is down, or fails its probe";
 }
 

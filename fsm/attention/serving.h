@@ -58,6 +58,8 @@ struct verdict serving_judge(struct view *view, const struct host *host, const s
 uint64_t serving_silent_ms(struct view *view, const struct host *host);
 /** Is it not known yet whether the host answers, as just after an election? */
 bool serving_is_unconfirmed(struct view *view, const struct host *host);
+/** Was its worker down at its last report, however old that is, without being in a crash loop? */
+bool serving_was_left_down(const struct host_artifact *row);
 /** Is no host sick or silent, as the tallies show without a walk? */
 bool serving_is_calm(struct view *view);
 

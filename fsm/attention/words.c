@@ -123,3 +123,9 @@ const char *words_quote_host(const char *host_id, const char *detail, struct are
     }
     return words_line(arena_printf(arena, "%s: %s%s", host_id, reason, last), arena);
 }
+
+const char *words_unconfirmed(uint64_t count, uint64_t total, struct arena *arena)
+{
+    return arena_printf(arena, "%s %s yet to answer the new leader.", words_of(count, total, "host", arena),
+                        count == 1 ? "has" : "have");
+}

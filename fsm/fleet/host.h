@@ -329,9 +329,7 @@ bool host_has_facts(const struct host_told *told);
 bool host_row_is_removal(const struct host_artifact *row);
 /** Has it done that? */
 bool host_row_is_uninstalled(const struct host_artifact *row);
-/* The next four are short forms of host_last_status(). */
-/** Is its worker down, failing its probe, or exiting repeatedly? */
-bool host_row_is_unhealthy(const struct host_artifact *row);
+/* The next three are short forms of host_last_status(). */
 /** Was its offer withdrawn in the middle of a switch? Then no version runs until the agent has finished. */
 bool host_row_is_interrupted(const struct host_artifact *row);
 /** Is it switching, or expected to be? Not if it waits for a window or a hold. */

@@ -5,7 +5,6 @@
 #include "fsm/fleet/host.h"
 
 struct host_summary host_summarize(const struct host *host);
-enum host_health host_health_of(const struct host *host);
 /** Takes the host out of the numbers in fsm/tally.h, as it is stored. */
 void host_uncount(struct apply *apply, const struct host *host);
 /** Absent and empty are the same. */

@@ -79,11 +79,6 @@ static bool is_changing(struct host_status status)
            (status.activity == ACTIVITY_RESTARTING && status.health == ARTIFACT_HEALTH_UNKNOWN);
 }
 
-bool host_row_is_unhealthy(const struct host_artifact *row)
-{
-    return is_unhealthy(host_last_status(row));
-}
-
 bool host_row_is_changing(const struct host_artifact *row)
 {
     return is_changing(host_last_status(row));
@@ -146,11 +141,6 @@ struct host_summary host_summarize(const struct host *host)
         sum.is_unhealthy_at_level_4 |= host_guess_unhealthy_at_level_4(row);
     }
     return sum;
-}
-
-enum host_health host_health_of(const struct host *host)
-{
-    return host_summarize(host).health;
 }
 
 bool host_is_changing(const struct host *host)

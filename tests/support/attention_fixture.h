@@ -22,7 +22,7 @@ static bool seen[CONDITION_COUNT];
 static struct attention_cluster cluster;
 static struct pulses pulses;
 static uint64_t holds_until_ms; /* of the last survey */
-static unsigned checks;
+static unsigned checks __attribute__((unused));
 
 static int set_up(void **state)
 {
@@ -111,7 +111,7 @@ static json_t *page_get(struct fixture *self, const char *plan_id)
     return plan;
 }
 
-static const char *page_at(struct fixture *self, const char *path)
+FIXTURE_FN const char *page_at(struct fixture *self, const char *path)
 {
     json_t *plan = page_get(self, "p");
     const char *text = text_at(self, plan, path);
@@ -120,7 +120,7 @@ static const char *page_at(struct fixture *self, const char *path)
 }
 
 /* Its page; the list has the same, or no row if the plan needs nobody. */
-static const char *plan_says(struct fixture *self, const char *plan_id)
+FIXTURE_FN const char *plan_says(struct fixture *self, const char *plan_id)
 {
     json_t *plan = page_get(self, plan_id);
     const char *text = read_out(self, plan);
@@ -130,7 +130,7 @@ static const char *plan_says(struct fixture *self, const char *plan_id)
     return text;
 }
 
-static const char *alert_says(struct fixture *self, const char *type, const char *resource)
+FIXTURE_FN const char *alert_says(struct fixture *self, const char *type, const char *resource)
 {
     const struct audit_record record = {.resource_type = type, .resource = resource};
     struct view *view = view_open(self->fsm);
@@ -146,4 +146,15 @@ static const char *alert_says(struct fixture *self, const char *type, const char
 FIXTURE_FN void host_says(struct fixture *self, const char *host_id, const char *members)
 {
     assert_done(run(self, "host.report", "{\"hosts\": [{\"host_id\": \"%s\", %s}]}", host_id, members));
+}
+
+/* The pulses list only this worker of web. @return it, for changes */
+FIXTURE_FN struct pulse_worker *hear_worker(struct pulse_worker heard)
+{
+    static struct pulse_worker worker;
+    static struct pulse pulse = {.artifact = "web", .workers = &worker, .worker_count = 1};
+    worker = heard;
+    pulses.artifacts = &pulse;
+    pulses.artifact_count = 1;
+    return &worker;
 }

@@ -81,7 +81,7 @@ static void unpaid_undrain_fails_a_rollback_and_has_a_row(void **state)
             "\"facts\": {\"installed\": \"1\", \"health\": \"unhealthy\", \"owes_undrain\": true}}]}]}",
             host->offer_id));
     assert_row("hosts/drained", "harm: 1 of 1 host is still drained, because undrain fails: h0 | web 1 on "
-                                "h0. The agent keeps trying.");
+                                "h0: its `undrain` hook fails. The agent keeps trying.");
     assert_string_equal(page_at(self, "outcome"), "null");
     pass_time(self, MINUTE_MS);
     assert_string_equal(page_at(self, "outcome"), "failed");

@@ -84,6 +84,15 @@ OWNERS = {
     r"pthread\.h|threads\.h": ["base/*.c", "base/httpd/loop.h", "base/process/thread.h", "fsm/moment.c", "node/*.c", "node/http/*", "agent/*", "chaos/calls/slow_calls.c", "chaos/sim/whole/fake_*"],
 }
 
+# What judges a worker's health, and the only files of fsm/ and node/ that may use it. Views ask fsm/attention/serving.h instead.
+# Handlers, and the previews and sentences that explain their decisions, ask fsm/fleet/evidence.h.
+JUDGES = ["fsm/attention/serving.c", *(f"fsm/fleet/{name}.?" for name in ("evidence", "host_status", "host_row", "host_guess")),
+          "fsm/incident/check_quiet.c"]  # a released check, which is bound by digests
+HEALTH_TESTS = {
+    r"text_given\([\w>.\[\]-]*told(?:\.|->)version\)|ARTIFACT_(?:HEALTHY|UNHEALTHY|CRASHING)|(?:facts|status)(?:\.|->)health [!=]=": JUDGES,
+    r"evidence_(?:says_up|host_is_up|host_is_down|is_shaky|is_failing)\b": ["fsm/fleet/*", "fsm/rollout/*", "node/fleet/sync.c"],
+}
+
 # Calls of libraft that were seen to corrupt, drop or crash (docs/decisions/0002).
 FORBIDDEN_CALLS = r"\b(raft_(?:apply|barrier|start|add|assign|remove|transfer|recover|bootstrap|uv_\w+))\s*\("
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]', re.M)
@@ -114,7 +123,11 @@ def check_file(path: str, text: str) -> Iterator[str]:
         for pattern, owners in OWNERS.items():
             if re.fullmatch(pattern, header) and not any(fnmatch.fnmatch(path, owner) for owner in owners):
                 yield f"{path}: {header} belongs to {', '.join(owners)}"
-    for name in re.findall(FORBIDDEN_CALLS, strip_comments_and_strings(text)):
+    code = strip_comments_and_strings(text)
+    for pattern, judges in HEALTH_TESTS.items():
+        if path.startswith(("fsm/", "node/")) and not any(fnmatch.fnmatch(path, judge) for judge in judges):
+            yield from (f"{path} judges health by {test}; ask serving.h, or evidence.h in a handler" for test in re.findall(pattern, code))
+    for name in re.findall(FORBIDDEN_CALLS, code):
         yield f"{path}: {name}() is one of libraft's calls that must not be used"
 
 
@@ -166,6 +179,9 @@ def self_test(files: dict[str, str]) -> list[str]:
         "tools/autonomy/x.c": '#include "fsm/store.h"',
         "node/kv.c": "#include <rocksdb/c.h>",
         "consensus/engine.c": "    raft_apply(raft, request, buffers, 2, done);",
+        "fsm/attention/x.c": "    return text_given(row->told.version);",
+        "fsm/attention/y.c": "    return evidence_host_is_up(host, row);",
+        "fsm/rollout/hosts/x.c": "    return host_last_status(row).health == ARTIFACT_CRASHING;",
         "node/new/x.c": "",
         "fsm/rollout/x.c": "",
         "fsm/rollout/storage/x.c": '#include "fsm/rollout/gates/gates.h"',

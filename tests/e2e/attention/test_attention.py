@@ -115,8 +115,7 @@ def test_a_worker_that_does_not_start_just_after_an_election() -> None:
         assert detail.startswith("It still runs 1. web-0: ") and detail.endswith(": no such table."), detail
         (failure,) = read(node, "/v1/rollouts/p-2?nodes=false")["failures"]
         assert failure["names"] == ["web-0"] and "no such table" in failure["output"] and "no such table" not in failure["detail"], failure
-        now = read(node)
-        assert now["verdict"] == "No known problems" and now["hosts"]["silent_known_at"] and "will be known at" in now["basis"], now
+        wait_for("the verdict", lambda: "1 of 1 host answer" in read(node)["basis"])
 
 
 def test_the_name_alone_shows_help_without_a_cluster() -> None:

@@ -56,7 +56,7 @@ def test_new_leader_shows_no_tick_for_hosts_that_it_has_not_heard():
         hosts[1].stop()
         cluster.nodes[0].kill()
         cluster.nodes[0].start()
-        now = wait_for("the first host", lambda: "heard from 1 of 2 workers" in ((now := service()).get("doubt") or "") and now)
+        now = wait_for("the first host", lambda: "1 of 2 hosts has yet to answer" in ((now := service()).get("doubt") or "") and now)
         assert now["health"] == "unknown", now
         hosts[1].start()
         wait_for("the tick", lambda: service()["health"] == "healthy")
@@ -71,7 +71,7 @@ def test_switching_worker_does_not_stand_in_for_one_that_a_new_leader_has_not_he
         hosts[1].stop()
         cluster.nodes[0].kill()
         cluster.nodes[0].start()
-        wait_for("the first host", lambda: "heard from 1 of 2 workers" in (service().get("doubt") or ""))
+        wait_for("the first host", lambda: "1 of 2 hosts has yet to answer" in (service().get("doubt") or ""))
         never_ready = {"command": ["sleep", "3000"], "probe": {"command": ["false"]}, "start_within": "10m"}
         run(cluster, "rollout", "create", "--plan-id", "p", "--artifact-file", pack(cluster, "mail", "2", worker=never_ready).path,
             "--stage", "all:nodes=web-0", "--publish")
@@ -83,7 +83,7 @@ def test_errors_after_completion():
     with outages.shop(nodes=3) as shop:
         outages.errors_after_completion(shop)
         for node in shop.cluster.nodes:  # each hears only one host
-            assert shop.service(node)["hosts"]["errors"] == 3
+            wait_for("its copy of the pulses", lambda node=node: shop.service(node)["hosts"]["errors"] == 3)
         cure(shop, diagnose(shop, "version 2 fails", "(baseline 0 %, limit 1 %)", "after plan shop-2 changed shop"))
         assert versions(shop.hosts, "shop") == ["1"] * 3
         shop.wait_until("health", lambda now: now["health"] == "healthy" and now["next"] is None)
@@ -149,7 +149,7 @@ def test_repeated_rollback_leaves_a_completed_environment_alone():
 def test_failing_canary():
     with outages.shop() as shop:
         outages.failing_canary(shop)
-        assert conditions(shop) == ["errors"]
+        assert conditions(shop) == ["errors", "failing"]
         assert "healthy (" not in cli(cli_env(shop.cluster), "rollout", "status", "shop").stdout
         cure(shop, diagnose(shop, "version 2 fails", "Version 1: 2 of 2 serving", "after plan shop-2 changed shop"))
         assert versions(shop.hosts, "shop") == ["1"] * 3

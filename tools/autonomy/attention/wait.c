@@ -255,6 +255,20 @@ static enum cli_exit judge_release(struct cli *cli, const json_t *plan)
     return note_state(cli, exit, release_say_state(cli, plan, exit));
 }
 
+/* The restart may have completed long ago. @return NULL: the service isn't known to be down */
+static const char *say_outage(struct cli *cli, const char *artifact)
+{
+    struct cluster_answer answer;
+    cluster_client_send(cli->client, "GET",
+                        arena_printf(&cli->arena, "/v1/services/%s", cli_escape(cli, artifact)), NULL,
+                        &answer);
+    const char *text = member_is(cli, answer.json, "health", "down")
+                           ? voice_fill(cli, "Now {artifact} {text}.", answer.json)
+                           : NULL;
+    cluster_answer_done(&answer);
+    return text;
+}
+
 static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
 {
     static const char *const lists[][2] = {
@@ -280,6 +294,9 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                             lists[i][1], *detail ? ": " : "", detail);
         is_complete = false;
     }
+    const char *outage = is_complete ? say_outage(cli, member_text(cli, restart, "artifact")) : NULL;
+    if (outage != NULL)
+        return note_state(cli, CLI_HOSTS_FAILED, arena_printf(&cli->arena, "%s %s", text, outage));
     return note_state(cli,
                       member_is(cli, restart, "phase", "running") ? CLI_UNDER_WAY
                       : is_complete                               ? CLI_DONE

@@ -463,7 +463,9 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
                             json_pack("{s:b, s:s, s:b, s:O?}", "dry_run", 1, "plan_id", self->plan_id,
                                       "exists", 1, "outcome", json_object_get(self->existing, "outcome")));
     fprintf(cli->err, "Plan %s (%s) has this file already, so nothing new is released.\n", self->plan_id,
-            *outcome ? outcome : "under way");
+            has_completed(cli, self->existing) ? "completed"
+            : *outcome                         ? outcome
+                                               : "under way");
     if (*outcome == '\0' && url != NULL && !json_is_null(url) &&
         !json_equal(url, json_object_get(self->artifact, "url")))
         fprintf(cli->err,

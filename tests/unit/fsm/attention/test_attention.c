@@ -387,7 +387,13 @@ static void each_trouble_of_hosts_is_one_row(void **state)
     assert_row(
         "hosts/crashing",
         "harm: 2 of 8 hosts have a worker that keeps crashing: h0, h1 | web 2 on h0: it has ended 3 times.");
-    assert_row("hosts/unwell", "harm: 1 of 8 hosts has a worker that is not healthy: h2 | web 2 on h2.");
+    assert_row("hosts/unwell", "harm: 1 of 8 hosts has a worker that is not healthy: h2 | web 2 on h2: its "
+                               "worker is down, or fails its probe.");
+    struct pulse_worker *worker = hear_worker((struct pulse_worker){.host = "h3", .version = "2"});
+    worker->rating = ERRORS_MINOR;
+    assert_non_null(strstr(row_says(self, "hosts/flaky"), "waits: 1 of 8 hosts"));
+    worker->rating = ERRORS_SERIOUS;
+    assert_non_null(strstr(row_says(self, "hosts/failing"), "harm: 1 of 8 hosts"));
     json_t *page = page_get(self, "p");
     assert_string_equal(
         read_out(self, page),
@@ -613,18 +619,18 @@ static void verdict_is_not_calm_while_silence_is_unknown(void **state)
     struct fixture *self = *state;
     host_says(self, "a", "\"artifacts\": []");
     host_says(self, "b", "\"artifacts\": []");
-    cluster.leader_ms = self->log->wall_ms;
+    pulses.unheard = &(struct pulse_host){.host = "b"};
+    pulses.unheard_count = 1;
+    pulses.known_ms = FIXTURE_START_MS + MINUTE_MS;
     assert_string_equal(answer_at(self, "verdict"), "No known problems");
-    assert_string_equal(answer_at(self, "basis"), "3 of 3 nodes answer. Whether all 2 hosts answer will be "
-                                                  "known at 00:05:01Z. No release is under way.");
-    pass_time(self, 6 * MINUTE_MS);
-    assert_string_equal(answer_at(self, "verdict"), "No problems");
+    assert_non_null(strstr(answer_at(self, "basis"), "1 of 2 hosts has yet to answer the new leader."));
+    assert_string_equal(answer_at(self, "hosts.silent_known_at"), "2026-01-01T00:01:00.000Z");
+    pulses.unheard->silent_ms = pulses.known_ms;
     assert_string_equal(answer_at(self, "hosts"),
-                        "{\"total\":2,\"silent\":0,\"known\":true,\"silent_known_at\":null}");
-    cluster.nodes[2] =
-        (struct attention_node){.name = "n3", .votes = true, .away_ms = FIXTURE_START_MS + 6 * MINUTE_MS};
-    assert_string_equal(answer_at(self, "hosts.silent_known_at"), "2026-01-01T00:11:01.000Z");
-    cluster.nodes[2].reachable = cluster.is_behind = true;
+                        "{\"total\":2,\"silent\":1,\"known\":true,\"silent_known_at\":null}");
+    pulses.unheard_count = 0;
+    assert_string_equal(answer_at(self, "verdict"), "No problems");
+    cluster.is_behind = true;
     assert_row("node/n1",
                "waits: Node n1 is behind the others | What it shows may be out of date. Ask another node.");
     assert_string_equal(answer_at(self, "verdict"), "No known problems");

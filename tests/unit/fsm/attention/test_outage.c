@@ -174,8 +174,8 @@ static void errors_keep_an_outage_open(void **state)
     assert_string_equal(alerts_after(self, 2), WEB_BEGAN);
     crash(self, 0, 0);
     assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), "");
-    rate_errors(ERRORS_SERIOUS);
-    assert_string_equal(alerts_after(self, 2 * OUTAGE_CALM_LOOKS), "");
+    rate_errors(ERRORS_SERIOUS); /* on a host that had seemed to recover, which is news */
+    assert_string_equal(alerts_after(self, 3 * OUTAGE_CALM_LOOKS), WEB_BEGAN);
     rate_errors(ERRORS_ACCEPTABLE);
     assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), WEB_ENDED);
 }

@@ -41,6 +41,18 @@ static void the_newest_reading_stays(void **state)
     readings_close(readings);
 }
 
+static void late_reading_of_an_earlier_process_is_dropped(void **state)
+{
+    (void)state;
+    struct readings *readings = readings_open();
+    assert_true(hear(readings, "e1", "b", 500, 1000));
+    assert_true(hear(readings, "e1", "c", 700, 2000));
+    assert_false(hear(readings, "e1", "b", 600, 3000)); /* from a thawed node */
+    assert_false(hear(readings, "e1", "a", 100, 900));  /* passed on after an election, with its age */
+    assert_true(hear(readings, "e1", "d", 1, 4000));    /* after a reboot */
+    readings_close(readings);
+}
+
 static void old_ones_go_and_room_has_a_bound(void **state)
 {
     (void)state;
@@ -63,6 +75,7 @@ static void old_ones_go_and_room_has_a_bound(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_newest_reading_stays),
+                                       cmocka_unit_test(late_reading_of_an_earlier_process_is_dropped),
                                        cmocka_unit_test(old_ones_go_and_room_has_a_bound)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,197 @@
+/* Goal: one verdict says whether a host serves, and a wait succeeds only on that and on fresh answers.
+ * Method: two hosts report; the test plays the node, with its pulses and its hosts' answers. */
+#include "support/attention_fixture.h"
+
+#include "fsm/attention/confirmation.h"
+#include "fsm/attention/service.h"
+
+#define UP(version)   "\"version\": \"" version "\""
+#define DOWN(version) "\"facts\": {\"installed\": \"" version "\", \"health\": \"unhealthy\"}"
+#define SWITCHING     "\"facts\": {\"installed\": \"1\", \"next\": \"2\", \"activity\": \"switching\"}"
+
+static void report(struct fixture *self, const char *host_id, const char *members)
+{
+    host_says(
+        self, host_id,
+        arena_printf(&self->arena, "\"seen\": 1000000, \"artifacts\": [{\"name\": \"web\", %s}]", members));
+    while (next_deadline(self) == FSM_DEADLINE_SWEEP)
+        tick(self);
+}
+
+static void report_both(struct fixture *self, const char *members)
+{
+    report(self, "a", members);
+    report(self, "b", members);
+}
+
+static struct fixture *begin(void **state)
+{
+    fixture_raise(*state, FSM_LEVEL);
+    report_both(*state, UP("1"));
+    publish(*state, "p", "1", NULL, OPEN);
+    report_both(*state, UP("1"));
+    pass_time(*state, MINUTE_MS);
+    return *state;
+}
+
+static struct view *open_view(struct fixture *self)
+{
+    struct view *view = view_open(self->fsm);
+    pulses.wall_ms = self->log->wall_ms;
+    view_set_pulses(view, &pulses);
+    return view;
+}
+
+static const char *service_at(struct fixture *self, const char *artifact, const char *path)
+{
+    const struct service_question question = {
+        .artifact = artifact, .now_ms = self->log->wall_ms, .cluster = &cluster};
+    struct view *view = open_view(self);
+    struct error error = {0};
+    json_t *json = NULL;
+    assert_int_equal(view_service(view, &question, &json, &error), ERROR_OK);
+    view_close(view);
+    const char *text = text_at(self, json, path);
+    json_decref(json);
+    return text;
+}
+
+/* "outcome: awaited". @param answered  the hosts that have, as letters */
+static const char *wait_says(struct fixture *self, const char *plan_id, const char *answered,
+                             uint64_t waited_ms)
+{
+    struct host_answers answers;
+    json_t *plan = plan_get(self, plan_id);
+    struct view *view = open_view(self);
+    confirmation_choose_hosts(view, plan_id, (struct wall_time){self->log->wall_ms}, &self->arena, &answers);
+    for (uint32_t i = 0; i < answers.count; i++)
+        answers.has_answered[i] = strstr(answered, answers.hosts[i]) != NULL;
+    answers.waited_ms = waited_ms;
+    attention_describe_plan(view, self->log->wall_ms, &answers, plan);
+    view_close(view);
+    const char *text =
+        arena_printf(&self->arena, "%s: %s", text_at(self, plan, "outcome"), text_at(self, plan, "awaited"));
+    json_decref(plan);
+    return text;
+}
+
+#define assert_service(path, text) assert_string_equal(service_at(self, "web", path), text)
+#define assert_wait(plan_id, answered, ms, text)                                                             \
+    assert_string_equal(wait_says(self, plan_id, answered, ms), text)
+
+static void errors_are_rated_by_the_worker_and_its_version(void **state)
+{
+    static const struct {
+        struct monitor_counts worker, version;
+        enum error_rating rating;
+    } cases[] = {{{14, 1000}, {14, 9000}, ERRORS_ACCEPTABLE},
+                 {{30, 1000}, {30, 9000}, ERRORS_MINOR},
+                 {{501, 1000}, {501, 900000}, ERRORS_SERIOUS},
+                 {{1, 4}, {25, 100}, ERRORS_SERIOUS},
+                 {{10, 1000}, {900, 9000}, ERRORS_ACCEPTABLE}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
+        assert_int_equal(serving_rate_errors(cases[i].worker, cases[i].version, 100), cases[i].rating);
+}
+
+static void newer_reading_wins_while_the_records_are_behind(void **state)
+{
+    struct fixture *self = begin(state);
+    report(self, "a", DOWN("1"));
+    pass_time(self, 10000);
+    struct pulse_worker *worker = hear_worker((struct pulse_worker){.host = "a", .version = "1"});
+    assert_service("text", "serves on 1 of 2 hosts; 1 is down");
+    pulses.records_are_behind = true;
+    assert_service("text", "serves on 2 of 2 hosts");
+    worker->down_ago_ms = SERVING_RECOVERY_MS - 1;
+    assert_service("text", "serves on 2 of 2 hosts; 1 has crashed lately");
+    worker->heard_ago_ms = 11000;
+    assert_service("text", "serves on 1 of 2 hosts; 1 is down");
+    *worker = (struct pulse_worker){.host = "b", .version = "1", .is_down = true};
+    assert_service("health", "down");
+}
+
+static void late_switch_has_no_tick_and_is_an_outage_if_nothing_serves(void **state)
+{
+    struct fixture *self = begin(state);
+    publish(self, "q", "2", "1", OPEN);
+    report(self, "a", SWITCHING);
+    assert_service("health", "healthy");
+    pass_time(self, SERVING_SWITCH_MS);
+    assert_service("health", "unknown");
+    assert_row("hosts/unwell", "no row");
+    report(self, "b", SWITCHING);
+    assert_service("health", "down");
+    assert_string_equal(answer_at(self, "verdict"), "1 problem");
+}
+
+static void files_are_as_sick_as_the_reader_that_they_name(void **state)
+{
+    struct fixture *self = begin(state);
+    report(self, "a",
+           DOWN("1") "}, {\"name\": \"rules\", \"version\": \"5\", \"files\": true, \"readers\": [\"web\"]}, "
+                     "{\"name\": \"motd\", \"version\": \"1\", \"files\": true");
+    assert_string_equal(service_at(self, "rules", "health"), "down");
+    assert_string_equal(service_at(self, "motd", "health"), "healthy");
+    assert_string_equal(answer_at(self, "verdict"), "1 problem");
+}
+
+static void wait_needs_an_answer_and_names_who_gave_none(void **state)
+{
+    struct fixture *self = begin(state);
+    assert_wait("p", "ab", 0, "completed: null");
+    assert_wait("p", "a", CONFIRM_PATIENCE_MS - 1, "null: b (doesn't answer)");
+    assert_wait("p", "a", CONFIRM_PATIENCE_MS, "completed: b (doesn't answer)");
+    assert_wait("p", "", CONFIRM_PATIENCE_MS, "failed: a (doesn't answer), b (doesn't answer)");
+}
+
+static void wait_fails_once_nothing_has_served_for_a_while(void **state)
+{
+    struct fixture *self = begin(state);
+    report(self, "a", DOWN("1"));
+    struct pulse_worker *worker = hear_worker((struct pulse_worker){.host = "b",
+                                                                    .version = "1",
+                                                                    .errors = 9,
+                                                                    .requests = 9,
+                                                                    .rating = ERRORS_SERIOUS,
+                                                                    .began_ago_ms = MINUTE_MS});
+    assert_wait("p", "b", 0, "null: a (not serving), b (fails requests)");
+    pass_time(self, CONFIRM_PATIENCE_MS);
+    assert_wait("p", "b", 0, "failed: a (not serving), b (fails requests)");
+    report(self, "a", UP("1"));
+    worker->requests = 30;
+    assert_wait("p", "ab", 0, "completed: b (fails requests)");
+}
+
+static void version_that_ran_long_before_is_no_suspect(void **state)
+{
+    struct fixture *self = begin(state);
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, UP("2"));
+    pass_time(self, MINUTE_MS);
+    report_both(self, DOWN("2"));
+    assert_service("next.action", "undo_release");
+    report_both(self, UP("2"));
+    pass_time(self, HOUR_MS);
+    report(self, "c", UP("1"));
+    report(self, "c", UP("2"));
+    report(self, "c", DOWN("2"));
+    report_both(self, DOWN("2"));
+    assert_service("next.action", "see_host");
+}
+
+#define serving_test(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(errors_are_rated_by_the_worker_and_its_version),
+        serving_test(newer_reading_wins_while_the_records_are_behind),
+        serving_test(late_switch_has_no_tick_and_is_an_outage_if_nothing_serves),
+        serving_test(files_are_as_sick_as_the_reader_that_they_name),
+        serving_test(wait_needs_an_answer_and_names_who_gave_none),
+        serving_test(wait_fails_once_nothing_has_served_for_a_while),
+        serving_test(version_that_ran_long_before_is_no_suspect),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -144,7 +144,9 @@ void silence_heard_run(struct operation *operation)
     const json_t *names = json_object_get(operation->body, "hosts"), *name;
     size_t i;
     struct teller *teller = teller_of(self, strtoull(node_id, NULL, 16));
-    const bool is_old = now_ms > teller->exchanged_ms + STALL_MS && now_ms > self->led_ms + STALL_MS;
+    const struct member_row *member = members_find(&self->service->members, teller->node_id);
+    const bool is_old = member != NULL && member->level < LEVEL_6 &&
+                        now_ms > teller->exchanged_ms + STALL_MS && now_ms > self->led_ms + STALL_MS;
     json_array_foreach(names, i, name)
     {
         (is_old ? hosts_note_contact : hosts_note)(self->hosts, json_string_value(name), now_ms);

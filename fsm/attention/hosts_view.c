@@ -122,7 +122,9 @@ static json_t *host_json(struct reader reader, const struct host *host, struct p
     for (size_t i = 0; i < host->label_count; i++)
         json_object_set_new(labels, host->labels[i].key, json_string(host->labels[i].value));
     for (size_t i = 0; i < host->artifact_count; i++)
-        if (!host_row_is_empty(&host->artifacts[i]) && !host_name_is_staged(host->artifacts[i].told.name))
+        if ((!host_row_is_empty(&host->artifacts[i]) ||
+             serving_judge(reader.view, host, &host->artifacts[i], time).state != SERVING_ABSENT) &&
+            !host_name_is_staged(host->artifacts[i].told.name))
             json_array_append_new(artifacts, artifact_json(reader, host, &host->artifacts[i], time, arena));
     if (pending != NULL)
         pending_find_offers(pending, host, show_pending_offer, artifacts);

@@ -79,7 +79,8 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
 {
     const struct host_artifact *row = self->row;
     const bool has_failed = has_failed_its_offer(row);
-    const uint64_t began_ms = has_failed ? to_wall_ms(view, row->offered_ms) : self->since_ms;
+    const bool is_returning = host_last_status(row).activity == ACTIVITY_RETURNING;
+    const uint64_t began_ms = has_failed || is_returning ? to_wall_ms(view, row->offered_ms) : self->since_ms;
     const bool is_late = row->evidence.ran_count > 0 && self->version != NULL &&
                          ((evidence_was_failing(row, row->told.name) && row->restart_id == NULL) ||
                           !time_is_before(time, began_ms + SERVING_SWITCH_MS));

@@ -98,7 +98,8 @@ static struct verdict judge_record(struct view *view, const struct host_artifact
     if (text_given(row->told.version)) {
         self.state =
             is_crashing && time_is_before(time, find_recovery_ms(view, row)) ? SERVING_CRASHING : SERVING_YES;
-    } else if (is_crashing || status.health == ARTIFACT_UNHEALTHY) {
+    } else if (is_crashing || status.health == ARTIFACT_UNHEALTHY ||
+               row->told.facts.health == ARTIFACT_UNHEALTHY) {
         self.state = SERVING_DOWN;
     } else if (host_row_is_changing(row)) {
         judge_switch(view, &self, time);

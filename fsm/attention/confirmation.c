@@ -66,10 +66,13 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     const bool can_answer = counts && host->answers && verdict_is_up(&verdict);
     const bool is_chosen = can_answer && self->chosen.count < CONFIRM_HOSTS_MAX;
     const bool owes = is_chosen && self->answers != NULL && owes_answer(self->answers, host->host_id);
-    const bool may_start = verdict.state == SERVING_ABSENT && may_be_installing(search, node, row);
+    const bool is_meant = search->plan->phase == PLAN_COMPLETED && node->stage != PLAN_STAGE_NONE &&
+                          !version_same(search->plan->artifact.version, HOST_NO_VERSION);
+    const bool is_missing =
+        verdict.state == SERVING_ABSENT && (is_meant || may_be_installing(search, node, row));
     if (!search_has_named(search, host->host_id))
         (void)note_host(search, host->host_id,
-                        owes ? "doesn't answer" : remarks[may_start ? SERVING_CHANGING : verdict.state]);
+                        owes ? "doesn't answer" : remarks[is_missing ? SERVING_CHANGING : verdict.state]);
     if (!counts)
         return;
     const enum bearing bearing = weigh_host(self, &verdict, owes);

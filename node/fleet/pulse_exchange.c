@@ -29,6 +29,7 @@ struct pulse_exchange {
     struct silence *silence;
     struct readings *readings;
     uint64_t term, round_ms, listening_ms; /* of the last round; since when there was no gap between them */
+    uint64_t stalled_ms, thawed_ms;        /* the last such gap */
     bool is_behind;
     struct pulses *received; /* the last from a leader, or NULL; a reference */
     uint64_t received_ms;
@@ -158,13 +159,17 @@ static void on_answer(void *context, const struct client_answer *answer)
     json_decref(json);
 }
 
+/* A request that is read just after a stall may have waited since its beginning. */
 static bool add_contact(void *context, const struct host_heard *host)
 {
     const struct pulse_exchange *self = context;
+    const bool was_queued =
+        host->own_contact_ms > self->stalled_ms && host->own_contact_ms < self->thawed_ms + ROUND_MS;
+    const uint64_t contact_ms = was_queued ? self->stalled_ms : host->own_contact_ms;
     if (host->own_contact_ms != 0 && host->own_contact_ms >= self->told_ms)
-        json_array_append_new(self->untold, json_pack("{s:s, s:I}", "host", host->host_id, "ago_ms",
-                                                      (json_int_t)(clock_now_ms(&self->service->clock) -
-                                                                   host->own_contact_ms)));
+        json_array_append_new(self->untold,
+                              json_pack("{s:s, s:I}", "host", host->host_id, "ago_ms",
+                                        (json_int_t)(clock_now_ms(&self->service->clock) - contact_ms)));
     return true;
 }
 
@@ -202,6 +207,10 @@ static bool begin_round(struct pulse_exchange *self, uint64_t now_ms)
 {
     const struct service *service = self->service;
     const bool is_behind = !status_cluster_ready(service) || service->now.stale || service->copy;
+    if (self->round_ms != 0 && now_ms > self->round_ms + STALL_MS) {
+        self->stalled_ms = self->round_ms;
+        self->thawed_ms = now_ms;
+    }
     if (self->term != service->now.term || self->is_behind != is_behind ||
         now_ms > self->round_ms + STALL_MS) {
         self->term = service->now.term;

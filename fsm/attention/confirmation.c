@@ -63,7 +63,8 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     const struct verdict verdict =
         serving_judge(search->view, host, row, &(struct attention_time){search->now.wall_ms, UINT64_MAX});
     const bool counts = search->plan->phase != PLAN_COMPLETED || node->state == NODE_ACTIVATED;
-    const bool can_answer = counts && host->answers && verdict_is_up(&verdict);
+    const bool can_answer =
+        (counts || node->stage != PLAN_STAGE_NONE) && host->answers && verdict_is_up(&verdict);
     const bool is_chosen = can_answer && self->chosen.count < CONFIRM_HOSTS_MAX;
     const bool owes = is_chosen && self->answers != NULL && owes_answer(self->answers, host->host_id);
     const bool is_meant = search->plan->phase == PLAN_COMPLETED && node->stage != PLAN_STAGE_NONE &&
@@ -73,17 +74,17 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     if (!search_has_named(search, host->host_id))
         (void)note_host(search, host->host_id,
                         owes ? "doesn't answer" : remarks[is_missing ? SERVING_CHANGING : verdict.state]);
+    const enum bearing bearing = weigh_host(self, &verdict, owes);
+    self->awaited += owes && bearing == BEARING_OPEN;
+    if (is_chosen)
+        self->chosen.hosts[self->chosen.count++] = arena_printf(search->arena, "%s", host->host_id);
     if (!counts)
         return;
-    const enum bearing bearing = weigh_host(self, &verdict, owes);
     if (bearing == BEARING_GOOD && can_answer && !is_chosen && self->answers != NULL)
         return; /* its record alone mustn't make the wait succeed */
     self->hosts[bearing]++;
     self->moved[bearing] += node->state == NODE_REVERTED;
-    self->awaited += owes && bearing == BEARING_OPEN;
     self->unhealthy += verdict_is_sick(&verdict) && bearing != BEARING_GOOD;
-    if (is_chosen)
-        self->chosen.hosts[self->chosen.count++] = arena_printf(search->arena, "%s", host->host_id);
 }
 
 /* A host without an agent has no record, and no verdict. */

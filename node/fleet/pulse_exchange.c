@@ -166,6 +166,8 @@ static bool add_contact(void *context, const struct host_heard *host)
     const bool was_queued =
         host->own_contact_ms > self->stalled_ms && host->own_contact_ms < self->thawed_ms + ROUND_MS;
     const uint64_t contact_ms = was_queued ? self->stalled_ms : host->own_contact_ms;
+    if (was_queued && host->own_contact_ms >= self->told_ms)
+        (void)hosts_ask(self->hosts, host->host_id, 0); /* a host that lives asks again */
     if (host->own_contact_ms != 0 && host->own_contact_ms >= self->told_ms)
         json_array_append_new(self->untold,
                               json_pack("{s:s, s:I}", "host", host->host_id, "ago_ms",

@@ -35,6 +35,7 @@ struct totals {
     double cpu_s;
     uint32_t met[SIM_FAULT_KINDS];
     uint32_t expected[SIM_EXPECTED_MAX], promise_seeds;
+    uint64_t compared[COMPARED_KINDS];
 };
 
 static void help(void)
@@ -262,6 +263,8 @@ static void add(struct totals *totals, const struct sim_report *report)
     totals->snapshots += report->snapshots;
     for (uint32_t i = 0; i < SIM_FAULT_KINDS; i++)
         totals->met[i] += report->met[i];
+    for (uint32_t i = 0; i < COMPARED_KINDS; i++)
+        totals->compared[i] += report->compared[i];
     totals->promise_seeds += report->checks_promises && !report->violated;
     for (uint32_t i = 0; i < SIM_EXPECTED_MAX; i++)
         totals->expected[i] += report->expected >> i & 1;
@@ -288,6 +291,25 @@ static void print_totals(const struct totals *totals)
         printf(" %s %u", sim_fault_name(kind), totals->met[kind]);
     printf("\n%.0f virtual seconds a second of one processor\n",
            totals->cpu_s > 0 ? (double)totals->virtual_ms / 1000 / totals->cpu_s : 0);
+}
+
+/* @return false: a kind is missing, although so many bad days always have it */
+static bool print_comparisons(const struct totals *totals, const char *scenario)
+{
+    static const char *const names[COMPARED_KINDS] = {"views",     "down",     "crashing",       "errors",
+                                                      "silent",    "changing", "healthy",        "outage",
+                                                      "no-outage", "wait",     "wait-with-names"};
+    const uint32_t seeds_min = 40;
+    bool has_all = true;
+    if (scenario == NULL || strcmp(scenario, "bad-day") != 0)
+        return true;
+    printf("compared:");
+    for (uint32_t i = 0; i < COMPARED_KINDS; i++) {
+        printf(" %s %" PRIu64, names[i], totals->compared[i]);
+        has_all &= totals->compared[i] > 0 || totals->promise_seeds < seeds_min;
+    }
+    printf("\n%s", has_all ? "" : "not ok - one kind of comparison was never made\n");
+    return has_all;
 }
 
 /* --- one seed, many seeds, fewer faults
@@ -436,11 +458,12 @@ static int play_many(const struct arguments *arguments)
     }
     totals.cpu_s = children_cpu_s();
     print_totals(&totals);
+    const bool has_compared = print_comparisons(&totals, arguments->options.scenario);
     const bool is_as_expected = expected_print(totals.expected, totals.promise_seeds);
     printf("%s - %" PRIu64 " of the %" PRIu64 " seeds %" PRIu64 "..%" PRIu64 " hold\n",
            totals.violations == 0 ? "ok" : "not ok", totals.seeds - totals.violations, totals.seeds,
            arguments->first, arguments->last);
-    return totals.violations == 0 && is_as_expected ? EXIT_CLEAN : EXIT_VIOLATION;
+    return totals.violations == 0 && has_compared && is_as_expected ? EXIT_CLEAN : EXIT_VIOLATION;
 }
 
 int main(int argc, char **argv)

@@ -47,6 +47,22 @@ struct sim_config {
     uint32_t faults;      /* the kinds that this seed uses */
 };
 
+/** What the checks of "green is true" count. */
+enum sim_compared {
+    COMPARED_VIEWS,
+    COMPARED_DOWN, /* a verdict with the truth; likewise the next five */
+    COMPARED_CRASHING,
+    COMPARED_ERRORS,
+    COMPARED_SILENT,
+    COMPARED_CHANGING,
+    COMPARED_HEALTHY,
+    COMPARED_OUTAGE,
+    COMPARED_NO_OUTAGE,
+    COMPARED_WAIT,
+    COMPARED_WAIT_NAMES,
+    COMPARED_KINDS
+};
+
 struct sim_report { /* what a run leaves behind: plain data, sent to the parent process */
     uint64_t seed;
     uint8_t hash[DIGEST_BYTES];
@@ -56,6 +72,7 @@ struct sim_report { /* what a run leaves behind: plain data, sent to the parent 
     bool violated, hashed; /* the hash is that of the whole trace */
     uint32_t fault_count;  /* in the schedule */
     uint32_t met[SIM_FAULT_KINDS];
+    uint32_t compared[COMPARED_KINDS];
     bool checks_promises;
     uint32_t expected;   /* failures that it has met, as bits */
     char violation[512]; /* "<check>: <what>" */

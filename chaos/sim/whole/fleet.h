@@ -28,6 +28,7 @@ struct sim_host {
     uint32_t newest_tried; /* the highest version of PROGRAM_WEB that it has begun to switch to */
     bool is_outside_window, is_slow, gets_no_requests;
     bool is_disk_full, has_read_errors, has_stuck_worker;
+    uint64_t failing_ms;    /* since when all requests to PROGRAM_WEB fail; 0: they don't */
     bool has_jobs;          /* its `hold` says so */
     uint32_t crash_percent; /* of its agent, after each action */
     bool is_offline, gone;  /* gone: offline for good */
@@ -43,7 +44,8 @@ struct sim_host {
     struct sync_answer answer; /* the last one; its texts are gone */
     bool has_changed;          /* since the request began */
     uint64_t incarnation;
-    uint64_t asked_index; /* committed when the request left */
+    uint64_t asked_ms, answered_ms; /* when the newest request left, and the newest that was answered */
+    uint64_t asked_index;           /* committed when the request left */
     struct flags_state flags;
     uint32_t differences, misfits; /* that it has applied, and refused */
     bool awaits_file;              /* since a misfit */

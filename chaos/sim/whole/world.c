@@ -113,6 +113,8 @@ bool world_step(uint64_t until_ms)
     } else if (alarm != NULL) {
         alarm_clear(alarm);
         alarm->ring(alarm->context);
+        if (world.after_alarm != NULL)
+            world.after_alarm();
     }
     return true;
 }

@@ -61,6 +61,7 @@ struct world {
     uint32_t
         delay_ms[WORLD_NODES_MAX + 1]; /* added to everything that passes between this node and another */
     uint64_t alerts;                   /* that have reached their target */
+    void (*after_alarm)(void);         /* hosts act only in alarms; may be NULL */
 };
 /** There is one in a process, because the replaced libraries take no context. */
 extern struct world world;

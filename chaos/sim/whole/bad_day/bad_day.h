@@ -16,6 +16,9 @@ struct bad_day {
     uint64_t restarted_ms;           /* when the newest restart began */
     uint64_t killed_ms;              /* when the kill switch was acknowledged; 0: it is off */
     uint64_t sick_ms, sick_until_ms; /* the newest fault of a node */
+    const struct process *sick_node;
+    uint64_t changed_ms; /* when a fact of truth.h last changed */
+    bool has_pager;      /* an alert target, without which no outage is recorded */
 };
 extern struct bad_day day;
 
@@ -40,10 +43,20 @@ void people_act(void);
 
 /* promises.c: 2 and 6 */
 void promises_watch_action(const struct sim_program *program);
-/** Asks the cluster, so a little time passes. */
+/** Was its newest switch the rollback of this plan? */
+bool promises_was_moved_back(const struct sim_host *host, uint32_t number);
+/** Call it every second. The answers are checked when they arrive. */
 void promises_check_views(void);
 /** A new machine has taken its place. */
 void promises_forget_host(const struct sim_host *host);
+
+/* promise_views.c and promise_waits.c: 6. Each check sends the request that is due, and each stop drops the open ones. */
+void views_check(void);
+void views_stop(void);
+/** Does the cluster wrongly guess that the host has no version? */
+bool views_guess_absence(const struct sim_host *host);
+void waits_check(uint32_t number, bool is_rollback);
+void waits_stop(void);
 
 /* promise_back.c: 1 and 3 */
 void back_watch_action(const struct sim_program *program);

@@ -1,9 +1,10 @@
-#include "chaos/sim/whole/bad_day/bad_day.h"
+#include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
 
 #define STEP_MAX_S  25u
 #define COMEBACK_MS (5 * MINUTE_MS)
+#define ERRORS_S    120u
 #define CALM_MS     (20 * SECOND_MS)
 
 struct bad_day day;
@@ -23,6 +24,7 @@ void day_form_cluster(uint32_t nodes)
     (void)world_do("PUT", "/v1/kill-switches/freeze", "{'artifacts': ['web']}");
     fleet.versions = day.versions;
     fleet.watch_action = promises_watch_action;
+    world.after_alarm = truth_update;
     fleet.resets_switches = true;
 }
 
@@ -55,9 +57,21 @@ static void await_comeback(void)
     promises_check_comeback();
 }
 
+/* Amid the trouble, few workers run for long enough that their errors must show, alert and clear. */
+static void fail_requests_at_rest(void)
+{
+    struct sim_program *program = &fleet.hosts[world_draw(0, fleet.count - 1)].programs[PROGRAM_WEB];
+    for (uint32_t second = 0; second < 2 * ERRORS_S; second++) {
+        worker_fail_requests(program, second < ERRORS_S);
+        day_pass_second();
+    }
+}
+
 /* The day is twice as long as the minutes of the run, since trials and outages take minutes. */
 void day_play_trouble(void)
 {
+    (void)world_do("PUT", "/v1/alerts/targets/pager", "{'url': 'http://127.0.0.1:9/alerts', 'reason': 'r'}");
+    day.has_pager = true;
     stop_watch_begin();
     trouble_begin();
     for (const uint64_t end_ms = world.now_ms + 2 * world.options.minutes * MINUTE_MS;
@@ -69,6 +83,10 @@ void day_play_trouble(void)
     trouble_end();
     await_comeback();
     stop_watch_end();
+    if (world_chance(20))
+        fail_requests_at_rest();
+    views_stop();
+    waits_stop();
 }
 
 void play_bad_day(void)

@@ -64,6 +64,8 @@ enum host_trouble {
     AGENT_CRASHES,
     AGENT_STOPS,
     REBOOT,
+    MACHINE_DIES, /* with its poll open, and for long enough to fall silent */
+    FAILING_REQUESTS,
     OFFLINE,
     HOST_TROUBLES
 };
@@ -79,8 +81,9 @@ static void set_host_trouble(struct sim_host *host, enum host_trouble trouble)
     host->is_outside_window = trouble == CLOSED_WINDOW;
     host->crash_percent = trouble == AGENT_CRASHES ? world_draw(5, 30) : 0;
     program->wishes.is_stopping |= trouble == AGENT_STOPS && program->is_open;
-    if (trouble == REBOOT) {
-        agent_crash(host, world_draw(5000, 40000));
+    worker_fail_requests(program, trouble == FAILING_REQUESTS);
+    if (trouble == REBOOT || trouble == MACHINE_DIES) {
+        agent_crash(host, trouble == REBOOT ? world_draw(5000, 40000) : world_draw(45000, 100000));
         worker_kill(program);
     }
     if (trouble == OFFLINE)
@@ -97,7 +100,7 @@ static void heal_host(void *context)
 static void trouble_hosts(void)
 {
     const enum host_trouble trouble = world_draw(0, HOST_TROUBLES - 1);
-    const uint32_t lasts_ms = draw_duration_ms();
+    const uint32_t lasts_ms = draw_duration_ms() + (trouble == FAILING_REQUESTS ? 60000 : 0);
     const struct sim_host *chosen = &fleet.hosts[world_draw(0, fleet.count - 1)];
     EACH_HOST (host)
         chosen = program_is_switching(&host->programs[PROGRAM_WEB]) && world_chance(70) ? host : chosen;
@@ -128,6 +131,7 @@ static void trouble_node(void)
     struct process *node = agent_home(&fleet.hosts[world_draw(0, fleet.count - 1)]);
     const uint32_t what = world_draw(0, 5), lasts_ms = world_draw(10000, 4 * MINUTE_MS);
     world_note("node-trouble", node->number, what, lasts_ms);
+    day.sick_node = node;
     day.sick_ms = world.now_ms;
     day.sick_until_ms = world.now_ms + lasts_ms;
     node->is_frozen = what < 3;

@@ -68,6 +68,7 @@ static enum error_code take_answer(struct sim_host *host, struct span text)
         host->answer.order = (struct span){0};
     const struct sync_verdict verdict =
         sync_note_answer(&host->sync, &host->answer, host->has_changed, world.now_ms);
+    host->answered_ms = host->asked_ms;
     agent_flags_take(host, &verdict);
     EACH_PROGRAM (program, host) {
         if (verdict.takes_offers)
@@ -187,6 +188,7 @@ static void ask_node(void *context)
     snprintf(path, sizeof path, "/v1/hosts/%s/sync?wait=%us&pause=%ums", host->name, timing.wait_s,
              timing.pause_ms);
     host->has_changed = false;
+    host->asked_ms = world.now_ms;
     host->asked_index = reference_index();
     host->call =
         fake_http_send(WORLD_OUTSIDE, &(struct client_request){.base = sync_url(&host->sync),

@@ -71,6 +71,8 @@ static void start_worker(void *context)
     struct sim_program *self = context;
     struct sim_keeper *keeper = &self->keeper;
     const struct sim_version version = program_version(self, keeper->version);
+    keeper->failed_ms = 0;
+    keeper->has_errors = version.flaw == FLAW_ERRORS;
     keeper->status.worker = ++last_pid;
     keeper->status.began_ms = world.now_ms;
     keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
@@ -83,6 +85,20 @@ void worker_meet_outage(struct sim_program *self)
     if (self->keeper.is_up && (fleet.outage == OUTAGE_EXITS || fleet.outage == OUTAGE_FLAPS))
         alarm_set(&self->keeper.next, world_draw(0, 1000), exit_worker, self);
     program_wake(self);
+}
+
+static uint64_t sum_failed_ms(const struct sim_program *self)
+{
+    const uint64_t failing_ms = self->host->failing_ms, began_ms = self->keeper.status.began_ms;
+    if (failing_ms == 0 || !is_web(self))
+        return self->keeper.failed_ms;
+    return self->keeper.failed_ms + world.now_ms - (failing_ms > began_ms ? failing_ms : began_ms);
+}
+
+void worker_fail_requests(struct sim_program *self, bool fails)
+{
+    self->keeper.failed_ms = sum_failed_ms(self);
+    self->host->failing_ms = fails ? world.now_ms : 0;
 }
 
 /* --- its keeper --- */
@@ -144,9 +160,11 @@ struct worker_sample worker_sample(const struct sim_program *self)
 {
     const bool counts = self->keeper.status.worker != 0 && !self->host->gets_no_requests;
     const uint64_t requests = counts ? (world.now_ms - self->keeper.status.began_ms) / REQUEST_MS : 0;
+    const uint64_t failed = counts ? sum_failed_ms(self) / REQUEST_MS : 0;
     const bool is_sick = program_version(self, self->keeper.version).flaw == FLAW_ERRORS;
     struct worker_sample sample = {
-        .counts = true, .counted = {.requests = requests, .errors = is_sick ? requests * 2 / 5 : 0}};
+        .counts = true,
+        .counted = {.requests = requests, .errors = failed + (is_sick ? (requests - failed) * 2 / 5 : 0)}};
     if (fleet.reports_usage && !agent_is_older(self->host)) {
         const struct sim_version version = program_version(self, self->keeper.version);
         const uint64_t cold = fleet.cold_ms / REQUEST_MS,

@@ -46,7 +46,8 @@ struct sim_keeper {
     struct keeper_status status;
     struct alarm next; /* change of its worker */
     uint32_t pauses;
-    bool is_up, is_stopping;
+    uint64_t failed_ms; /* for which this worker has failed all requests, in spells that are over */
+    bool is_up, is_stopping, has_errors;
 };
 
 struct sim_program {
@@ -115,6 +116,8 @@ uint64_t worker_stop(struct sim_program *self);
 /** Ends the worker and its keeper at once. */
 void worker_kill(struct sim_program *self);
 void worker_meet_outage(struct sim_program *self);
+/** All requests fail on this host, whatever the version, although the probe passes. */
+void worker_fail_requests(struct sim_program *self, bool fails);
 bool worker_serves(const struct sim_program *self);
 struct keeper_status worker_status(const struct sim_program *self);
 struct worker_sample worker_sample(const struct sim_program *self);

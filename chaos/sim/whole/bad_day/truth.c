@@ -1,0 +1,124 @@
+#include "chaos/sim/whole/bad_day/truth.h"
+
+#include <ctype.h>
+#include <string.h>
+
+static struct truth truths[FLEET_HOSTS_MAX];
+
+const struct truth *truth_of(const struct sim_host *host)
+{
+    return &truths[host - fleet.hosts];
+}
+
+void truth_forget_host(const struct sim_host *host)
+{
+    truths[host - fleet.hosts] = (struct truth){0};
+}
+
+bool truth_has_held(const struct sim_host *host, enum fact fact, uint64_t since_ms)
+{
+    const struct truth *self = truth_of(host);
+    return (self->facts >> fact & 1) != 0 || (self->ended_ms[fact] != 0 && self->ended_ms[fact] >= since_ms);
+}
+
+static uint64_t later_ms(uint64_t one, uint64_t other)
+{
+    return one > other ? one : other;
+}
+
+/* A recovery counts from when the agent could report it. */
+static bool is_shaky(const struct sim_host *host)
+{
+    const struct keeper_status *worker = &host->programs[PROGRAM_WEB].keeper.status;
+    const uint64_t *ended_ms = truth_of(host)->ended_ms;
+    const uint64_t up_ms = TRUTH_REPORT_MS + later_ms(later_ms(ended_ms[FACT_DOWN], ended_ms[FACT_SWITCHING]),
+                                                      later_ms(ended_ms[FACT_AWAY], ended_ms[FACT_BLIND]));
+    if (worker->restarts < 2 || truth_has_held(host, FACT_SWITCHING, world.now_ms) ||
+        WORLD_WALL_MS + up_ms < worker->restarts_since_ms)
+        return worker->restarts >= 2;
+    const uint64_t usual_ms = (WORLD_WALL_MS + up_ms - worker->restarts_since_ms) / (worker->restarts - 1);
+    return world.now_ms < up_ms + later_ms(2 * usual_ms, TRUTH_RECOVERY_MS);
+}
+
+static uint32_t read_facts(const struct sim_host *host)
+{
+    const struct sim_program *program = &host->programs[PROGRAM_WEB];
+    const struct keeper_status *worker = &program->keeper.status;
+    const bool is_present = !host->is_down && !host->is_offline && host->asked_ms >= host->started_ms,
+               is_up = worker_serves(program) && !program->is_drained,
+               is_empty = program->link.version[0] == '\0' || program->core.journal.now.version[0] == '\0',
+               is_switching = program_is_switching(program) || program->core.report.doing >= UNIT_SWITCHING,
+               is_looping = worker->restarts >= KEEPER_RESTARTS_MIN &&
+                            world.now_ms < worker->began_ms + TRUTH_RECOVERY_MS,
+               is_steady = is_up && !is_looping;
+    const bool holds[FACT_COUNT] = {
+        [FACT_PRESENT] = is_present,
+        [FACT_AWAY] = !is_present,
+        [FACT_UP] = is_up,
+        [FACT_DOWN] = !is_up,
+        [FACT_STEADY] = is_steady,
+        [FACT_SHAKY] = is_shaky(host),
+        [FACT_SWITCHING] = is_switching || is_empty || !program->core.report.was_looked_at ||
+                           (program->restart.step == RESTART_BEGUN && program->restart.order.id[0] != '\0'),
+        [FACT_RESTING] = !is_switching || is_up,
+        [FACT_BLIND] = host->has_read_errors,
+        [FACT_EMPTY] = is_empty,
+        [FACT_ERRORS] = host->failing_ms != 0 || program->keeper.has_errors,
+        [FACT_BEARABLE] = host->failing_ms == 0 || !is_steady || is_switching || !is_present,
+        [FACT_USEFUL] =
+            is_present && is_up && truth_has_held(host, FACT_BEARABLE, world.now_ms - TRUTH_ERRORS_MS)};
+    uint32_t facts = 0;
+    for (enum fact fact = 0; fact < FACT_COUNT; fact++)
+        facts |= (uint32_t)holds[fact] << fact;
+    return facts;
+}
+
+void truth_update(void)
+{
+    EACH_HOST (host) {
+        struct truth *self = &truths[host - fleet.hosts];
+        const uint32_t facts = read_facts(host), ended = self->facts & ~facts;
+        for (enum fact fact = 0; ended >> fact != 0; fact++)
+            if ((ended >> fact & 1) != 0)
+                self->ended_ms[fact] = world.now_ms;
+        if (facts != self->facts) {
+            world_note("facts", WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts), facts);
+            day.changed_ms = world.now_ms;
+        }
+        self->facts = facts;
+        if (!truth_has_held(host, FACT_AWAY, world.now_ms - TRUTH_REPORT_MS))
+            self->reported_ms = world.now_ms - TRUTH_REPORT_MS;
+        if (!truth_has_held(host, FACT_AWAY, world.now_ms - TRUTH_ERRORS_MS))
+            self->rated_ms = world.now_ms - TRUTH_ERRORS_MS;
+    }
+}
+
+const char *truth_describe(const struct sim_host *host)
+{
+    static const char *const names[FACT_COUNT] = {"present", "away",      "up",      "down",  "steady",
+                                                  "shaky",   "switching", "resting", "blind", "empty",
+                                                  "errors",  "bearable",  "useful"};
+    const struct truth *self = truth_of(host);
+    const char *text = "";
+    for (enum fact fact = 0; fact < FACT_COUNT; fact++)
+        if ((self->facts >> fact & 1) != 0)
+            text = text_of("%s, %s", text, names[fact]);
+        else if (self->ended_ms[fact] != 0)
+            text = text_of("%s, %s %.1f s ago", text, names[fact],
+                           (double)(world.now_ms - self->ended_ms[fact]) / 1000);
+    return text_of("%s (agent %s%s)", host->name, unit_states[host->programs[PROGRAM_WEB].core.state].name,
+                   text);
+}
+
+bool truth_is_named(const struct sim_host *host, const char *list)
+{
+    for (const char *at = list; (at = strstr(at, host->name)) != NULL; at++)
+        if (!isdigit((unsigned char)at[strlen(host->name)]))
+            return true;
+    return false;
+}
+
+bool truth_is_listed(const struct sim_host *host, const char *list)
+{
+    return truth_is_named(host, list) || strstr(list, " more") != NULL || strstr(list, " and others") != NULL;
+}

@@ -41,7 +41,7 @@ static const char *detail_of(const struct host_artifact *row, const struct verdi
                              struct arena *arena)
 {
     const char *output;
-    if (verdict->state == SERVING_ERRORS || (verdict_is_sick(verdict) && verdict->row != row))
+    if (verdict->state == SERVING_ERRORS || verdict->is_by_reader)
         return verdict_explain(verdict, arena, &output);
     const struct host_told *told = &row->told;
     const bool is_old = told->failed && host_retry_text(row) == NULL && row->version != NULL &&

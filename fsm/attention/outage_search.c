@@ -57,7 +57,7 @@ static void count_host(void *context, const struct host *host, struct arena *are
 
 static uint64_t count_sick(const struct serving_counts *counts)
 {
-    return counts->harmed + (serving_is_stalled(counts) ? counts->late : 0);
+    return counts->harmed + (serving_is_stalled(counts) ? counts->interrupted : 0);
 }
 
 /* A healthy fleet isn't read. */

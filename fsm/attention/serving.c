@@ -79,12 +79,14 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
 {
     const struct host_artifact *row = self->row;
     const bool has_failed = has_failed_its_offer(row);
-    const bool is_returning = host_last_status(row).activity == ACTIVITY_RETURNING;
-    const uint64_t began_ms = has_failed || is_returning ? to_wall_ms(view, row->offered_ms) : self->since_ms;
-    const bool is_late = row->evidence.ran_count > 0 && self->version != NULL &&
+    const enum artifact_activity activity = host_last_status(row).activity;
+    const uint64_t began_ms =
+        has_failed || activity == ACTIVITY_RETURNING ? to_wall_ms(view, row->offered_ms) : self->since_ms;
+    self->is_secondary = row->evidence.ran_count == 0 || self->version == NULL;
+    const bool is_late = (!self->is_secondary || host_activity_is_switch(activity)) &&
                          ((evidence_was_failing(row, row->told.name) && row->restart_id == NULL) ||
                           !time_is_before(time, began_ms + SERVING_SWITCH_MS));
-    self->state = is_late && has_failed ? SERVING_DOWN : SERVING_CHANGING;
+    self->state = is_late && has_failed && !self->is_secondary ? SERVING_DOWN : SERVING_CHANGING;
     self->is_late = is_late && self->state == SERVING_CHANGING;
 }
 
@@ -129,7 +131,7 @@ static bool add_reading(struct verdict *self, const struct pulses *pulses, uint6
                       : was_down || recorded == SERVING_CRASHING ? SERVING_CRASHING
                                                                  : SERVING_YES;
         self->keeps_exiting &= self->state != SERVING_YES;
-        self->is_late = false;
+        self->is_late = self->is_secondary = false;
     }
     if (self->state == SERVING_YES && worker->rating != ERRORS_ACCEPTABLE) {
         self->state = SERVING_ERRORS;
@@ -173,7 +175,7 @@ struct verdict serving_judge(struct view *view, const struct host *host, const s
         if (!verdict_is_harm(&reader) || reader.state >= self.state)
             continue;
         reader.version = self.version;
-        reader.is_secondary = true;
+        reader.is_secondary = reader.is_by_reader = true;
         self = reader;
     }
     return self;
@@ -230,7 +232,7 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
     const struct pulse_worker worker = self->worker != NULL ? *self->worker : (struct pulse_worker){0};
     const uint64_t rate_bps = release_rate_bps((struct monitor_counts){worker.errors, worker.requests});
     *output = NULL; /* a reader's output is for those who may see that artifact's */
-    if (self->is_secondary && self->row->evidence.has_worker && !host_row_has_nothing(self->row))
+    if (self->is_by_reader)
         return arena_printf(arena, "its reader %s is unhealthy", self->row->told.name);
     *output = worker.output;
     if (self->state == SERVING_SILENT)
@@ -260,13 +262,14 @@ void serving_count(struct serving_counts *self, const struct verdict *verdict)
     self->total++;
     self->up += verdict_is_up(verdict);
     self->late += verdict->is_late;
+    self->interrupted += verdict->is_late && !verdict->is_secondary;
     self->harmed += verdict_is_harm(verdict);
     self->lost += verdict->was_sick;
 }
 
 bool serving_is_stalled(const struct serving_counts *self)
 {
-    return self->up == 0 && self->late > 0;
+    return self->up == 0 && self->interrupted > 0;
 }
 
 /* --- errors --- */

@@ -47,8 +47,9 @@ struct verdict {
     bool keeps_exiting;                /* it is sick for that reason */
     bool is_late;                      /* it has been changing for long, or was failing before */
     bool is_minor;                     /* its errors hardly show in those of its version */
-    bool is_secondary; /* no worker of its own is sick: it has none, or nothing is installed */
-    bool was_sick;     /* when it fell silent */
+    bool is_secondary; /* it has lost no worker of its own: it is files, or a first installation */
+    bool is_by_reader;
+    bool was_sick; /* when it fell silent */
 };
 
 /** Reads nothing from the store. @param row  may be NULL */
@@ -82,7 +83,8 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
 struct serving_counts {
     uint64_t hosts[SERVING_COUNT];
     uint64_t total, up, late, harmed;
-    uint64_t lost; /* silent, and sick before */
+    uint64_t interrupted; /* late, and served before */
+    uint64_t lost;        /* silent, and sick before */
 };
 void serving_count(struct serving_counts *self, const struct verdict *verdict);
 /** A switch excuses a host, but not for long while no other one is up. */

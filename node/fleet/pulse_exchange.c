@@ -1,6 +1,5 @@
 #include "node/fleet/pulse_exchange.h"
 
-#include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
@@ -122,7 +121,6 @@ void pulse_exchange_run(struct operation *operation)
         hosts_note_contact(self->hosts, json_string_value(json_object_get(contact, "host")),
                            now_ms > ago_ms ? now_ms - ago_ms : 1);
     }
-    silence_note_exchange(self->silence, json_string_value(json_object_get(operation->body, "node_id")));
     operation_answer(operation, 200, json_incref(self->answer));
 }
 
@@ -188,8 +186,7 @@ static void send_contacts(struct pulse_exchange *self, const char *url, uint64_t
         json_array_append(contacts, json_array_get(self->untold, left - 1));
         json_array_remove(self->untold, left - 1);
     }
-    json_t *body = json_pack("{s:o, s:o}", "node_id", json_sprintf("%016" PRIx64, self->service->now.node_id),
-                             "contacts", contacts);
+    json_t *body = json_pack("{s:o}", "contacts", contacts);
     const struct client_request request = {.base = url,
                                            .path = "/v1/internal/pulses",
                                            .json = body,

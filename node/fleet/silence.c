@@ -41,7 +41,7 @@ struct silence {
     bool forgetting, has_forgotten; /* host.forget is on its way; it may have left work */
     struct client_call *call;
     struct teller {
-        uint64_t node_id, told_ms, exchanged_ms;
+        uint64_t node_id, told_ms;
     } tellers[NODES_MAX];
     uint32_t teller_count;
 };
@@ -145,19 +145,14 @@ void silence_heard_run(struct operation *operation)
     size_t i;
     struct teller *teller = teller_of(self, strtoull(node_id, NULL, 16));
     const struct member_row *member = members_find(&self->service->members, teller->node_id);
-    const bool is_old = member != NULL && member->level < LEVEL_6 &&
-                        now_ms > teller->exchanged_ms + STALL_MS && now_ms > self->led_ms + STALL_MS;
+    /* A node of 0.5.0 takes no part in pulse_exchange.h, so this is all that it says of its hosts. */
+    const bool is_old = member != NULL && member->level < LEVEL_6;
     json_array_foreach(names, i, name)
     {
         (is_old ? hosts_note_contact : hosts_note)(self->hosts, json_string_value(name), now_ms);
     }
     teller->told_ms = now_ms;
     operation_answer(operation, 200, json_pack("{s:I}", "heard", (json_int_t)json_array_size(names)));
-}
-
-void silence_note_exchange(struct silence *self, const char *node_id)
-{
-    teller_of(self, strtoull(node_id, NULL, 16))->exchanged_ms = clock_now_ms(&self->service->clock);
 }
 
 /* --- the leader decides --- */

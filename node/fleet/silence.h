@@ -20,7 +20,5 @@ void silence_turn(struct silence *self);
 void silence_close(struct silence *self);
 /** POST /v1/internal/heard: another node has heard these. */
 void silence_heard_run(struct operation *operation);
-/** That node tells the times of its hosts' requests (pulse_exchange.h). For one of 0.5.0, its messages here count instead. */
-void silence_note_exchange(struct silence *self, const char *node_id);
 /** Has this leader read the names of all hosts on record? */
 bool silence_knows_all_names(const struct silence *self);

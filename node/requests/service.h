@@ -165,7 +165,7 @@ enum service_act {
     SERVICE_TEST_REACH,      /* {test_switch, hosts}; on this node */
     SERVICE_SAMPLE,          /* POST /v1/rollouts/{plan_id}/samples: on this node */
     SERVICE_READINGS,        /* POST /v1/internal/samples {readings}: on this node */
-    SERVICE_EXCHANGE,        /* POST /v1/internal/pulses {node_id, contacts}: on this node */
+    SERVICE_EXCHANGE,        /* POST /v1/internal/pulses {contacts}: on this node */
     SERVICE_ASK_HOSTS,       /* see node/fleet/questions.h; on this node */
     SERVICE_REACH,           /* {}: how many hosts have all flags; on this node */
     SERVICE_HEARD,           /* POST /v1/internal/heard {node_id, hosts}: on this node */

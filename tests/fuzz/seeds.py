@@ -178,7 +178,7 @@ NAMED_ROUTES = {
     "hosts-4-recovery": ("GET /v1/fleet/recovery", "", ""),
     "hosts-4-adopt": ("POST /v1/fleet/adopt", OPERATOR, '{"cluster_id":"0123456789abcdef0123456789abcdef","reason":"r"}'),
     "scrub-report": ("POST /v1/internal/scrub", OPERATOR, '{"node_id":"0123456789abcdef","order":"hold","stage":"waiting","round":7,"index":9}'),
-    "hosts-5-pulses": ("POST /v1/internal/pulses", OPERATOR, '{"node_id":"0001","contacts":[{"host":"e1","ago_ms":5}]}'),
+    "hosts-5-pulses": ("POST /v1/internal/pulses", OPERATOR, '{"contacts":[{"host":"e1","ago_ms":5}]}'),
     "hosts-5-questions": ("POST /v1/internal/questions", OPERATOR, '{"hosts":["e1","e2"],"asked_ms":5}'),
     "hosts-5-heard": ("POST /v1/internal/heard", OPERATOR, '{"node_id":"0001","hosts":["e1","e2"]}'),
     "hosts-6-silent": logged(153, ["e1"]), "hosts-7-remove": ("DELETE /v1/hosts/e1", OPERATOR, '{"reason":"r"}'),

@@ -22,12 +22,10 @@ static const struct field contact_fields[] = {
 static const struct schema contact_schema = SCHEMA("host contact", struct contact, contact_fields);
 
 struct contacts {
-    const char *node_id;
     struct contact *contacts;
     size_t count;
 };
 static const struct field contacts_fields[] = {
-    ROW(contacts, node_id, FIELD_NAME, .required = true),
     ROW(contacts, contacts, FIELD_LIST, .schema = &contact_schema,
         .count_offset = offsetof(struct contacts, count), .max = HOST_CONTACTS_MAX),
 };
@@ -128,8 +126,7 @@ const struct route pulses_routes[] = {
         .about = "Between nodes: takes the hosts that have asked there, and gives what all workers have "
                  "reported lately.",
         .body = &contacts_schema, ANSWERS(&pulses_schema),
-        EXAMPLE(
-            "{\"node_id\": \"0123456789abcdef\", \"contacts\": [{\"host\": \"edge-1\", \"ago_ms\": 400}]}")),
+        EXAMPLE("{\"contacts\": [{\"host\": \"edge-1\", \"ago_ms\": 400}]}")),
     ACT("GET", "/v1/internal/pulse/{artifact}", answer_one_pulse, .by_node = true, .id = "get_pulse",
         .about = "For nodes of 0.5.0: what an artifact's workers have reported lately.",
         ANSWERS(&pulse_schema)),

@@ -413,7 +413,7 @@ def use_what_is_between_nodes(judge):
     ask("GET", "/v1/internal/pulse/a", status=200)
     ask("POST", "/v1/internal/samples", {"readings": [{"artifact": "a", "host": "h", "process": "1", "probe_ok": True}]}, 200)
     ask("POST", "/v1/internal/scrub", {"node_id": "0123456789abcdef"}, 200)
-    ask("POST", "/v1/internal/pulses", {"node_id": "1", "contacts": [{"host": "h", "ago_ms": 5}]}, 200)
+    ask("POST", "/v1/internal/pulses", {"contacts": [{"host": "h", "ago_ms": 5}]}, 200)
     ask("POST", "/v1/internal/questions", {"hosts": ["h"], "asked_ms": 5}, 200)
     ask("POST", "/v1/internal/heard", {"node_id": "1", "hosts": ["h"]}, 200)
     act = {"act_id": "a1", "name": "gone", "reason": "r", "actor": "ann", "at": "2026-01-02T03:04:05Z"}

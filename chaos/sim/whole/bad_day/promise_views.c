@@ -214,10 +214,9 @@ static void check_ticks(const struct sim_host *host, enum word word)
         PROMISE(word == SILENT || (is_new_leader && !has_tick && !knows_hosts()), "green/dead-host",
                 "%s calls %s %s", views.node->name, truth_describe(host), words[word]);
     const uint64_t late_ms = views.began_ms - SWITCH_MS - TRUTH_REPORT_MS;
-    const char *check = truth_has_held(host, FACT_EMPTY, late_ms) ? "green/first-switch"
-                        : is_past_fault(host, SWITCH_MS)          ? "green/past-fault"
-                        : is_guessed(host)                        ? "green/guessed"
-                                                                  : "green/long-switch";
+    const char *check = is_past_fault(host, SWITCH_MS) ? "green/past-fault"
+                        : is_guessed(host)             ? "green/guessed"
+                                                       : "green/long-switch";
     if (!truth_has_held(host, FACT_RESTING, late_ms) && !truth_has_held(host, FACT_AWAY, late_ms))
         PROMISE(!has_tick, check, "web is healthy, and %s has been switching for over a minute",
                 truth_describe(host));

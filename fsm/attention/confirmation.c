@@ -29,20 +29,17 @@ static bool owes_answer(const struct host_answers *answers, const char *host_id)
 }
 
 /* Without a question, only a sick host speaks against an outcome. */
-static enum bearing weigh_host(const struct confirmation *self, const struct verdict *verdict, bool owes)
+static enum bearing weigh_host(const struct confirmation *self, const struct verdict *verdict,
+                               bool is_unheard)
 {
     const bool is_recent = self->search->now.wall_ms < verdict->since_ms + CONFIRM_PATIENCE_MS;
-    if (verdict->state == SERVING_ABSENT ||
-        (self->answers == NULL && !verdict_is_up(verdict) && !verdict_is_sick(verdict)))
-        return BEARING_NONE;
-    if (owes || verdict->state == SERVING_SILENT)
-        return self->answers != NULL && self->answers->waited_ms < CONFIRM_PATIENCE_MS ? BEARING_OPEN
-                                                                                       : BEARING_BAD;
+    if (is_unheard && self->answers != NULL)
+        return self->answers->waited_ms < CONFIRM_PATIENCE_MS ? BEARING_OPEN : BEARING_BAD;
     if (verdict_is_usable(verdict))
         return BEARING_GOOD;
-    return is_recent || verdict->state == SERVING_CRASHING || verdict->state == SERVING_CHANGING
-               ? BEARING_OPEN
-               : BEARING_BAD;
+    if (verdict_is_sick(verdict))
+        return is_recent || verdict->state == SERVING_CRASHING ? BEARING_OPEN : BEARING_BAD;
+    return verdict->state == SERVING_CHANGING && self->answers != NULL ? BEARING_OPEN : BEARING_NONE;
 }
 
 /* A first installation holds no slot, so nothing tells whether the host had begun when it lost the offer. */
@@ -54,35 +51,49 @@ static bool may_be_installing(const struct search *search, const struct plan_nod
            search->now.wall_ms < search->plan->ended_ms + plan_wave_ms(search->plan);
 }
 
+/* @return NULL: nothing is wrong with the host */
+static const char *say_trouble(const struct search *search, const struct plan_node *node,
+                               const struct host_artifact *row, enum serving state)
+{
+    static const char *const remarks[SERVING_COUNT] = {[SERVING_DOWN] = "not serving",
+                                                       [SERVING_CRASHING] = "keeps crashing",
+                                                       [SERVING_ERRORS] = "fails requests",
+                                                       [SERVING_CHANGING] = "not serving"};
+    const struct plan *plan = search->plan;
+    if (state != SERVING_ABSENT)
+        return remarks[state];
+    const bool should_have_it = plan->phase == PLAN_COMPLETED &&
+                                !version_same(plan->artifact.version, HOST_NO_VERSION) &&
+                                node->stage != PLAN_STAGE_NONE;
+    return should_have_it || may_be_installing(search, node, row) ? remarks[SERVING_DOWN] : NULL;
+}
+
+/* All hosts are named. A completed plan's outcome rests on those that have its version. */
 static void check_host(struct confirmation *self, const struct plan_node *node, const struct host *host)
 {
-    static const char *const remarks[SERVING_ABSENT + 1] = {"not serving", "keeps crashing", "fails requests",
-                                                            "silent", "not serving"};
     struct search *search = self->search;
     const struct host_artifact *row = host_artifact(host, search->plan->artifact.name);
     const struct verdict verdict =
         serving_judge(search->view, host, row, &(struct attention_time){search->now.wall_ms, UINT64_MAX});
     const bool counts = search->plan->phase != PLAN_COMPLETED || node->state == NODE_ACTIVATED;
-    const bool can_answer =
-        (counts || node->stage != PLAN_STAGE_NONE) && host->answers && verdict_is_up(&verdict);
-    const bool is_chosen = can_answer && self->chosen.count < CONFIRM_HOSTS_MAX;
+    const bool is_silent = serving_silent_ms(search->view, host) != 0,
+               is_absent = verdict.state == SERVING_ABSENT;
+    const bool needs_answer = (counts || node->stage != PLAN_STAGE_NONE) && host->answers && !is_silent &&
+                              (verdict_is_usable(&verdict) || is_absent);
+    const bool is_chosen = needs_answer && self->chosen.count < CONFIRM_HOSTS_MAX;
     const bool owes = is_chosen && self->answers != NULL && owes_answer(self->answers, host->host_id);
-    const bool is_meant = search->plan->phase == PLAN_COMPLETED && node->stage != PLAN_STAGE_NONE &&
-                          !version_same(search->plan->artifact.version, HOST_NO_VERSION);
-    const bool is_missing =
-        verdict.state == SERVING_ABSENT && (is_meant || may_be_installing(search, node, row));
-    if (!search_has_named(search, host->host_id))
-        (void)note_host(search, host->host_id,
-                        owes ? "doesn't answer" : remarks[is_missing ? SERVING_CHANGING : verdict.state]);
-    const enum bearing bearing = weigh_host(self, &verdict, owes);
-    self->awaited += owes && bearing == BEARING_OPEN;
+    const enum bearing bearing = weigh_host(self, &verdict, owes || is_silent);
     if (is_chosen)
         self->chosen.hosts[self->chosen.count++] = arena_printf(search->arena, "%s", host->host_id);
-    if (!counts)
-        return;
-    if (bearing == BEARING_GOOD && can_answer && !is_chosen && self->answers != NULL)
-        return; /* its record alone mustn't make the wait succeed */
-    self->hosts[bearing]++;
+    if (!search_has_named(search, host->host_id))
+        (void)note_host(search, host->host_id,
+                        is_silent ? "silent"
+                        : owes    ? "doesn't answer"
+                                  : say_trouble(search, node, row, verdict.state));
+    self->awaited += owes && bearing == BEARING_OPEN;
+    if (!counts || (bearing == BEARING_GOOD && needs_answer && !is_chosen))
+        return; /* beyond the sample, a good record proves nothing */
+    self->hosts[bearing] += !is_absent;
     self->moved[bearing] += node->state == NODE_REVERTED;
     self->unhealthy += verdict_is_sick(&verdict) && bearing != BEARING_GOOD;
 }
@@ -129,10 +140,10 @@ enum release_outcome confirmation_judge(struct search *search, enum release_outc
     check_hosts(&self);
     if (outcome != RELEASE_OUTCOME_COMPLETED && answers == NULL)
         return outcome; /* only a wait for the rollback itself takes it for a success */
-    const uint32_t *decisive = self.hosts[BEARING_GOOD] == 0 ? self.hosts : self.moved;
-    if (self.awaited + decisive[BEARING_OPEN] > 0)
+    const bool none_serves = self.hosts[BEARING_GOOD] == 0;
+    if (self.awaited + self.moved[BEARING_OPEN] > 0 || (none_serves && self.hosts[BEARING_OPEN] > 0))
         return RELEASE_OUTCOME_NONE;
-    if (decisive[BEARING_BAD] > 0)
+    if (self.moved[BEARING_BAD] > 0 || (none_serves && self.hosts[BEARING_BAD] > 0))
         return RELEASE_OUTCOME_FAILED;
     const bool needs_all = outcome == RELEASE_OUTCOME_COMPLETED && !plan_is_guarded(search->plan);
     return needs_all && self.unhealthy > 0 ? RELEASE_OUTCOME_NONE : outcome;

@@ -15,7 +15,7 @@ struct host_answers {
     uint64_t waited_ms;
 };
 
-/** Sets `hosts` and `count`: the first of the plan's hosts that seem to be up. Errors latch. */
+/** Sets `hosts` and `count`: the first of the plan's hosts that seem to be fine. Errors latch. */
 void confirmation_choose_hosts(struct view *view, const char *plan_id, struct wall_time now,
                                struct arena *arena, struct host_answers *out);
 /** Names the hosts that don't serve or don't answer. @param answers  NULL: no wait has asked

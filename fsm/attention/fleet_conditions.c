@@ -168,7 +168,9 @@ static void survey_artifact(struct fleet_survey *self, const struct host *host,
     const struct verdict verdict = serving_judge(self->view, host, row, self->time);
     if (verdict.state != SERVING_ABSENT)
         count_in_service(self, host, row, &verdict);
-    if (verdict_is_sick(&verdict) && !verdict.is_secondary)
+    const bool has_other_row =
+        verdict.is_secondary && (row->told.files || self->lacking.last_host == self->total);
+    if (verdict_is_sick(&verdict) && !has_other_row)
         count_sick_worker(self, host, &verdict, arena);
     if (row->told.changed_ms != 0 && time_is_before(self->time, row->told.changed_ms + CHANGE_STAYS_MS) &&
         count_host(self, &self->changed, host, row->told.changed_ms))
@@ -285,10 +287,10 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
         return;
     }
     self->unconfirmed += serving_is_unconfirmed(self->view, host);
-    for (size_t i = 0; i < host->artifact_count; i++)
-        survey_artifact(self, host, &host->artifacts[i], arena);
     if (reader_meta(self->reader)->level >= LEVEL_3)
         survey_installed(self, host, arena);
+    for (size_t i = 0; i < host->artifact_count; i++)
+        survey_artifact(self, host, &host->artifacts[i], arena);
     survey_relay(self, host);
     if (!host_composes_flags(host))
         (void)count_host(self, &self->too_old, host, 0);

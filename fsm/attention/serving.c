@@ -108,7 +108,7 @@ static struct verdict judge_record(struct view *view, const struct host_artifact
     } else {
         self.is_secondary = host_row_has_nothing(row);
         const bool is_wanted = row->told.failed && row->version != NULL && !host_row_is_removal(row);
-        self.state = status.version != NULL || is_wanted ? SERVING_DOWN : SERVING_ABSENT;
+        self.state = !self.is_secondary || is_wanted ? SERVING_DOWN : SERVING_ABSENT;
     }
     self.keeps_exiting = is_crashing && self.state != SERVING_YES;
     if (self.keeps_exiting && row->told.restarts > 0)

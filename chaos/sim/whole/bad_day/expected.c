@@ -12,7 +12,6 @@ const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
     {"green/guessed", 400, "at level 4 or with an agent before 0.5.0, down, changing and not installed can be mistaken for each other, and a long switch is noticed late"},
     {"green/loop-in-switch", 20000, "an agent reports no exits during a switch, so a crash loop reads as healthy while it is up"},
     {"outage/awaits-rate", 20000, "after a switch, an outage ends only 35 s after the first error rate is known"},
-    {"agree/empty-host", 400, "a host whose first version has failed is down, but may have no row in `status`"},
     {"recovery/old-agent", 20000, "an agent before 0.5.0 follows reverted disks if the log is as long as before when it returns, and it names no lost offer"},
 };
 /* clang-format on */

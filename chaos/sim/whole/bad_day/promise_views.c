@@ -75,17 +75,6 @@ static bool is_guessed(const struct sim_host *host)
     return agent_is_older(host) || truth_of(host)->reported_ms < views.level_4_ms + TRUTH_SILENCE_MS;
 }
 
-static const char *name_missing_row(const struct sim_host *host, enum word word)
-{
-    const json_t *artifact = find_item(find_item(views.answers[HOSTS], "items", "host_id", host->name),
-                                       "artifacts", "name", "web");
-    if (word != DOWN || strncmp(member_text(json_object_get(artifact, "status"), "version"), "1.", 2) == 0)
-        return "agree/status";
-    return truth_has_held(host, FACT_EMPTY, truth_of(host)->reported_ms) ? "agree/empty-host"
-           : is_guessed(host)                                            ? "green/guessed"
-                                                                         : "agree/status";
-}
-
 static void compare_host(const struct sim_host *host, enum word word)
 {
     const json_t *service = views.answers[SERVICE], *sick = find_item(service, "sick", "host_id", host->name);
@@ -100,8 +89,8 @@ static void compare_host(const struct sim_host *host, enum word word)
                               : word >= CHANGING || status_names(host, "crashing") ||
                                     status_names(host, "unwell") || status_names(host, "drained") ||
                                     status_names(host, "not_running");
-    PROMISE(is_named, name_missing_row(host, word), "%s is %s in the fleet, and `status` doesn't name it",
-            host->name, words[word]);
+    PROMISE(is_named, "agree/status", "%s is %s in the fleet, and `status` doesn't name it", host->name,
+            words[word]);
     static const char *const rows[] = {"hosts/silent",  "hosts/crashing", "hosts/unwell",
                                        "hosts/failing", "hosts/flaky",    "hosts/drained"};
     for (size_t i = 0; word == HEALTHY && i < sizeof rows / sizeof rows[0]; i++)

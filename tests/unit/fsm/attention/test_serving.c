@@ -9,7 +9,7 @@
 #define DOWN(version) "\"facts\": {\"installed\": \"" version "\", \"health\": \"unhealthy\"}"
 #define SWITCHING     "\"facts\": {\"installed\": \"1\", \"next\": \"2\", \"activity\": \"switching\"}"
 
-static void report(struct fixture *self, const char *host_id, const char *members)
+static void report_web(struct fixture *self, const char *host_id, const char *members)
 {
     host_says(
         self, host_id,
@@ -20,8 +20,8 @@ static void report(struct fixture *self, const char *host_id, const char *member
 
 static void report_both(struct fixture *self, const char *members)
 {
-    report(self, "a", members);
-    report(self, "b", members);
+    report_web(self, "a", members);
+    report_web(self, "b", members);
 }
 
 static struct fixture *begin(void **state)
@@ -97,7 +97,7 @@ static void errors_are_rated_by_the_worker_and_its_version(void **state)
 static void newer_reading_wins_while_the_records_are_behind(void **state)
 {
     struct fixture *self = begin(state);
-    report(self, "a", DOWN("1"));
+    report_web(self, "a", DOWN("1"));
     pass_time(self, 10000);
     struct pulse_worker *worker = hear_worker((struct pulse_worker){.host = "a", .version = "1"});
     assert_service("text", "serves on 1 of 2 hosts; 1 is down");
@@ -115,12 +115,12 @@ static void late_switch_has_no_tick_and_is_an_outage_if_nothing_serves(void **st
 {
     struct fixture *self = begin(state);
     publish(self, "q", "2", "1", OPEN);
-    report(self, "a", SWITCHING);
+    report_web(self, "a", SWITCHING);
     assert_service("health", "healthy");
     pass_time(self, SERVING_SWITCH_MS);
     assert_service("health", "unknown");
     assert_row("hosts/unwell", "no row");
-    report(self, "b", SWITCHING);
+    report_web(self, "b", SWITCHING);
     assert_service("health", "down");
     assert_string_equal(answer_at(self, "verdict"), "1 problem");
 }
@@ -128,9 +128,10 @@ static void late_switch_has_no_tick_and_is_an_outage_if_nothing_serves(void **st
 static void files_are_as_sick_as_the_reader_that_they_name(void **state)
 {
     struct fixture *self = begin(state);
-    report(self, "a",
-           DOWN("1") "}, {\"name\": \"rules\", \"version\": \"5\", \"files\": true, \"readers\": [\"web\"]}, "
-                     "{\"name\": \"motd\", \"version\": \"1\", \"files\": true");
+    report_web(
+        self, "a",
+        DOWN("1") "}, {\"name\": \"rules\", \"version\": \"5\", \"files\": true, \"readers\": [\"web\"]}, "
+                  "{\"name\": \"motd\", \"version\": \"1\", \"files\": true");
     assert_string_equal(service_at(self, "rules", "health"), "down");
     assert_string_equal(service_at(self, "motd", "health"), "healthy");
     assert_string_equal(answer_at(self, "verdict"), "1 problem");
@@ -148,7 +149,7 @@ static void wait_needs_an_answer_and_names_who_gave_none(void **state)
 static void wait_fails_once_nothing_has_served_for_a_while(void **state)
 {
     struct fixture *self = begin(state);
-    report(self, "a", DOWN("1"));
+    report_web(self, "a", DOWN("1"));
     struct pulse_worker *worker = hear_worker((struct pulse_worker){.host = "b",
                                                                     .version = "1",
                                                                     .errors = 9,
@@ -158,7 +159,7 @@ static void wait_fails_once_nothing_has_served_for_a_while(void **state)
     assert_wait("p", "b", 0, "null: a (not serving), b (fails requests)");
     pass_time(self, CONFIRM_PATIENCE_MS);
     assert_wait("p", "b", 0, "failed: a (not serving), b (fails requests)");
-    report(self, "a", UP("1"));
+    report_web(self, "a", UP("1"));
     worker->requests = 30;
     assert_wait("p", "ab", 0, "completed: b (fails requests)");
 }
@@ -173,9 +174,9 @@ static void version_that_ran_long_before_is_no_suspect(void **state)
     assert_service("next.action", "undo_release");
     report_both(self, UP("2"));
     pass_time(self, HOUR_MS);
-    report(self, "c", UP("1"));
-    report(self, "c", UP("2"));
-    report(self, "c", DOWN("2"));
+    report_web(self, "c", UP("1"));
+    report_web(self, "c", UP("2"));
+    report_web(self, "c", DOWN("2"));
     report_both(self, DOWN("2"));
     assert_service("next.action", "see_host");
 }

@@ -249,14 +249,19 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
     const struct knowledge knows = judge_knowledge(self, cluster);
     const uint64_t harm = self->groups[RANK_HARM].count, waits = self->groups[RANK_WAITS].count,
                    held = self->groups[RANK_HELD].count;
-    const char *verdict = harm > 0                                     ? words_count(harm, "problem", &arena)
-                          : knows.is_sure && self->unconfirmed == NULL ? "No problems"
-                                                                       : "No known problems";
+    const char *verdict = harm > 0 ? words_count(harm, "problem", &arena)
+                          : knows.is_sure && self->unconfirmed == NULL && self->hosts.late == 0
+                              ? "No problems"
+                              : "No known problems";
     const char *basis = arena_printf(&arena, "%s %s", say_who_answers(self, cluster, &knows, &arena),
                                      say_under_way(self, &arena));
     if (self->unconfirmed != NULL)
         basis = arena_printf(&arena, "It isn't known yet whether requests fail after the rollback of %s. %s",
                              json_string_value(self->unconfirmed), basis);
+    if (self->hosts.late > 0)
+        basis = arena_printf(&arena, "%s %s %s been switching or restarting for over a minute.", basis,
+                             words_count(self->hosts.late, "worker", &arena),
+                             self->hosts.late == 1 ? "has" : "have");
     json_t *items = items_json(self);
     const uint64_t more = harm + waits + held - json_array_size(items);
     json_t *json = json_pack(

@@ -244,6 +244,7 @@ const char *monitor_name_unconfirmed(struct view *view, struct attention_time *t
 struct host;
 struct fleet_counts {
     uint64_t total, silent, unconfirmed;
+    uint64_t late; /* switches and restarts */
 };
 struct fleet_counts fleet_find(struct view *view, struct attention_time *time, finding_fn *found,
                                void *context);

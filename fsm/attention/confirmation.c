@@ -28,18 +28,25 @@ static bool owes_answer(const struct host_answers *answers, const char *host_id)
     return true;
 }
 
-/* Without a question, only a sick host speaks against an outcome. */
-static enum bearing weigh_host(const struct confirmation *self, const struct verdict *verdict,
-                               bool is_unheard)
+/* Without a question, only a sick host speaks against an outcome. An error rate may be from before the host's last move. */
+static enum bearing weigh_host(const struct confirmation *self, const struct plan_node *node,
+                               const struct verdict *verdict, bool is_unheard)
 {
-    const bool is_recent = self->search->now.wall_ms < verdict->since_ms + CONFIRM_PATIENCE_MS;
+    const uint64_t now_ms = self->search->now.wall_ms;
     if (is_unheard && self->answers != NULL)
-        return self->answers->waited_ms < CONFIRM_PATIENCE_MS ? BEARING_OPEN : BEARING_BAD;
+        return self->answers->waited_ms <
+                       (self->answers->has_hung_node ? CONFIRM_MOVE_MS : CONFIRM_PATIENCE_MS)
+                   ? BEARING_OPEN
+                   : BEARING_BAD;
     if (verdict_is_usable(verdict))
         return BEARING_GOOD;
-    if (verdict_is_sick(verdict))
-        return is_recent || verdict->state == SERVING_CRASHING ? BEARING_OPEN : BEARING_BAD;
-    return verdict->state == SERVING_CHANGING && self->answers != NULL ? BEARING_OPEN : BEARING_NONE;
+    if (!verdict_is_sick(verdict))
+        return verdict->state == SERVING_CHANGING && self->answers != NULL ? BEARING_OPEN : BEARING_NONE;
+    const bool may_recover =
+        verdict->is_starting || verdict->state == SERVING_CRASHING ||
+        now_ms < verdict->since_ms + CONFIRM_PATIENCE_MS ||
+        (verdict->state == SERVING_ERRORS && now_ms < node->updated_ms + SERVING_RATE_MS);
+    return may_recover ? BEARING_OPEN : BEARING_BAD;
 }
 
 /* A first installation holds no slot, so nothing tells whether the host had begun when it lost the offer. */
@@ -78,11 +85,11 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     const bool counts = search->plan->phase != PLAN_COMPLETED || node->state == NODE_ACTIVATED;
     const bool is_silent = serving_silent_ms(search->view, host) != 0,
                is_absent = verdict.state == SERVING_ABSENT;
-    const bool needs_answer = (counts || node->stage != PLAN_STAGE_NONE) && host->answers && !is_silent &&
-                              (verdict_is_usable(&verdict) || is_absent);
+    const bool needs_answer = (counts || node->stage != PLAN_STAGE_NONE) && host->answers &&
+                              host->silent_ms == 0 && (verdict_is_usable(&verdict) || is_absent || is_silent);
     const bool is_chosen = needs_answer && self->chosen.count < CONFIRM_HOSTS_MAX;
     const bool owes = is_chosen && self->answers != NULL && owes_answer(self->answers, host->host_id);
-    const enum bearing bearing = weigh_host(self, &verdict, owes || is_silent);
+    const enum bearing bearing = weigh_host(self, node, &verdict, owes || is_silent);
     if (is_chosen)
         self->chosen.hosts[self->chosen.count++] = arena_printf(search->arena, "%s", host->host_id);
     if (!search_has_named(search, host->host_id))

@@ -6,12 +6,15 @@
 
 #define CONFIRM_HOSTS_MAX   64u    /* that one wait asks */
 #define CONFIRM_PATIENCE_MS 15000u /* for a host to answer, or to come up again */
+#define CONFIRM_MOVE_MS                                                                                      \
+    55000u /* for an agent to leave a node that hangs; wait.c begins a new question after a minute */
 
 struct host_answers {
     const char *hosts[CONFIRM_HOSTS_MAX]; /* that were asked */
     bool
         has_answered[CONFIRM_HOSTS_MAX]; /* with a report that is newer than the question, and is on record */
     uint32_t count;
+    bool has_hung_node; /* whose hosts haven't got the question */
     uint64_t waited_ms;
 };
 

@@ -84,7 +84,7 @@ struct fleet_survey {
         const char *host_id, *why; /* the first host that is late */
         uint64_t since_ms;
     } * services[NAME_SLOTS];
-    uint64_t total, unconfirmed;
+    uint64_t total, unconfirmed, late;
     uint32_t vain_lookups;    /* in plans, for hosts that rightly have no version */
     uint32_t adopted_lookups; /* likewise, for adopted hosts */
 };
@@ -130,7 +130,7 @@ static void count_sick_worker(struct fleet_survey *self, const struct host *host
     struct trouble *trouble = choose_trouble(self, verdict);
     struct finding *finding = &trouble->finding;
     const char *output;
-    if (trouble->suspects != NULL && trouble->last_host != self->total && !verdict_has_old_errors(verdict))
+    if (trouble->suspects != NULL && trouble->last_host != self->total && !verdict_is_undated(verdict))
         suspects_add_host(trouble->suspects, host, row, verdict->since_ms);
     if (!count_host(self, trouble, host, verdict->since_ms))
         return;
@@ -168,6 +168,7 @@ static void survey_artifact(struct fleet_survey *self, const struct host *host,
     const struct verdict verdict = serving_judge(self->view, host, row, self->time);
     if (verdict.state != SERVING_ABSENT)
         count_in_service(self, host, row, &verdict);
+    self->late += verdict.is_late && !verdict.is_by_reader;
     const bool has_other_row =
         verdict.is_secondary && (row->told.files || self->lacking.last_host == self->total);
     if (verdict_is_sick(&verdict) && !has_other_row)
@@ -382,6 +383,8 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.twins, HOSTS_TWINS, found, context);
     report_trouble(&self, &self.pinned, HOSTS_PINNED, found, context);
     arena_done(&self.arena);
-    return (struct fleet_counts){
-        .total = self.total, .silent = self.silent.finding.count, .unconfirmed = self.unconfirmed};
+    return (struct fleet_counts){.total = self.total,
+                                 .silent = self.silent.finding.count,
+                                 .unconfirmed = self.unconfirmed,
+                                 .late = self.late};
 }

@@ -12,7 +12,8 @@
 struct artifact_state {
     struct outage recorded;
     struct serving_counts counts;
-    const char *host_id;        /* the first one that is harmed */
+    const char *host_id; /* the first one that is harmed */
+    bool is_named_host_changing;
     bool has_named_host;        /* the host that is on record hasn't recovered */
     uint64_t harmed;            /* hosts, by a release */
     const char *plan_id, *harm; /* that release, and its sentence */
@@ -48,8 +49,10 @@ static void count_host(void *context, const struct host *host, struct arena *are
         if (state == NULL)
             continue;
         serving_count(&state->counts, &verdict);
-        state->has_named_host |=
-            verdict.state != SERVING_YES && version_same(state->recorded.host_id, host->host_id);
+        if (version_same(state->recorded.host_id, host->host_id)) {
+            state->has_named_host = verdict.state != SERVING_YES;
+            state->is_named_host_changing = verdict.state == SERVING_CHANGING;
+        }
         if (verdict_is_harm(&verdict) && state->host_id == NULL)
             state->host_id = arena_printf(self->arena, "%s", host->host_id);
     }
@@ -219,7 +222,7 @@ static void describe_outage(const struct outage_search *self, const struct artif
 
 /* --- differences --- */
 
-/* Neither silence nor an unknown error rate is a recovery. */
+/* Silence, a start that hasn't ended and an unknown error rate are no recovery. */
 static bool is_recovery_known(const struct outage_search *self, const struct artifact_state *state,
                               const char *artifact)
 {
@@ -227,7 +230,8 @@ static bool is_recovery_known(const struct outage_search *self, const struct art
     for (size_t i = 0; i < pulse.version_count; i++)
         if (pulse_awaits_rate(&pulse.versions[i]))
             return false;
-    return !state->is_unsettled && state->counts.lost <= state->counts.up;
+    return !state->is_unsettled && !state->is_named_host_changing && state->counts.interrupted == 0 &&
+           state->counts.lost <= state->counts.up;
 }
 
 /* If the named host has recovered and as many are sick as before, another has taken its place. */

@@ -326,6 +326,24 @@ static void name_unheard_hosts(struct search *self)
         (void)note_match(self, "perhaps hosts that haven't reported since the restore (too many to check)");
 }
 
+/* A wait after skip_failed goes by the condition, since the skipped hosts have failed. So that needs the hosts' word too. */
+static void confirm_outcome(struct search *search, const struct host_answers *answers,
+                            struct plan_status *status)
+{
+    const bool looks_complete = status->finding.condition == RELEASE_COMPLETED;
+    const bool has_skipped = looks_complete && status->outcome == RELEASE_OUTCOME_FAILED && answers != NULL;
+    const enum release_outcome claimed = has_skipped ? RELEASE_OUTCOME_COMPLETED : status->outcome;
+    const enum release_outcome found =
+        claimed <= RELEASE_OUTCOME_KEPT ? confirmation_judge(search, claimed, answers) : claimed;
+    if (found == claimed)
+        return;
+    status->outcome = found;
+    if (found == RELEASE_OUTCOME_FAILED && looks_complete) {
+        status->finding.condition = RELEASE_DOWN;
+        status->finding.names = "any that answers";
+    }
+}
+
 static void find_outcome(struct search *search, const struct host_answers *answers,
                          struct plan_status *status)
 {
@@ -341,8 +359,7 @@ static void find_outcome(struct search *search, const struct host_answers *answe
     status->outcome = is_taken_back           ? judge_rollback(search, &status->finding)
                       : plan_is_guarded(plan) ? judge_release(search)
                                               : judge_rollout(search);
-    if (status->outcome <= RELEASE_OUTCOME_KEPT)
-        status->outcome = confirmation_judge(search, status->outcome, answers);
+    confirm_outcome(search, answers, status);
     if (status->outcome <= RELEASE_OUTCOME_KEPT)
         name_unheard_hosts(search);
     status->awaited = plan_awaited_names(search->view, plan, &looks, search->arena);

@@ -167,7 +167,7 @@ void service_count_host(void *context, const struct host *host, struct arena *ar
         version->hosts++;
         version->serving += verdict_is_up(&verdict);
     }
-    if (self->suspects != NULL && verdict_is_sick(&verdict) && !verdict_has_old_errors(&verdict))
+    if (self->suspects != NULL && verdict_is_sick(&verdict) && !verdict_is_undated(&verdict))
         suspects_add_host(self->suspects, host, row, verdict.since_ms);
     const char *only = self->question->host_id;
     if ((verdict.state >= SERVING_CHANGING && !verdict.is_late) ||

@@ -74,20 +74,23 @@ static bool has_failed_its_offer(const struct host_artifact *row)
                                 (text_given(row->told.on) && host_text_same(row->told.on, row->version)));
 }
 
-/* Only the agent knows how long a drain or a start may take. So a late switch is down once the agent has given up on it. */
+/* A worker that was down stays so until it is up. Otherwise only the agent knows how long a drain or a start may take, so a late switch
+ * is down once the agent has given up on it. */
 static void judge_switch(struct view *view, struct verdict *self, struct attention_time *time)
 {
     const struct host_artifact *row = self->row;
-    const bool has_failed = has_failed_its_offer(row);
     const enum artifact_activity activity = host_last_status(row).activity;
+    const bool has_failed = has_failed_its_offer(row);
+    const bool was_down = evidence_was_failing(row, row->told.name) && activity != ACTIVITY_RESTARTING;
     const uint64_t began_ms =
         has_failed || activity == ACTIVITY_RETURNING ? to_wall_ms(view, row->offered_ms) : self->since_ms;
     self->is_secondary = row->evidence.ran_count == 0 || self->version == NULL;
     const bool is_late = (!self->is_secondary || host_activity_is_switch(activity)) &&
-                         ((evidence_was_failing(row, row->told.name) && row->restart_id == NULL) ||
-                          !time_is_before(time, began_ms + SERVING_SWITCH_MS));
-    self->state = is_late && has_failed && !self->is_secondary ? SERVING_DOWN : SERVING_CHANGING;
+                         !time_is_before(time, began_ms + SERVING_SWITCH_MS);
+    self->state =
+        !self->is_secondary && (was_down || (is_late && has_failed)) ? SERVING_DOWN : SERVING_CHANGING;
     self->is_late = is_late && self->state == SERVING_CHANGING;
+    self->is_starting = !has_failed;
 }
 
 static struct verdict judge_record(struct view *view, const struct host_artifact *row,
@@ -123,15 +126,14 @@ static bool add_reading(struct verdict *self, const struct pulses *pulses, uint6
 {
     const struct pulse_worker *worker = self->worker;
     const enum serving recorded = self->state;
-    const bool is_newer = pulses->records_are_behind && worker->heard_ago_ms < SERVING_CONTACT_MS &&
-                          pulses->wall_ms - worker->heard_ago_ms > recorded_ms;
+    const bool is_newer = pulses->records_are_behind && pulses->wall_ms - worker->heard_ago_ms > recorded_ms;
     if (is_newer) {
         const bool was_down = worker->down_ago_ms != 0 && worker->down_ago_ms < SERVING_RECOVERY_MS;
         self->state = worker->is_down                            ? SERVING_DOWN
                       : was_down || recorded == SERVING_CRASHING ? SERVING_CRASHING
                                                                  : SERVING_YES;
         self->keeps_exiting &= self->state != SERVING_YES;
-        self->is_late = self->is_secondary = false;
+        self->is_late = self->is_starting = self->is_secondary = false;
     }
     if (self->state == SERVING_YES && worker->rating != ERRORS_ACCEPTABLE) {
         self->state = SERVING_ERRORS;
@@ -154,7 +156,8 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
     if (self.state == SERVING_ABSENT)
         return self;
     self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
-    if (self.worker != NULL && add_reading(&self, view_pulses(view), to_wall_ms(view, row->since_ms)))
+    const uint64_t recorded_ms = host->silent_ms != 0 ? host->silent_ms : row->since_ms;
+    if (self.worker != NULL && add_reading(&self, view_pulses(view), to_wall_ms(view, recorded_ms)))
         return self;
     const uint64_t silent_ms = serving_silent_ms(view, host);
     return silent_ms == 0 ? self
@@ -170,9 +173,11 @@ struct verdict serving_judge(struct view *view, const struct host *host, const s
                              struct attention_time *time)
 {
     struct verdict self = judge_row(view, host, row, time);
-    for (size_t i = 0; verdict_is_up(&self) && i < row->told.reader_count; i++) {
+    for (size_t i = 0;
+         self.state != SERVING_ABSENT && self.state != SERVING_SILENT && i < row->told.reader_count; i++) {
         struct verdict reader = judge_row(view, host, host_artifact(host, row->told.readers[i]), time);
-        if (!verdict_is_harm(&reader) || reader.state >= self.state)
+        if (reader.is_minor || reader.is_secondary || reader.state == SERVING_SILENT ||
+            reader.state >= self.state)
             continue;
         reader.version = self.version;
         reader.is_secondary = reader.is_by_reader = true;
@@ -204,9 +209,10 @@ bool verdict_is_harm(const struct verdict *self)
     return verdict_is_sick(self) && !self->is_minor && !self->is_secondary;
 }
 
-bool verdict_has_old_errors(const struct verdict *self)
+bool verdict_is_undated(const struct verdict *self)
 {
-    return self->state == SERVING_ERRORS && (self->worker->is_undated || self->worker->is_excused);
+    return self->is_starting ||
+           (self->state == SERVING_ERRORS && (self->worker->is_undated || self->worker->is_excused));
 }
 
 enum artifact_health verdict_health(const struct verdict *self)
@@ -233,11 +239,12 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
     const uint64_t rate_bps = release_rate_bps((struct monitor_counts){worker.errors, worker.requests});
     *output = NULL; /* a reader's output is for those who may see that artifact's */
     if (self->is_by_reader)
-        return arena_printf(arena, "its reader %s is unhealthy", self->row->told.name);
+        return arena_printf(arena, "its reader %s is %s", self->row->told.name,
+                            self->is_starting ? "starting" : "unhealthy");
     *output = worker.output;
     if (self->state == SERVING_SILENT)
         return "its agent is silent, so its health is unknown";
-    if (self->state == SERVING_CHANGING)
+    if (self->is_starting)
         return "it hasn't come up yet";
     if (self->state == SERVING_ERRORS)
         return arena_printf(arena, "it fails %s of its requests", words_percent(rate_bps, arena));

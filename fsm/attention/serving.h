@@ -10,7 +10,7 @@
  *   recovered, for people           20 s, or   a crash loop mustn't look healthy between two exits
  *                                   longer
  *   trusted by the budget           15 s       a rollback mustn't wait for long
- *   fit to judge a new version      120 s      its next exit would be blamed on that version */
+ *   fit to judge a new version      120 s      its next exit would be blamed on that version; from level 6, only in a crash loop */
 #pragma once
 
 #include "fsm/attention/attention.h"
@@ -20,6 +20,7 @@
 #define SERVING_RECOVERY_MS                                                                                  \
     20000u /* without an exit; or twice the usual time between exits, if that is longer */
 #define SERVING_SWITCH_MS  60000u /* after which a switch is late; the default of start_within */
+#define SERVING_RATE_MS    65000u /* in which two reports give a new error rate */
 #define SERVING_CONTACT_MS 40000u /* between two requests of a host: its poll of 30 s, and a margin */
 
 struct plan;
@@ -45,7 +46,8 @@ struct verdict {
     const struct host_artifact *row;   /* that has decided: its own, or that of a reader */
     const struct pulse_worker *worker; /* that row's reading; NULL: none is listed */
     bool keeps_exiting;                /* it is sick for that reason */
-    bool is_late;                      /* it has been changing for long, or was failing before */
+    bool is_late;                      /* it has been changing for long */
+    bool is_starting;                  /* its agent is at work on a switch or a restart */
     bool is_minor;                     /* its errors hardly show in those of its version */
     bool is_secondary; /* it has lost no worker of its own: it is files, or a first installation */
     bool is_by_reader;
@@ -71,8 +73,8 @@ bool verdict_is_up(const struct verdict *self);
 bool verdict_is_usable(const struct verdict *self);
 /** Is it part of an outage of its artifact? */
 bool verdict_is_harm(const struct verdict *self);
-/** Are its errors of unknown age, or no worse than before its release? Then they point to no change. */
-bool verdict_has_old_errors(const struct verdict *self);
+/** May its trouble be older than `since_ms`, as from before its switch or its release? Then it points to no change. */
+bool verdict_is_undated(const struct verdict *self);
 /** The released word of `fleet describe`. */
 enum artifact_health verdict_health(const struct verdict *self);
 /** Why it doesn't serve: "it fails 14 % of its requests". @param output  its worker's last lines, or NULL */

@@ -265,7 +265,9 @@ void evidence_begin_trial(struct apply *apply, const struct host *host, struct h
         const struct host_artifact *worker = &host->artifacts[i];
         const bool recycles = worker->evidence.recent.has_recycled && (worker == row || !self->has_worker);
         self->expects_recycling |= recycles;
-        if (recycles && is_up(worker))
+        const bool is_steady =
+            apply->level >= LEVEL_6 && host_last_status(worker).health != ARTIFACT_CRASHING;
+        if ((recycles || is_steady) && is_up(worker))
             continue;
         if (evidence_is_failing(worker, apply->time_ms) && (worker == row || !evidence_is_switching(worker)))
             self->excused[self->excused_count++] = worker->told.name;

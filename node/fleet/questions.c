@@ -12,6 +12,7 @@
 struct question {
     struct canvass canvass;
     json_t *answered;
+    bool has_hung_node;
 };
 
 static struct question *question_of(struct operation *operation)
@@ -35,7 +36,9 @@ static void answer_if_done(struct operation *operation)
 {
     const struct question *self = question_of(operation);
     if (canvass_is_over(&self->canvass) || have_all_answered(operation))
-        operation_answer(operation, 200, json_pack("{s:O}", "answered", self->answered));
+        operation_answer(
+            operation, 200,
+            json_pack("{s:O, s:b}", "answered", self->answered, "has_hung_node", self->has_hung_node));
 }
 
 /* A node of 0.5.0 can't ask its hosts, and doesn't say which it has. Until it is upgraded, the records must do. */
@@ -45,6 +48,8 @@ static void on_answer(void *context, uint32_t place, const struct canvass_answer
     const json_t *hosts = json_object_get(operation->body, "hosts"),
                  *answered = json_object_get(answer->json, "answered");
     (void)place;
+    question_of(operation)->has_hung_node |=
+        answer->http->error == ERROR_TIMEOUT || answer->http->status >= 500;
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const char *host_id = json_string_value(json_array_get(hosts, i));
         if (answer->http->status == 404 || json_is_true(json_object_get(answered, host_id)))

@@ -7,5 +7,5 @@
 
 struct operation;
 
-/** SERVICE_ASK_HOSTS: {hosts, asked_ms, everywhere} gives {answered}. Its room is the struct hosts. */
+/** SERVICE_ASK_HOSTS: {hosts, asked_ms, everywhere} gives {answered, has_hung_node}. Its room is the struct hosts. */
 void questions_run(struct operation *operation);

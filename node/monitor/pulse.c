@@ -92,7 +92,9 @@ static bool has_news(const struct collector *self, const struct kept_reading *ke
 static bool add_reading(void *context, struct kept_reading *kept)
 {
     struct collector *self = context;
-    const bool is_fresh = self->now_ms <= kept->heard_ms + FRESH_MS && !host_name_is_staged(kept->artifact);
+    const bool is_last_word = self->out->records_are_behind && !kept->reading.probe_ok;
+    const bool is_fresh =
+        (is_last_word || self->now_ms <= kept->heard_ms + FRESH_MS) && !host_name_is_staged(kept->artifact);
     struct collection *collection = is_fresh ? find_collection(self, kept->artifact) : NULL;
     if (collection == NULL)
         return true;

@@ -54,7 +54,8 @@ static const struct field question_fields[] = {
     ROW(question, asked_ms, FIELD_U64, .help = "how long ago the wait first asked"),
 };
 static const struct schema question_schema = SCHEMA("question to hosts", struct question, question_fields);
-static const struct field answered_fields[] = {SHAPE_ANY("answered", .help = "true for each host that has")};
+static const struct field answered_fields[] = {SHAPE_ANY("answered", .help = "true for each host that has"),
+                                               SHAPE_YES_NO("has_hung_node")};
 static const struct schema answered_shape = SHAPE("answers of hosts", answered_fields);
 
 static void ask_own_hosts(struct request *request)
@@ -84,6 +85,7 @@ static void take_answers(struct request *request)
     }
     for (uint32_t i = 0; i < answers->count; i++)
         answers->has_answered[i] = json_is_true(json_object_get(answered, answers->hosts[i]));
+    answers->has_hung_node = json_is_true(json_object_get(request->act_json, "has_hung_node"));
     request->parsed = answers;
     flow_read_again(request); /* the answers may have changed records */
 }

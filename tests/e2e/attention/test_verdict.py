@@ -155,6 +155,16 @@ def test_dead_machine_fails_an_undo_and_loses_its_tick_before_the_log_knows():
         run(cluster, *undo)
 
 
+def test_frozen_follower_does_not_fail_a_wait_for_its_hosts():
+    with fleet(3) as (cluster, _):
+        for version in "12":
+            release(cluster, pack_mail(cluster, version), "--wait")
+        undo = ("rollout", "undo", "mail", "--version", "2", "--wait", "--orchestrator-url", cluster.wait_leader().url)
+        run(cluster, *undo)
+        with dead(next(node for node in cluster.nodes if node is not cluster.wait_leader())):
+            assert "Not finished" not in run(cluster, *undo)
+
+
 def test_start_that_hangs_loses_its_tick():
     with fleet(2, nodes=1) as (cluster, hosts):
         release(cluster, pack_mail(cluster, "1"), "--wait")

@@ -29,7 +29,7 @@
 #define UNHEARD_MS                                                                                           \
     300000u /* without --wait, a release is followed until no node has answered for this long */
 #define ASK_PAUSE_MS    20u
-#define ANSWER_AGE_MS   20000u /* after which a wait that continues asks its hosts again */
+#define ANSWER_AGE_MS   60000u /* after which a wait that continues asks its hosts again */
 #define SPINNER_COLUMNS 14u
 
 const struct flag with_wait[] = {

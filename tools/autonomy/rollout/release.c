@@ -457,15 +457,14 @@ static enum cli_exit create_plan(struct cli *cli, struct release *self)
 static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self)
 {
     const json_t *url = json_object_get(json_object_get(self->existing, "artifact"), "url");
-    const char *outcome = member_text(cli, self->existing, "outcome");
+    const char *outcome =
+        has_completed(cli, self->existing) ? "completed" : member_text(cli, self->existing, "outcome");
     if (cli->json && cli_on(cli, "dry-run"))
         return answer_print(cli, CLI_DONE,
                             json_pack("{s:b, s:s, s:b, s:O?}", "dry_run", 1, "plan_id", self->plan_id,
                                       "exists", 1, "outcome", json_object_get(self->existing, "outcome")));
     fprintf(cli->err, "Plan %s (%s) has this file already, so nothing new is released.\n", self->plan_id,
-            has_completed(cli, self->existing) ? "completed"
-            : *outcome                         ? outcome
-                                               : "under way");
+            *outcome ? outcome : "under way");
     if (*outcome == '\0' && url != NULL && !json_is_null(url) &&
         !json_equal(url, json_object_get(self->artifact, "url")))
         fprintf(cli->err,

@@ -7,7 +7,7 @@
 #include "chaos/sim/whole/fakes.h"
 #include "fsm/rollout/storage/storage.h"
 
-#define ANSWER_AGE_MS (20 * SECOND_MS) /* after which a wait asks its hosts again */
+#define ANSWER_AGE_MS MINUTE_MS /* after which a wait asks its hosts again */
 #define REPEAT_MS                                                                                            \
     (90 * SECOND_MS)    /* at most; questions wake the hosts, and would hide the delays of idle ones */
 #define EAGER_LOOKS 10u /* a second apart */

@@ -107,7 +107,7 @@ static void newer_reading_wins_while_the_records_are_behind(void **state)
     assert_service("text", "serves on 2 of 2 hosts; 1 has crashed lately");
     worker->heard_ago_ms = 11000;
     assert_service("text", "serves on 1 of 2 hosts; 1 is down");
-    *worker = (struct pulse_worker){.host = "b", .version = "1", .is_down = true};
+    *worker = (struct pulse_worker){.host = "b", .version = "1", .is_down = true, .heard_ago_ms = MINUTE_MS};
     assert_service("health", "down");
 }
 
@@ -119,10 +119,43 @@ static void late_switch_has_no_tick_and_is_an_outage_if_nothing_serves(void **st
     assert_service("health", "healthy");
     pass_time(self, SERVING_SWITCH_MS);
     assert_service("health", "unknown");
-    assert_row("hosts/unwell", "no row");
+    assert_string_equal(answer_at(self, "verdict"), "No known problems");
     report_web(self, "b", SWITCHING);
     assert_service("health", "down");
     assert_string_equal(answer_at(self, "verdict"), "1 problem");
+}
+
+#define EXITED(count) ", \"worker\": {\"runs\": true, \"exits\": " #count "}"
+
+static void host_that_was_down_stays_down_in_its_switch_and_one_exit_is_forgiven(void **state)
+{
+    struct fixture *self = begin(state);
+    report_both(self, UP("1") EXITED(0));
+    report_web(self, "a", DOWN("1") EXITED(1));
+    report_web(self, "b", UP("1") EXITED(1));
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, SWITCHING);
+    assert_service("text", "serves on 0 of 2 hosts; 1 is down; 1 is switching");
+    assert_service("suspect", "null");
+}
+
+static void rollback_waits_for_a_new_error_rate(void **state)
+{
+    struct fixture *self = begin(state);
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, UP("2"));
+    assert_done(
+        run(self, "rollout.recover", "{\"plan_id\": \"q\", \"strategy\": \"rollback\", \"reason\": \"r\"}"));
+    report_both(self, UP("1"));
+    (void)hear_worker((struct pulse_worker){.host = "b",
+                                            .version = "1",
+                                            .errors = 9,
+                                            .requests = 9,
+                                            .rating = ERRORS_SERIOUS,
+                                            .began_ago_ms = HOUR_MS});
+    assert_wait("q", "ab", 0, "null: b (fails requests)");
+    pass_time(self, SERVING_RATE_MS);
+    assert_wait("q", "ab", 0, "failed: b (fails requests)");
 }
 
 static void files_are_as_sick_as_the_reader_that_they_name(void **state)
@@ -157,7 +190,7 @@ static void wait_fails_once_nothing_has_served_for_a_while(void **state)
                                                                     .rating = ERRORS_SERIOUS,
                                                                     .began_ago_ms = MINUTE_MS});
     assert_wait("p", "b", 0, "null: a (not serving), b (fails requests)");
-    pass_time(self, CONFIRM_PATIENCE_MS);
+    pass_time(self, SERVING_RATE_MS);
     assert_wait("p", "b", 0, "failed: a (not serving), b (fails requests)");
     report_web(self, "a", UP("1"));
     worker->requests = 30;
@@ -189,6 +222,8 @@ int main(void)
         cmocka_unit_test(errors_are_rated_by_the_worker_and_its_version),
         serving_test(newer_reading_wins_while_the_records_are_behind),
         serving_test(late_switch_has_no_tick_and_is_an_outage_if_nothing_serves),
+        serving_test(host_that_was_down_stays_down_in_its_switch_and_one_exit_is_forgiven),
+        serving_test(rollback_waits_for_a_new_error_rate),
         serving_test(files_are_as_sick_as_the_reader_that_they_name),
         serving_test(wait_needs_an_answer_and_names_who_gave_none),
         serving_test(wait_fails_once_nothing_has_served_for_a_while),

@@ -166,7 +166,7 @@ static void survey_artifact(struct fleet_survey *self, const struct host *host,
                             const struct host_artifact *row, struct arena *arena)
 {
     const struct verdict verdict = serving_judge(self->view, host, row, self->time);
-    if (verdict.state != SERVING_ABSENT)
+    if (verdict.state != SERVING_ABSENT && reader_meta(self->reader)->tally[TALLY_HOSTS_CHANGING] > 0)
         count_in_service(self, host, row, &verdict);
     self->late += verdict.is_late && !verdict.is_by_reader;
     const bool has_other_row =

@@ -50,8 +50,11 @@ void pulses_finish(struct pulses *self)
     sort_by_name(self->artifacts, self->artifact_count, sizeof *self->artifacts);
     sort_by_name(self->unheard, self->unheard_count, sizeof *self->unheard);
     self->hash = self->records_are_behind ? self->wall_ms : pulses_cover_all_hosts(self);
-    for (size_t i = 0; i < self->artifact_count; i++)
+    self->lists_no_worker = true;
+    for (size_t i = 0; i < self->artifact_count; i++) {
         finish_pulse(&self->artifacts[i], &self->hash);
+        self->lists_no_worker &= self->artifacts[i].worker_count == 0;
+    }
     for (size_t i = 0; i < self->unheard_count; i++)
         add_to_hash(&self->hash, self->unheard[i].host, self->unheard[i].silent_ms != 0);
 }
@@ -66,6 +69,8 @@ struct pulse pulses_find(const struct pulses *self, const char *artifact)
 const struct pulse_worker *pulses_find_worker(const struct pulses *self, const char *artifact,
                                               const char *host_id, const char *version)
 {
+    if (self == NULL || self->lists_no_worker)
+        return NULL;
     const struct pulse pulse = pulses_find(self, artifact);
     const struct pulse_worker *worker =
         find_by_name(host_id, pulse.workers, pulse.worker_count, sizeof *worker);

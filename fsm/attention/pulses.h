@@ -59,12 +59,13 @@ struct pulses {
     /* Not sent: */
     bool is_from_leader;     /* any other node hears only its own hosts */
     bool records_are_behind; /* reports don't reach this node's state, as without a quorum */
-    uint64_t hash;           /* stays the same while the verdicts do */
+    bool lists_no_worker;
+    uint64_t hash; /* stays the same while the verdicts do */
 };
 /** Between nodes: all pulses; and one, as nodes of 0.5.0 ask for it. */
 extern const struct schema pulses_schema, pulse_schema;
 
-/** Sorts its lists, and sets `hash`. */
+/** Sorts its lists, and sets the last two members. */
 void pulses_finish(struct pulses *self);
 
 /* In these, `self` may be NULL. */

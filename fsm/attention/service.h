@@ -24,6 +24,7 @@ struct service_version {
     const char *name, *plan_id;
     const char *unmeasured; /* NULL: its error rate is known */
     uint64_t hosts, serving;
+    bool is_unreadable;             /* it has counters, which give no rate */
     bool awaits_rate;               /* its next reports will give the first one */
     struct monitor_signals signals; /* the error rate first; a limit may be SIGNAL_NO_VALUE */
 };

@@ -99,6 +99,7 @@ static void measure_version(const struct service_survey *self, struct service_ve
                  divide(before->latency_ms, 1000, before->timed));
     if (version->signals.all[0].value != SIGNAL_NO_VALUE)
         return;
+    version->is_unreadable = text_given(heard.unmeasured);
     version->awaits_rate = pulse_awaits_rate(&heard);
     version->unmeasured =
         version->awaits_rate ? "the first counts are due within a minute" : say_unmeasured(&plan, &heard);

@@ -29,10 +29,10 @@ bool service_states_rate(const struct service_survey *self)
     return failing != NULL && failing->serving > 0;
 }
 
-static bool awaits_rate(const struct service_survey *self)
+static bool lacks_rate(const struct service_survey *self)
 {
     for (uint32_t i = 0; i < self->version_count; i++)
-        if (self->versions[i].awaits_rate)
+        if (self->versions[i].awaits_rate || self->versions[i].is_unreadable)
             return true;
     return false;
 }
@@ -83,7 +83,7 @@ static enum service_health judge_health(const struct service_survey *self)
     if (self->counts.total == 0)
         return SERVICE_ABSENT;
     return hosts[SERVING_SILENT] > 0 || self->counts.up == 0 || say_doubt(self) != NULL ||
-                   self->counts.late > 0 || awaits_rate(self) || is_recovery_unconfirmed(self)
+                   self->counts.late > 0 || lacks_rate(self) || is_recovery_unconfirmed(self)
                ? SERVICE_UNKNOWN
                : SERVICE_HEALTHY;
 }

@@ -40,11 +40,8 @@ bool serving_is_calm(struct view *view)
 {
     const uint64_t *hosts = &reader_meta(view_reader(view))->tally[TALLY_HOSTS];
     const struct pulses *pulses = view_pulses(view);
-    uint64_t troubles =
-        hosts[HEALTH_UNWELL] + hosts[HEALTH_SILENT] + (pulses != NULL ? pulses->unheard_count : 0);
-    for (size_t i = 0; pulses != NULL && i < pulses->artifact_count; i++)
-        troubles += pulses->artifacts[i].worker_count;
-    return troubles == 0;
+    return hosts[HEALTH_UNWELL] + hosts[HEALTH_SILENT] == 0 &&
+           (pulses == NULL || (pulses->unheard_count == 0 && pulses->lists_no_worker));
 }
 
 /* --- its record --- */
@@ -55,8 +52,9 @@ bool serving_was_left_down(const struct host_artifact *row)
 }
 
 /* An agent says "crashing" for an hour after the last exit. */
-static uint64_t find_recovery_ms(struct view *view, const struct host_artifact *row)
+static void judge_recovery(struct view *view, struct verdict *self, struct attention_time *time)
 {
+    const struct host_artifact *row = self->row;
     const struct host_told *told = &row->told;
     const uint64_t healthy_ms = plan_earlier(row->since_ms, row->evidence.healthy_ms),
                    exited_ms = row->evidence.exited_ms,
@@ -64,7 +62,9 @@ static uint64_t find_recovery_ms(struct view *view, const struct host_artifact *
     const uint64_t usual_ms = told->restarts > 1 && up_ms > told->restarts_since_ms
                                   ? (up_ms - told->restarts_since_ms) / (told->restarts - 1)
                                   : 0;
-    return up_ms + (2 * usual_ms > SERVING_RECOVERY_MS ? 2 * usual_ms : SERVING_RECOVERY_MS);
+    self->is_just_up = time_is_before(time, up_ms + SERVING_RECOVERY_MS);
+    self->state =
+        self->is_just_up || time_is_before(time, up_ms + 2 * usual_ms) ? SERVING_CRASHING : SERVING_YES;
 }
 
 /* An agent repeats its last failure until it has finished another offer. */
@@ -96,13 +96,17 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
 static struct verdict judge_record(struct view *view, const struct host_artifact *row,
                                    struct attention_time *time)
 {
-    const struct host_status status = host_last_status(row);
+    const bool is_plain =
+        host_told_is_plain(&row->told) && !host_has_facts(&row->told); /* as nearly all rows are */
+    const struct host_status status =
+        is_plain ? (struct host_status){.version = row->told.version} : host_last_status(row);
     const bool is_crashing = status.health == ARTIFACT_CRASHING;
     struct verdict self = {
         .since_ms = to_wall_ms(view, row->since_ms), .version = status.version, .row = row};
     if (text_given(row->told.version)) {
-        self.state =
-            is_crashing && time_is_before(time, find_recovery_ms(view, row)) ? SERVING_CRASHING : SERVING_YES;
+        self.state = SERVING_YES;
+        if (is_crashing)
+            judge_recovery(view, &self, time);
     } else if (is_crashing || status.health == ARTIFACT_UNHEALTHY ||
                row->told.facts.health == ARTIFACT_UNHEALTHY) {
         self.state = SERVING_DOWN;
@@ -110,7 +114,8 @@ static struct verdict judge_record(struct view *view, const struct host_artifact
         judge_switch(view, &self, time);
     } else {
         self.is_secondary = host_row_has_nothing(row);
-        const bool is_wanted = row->told.failed && row->version != NULL && !host_row_is_removal(row);
+        const bool is_wanted =
+            row->told.failed && row->version != NULL && !host_row_is_removal(row) && !row->told.by_hand;
         self.state = !self.is_secondary || is_wanted ? SERVING_DOWN : SERVING_ABSENT;
     }
     self.keeps_exiting = is_crashing && self.state != SERVING_YES;
@@ -132,8 +137,13 @@ static bool add_reading(struct verdict *self, const struct pulses *pulses, uint6
         self->state = worker->is_down                            ? SERVING_DOWN
                       : was_down || recorded == SERVING_CRASHING ? SERVING_CRASHING
                                                                  : SERVING_YES;
+        self->is_just_up |= was_down;
         self->keeps_exiting &= self->state != SERVING_YES;
         self->is_late = self->is_starting = self->is_secondary = false;
+    }
+    if (self->state == SERVING_CHANGING && worker->is_down && !self->is_secondary) { /* before its restart */
+        self->state = SERVING_DOWN;
+        self->is_late = false;
     }
     if (self->state == SERVING_YES && worker->rating != ERRORS_ACCEPTABLE) {
         self->state = SERVING_ERRORS;
@@ -200,7 +210,7 @@ bool verdict_is_up(const struct verdict *self)
 
 bool verdict_is_usable(const struct verdict *self)
 {
-    return self->state == SERVING_YES ||
+    return self->state == SERVING_YES || (self->state == SERVING_CRASHING && !self->is_just_up) ||
            (self->state == SERVING_ERRORS && !fails_most(self->worker->errors, self->worker->requests));
 }
 

@@ -50,6 +50,7 @@ struct verdict {
     bool is_starting;                  /* its agent is at work on a switch or a restart */
     bool is_minor;                     /* its errors hardly show in those of its version */
     bool is_secondary; /* it has lost no worker of its own: it is files, or a first installation */
+    bool is_just_up;   /* for less than SERVING_RECOVERY_MS */
     bool is_by_reader;
     bool was_sick; /* when it fell silent */
 };
@@ -69,7 +70,7 @@ bool serving_is_calm(struct view *view);
 bool verdict_is_sick(const struct verdict *self);
 /** Does it pass its probe at this moment? */
 bool verdict_is_up(const struct verdict *self);
-/** Does it serve, or at least answer most of its requests? */
+/** Is it good enough for a wait: up for more than a moment, and answering most of its requests? */
 bool verdict_is_usable(const struct verdict *self);
 /** Is it part of an outage of its artifact? */
 bool verdict_is_harm(const struct verdict *self);

@@ -35,8 +35,9 @@ struct suspect {
     uint64_t last_for;                 /* hosts on which no other change came later */
     uint64_t worker;                   /* the hash of the first one that it explains */
     uint64_t holders;                  /* unhealthy hosts that had it by then, for however long */
-    uint64_t overtaken_ms;             /* when a later release began that was withdrawn; 0: there is none */
-    uint64_t old_holders;              /* of `holders`: they ran it long before their trouble */
+    uint64_t completed_ms; /* of a release; a host that gets it later is no new change. 0: it hasn't */
+    uint64_t overtaken_ms; /* when a later release began that was withdrawn; 0: there is none */
+    uint64_t old_holders;  /* of `holders`: they ran it long before their trouble */
     bool is_release;
 };
 
@@ -148,8 +149,10 @@ static struct suspect *find_plan(struct suspects *self, const char *plan_id)
                                   .is_release = !is_flags,
                                   .at_ms = plan.created_ms,
                                   .reached = guard_count_reached(&plan) + plan_sum(&plan, NODE_REVERTED)};
-        if (!is_flags && plan.phase == PLAN_COMPLETED)
+        if (!is_flags && plan.phase == PLAN_COMPLETED) {
+            found->completed_ms = plan.retried_ms > plan.ended_ms ? plan.retried_ms : plan.ended_ms;
             found->overtaken_ms = find_overtaking_ms(view_reader(self->view), &plan, &one);
+        }
         const char *canary = plan.guard.score.detail.signs.host;
         if (guard_sends_back(&plan, canary)) {
             found->back_host = arena_printf(self->arena, "%s", canary);
@@ -220,10 +223,12 @@ static void blame(struct suspects *self, struct suspect *suspect, uint64_t at_ms
 static void blame_move(struct suspects *self, struct suspect *mover, const struct host_artifact *row,
                        uint64_t at_ms, uint64_t since_ms)
 {
+    if (mover == NULL)
+        return;
     const bool is_return =
-        mover != NULL && mover->is_release && mover->back_host == NULL &&
+        mover->is_release && mover->back_host == NULL &&
         (row->action == HOST_REVERT || (mover->overtaken_ms != 0 && at_ms >= mover->overtaken_ms));
-    blame(self, mover, is_return ? 0 : at_ms, since_ms);
+    blame(self, mover, is_return ? 0 : plan_earlier(at_ms, mover->completed_ms), since_ms);
     if (is_return && self->rollback == NULL && self->count < SUSPECTS_MAX) {
         self->rollback = &self->all[self->count++];
         *self->rollback = (struct suspect){.deed = "a rollback", .is_release = true};

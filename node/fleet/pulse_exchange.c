@@ -44,8 +44,15 @@ struct pulse_exchange {
 
 /* --- this node's own pulses --- */
 
+/* @return the last leader's; NULL: they are too old */
+static const struct pulses *find_inherited(const struct pulse_exchange *self, uint64_t now_ms)
+{
+    return now_ms < self->received_ms + INHERIT_MS ? self->received : NULL;
+}
+
 struct unheard_search {
     struct pulses *pulses;
+    const struct pulses *inherited;
     uint64_t now_ms, listening_ms, overdue_ms;
 };
 
@@ -63,9 +70,12 @@ static bool add_unheard(void *context, const struct host_heard *host)
             arena_new(bulletin_pulses_arena(pulses), PULSE_UNHEARD_MAX * sizeof *pulses->unheard);
     const uint64_t due_ms =
         (host->contact_ms > self->listening_ms ? host->contact_ms : self->listening_ms) + self->overdue_ms;
+    const struct pulse_host *before = pulses_find_unheard(self->inherited, host->host_id);
+    const uint64_t known_ms = before != NULL ? before->silent_ms : 0;
     pulses->unheard[pulses->unheard_count++] = (struct pulse_host){
         .host = arena_printf(bulletin_pulses_arena(pulses), "%s", host->host_id),
-        .silent_ms = self->now_ms < due_ms ? 0 : (pulses->wall_ms + due_ms - self->now_ms) / 1000 * 1000};
+        .silent_ms =
+            self->now_ms < due_ms ? known_ms : (pulses->wall_ms + due_ms - self->now_ms) / 1000 * 1000};
     return true;
 }
 
@@ -73,7 +83,7 @@ static bool add_unheard(void *context, const struct host_heard *host)
 static void list_unheard(const struct pulse_exchange *self, uint64_t now_ms, struct pulses *pulses)
 {
     const uint64_t allowed_ms = self->service->config->fleet_stale_after_ms * 2 / 3;
-    struct unheard_search search = {pulses, now_ms, self->listening_ms,
+    struct unheard_search search = {pulses, find_inherited(self, now_ms), now_ms, self->listening_ms,
                                     allowed_ms > SERVING_CONTACT_MS ? allowed_ms : SERVING_CONTACT_MS};
     pulses->has_more_unheard = !silence_knows_all_names(self->silence);
     pulses->known_ms =
@@ -89,8 +99,8 @@ static void post_own_pulses(struct pulse_exchange *self, struct view *view, bool
     pulses->records_are_behind = self->is_behind;
     pulses->is_from_leader = !self->is_behind && (leads(service) || !has_hosts);
     if (has_hosts)
-        pulse_collect(self->readings, view, now_ms < self->received_ms + INHERIT_MS ? self->received : NULL,
-                      now_ms, bulletin_pulses_arena(pulses), pulses);
+        pulse_collect(self->readings, view, find_inherited(self, now_ms), now_ms,
+                      bulletin_pulses_arena(pulses), pulses);
     if (has_hosts && pulses->is_from_leader)
         list_unheard(self, now_ms, pulses);
     pulses_finish(pulses);

@@ -65,14 +65,15 @@ static const char *copy(char out[NAME_BYTES_MAX + 1], const char *text)
     return copy_text(out, NAME_BYTES_MAX + 1, text);
 }
 
-/* An early report, as for a wait's question, mustn't replace a rate by a handful of requests. */
+/* A handful of requests is no rate, so older ones are added: always those before an early report, and more for as long as some fail. */
 struct usage readings_sum_lately(const struct kept_reading *kept)
 {
-    if (kept->unmeasured[0] != '\0')
-        return (struct usage){0};
-    const struct usage newest = past_sum(&kept->past, LATELY_MS);
-    return newest.requests >= USAGE_REQUESTS_MIN || kept->past.count < 2 ? newest
-                                                                         : past_sum(&kept->past, LONGER_MS);
+    struct usage sum = past_sum(&kept->past, LATELY_MS);
+    for (uint64_t i = 1;
+         i < kept->past.count && sum.requests < USAGE_REQUESTS_MIN && (i == 1 || sum.errors > 0); i++)
+        sum = past_sum(&kept->past, i * LONGER_MS);
+    const bool was_failing = release_is_burst((struct monitor_counts){sum.errors, sum.requests}, 0);
+    return kept->unmeasured[0] == '\0' || was_failing ? sum : (struct usage){0};
 }
 
 /* A changed flag makes agents report, so errors that were dated by their report would make a suspect of the flag that ended them.

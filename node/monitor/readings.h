@@ -52,7 +52,7 @@ uint32_t readings_count(const struct readings *self);
  * @return whether it was kept */
 bool readings_hear(struct readings *self, const struct monitor_reading *reading, bool from_zero, bool beside,
                    uint64_t now_ms);
-/** Since about its previous report; empty while its counters can't be read. */
+/** Since about its previous report. While its counters can't be read, only a bad rate remains: that is no recovery. */
 struct usage readings_sum_lately(const struct kept_reading *kept);
 /** Was there no room for a host that is watched, lately? Then nobody knows who is silent. */
 bool readings_overflow(const struct readings *self, uint64_t now_ms);

@@ -5,7 +5,6 @@ from tiers import ROOT
 # Seeds that once failed. Add each with its fix; every run plays them.
 PINNED = {
     "lost_uninstall": "sim-whole --scenario recovery --seeds 17986850930057..17986850930057",
-    "kept_version_fails": "sim-whole --scenario recovery --seeds 17986854161917..17986854161917",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

@@ -1,9 +1,12 @@
 """Reads and changes are as fast as in the last release, and hosts as small: both builds run here in turns, and only their ratio counts."""
+import concurrent.futures
 import contextlib
 import os
+import statistics
 import subprocess
+import time
 
-from harness import ROOT, main
+from harness import BIN, ROOT, Cluster, Node, main, wait_for
 from released import git, last_release, last_released
 from resident import without_huge_pages
 from rivals import Autonomy
@@ -41,6 +44,39 @@ def test_a_waiting_host_takes_at_most_a_tenth_more_memory_than_in_the_last_relea
         now, old = (measure_waiting_host_kib(program, secure) for program in ("autonomyd", last_released(preset="release")))
         print(f"# {'with' if secure else 'without'} TLS: {now:.1f} KiB for each host; in the last release {old:.1f}")
         assert now < 1.1 * old
+
+
+def start_large_fleet(stack: contextlib.ExitStack, program: object) -> Node:
+    """Returns a follower. Each host has three workers, and never falls silent."""
+    cluster = Cluster(3, "fleet: {stale_after: 24h}\n", secure=False)
+    for node in cluster.nodes:
+        node.program = program
+    leader = stack.enter_context(cluster).wait_leader()
+    sample = {"process": "1", "seq": 9, "probe_ok": True, "counts": True, "requests": 100}
+    report = {"artifacts": [{"name": name, "version": "1", "sample": sample} for name in ("web", "mail", "jobs")]}
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        list(pool.map(lambda i: cluster.nodes[i % 3].ask("POST", f"/v1/hosts/h{i}/sync", report), range(10000)))
+    wait_for("all hosts", lambda: leader.ask("GET", "/v1/attention").json()["hosts"]["total"] == 10000)
+    return next(node for node in cluster.nodes if node is not leader)
+
+
+def time_status_ms(node: Node, change: int | None) -> float:
+    if change is not None:
+        assert node.ask("PUT", f"/v1/flags/f{change}/definition", {"type": "bool", "default": True, "safe": False}).status < 300
+    began = time.perf_counter()
+    assert node.ask("GET", "/v1/attention").status == 200
+    return 1000 * (time.perf_counter() - began)
+
+
+def test_status_of_a_large_fleet_is_as_fast_as_in_the_last_release() -> None:
+    preset = "optimised" if "optimised" in str(BIN) else "release"
+    with contextlib.ExitStack() as stack:
+        nodes = [start_large_fleet(stack, program) for program in ("autonomyd", last_released(preset=preset))]
+        for changes in True, False:
+            rounds = [[time_status_ms(node, i if changes else None) for node in nodes] for i in range(200)]
+            now, old = map(statistics.median, zip(*rounds))
+            print(f"# status {'after a change' if changes else 'again'}: {now:.2f} ms; in the last release {old:.2f}")
+            assert now * float(AT_LEAST) < old
 
 
 main(globals())

@@ -255,16 +255,16 @@ static enum cli_exit judge_release(struct cli *cli, const json_t *plan)
     return note_state(cli, exit, release_say_state(cli, plan, exit));
 }
 
-/* The restart may have completed long ago. @return NULL: the service isn't known to be down */
+/* The restart may have completed long ago. @return NULL: a host is up, or the node doesn't say */
 static const char *say_outage(struct cli *cli, const char *artifact)
 {
     struct cluster_answer answer;
     cluster_client_send(cli->client, "GET",
                         arena_printf(&cli->arena, "/v1/services/%s", cli_escape(cli, artifact)), NULL,
                         &answer);
-    const char *text = member_is(cli, answer.json, "health", "down")
-                           ? voice_fill(cli, "Now {artifact} {text}.", answer.json)
-                           : NULL;
+    const json_t *hosts = json_object_get(answer.json, "hosts");
+    const char *text =
+        member_is(cli, hosts, "serving", "0") ? voice_fill(cli, "Now {artifact} {text}.", answer.json) : NULL;
     cluster_answer_done(&answer);
     return text;
 }

@@ -130,7 +130,7 @@ static bool is_word_true(const struct sim_host *host, enum word word, uint64_t g
         return true;
     switch (word) {
     case DOWN:
-        return truth_has_held(host, FACT_DOWN, since_ms);
+        return truth_has_held(host, FACT_UNPROBED, since_ms);
     case CRASHING:
         return truth_has_held(host, FACT_UP, since_ms) && truth_has_held(host, FACT_SHAKY, since_ms);
     case ERRORS:
@@ -176,6 +176,9 @@ static const char *name_wrong_word(const struct sim_host *host, enum word word)
     if (word == HEALTHY && !truth_has_held(host, FACT_STEADY, reported_ms) &&
         truth_has_held(host, FACT_UP, reported_ms) && truth_has_held(host, FACT_SWITCHING, reported_ms))
         return "green/loop-in-switch";
+    if (word == CRASHING && views.level_4_ms >= day.sick_until_ms &&
+        world.now_ms < day.sick_until_ms + 3 * MINUTE_MS)
+        return "green/late-at-level-4";
     if (word == SILENT && is_past_fault(host, TRUTH_REPORT_MS))
         return "green/silent-past-fault";
     const uint64_t age_ms =

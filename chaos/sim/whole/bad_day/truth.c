@@ -56,6 +56,9 @@ static uint32_t read_facts(const struct sim_host *host)
         [FACT_AWAY] = !is_present,
         [FACT_UP] = is_up,
         [FACT_DOWN] = !is_up,
+        [FACT_UNPROBED] = !is_up || (truth_has_held(host, FACT_UNPROBED, world.now_ms) &&
+                                     (is_switching || program->core.state == STATE_LOADING_DEBT ||
+                                      program->core.state == STATE_REPAYING)),
         [FACT_STEADY] = is_steady,
         [FACT_SHAKY] = is_shaky(host),
         [FACT_SWITCHING] = is_switching || is_empty || !program->core.report.was_looked_at ||
@@ -95,9 +98,9 @@ void truth_update(void)
 
 const char *truth_describe(const struct sim_host *host)
 {
-    static const char *const names[FACT_COUNT] = {"present", "away",      "up",      "down",  "steady",
-                                                  "shaky",   "switching", "resting", "blind", "empty",
-                                                  "errors",  "bearable",  "useful"};
+    static const char *const names[FACT_COUNT] = {"present", "away",      "up",      "down",    "steady",
+                                                  "shaky",   "switching", "resting", "blind",   "empty",
+                                                  "errors",  "bearable",  "useful",  "unprobed"};
     const struct truth *self = truth_of(host);
     const char *text = "";
     for (enum fact fact = 0; fact < FACT_COUNT; fact++)

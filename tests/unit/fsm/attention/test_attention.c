@@ -429,6 +429,7 @@ static void worker_recovers_after_twice_the_time_between_its_exits(void **state)
     host_says(self, "x",
               "\"artifacts\": [{\"name\": \"db\", \"version\": \"7\", \"restarts\": 3, \"restarts_since\": "
               "\"2026-01-01T00:00:00Z\"}]");
+    self->log->wall_ms += MINUTE_MS / 2;
     assert_string_equal(answer_at(self, "items.0.condition"), "crashing");
     assert_in_range(holds_until_ms - self->log->wall_ms, 9 * MINUTE_MS, 11 * MINUTE_MS);
     self->log->wall_ms = holds_until_ms;

@@ -137,6 +137,19 @@ static void host_that_was_down_stays_down_in_its_switch_and_one_exit_is_forgiven
     report_both(self, SWITCHING);
     assert_service("text", "serves on 0 of 2 hosts; 1 is down; 1 is switching");
     assert_service("suspect", "null");
+    (void)hear_worker((struct pulse_worker){.host = "b", .version = "1", .is_down = true});
+    assert_service("text", "serves on 0 of 2 hosts; 2 are down");
+}
+
+static void worker_that_exits_now_and_then_does_not_hold_a_wait(void **state)
+{
+    struct fixture *self = begin(state);
+    pass_time(self, 20 * MINUTE_MS);
+    report_both(self, DOWN("1"));
+    report_both(self, UP("1") ", \"restarts\": 3, \"restarts_since\": \"2026-01-01T00:01:00Z\"");
+    assert_wait("p", "ab", 0, "null: a (keeps crashing), b (keeps crashing)");
+    pass_time(self, SERVING_RECOVERY_MS);
+    assert_wait("p", "ab", 0, "completed: a (keeps crashing), b (keeps crashing)");
 }
 
 static void rollback_waits_for_a_new_error_rate(void **state)
@@ -210,6 +223,7 @@ static void version_that_ran_long_before_is_no_suspect(void **state)
     report_web(self, "c", UP("1"));
     report_web(self, "c", UP("2"));
     report_web(self, "c", DOWN("2"));
+    assert_service("next.action", "see_host");
     report_both(self, DOWN("2"));
     assert_service("next.action", "see_host");
 }
@@ -223,6 +237,7 @@ int main(void)
         serving_test(newer_reading_wins_while_the_records_are_behind),
         serving_test(late_switch_has_no_tick_and_is_an_outage_if_nothing_serves),
         serving_test(host_that_was_down_stays_down_in_its_switch_and_one_exit_is_forgiven),
+        serving_test(worker_that_exits_now_and_then_does_not_hold_a_wait),
         serving_test(rollback_waits_for_a_new_error_rate),
         serving_test(files_are_as_sick_as_the_reader_that_they_name),
         serving_test(wait_needs_an_answer_and_names_who_gave_none),

@@ -118,6 +118,23 @@ static void changed_flag_goes_on_record(void **state)
     assert_true(preview_report(describe_ahead("h", "lost-2", "'flags': {'g': '1'}")).differs);
 }
 
+/* Otherwise a later rollback would lead to a version that has crashed there. */
+static void kept_version_that_its_agent_gives_up_is_forgotten(void **state)
+{
+    (void)state;
+    commit_report("{'host_id': 'h', 'followed': 'lost-2', 'artifacts': [{'name': 'web', 'version': '2'}], "
+                  "'memory': {'returns': [{'name': 'web', 'versions': ['1']}]}}");
+    adopt("");
+    for (int has_failed = 0; has_failed <= 1; has_failed++) {
+        commit_report(TEXT("{'host_id': 'h', 'artifacts': [{'name': 'web', %s}]}",
+                           has_failed ? "'version': '1', 'failed': true" : "'version': '2'"));
+        struct view *view = view_open(fixture->fsm);
+        const struct host_artifact *row = host_read_artifact(view_reader(view), "h", "web", &fixture->arena);
+        view_close(view);
+        assert_string_equal(row->adopted.version, has_failed ? "1" : "2");
+    }
+}
+
 /* The lost history may have rolled the release back. */
 static void release_pauses_when_a_host_that_had_it_returns_without_it(void **state)
 {
@@ -169,6 +186,7 @@ int main(void)
         AGENT_TEST(plain_adoption_covers_the_hosts_of_its_history_with_the_same_flags),
         AGENT_TEST(each_new_difference_goes_on_record),
         AGENT_TEST(changed_flag_goes_on_record),
+        AGENT_TEST(kept_version_that_its_agent_gives_up_is_forgotten),
         AGENT_TEST(release_pauses_when_a_host_that_had_it_returns_without_it),
         AGENT_TEST(preview_counts_each_history_separately),
         AGENT_TEST(preview_names_a_plan_only_where_it_wants_another_version),

@@ -53,6 +53,27 @@ static void late_reading_of_an_earlier_process_is_dropped(void **state)
     readings_close(readings);
 }
 
+static void few_requests_that_all_fail_add_up(void **state)
+{
+    (void)state;
+    struct readings *readings = readings_open();
+    struct monitor_reading reading = {.host = "e1", .artifact = "app", .process = "a", .probe_ok = true};
+    for (reading.seq = 1; reading.seq <= 8; reading.seq++) {
+        reading.errors = reading.requests = 2 * reading.seq;
+        assert_true(readings_hear(readings, &reading, false, false, 30000 * reading.seq));
+    }
+    assert_true(readings_sum_lately(readings_find(readings, "e1", "app")).errors >= 8);
+    reading.unmeasured = "answered 500";
+    assert_true(readings_hear(readings, &reading, false, false, 30000 * reading.seq));
+    assert_true(readings_sum_lately(readings_find(readings, "e1", "app")).errors >= 8);
+    reading.unmeasured = NULL;
+    reading.seq++;
+    reading.requests += 2;
+    assert_true(readings_hear(readings, &reading, false, false, 30000 * reading.seq));
+    assert_int_equal(readings_sum_lately(readings_find(readings, "e1", "app")).errors, 0);
+    readings_close(readings);
+}
+
 static void old_ones_go_and_room_has_a_bound(void **state)
 {
     (void)state;
@@ -76,6 +97,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_newest_reading_stays),
                                        cmocka_unit_test(late_reading_of_an_earlier_process_is_dropped),
+                                       cmocka_unit_test(few_requests_that_all_fail_add_up),
                                        cmocka_unit_test(old_ones_go_and_room_has_a_bound)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

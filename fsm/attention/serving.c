@@ -1,7 +1,6 @@
 #include "fsm/attention/serving.h"
 
 #include "fsm/attention/conditions.h"
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/record/record.h"
 
@@ -74,21 +73,18 @@ static bool has_failed_its_offer(const struct host_artifact *row)
                                 (text_given(row->told.on) && host_text_same(row->told.on, row->version)));
 }
 
-/* A worker that was down stays so until it is up. Otherwise only the agent knows how long a drain or a start may take, so a late switch
- * is down once the agent has given up on it. */
+/* Only the agent knows how long a drain or a start may take. So a late switch is down once the agent has given up on it. */
 static void judge_switch(struct view *view, struct verdict *self, struct attention_time *time)
 {
     const struct host_artifact *row = self->row;
     const enum artifact_activity activity = host_last_status(row).activity;
     const bool has_failed = has_failed_its_offer(row);
-    const bool was_down = evidence_was_failing(row, row->told.name) && activity != ACTIVITY_RESTARTING;
     const uint64_t began_ms =
         has_failed || activity == ACTIVITY_RETURNING ? to_wall_ms(view, row->offered_ms) : self->since_ms;
     self->is_secondary = row->evidence.ran_count == 0 || self->version == NULL;
     const bool is_late = (!self->is_secondary || host_activity_is_switch(activity)) &&
                          !time_is_before(time, began_ms + SERVING_SWITCH_MS);
-    self->state =
-        !self->is_secondary && (was_down || (is_late && has_failed)) ? SERVING_DOWN : SERVING_CHANGING;
+    self->state = !self->is_secondary && is_late && has_failed ? SERVING_DOWN : SERVING_CHANGING;
     self->is_late = is_late && self->state == SERVING_CHANGING;
     self->is_starting = !has_failed;
 }
@@ -141,7 +137,8 @@ static bool add_reading(struct verdict *self, const struct pulses *pulses, uint6
         self->keeps_exiting &= self->state != SERVING_YES;
         self->is_late = self->is_starting = self->is_secondary = false;
     }
-    if (self->state == SERVING_CHANGING && worker->is_down && !self->is_secondary) { /* before its restart */
+    /* No reading comes during a switch or a restart, so a worker that was down stays so until it is up. */
+    if (self->state == SERVING_CHANGING && worker->is_down && !self->is_secondary) {
         self->state = SERVING_DOWN;
         self->is_late = false;
     }

@@ -92,22 +92,22 @@ static bool has_news(const struct collector *self, const struct kept_reading *ke
 static bool add_reading(void *context, struct kept_reading *kept)
 {
     struct collector *self = context;
-    const bool is_last_word = self->out->records_are_behind && !kept->reading.probe_ok;
-    const bool is_fresh =
-        (is_last_word || self->now_ms <= kept->heard_ms + FRESH_MS) && !host_name_is_staged(kept->artifact);
-    struct collection *collection = is_fresh ? find_collection(self, kept->artifact) : NULL;
+    const bool is_fresh = self->now_ms <= kept->heard_ms + FRESH_MS;
+    if ((!is_fresh && kept->reading.probe_ok) || host_name_is_staged(kept->artifact))
+        return true; /* silence is no recovery, so a failed probe remains */
+    struct collection *collection = find_collection(self, kept->artifact);
     if (collection == NULL)
         return true;
-    const struct usage lately = readings_sum_lately(kept);
+    const struct usage lately = is_fresh ? readings_sum_lately(kept) : (struct usage){0};
     const struct candidate_worker candidate = {
         .kept = kept,
         .collection = collection,
-        .version = add_usage(self, &collection->pulse, kept, &lately),
+        .version = is_fresh ? add_usage(self, &collection->pulse, kept, &lately) : PULSE_VERSIONS_MAX,
         .lately = {lately.errors, lately.requests},
         .inherited = lately.requests < USAGE_REQUESTS_MIN
                          ? pulses_find_worker(self->inherited, kept->artifact, kept->host, kept->version)
                          : NULL};
-    collection->pulse.heard++;
+    collection->pulse.heard += is_fresh;
     if (lately.errors > 0 || candidate.inherited != NULL || has_news(self, kept))
         bytes_append(&self->candidates, &candidate, sizeof candidate);
     return true;

@@ -7,10 +7,11 @@
 #include "base/check.h"
 #include "fsm/rollout/health/release_score.h"
 
-#define BUCKETS   16384u /* a power of 2 */
-#define LATELY_MS 2000u
-#define LONGER_MS 20000u
-#define QUIET_MS  60000u
+#define BUCKETS       16384u /* a power of 2 */
+#define LATELY_MS     2000u
+#define LONGER_MS     20000u
+#define MANY_REQUESTS 1000u
+#define QUIET_MS      60000u
 
 struct readings {
     struct kept_reading *buckets[BUCKETS];
@@ -65,15 +66,22 @@ static const char *copy(char out[NAME_BYTES_MAX + 1], const char *text)
     return copy_text(out, NAME_BYTES_MAX + 1, text);
 }
 
-/* A handful of requests is no rate, so older ones are added: always those before an early report, and more for as long as some fail. */
+static bool is_burst(const struct usage *usage)
+{
+    return release_is_burst((struct monitor_counts){usage->errors, usage->requests}, 0);
+}
+
+/* An early report, as for a wait's question, stands alone only if it leaves no doubt. A handful of requests is no rate either, so
+ * older ones are added for as long as some fail. */
 struct usage readings_sum_lately(const struct kept_reading *kept)
 {
     struct usage sum = past_sum(&kept->past, LATELY_MS);
-    for (uint64_t i = 1;
-         i < kept->past.count && sum.requests < USAGE_REQUESTS_MIN && (i == 1 || sum.errors > 0); i++)
+    bool needs_more = sum.requests < MANY_REQUESTS && !(is_burst(&sum) && 2 * sum.errors > sum.requests);
+    for (uint64_t i = 1; needs_more && i < kept->past.count; i++) {
         sum = past_sum(&kept->past, i * LONGER_MS);
-    const bool was_failing = release_is_burst((struct monitor_counts){sum.errors, sum.requests}, 0);
-    return kept->unmeasured[0] == '\0' || was_failing ? sum : (struct usage){0};
+        needs_more = sum.requests < USAGE_REQUESTS_MIN && sum.errors > 0;
+    }
+    return kept->unmeasured[0] == '\0' || is_burst(&sum) ? sum : (struct usage){0};
 }
 
 /* A changed flag makes agents report, so errors that were dated by their report would make a suspect of the flag that ended them.

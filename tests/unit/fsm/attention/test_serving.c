@@ -4,6 +4,7 @@
 
 #include "fsm/attention/confirmation.h"
 #include "fsm/attention/service.h"
+#include "fsm/fleet/evidence.h"
 
 #define UP(version)   "\"version\": \"" version "\""
 #define DOWN(version) "\"facts\": {\"installed\": \"" version "\", \"health\": \"unhealthy\"}"
@@ -127,7 +128,17 @@ static void late_switch_has_no_tick_and_is_an_outage_if_nothing_serves(void **st
 
 #define EXITED(count) ", \"worker\": {\"runs\": true, \"exits\": " #count "}"
 
-static void host_that_was_down_stays_down_in_its_switch_and_one_exit_is_forgiven(void **state)
+static void host_that_was_down_stays_down_in_its_switch(void **state)
+{
+    struct fixture *self = begin(state);
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, SWITCHING);
+    (void)hear_worker((struct pulse_worker){.host = "b", .version = "1", .is_down = true});
+    assert_service("text", "serves on 0 of 2 hosts; 1 is down; 1 is switching");
+    assert_service("suspect", "null");
+}
+
+static void one_exit_before_an_offer_excuses_nothing(void **state)
 {
     struct fixture *self = begin(state);
     report_both(self, UP("1") EXITED(0));
@@ -135,10 +146,11 @@ static void host_that_was_down_stays_down_in_its_switch_and_one_exit_is_forgiven
     report_web(self, "b", UP("1") EXITED(1));
     publish(self, "q", "2", "1", OPEN);
     report_both(self, SWITCHING);
-    assert_service("text", "serves on 0 of 2 hosts; 1 is down; 1 is switching");
-    assert_service("suspect", "null");
-    (void)hear_worker((struct pulse_worker){.host = "b", .version = "1", .is_down = true});
-    assert_service("text", "serves on 0 of 2 hosts; 2 are down");
+    struct view *view = open_view(self);
+    assert_true(evidence_was_failing(host_read_artifact(view_reader(view), "a", "web", &self->arena), "web"));
+    assert_false(
+        evidence_was_failing(host_read_artifact(view_reader(view), "b", "web", &self->arena), "web"));
+    view_close(view);
 }
 
 static void worker_that_exits_now_and_then_does_not_hold_a_wait(void **state)
@@ -236,7 +248,8 @@ int main(void)
         cmocka_unit_test(errors_are_rated_by_the_worker_and_its_version),
         serving_test(newer_reading_wins_while_the_records_are_behind),
         serving_test(late_switch_has_no_tick_and_is_an_outage_if_nothing_serves),
-        serving_test(host_that_was_down_stays_down_in_its_switch_and_one_exit_is_forgiven),
+        serving_test(host_that_was_down_stays_down_in_its_switch),
+        serving_test(one_exit_before_an_offer_excuses_nothing),
         serving_test(worker_that_exits_now_and_then_does_not_hold_a_wait),
         serving_test(rollback_waits_for_a_new_error_rate),
         serving_test(files_are_as_sick_as_the_reader_that_they_name),

@@ -74,6 +74,21 @@ static void few_requests_that_all_fail_add_up(void **state)
     readings_close(readings);
 }
 
+static void frequent_reports_do_not_shrink_the_window(void **state)
+{
+    (void)state;
+    struct readings *readings = readings_open();
+    struct monitor_reading reading = {.host = "e1", .artifact = "app", .process = "a", .probe_ok = true};
+    for (reading.seq = 1; reading.seq <= 40; reading.seq++) {
+        reading.errors += 2;
+        reading.requests += 25;
+        assert_true(readings_hear(readings, &reading, false, false, 2500 * reading.seq));
+        assert_true(reading.seq < 9 ||
+                    readings_sum_lately(readings_find(readings, "e1", "app")).errors >= 16);
+    }
+    readings_close(readings);
+}
+
 static void old_ones_go_and_room_has_a_bound(void **state)
 {
     (void)state;
@@ -98,6 +113,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_newest_reading_stays),
                                        cmocka_unit_test(late_reading_of_an_earlier_process_is_dropped),
                                        cmocka_unit_test(few_requests_that_all_fail_add_up),
+                                       cmocka_unit_test(frequent_reports_do_not_shrink_the_window),
                                        cmocka_unit_test(old_ones_go_and_room_has_a_bound)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -359,9 +359,9 @@ static void find_outcome(struct search *search, const struct host_answers *answe
     status->outcome = is_taken_back           ? judge_rollback(search, &status->finding)
                       : plan_is_guarded(plan) ? judge_release(search)
                                               : judge_rollout(search);
-    confirm_outcome(search, answers, status);
     if (status->outcome <= RELEASE_OUTCOME_KEPT)
         name_unheard_hosts(search);
+    confirm_outcome(search, answers, status);
     status->awaited = plan_awaited_names(search->view, plan, &looks, search->arena);
     if (status->awaited == NULL && search->count > 0)
         status->awaited =

@@ -29,5 +29,6 @@
 #define LEVEL_5 5u
 
 /** Release 0.6.0, in development: all new behaviour belongs here.
- * - A stage that had no host is recorded as omitted, and is no proof for a policy's `after`. */
+ * - A stage that had no host is recorded as omitted, and is no proof for a policy's `after`.
+ * - An offer excuses only a worker that is down or crashing, not one that has exited once. */
 #define LEVEL_6 6u

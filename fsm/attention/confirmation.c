@@ -85,8 +85,11 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     const bool counts = search->plan->phase != PLAN_COMPLETED || node->state == NODE_ACTIVATED;
     const bool is_silent = serving_silent_ms(search->view, host) != 0,
                is_absent = verdict.state == SERVING_ABSENT;
-    const bool needs_answer = (counts || node->stage != PLAN_STAGE_NONE) && host->answers &&
-                              host->silent_ms == 0 && (verdict_is_usable(&verdict) || is_absent || is_silent);
+    const bool may_have_begun = is_absent && plan_is_withdrawn(search->plan) &&
+                                text_given(host->incarnation) && may_be_installing(search, node, row);
+    const bool needs_answer = (counts || node->stage != PLAN_STAGE_NONE) &&
+                              (host->answers || may_have_begun) && host->silent_ms == 0 &&
+                              (verdict_is_usable(&verdict) || is_absent || is_silent);
     const bool is_chosen = needs_answer && self->chosen.count < CONFIRM_HOSTS_MAX;
     const bool owes = is_chosen && self->answers != NULL && owes_answer(self->answers, host->host_id);
     const enum bearing bearing = weigh_host(self, node, &verdict, owes || is_silent);
@@ -101,7 +104,7 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     if (!counts || (bearing == BEARING_GOOD && needs_answer && !is_chosen))
         return; /* beyond the sample, a good record proves nothing */
     self->hosts[bearing] += !is_absent;
-    self->moved[bearing] += node->state == NODE_REVERTED;
+    self->moved[bearing] += node->state == NODE_REVERTED || may_have_begun;
     self->unhealthy += verdict_is_sick(&verdict) && bearing != BEARING_GOOD;
 }
 

@@ -78,7 +78,7 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
 {
     const struct host_artifact *row = self->row;
     const enum artifact_activity activity = host_last_status(row).activity;
-    const bool has_failed = has_failed_its_offer(row);
+    const bool has_failed = activity != ACTIVITY_RESTARTING && has_failed_its_offer(row);
     const uint64_t began_ms =
         has_failed || activity == ACTIVITY_RETURNING ? to_wall_ms(view, row->offered_ms) : self->since_ms;
     self->is_secondary = row->evidence.ran_count == 0 || self->version == NULL;
@@ -115,7 +115,10 @@ static struct verdict judge_record(struct view *view, const struct host_artifact
         self.state = !self.is_secondary || is_wanted ? SERVING_DOWN : SERVING_ABSENT;
     }
     self.keeps_exiting = is_crashing && self.state != SERVING_YES;
-    if (self.keeps_exiting && row->told.restarts > 0)
+    if (row->evidence.expects_recycling &&
+        row->evidence.recent.has_recycled) /* its runs are meant to be short */
+        self.is_just_up = false;
+    else if (self.keeps_exiting && row->told.restarts > 0)
         self.since_ms = row->told.restarts_since_ms;
     return self;
 }

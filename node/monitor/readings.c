@@ -73,15 +73,27 @@ static bool is_burst(const struct usage *usage)
 
 /* An early report, as for a wait's question, stands alone only if it leaves no doubt. A handful of requests is no rate either, so
  * older ones are added for as long as some fail. */
+static bool is_enough(const struct usage *sum, uint64_t ms)
+{
+    if (ms >= LONGER_MS)
+        return sum->requests >= USAGE_REQUESTS_MIN || sum->errors == 0;
+    return ms >= LATELY_MS &&
+           (sum->requests >= MANY_REQUESTS || (is_burst(sum) && 2 * sum->errors > sum->requests));
+}
+
+/* What was counted across a long gap between two reports may be long over. */
 struct usage readings_sum_lately(const struct kept_reading *kept)
 {
-    struct usage sum = past_sum(&kept->past, LATELY_MS);
-    bool needs_more = sum.requests < MANY_REQUESTS && !(is_burst(&sum) && 2 * sum.errors > sum.requests);
-    for (uint64_t i = 1; needs_more && i < kept->past.count; i++) {
-        sum = past_sum(&kept->past, i * LONGER_MS);
-        needs_more = sum.requests < USAGE_REQUESTS_MIN && sum.errors > 0;
+    struct usage sum = {0};
+    uint64_t ms = 0;
+    for (uint32_t i = 0; i < kept->past.count && !is_enough(&sum, ms); i++) {
+        const struct past_slice *slice = &kept->past.slices[i];
+        if (slice->to_ms > slice->from_ms + QUIET_MS)
+            break;
+        usage_extend(&sum, &slice->usage);
+        ms += slice->to_ms > slice->from_ms ? slice->to_ms - slice->from_ms : 0;
     }
-    return kept->unmeasured[0] == '\0' || is_burst(&sum) ? sum : (struct usage){0};
+    return ms >= LATELY_MS && (kept->unmeasured[0] == '\0' || is_burst(&sum)) ? sum : (struct usage){0};
 }
 
 /* A changed flag makes agents report, so errors that were dated by their report would make a suspect of the flag that ended them.

@@ -234,7 +234,7 @@ def test_a_day_with_a_bad_release() -> None:
         browser.devtools("Page.addScriptToEvaluateOnNewDocument", source=NOTE_REQUESTS)
         enter(browser, cluster.nodes[0])
         browser.sees("4 hosts")
-        browser.verdict("No known problems")  # so soon after an election nobody knows which hosts are silent
+        browser.verdict("No problems")
         browser.look("calm")
         block(browser, "*/v1/incidents*")
         browser.sees("Not known: ", "[data-id='Open incidents']")

@@ -53,7 +53,7 @@ def test_errors_after_completion_are_named_until_they_end():
         ship("2", 200, "--wait", prove="15s")
         with outage(hosts):
             wait_for("the problem", lambda: "shop 2 began to fail" in read_status(cluster), 180)
-        wait_for("its end", lambda: "No known problems" in read_status(cluster), 180)
+        wait_for("its end", lambda: "No problems" in read_status(cluster), 180)
         assert versions(hosts, "shop") == ["2", "2"]
 
 

@@ -119,7 +119,7 @@ def test_errors_that_outlast_a_rollback_leave_the_version_releasable():
         with outage(hosts):
             wait_for("the doubt", lambda: "the cause is uncertain" in read_status(cluster), 240)
             assert versions(hosts, "shop") == ["1", "1"]
-        wait_for("its end", lambda: "No known problems" in read_status(cluster), 240)
+        wait_for("its end", lambda: "No problems" in read_status(cluster), 240)
         release(cluster, archive, "--wait")
         assert versions(hosts, "shop") == ["2", "2"]
 

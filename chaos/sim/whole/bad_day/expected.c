@@ -10,7 +10,7 @@ const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
     {"green/silent-past-fault", 400, "a live host reads as silent while its request waits at a faulty node"},
     {"green/late-at-level-4", 20000, "at level 4, an old report from a healed node is trusted, so a recovered worker reads as crashing again"},
     {"green/unreadable", 400, "an agent that can't read a manifest can't probe, and reports a serving worker as down"},
-    {"green/failed-apply", 20000, "an agent whose `apply` has failed on the way back reports a serving worker as down"},
+    {"green/failed-hook", 20000, "an agent whose `apply` or `undrain` has failed reports a serving worker as down"},
     {"green/guessed", 400, "at level 4 or with an agent before 0.5.0, down, changing and not installed can be mistaken for each other, and a long switch is noticed late"},
     {"green/loop-in-switch", 20000, "an agent reports no exits during a switch, so a crash loop reads as healthy while it is up"},
     {"outage/awaits-rate", 20000, "after a switch, an outage ends only 35 s after the first error rate is known"},

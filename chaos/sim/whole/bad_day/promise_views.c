@@ -169,8 +169,8 @@ static const char *name_wrong_word(const struct sim_host *host, enum word word)
     const uint64_t reported_ms = truth_of(host)->reported_ms;
     if (word == DOWN && truth_has_held(host, FACT_BLIND, reported_ms))
         return "green/unreadable";
-    if (word == DOWN && truth_has_held(host, FACT_UNAPPLIED, reported_ms))
-        return "green/failed-apply";
+    if (word == DOWN && truth_has_held(host, FACT_OWING, reported_ms))
+        return "green/failed-hook";
     if (is_guessed(host) && (word == DOWN || word == CHANGING || word == ABSENT) &&
         (truth_has_held(host, FACT_DOWN, reported_ms) || truth_has_held(host, FACT_SWITCHING, reported_ms) ||
          truth_has_held(host, FACT_BLIND, reported_ms)))

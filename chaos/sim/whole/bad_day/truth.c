@@ -64,7 +64,7 @@ static uint32_t read_facts(const struct sim_host *host)
         [FACT_SWITCHING] = is_switching || is_empty || !program->core.report.was_looked_at ||
                            (program->restart.step == RESTART_BEGUN && program->restart.order.id[0] != '\0'),
         [FACT_RESTING] = !is_switching || is_up,
-        [FACT_UNAPPLIED] = program->core.journal.owes_apply,
+        [FACT_OWING] = program->core.journal.owes_apply || program->core.undrain_has_failed,
         [FACT_BLIND] = host->has_read_errors,
         [FACT_EMPTY] = is_empty,
         [FACT_ERRORS] = host->failing_ms != 0 || program->keeper.has_errors,
@@ -101,7 +101,7 @@ const char *truth_describe(const struct sim_host *host)
 {
     static const char *const names[FACT_COUNT] = {"present", "away",      "up",      "down",     "steady",
                                                   "shaky",   "switching", "resting", "blind",    "empty",
-                                                  "errors",  "bearable",  "useful",  "unprobed", "unapplied"};
+                                                  "errors",  "bearable",  "useful",  "unprobed", "owing"};
     const struct truth *self = truth_of(host);
     const char *text = "";
     for (enum fact fact = 0; fact < FACT_COUNT; fact++)

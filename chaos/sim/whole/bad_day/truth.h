@@ -25,7 +25,7 @@ enum fact {
     FACT_BEARABLE,  /* anything but a present, steady worker that fails all requests */
     FACT_USEFUL,    /* present and up, and bearable within TRUTH_ERRORS_MS */
     FACT_UNPROBED,  /* it has been down, and its agent has been busy with a switch or an `apply` ever since */
-    FACT_UNAPPLIED, /* its `apply` has failed */
+    FACT_OWING,     /* its `apply` or `undrain` has failed */
     FACT_COUNT
 };
 

@@ -86,6 +86,10 @@ static void frequent_reports_do_not_shrink_the_window(void **state)
         assert_true(reading.seq < 9 ||
                     readings_sum_lately(readings_find(readings, "e1", "app")).errors >= 16);
     }
+    reading.errors += 100;
+    reading.requests += 200;
+    assert_true(readings_hear(readings, &reading, false, false, 400000)); /* after a long gap */
+    assert_int_equal(readings_sum_lately(readings_find(readings, "e1", "app")).errors, 0);
     readings_close(readings);
 }
 

@@ -13,7 +13,7 @@ struct artifact_state {
     struct outage recorded;
     struct serving_counts counts;
     const char *host_id; /* the first one that is harmed */
-    bool is_named_host_changing;
+    bool is_named_host_changing, awaits_rate;
     bool has_named_host;        /* the host that is on record hasn't recovered */
     uint64_t harmed;            /* hosts, by a release */
     const char *plan_id, *harm; /* that release, and its sentence */
@@ -37,6 +37,15 @@ static struct artifact_state *find_state(struct outage_search *self, const char 
     return slot == NAME_SLOTS ? NULL : &self->states[slot];
 }
 
+static bool awaits_rate(struct view *view, const char *artifact, const char *version)
+{
+    const struct pulse pulse = pulses_find(view_pulses(view), artifact);
+    for (size_t i = 0; i < pulse.version_count; i++)
+        if (version_same(pulse.versions[i].version, version))
+            return pulse_awaits_rate(&pulse.versions[i]);
+    return false;
+}
+
 static void count_host(void *context, const struct host *host, struct arena *arena)
 {
     struct outage_search *self = context;
@@ -49,6 +58,8 @@ static void count_host(void *context, const struct host *host, struct arena *are
         if (state == NULL)
             continue;
         serving_count(&state->counts, &verdict);
+        state->awaits_rate |= state->recorded.hosts > 0 && verdict.state == SERVING_YES &&
+                              awaits_rate(self->view, row->told.name, verdict.version);
         if (version_same(state->recorded.host_id, host->host_id)) {
             state->has_named_host = verdict.state != SERVING_YES;
             state->is_named_host_changing = verdict.state == SERVING_CHANGING;
@@ -223,15 +234,10 @@ static void describe_outage(const struct outage_search *self, const struct artif
 /* --- differences --- */
 
 /* Silence, a start that hasn't ended and an unknown error rate are no recovery. */
-static bool is_recovery_known(const struct outage_search *self, const struct artifact_state *state,
-                              const char *artifact)
+static bool is_recovery_known(const struct artifact_state *state)
 {
-    const struct pulse pulse = pulses_find(view_pulses(self->view), artifact);
-    for (size_t i = 0; i < pulse.version_count; i++)
-        if (pulse_awaits_rate(&pulse.versions[i]))
-            return false;
-    return !state->is_unsettled && !state->is_named_host_changing && state->counts.interrupted == 0 &&
-           state->counts.lost <= state->counts.up;
+    return !state->awaits_rate && !state->is_unsettled && !state->is_named_host_changing &&
+           state->counts.interrupted == 0 && state->counts.lost <= state->counts.up;
 }
 
 /* If the named host has recovered and as many are sick as before, another has taken its place. */
@@ -242,8 +248,7 @@ static bool has_new_host(const struct artifact_state *state)
 }
 
 /* An improvement is recorded without an alert, so that a relapse is news again. */
-static bool find_change(const struct outage_search *self, const struct artifact_state *state,
-                        const char *artifact, struct outage *out)
+static bool find_change(const struct artifact_state *state, const char *artifact, struct outage *out)
 {
     const struct outage *before = &state->recorded;
     const struct serving_counts *counts = &state->counts;
@@ -266,7 +271,7 @@ static bool find_change(const struct outage_search *self, const struct artifact_
         return out->is_worse;
     if (out->hosts == 0 && counts->up == 0 && counts->total > 0)
         return false;
-    if (out->hosts == 0 && !is_recovery_known(self, state, artifact))
+    if (out->hosts == 0 && !is_recovery_known(state))
         out->hosts = 1;
     return out->hosts < before->hosts || (before->is_total && !out->is_total);
 }
@@ -282,7 +287,7 @@ struct outage_changes outage_search_finish(struct outage_search *self,
         const struct artifact_state *state = &self->states[i % NAME_SLOTS];
         const char *artifact = self->artifacts.names[i % NAME_SLOTS];
         struct outage change;
-        if (!find_change(self, state, artifact, &change) || change.is_worse != (i < NAME_SLOTS))
+        if (!find_change(state, artifact, &change) || change.is_worse != (i < NAME_SLOTS))
             continue;
         const struct service_question question = {
             .artifact = artifact, .now_ms = self->time->now_ms, .cluster = cluster};

@@ -92,10 +92,9 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
 static struct verdict judge_record(struct view *view, const struct host_artifact *row,
                                    struct attention_time *time)
 {
-    const bool is_plain =
-        host_told_is_plain(&row->told) && !host_has_facts(&row->told); /* as nearly all rows are */
-    const struct host_status status =
-        is_plain ? (struct host_status){.version = row->told.version} : host_last_status(row);
+    struct host_status status = {.version = row->told.version}; /* all there is to nearly every row */
+    if (!host_told_is_plain(&row->told) || host_has_facts(&row->told))
+        status = host_last_status(row);
     const bool is_crashing = status.health == ARTIFACT_CRASHING;
     struct verdict self = {
         .since_ms = to_wall_ms(view, row->since_ms), .version = status.version, .row = row};

@@ -19,9 +19,9 @@
 
 #define SERVING_RECOVERY_MS                                                                                  \
     20000u /* without an exit; or twice the usual time between exits, if that is longer */
-#define SERVING_SWITCH_MS  60000u /* after which a switch is late; the default of start_within */
-#define SERVING_RATE_MS    65000u /* in which two reports give a new error rate */
-#define SERVING_CONTACT_MS 40000u /* between two requests of a host: its poll of 30 s, and a margin */
+#define SERVING_SWITCH_MS  60000u  /* after which a switch is late; the default of start_within */
+#define SERVING_RATE_MS    105000u /* after which an error rate has nothing of earlier errors */
+#define SERVING_CONTACT_MS 40000u  /* between two requests of a host: its poll of 30 s, and a margin */
 
 struct plan;
 

@@ -28,7 +28,7 @@ struct lookout {
     struct look looks[2], *now, *before;
     struct attention_cluster cluster;
     struct notice_memo memo;
-    uint64_t wall_ms, next_ms;
+    uint64_t wall_ms, next_ms, turn_ms;
     bool is_looking, has_looked;
     bool compares, counts; /* what this look is for: alerts, metrics */
 };
@@ -142,10 +142,14 @@ static void commit_lasting(struct lookout *self)
 
 void lookout_turn(struct lookout *self)
 {
+    const uint64_t now_ms = clock_now_ms(&self->service->clock);
+    if (now_ms > self->turn_ms + LOOK_EVERY_MS) /* a thawed node may not know yet that another one leads */
+        self->before->term = self->now->term = 0;
+    self->turn_ms = now_ms;
     if (self->has_looked)
         commit_lasting(self);
     self->has_looked = false;
-    if (!self->is_looking && clock_now_ms(&self->service->clock) >= self->next_ms)
+    if (!self->is_looking && now_ms >= self->next_ms)
         begin_look(self);
 }
 

@@ -28,6 +28,7 @@
 #define EXPIRE_AGAIN_MS    100u   /* between two walks over all waiting hosts */
 #define GONE_MS            45000u /* a host that asks waits 30 s, and pauses up to 10 */
 #define MOVED_MS           4000u  /* a host that was answered by a stale node is back by then, or has moved */
+#define AWAY_MS            5000u  /* see invariant (6) */
 #define BEHIND_NAMED_MAX   10u
 #define REPORT_ARENA_BYTES (4u * 1024u * 1024u)
 
@@ -76,6 +77,7 @@ struct hosts {
     bool sending;
     struct batch batch;
     uint64_t again_ms;
+    uint64_t current_ms, doubted_ms; /* when it last had no old reports; until when reports may be old */
     uint64_t first_deadline_ms, expired_ms; /* no wait ends earlier; the last walk over all of them */
 };
 
@@ -269,10 +271,31 @@ static void propose_batch(struct hosts *self)
     arena_done(&arena);
 }
 
+/* Invariant (6). What has waited in the sockets arrives within a moment. @return whether reports must wait for that */
+static bool drop_old_reports(struct hosts *self, uint64_t now_ms)
+{
+    const bool was_away = self->current_ms != 0 && now_ms > self->current_ms + AWAY_MS;
+    if (was_away)
+        self->doubted_ms = now_ms + REPORT_AGAIN_MS;
+    if (was_away || (leader_is_ready(self->service) && !self->service->now.stale))
+        self->current_ms = now_ms;
+    if (self->doubted_ms == 0 || now_ms < self->doubted_ms || self->sending)
+        return self->doubted_ms != 0;
+    self->doubted_ms = 0;
+    for (struct link *link = self->reporting.next; link != &self->reporting;) {
+        struct heard *host = OF_LINK(link, reporting);
+        link = link->next;
+        report_drop(host);
+        end_wait_with(self, host, ERROR_TIMEOUT, "the report may be out of date");
+    }
+    return false;
+}
+
 static void send_reports(struct hosts *self)
 {
     struct service *service = self->service;
-    if (self->sending || link_is_empty(&self->reporting) || service->stopping || !service->joined ||
+    if (drop_old_reports(self, clock_now_ms(&service->clock)) || self->sending ||
+        link_is_empty(&self->reporting) || service->stopping || !service->joined ||
         clock_now_ms(&service->clock) < self->again_ms || !leader_is_ready(service))
         return;
     bool full = false;
@@ -443,6 +466,8 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
         refuse_twin(self, host, call);
         return;
     }
+    if (self->doubted_ms != 0) /* requests that have waited come in any order, and show no twin */
+        host->former_agent[0] = '\0';
     if (call->number < host->number) { /* it was overtaken, and what it says isn't true any more */
         answer(self, call, ERROR_TIMEOUT, "the host has asked again");
         return;

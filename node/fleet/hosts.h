@@ -13,6 +13,7 @@
  *   (4) A request whose report was on record doesn't report again: it ends, with ERROR_TIMEOUT. Its agent may have moved to
  *       another node, and the two nodes would overwrite each other's reports.
  *   (5) An agent's sync and its second stream (streams.h) never wait at the same node.
+ *   (6) A node that was frozen, stale or without a leader for 5 s drops the reports that it holds. Hosts that live repeat theirs.
  *
  * Threads: the loop thread. */
 #pragma once

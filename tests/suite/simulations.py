@@ -5,6 +5,9 @@ from tiers import ROOT
 # Seeds that once failed. Add each with its fix; every run plays them.
 PINNED = {
     "lost_uninstall": "sim-whole --scenario recovery --seeds 17986850930057..17986850930057",
+    "thawed_leader_pages": "sim-whole --scenario bad-day --minutes 2 --seeds 17988467270032..17988467270032",
+    "thawed_node_reports": "sim-whole --scenario bad-day --minutes 2 --seeds 17988467270043..17988467270043",
+    "thawed_node_sees_twin": "sim-whole --scenario bad-day --minutes 2 --seeds 17988467270289..17988467270289",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

@@ -25,16 +25,17 @@ struct sim_host {
     char name[16];
     const char *site; /* its label; NULL: none */
     struct sim_program programs[SIM_PROGRAMS];
+    uint64_t failing_ms;   /* since when all requests to PROGRAM_WEB fail; 0: they don't */
     uint32_t newest_tried; /* the highest version of PROGRAM_WEB that it has begun to switch to */
     bool is_outside_window, is_slow, gets_no_requests;
     bool is_disk_full, has_read_errors, has_stuck_worker;
-    uint64_t failing_ms;    /* since when all requests to PROGRAM_WEB fail; 0: they don't */
     bool has_jobs;          /* its `hold` says so */
     uint32_t crash_percent; /* of its agent, after each action */
     bool is_offline, gone;  /* gone: offline for good */
 
     /* Its agent. */
     bool is_down;
+    bool has_changed; /* since the request began */
     uint64_t started_ms;
     uint64_t absent_until_ms; /* it is, or was, down or offline */
     struct alarm start, pause, flags_turn, second_turn;
@@ -42,7 +43,6 @@ struct sim_host {
     struct sync_state sync;
     struct second_state second;
     struct sync_answer answer; /* the last one; its texts are gone */
-    bool has_changed;          /* since the request began */
     uint64_t incarnation;
     uint64_t asked_ms, answered_ms; /* when the newest request left, and the newest that was answered */
     uint64_t asked_index;           /* committed when the request left */

@@ -224,19 +224,27 @@ static void host_sync(struct request *request)
         sync_advance(request);
 }
 
+/* Verdicts change with time, and `status` goes by the wall clock too. */
+static void catch_up_with_clock(struct request *request, struct view *view)
+{
+    const uint64_t wall_ms = service_wall_ms(request->service);
+    if (wall_ms > view_wall_ms(view))
+        view_pass_time(view, reader_meta(view_reader(view))->time_ms + wall_ms - view_wall_ms(view));
+}
+
 static enum error_code host_list(struct request *request, struct view *view, json_t **out,
                                  struct error *error)
 {
     bool troubled = false;
     if (query_bool(request, "troubled", &troubled, error) != ERROR_OK)
         return error->code;
-    view_pass_time(view, service_state_time_ms(request->service));
+    catch_up_with_clock(request, view);
     return view_hosts(view, request->parsed, troubled, out, error);
 }
 
 static enum error_code host_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
-    view_pass_time(view, service_state_time_ms(request->service));
+    catch_up_with_clock(request, view);
     return view_host(view, request_parameter(request, "host_id"), out, error);
 }
 

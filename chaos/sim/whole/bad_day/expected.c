@@ -8,7 +8,6 @@ const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
     {"stop/stall-at-level-4", 20000, "at level 4, a host gets a rollback that the nodes had withheld only when it next asks"},
     {"green/past-fault", 400, "a report waits at a faulty node until the agent leaves it, so views and outages lag by up to 55 s more"},
     {"green/silent-past-fault", 400, "a live host reads as silent while its request waits at a faulty node"},
-    {"green/late-at-level-4", 20000, "at level 4, an old report from a healed node is trusted, so a recovered worker reads as crashing again"},
     {"green/unreadable", 400, "an agent that can't read a manifest can't probe, and reports a serving worker as down"},
     {"green/failed-hook", 20000, "an agent whose `apply` or `undrain` has failed reports a serving worker as down"},
     {"green/guessed", 400, "at level 4 or with an agent before 0.5.0, down, changing and not installed can be mistaken for each other, and a long switch is noticed late"},

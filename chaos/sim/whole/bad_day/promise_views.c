@@ -134,7 +134,8 @@ static bool is_word_true(const struct sim_host *host, enum word word, uint64_t g
     case CRASHING:
         return truth_has_held(host, FACT_UP, since_ms) && truth_has_held(host, FACT_SHAKY, since_ms);
     case ERRORS:
-        return truth_has_held(host, FACT_UP, since_ms) && truth_has_held(host, FACT_ERRORS, rated_ms);
+        return truth_has_held(host, FACT_UP, since_ms) &&
+               truth_has_held(host, FACT_ERRORS, rated_ms > TRUTH_CLEAR_MS ? rated_ms - TRUTH_CLEAR_MS : 0);
     case SILENT:
         return truth_has_held(host, FACT_AWAY, since_ms);
     case CHANGING:
@@ -178,13 +179,11 @@ static const char *name_wrong_word(const struct sim_host *host, enum word word)
     if (word == HEALTHY && !truth_has_held(host, FACT_STEADY, reported_ms) &&
         truth_has_held(host, FACT_UP, reported_ms) && truth_has_held(host, FACT_SWITCHING, reported_ms))
         return "green/loop-in-switch";
-    if (word == CRASHING && views.level_4_ms >= day.sick_until_ms &&
-        world.now_ms < day.sick_until_ms + 3 * MINUTE_MS)
-        return "green/late-at-level-4";
     if (word == SILENT && is_past_fault(host, TRUTH_REPORT_MS))
         return "green/silent-past-fault";
     const uint64_t age_ms =
         world.now_ms - reported_ms +
+        (word == CRASHING ? 2 * MINUTE_MS : 0) /* its recovery began late too */ +
         (truth_of(host)->ended_ms[FACT_ERRORS] + host->failing_ms != 0 ? TRUTH_ERRORS_MS : 0);
     return is_past_fault(host, age_ms) && is_word_true(host, word, PATIENCE_MS) ? "green/past-fault"
                                                                                 : "green/verdict";

@@ -93,8 +93,8 @@ void promises_check_views(void)
     static bool is_withdrawn[DAY_VERSIONS_MAX];
     up_note_service();
     for (uint32_t number = 1; number <= fleet.shipped; number++) {
-        const struct order order =
-            is_withdrawn[number] ? (struct order){.is_withdrawn = true} : read_order(number);
+        const struct order withdrawn = {.is_withdrawn = true};
+        const struct order order = is_withdrawn[number] ? withdrawn : read_order(number);
         is_withdrawn[number] = order.is_withdrawn;
         if (order.is_completed || order.is_withdrawn)
             waits_check(number, order.is_withdrawn);

@@ -8,6 +8,7 @@
 #define TRUTH_RECOVERY_MS (20 * SECOND_MS)
 #define TRUTH_SILENCE_MS  (45 * SECOND_MS)
 #define TRUTH_ERRORS_MS   (65 * SECOND_MS)
+#define TRUTH_CLEAR_MS    (40 * SECOND_MS) /* by which errors may go later than they come */
 
 /** Several hold at once. */
 enum fact {

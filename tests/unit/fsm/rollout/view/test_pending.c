@@ -167,7 +167,7 @@ static void unhealthy_host_keeps_a_completed_plan_open(void **state)
     fleet.hosts[1].unhealthy = true;
     fleet_settle(&fleet);
     assert_shown("plan.outcome", "null");
-    assert_shown("plan.awaited", "h1 (unhealthy)");
+    assert_shown("plan.awaited", "h1 (not serving)");
     fleet.hosts[1].unhealthy = false;
     fleet.hosts[1].restarts = 2;
     fleet_settle(&fleet);

@@ -155,7 +155,6 @@ const struct schema pulses_schema = SCHEMA("pulses", struct pulses, pulses_field
 /* Not fuzzed as "pulse worker": it is only written */
 static const struct field old_worker_fields[] = {WORKER_ROWS};
 static const struct schema old_worker_schema = SCHEMA("pulse worker", struct pulse_worker, old_worker_fields);
-/* Not fuzzed as "pulse": it is only written */
 static const struct field old_pulse_fields[] = {
     ROW(pulse, is_from_leader, FIELD_BOOL),
     LIST_OF(pulse, versions, version_count, version_schema, PULSE_VERSIONS_MAX),

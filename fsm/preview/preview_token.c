@@ -11,8 +11,6 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/offers.h"
 
-/* Fuzzed by: route */
-
 /* Gathers what a token stands for. It runs in entries: little work, and nothing that moves with time alone. */
 struct facts {
     struct reader reader;

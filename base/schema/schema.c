@@ -414,6 +414,12 @@ static uint32_t list_level(const struct field *field, const void *record)
     return level;
 }
 
+static bool is_wide(const struct field *field, const void *record)
+{
+    return field->type == FIELD_ENUM ? FIELD_GET(uint32_t, record, field->offset) + 1 == field->names_count
+                                     : !name_valid(FIELD_GET(const char *, record, field->offset));
+}
+
 uint32_t schema_level(const struct schema *schema, const void *record)
 {
     uint32_t level = 1;
@@ -426,7 +432,7 @@ uint32_t schema_level(const struct schema *schema, const void *record)
             within = schema_level(field->schema, field_member_const(record, field->offset));
         else if (field->type == FIELD_LIST)
             within = list_level(field, record);
-        else if (field->wide_level != 0 && !name_valid(FIELD_GET(const char *, record, field->offset)))
+        else if (field->wide_level != 0 && is_wide(field, record))
             within = field->wide_level;
         level = within > level ? within : level;
         level = field->level > level ? field->level : level;

@@ -17,15 +17,17 @@
 #define RECORD_ARENA_BYTES (1u << 20)
 #define PROGRESS_MAX       ALERT_TARGETS_MAX
 #define TOPICS_MAX         16u
+#define ROUTING_KEY_BYTES  32u
 
-const char *const alert_form_names[ALERT_FORM_COUNT] = {"cloudevents", "text"};
+const char *const alert_form_names[ALERT_FORM_COUNT] = {"cloudevents", "text", "pagerduty"};
 
 #define NAME(type_name) ROW_AS(type_name, name, "name", FIELD_NAME, .required = true)
 #define REASON(type_name)                                                                                    \
     ROW_AS(type_name, reason, "reason", FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX)
 #define FORM(type_name)                                                                                      \
     ROW_AS(type_name, form, "form", FIELD_ENUM, .names = alert_form_names, .names_count = ALERT_FORM_COUNT,  \
-           .help = "cloudevents, or text: {\"text\": ...}, as chat systems take it")
+           .wide_level = LEVEL_6,                                                                            \
+           .help = "text: {\"text\": ...}, as chat systems take it; pagerduty: Events API v2")
 #define TOPICS(type_name)                                                                                    \
     ROW_AS(type_name, topics, "topics", FIELD_TEXTS,                                                         \
            .count_offset = offsetof(struct type_name, topic_count), .max = TOPICS_MAX,                       \
@@ -61,7 +63,8 @@ static const struct field set_fields[] = {
     FORM(target_set),
     TOPICS(target_set),
     ROW(target_set, secret, FIELD_TEXT, .min = 16, .max = ALERT_SECRET_BYTES_MAX,
-        .help = "signs each request: X-Autonomy-Signature. Nobody can read it again"),
+        .help = "signs each request (X-Autonomy-Signature), or is PagerDuty's routing key. Nobody can read "
+                "it again"),
     REASON(target_set),
 };
 static const struct schema set_schema = SCHEMA("alert.target.set", struct target_set, set_fields);
@@ -156,6 +159,11 @@ uint32_t alert_targets(struct reader reader, struct arena *arena, struct alert_t
     struct gather gather = {.reader = reader, .arena = arena, .out = out};
     reader_scan(reader, &all, false, gather_target, &gather);
     return gather.count;
+}
+
+bool alert_is_signed(const struct alert_target *target)
+{
+    return target->secret != NULL && target->form != ALERT_PAGERDUTY;
 }
 
 static bool wants_topic(const struct alert_target *target, const char *topic)
@@ -282,6 +290,11 @@ static bool check_set(struct apply *apply, const struct target_set *body, bool i
     const char *fault = alert_url_fault(body->url);
     if (fault != NULL)
         apply_refuse_with(apply, RESULT_INVALID, "path", "url", "url: %s", fault);
+    else if (body->form == ALERT_PAGERDUTY &&
+             (body->secret == NULL || strlen(body->secret) != ROUTING_KEY_BYTES))
+        apply_refuse_with(apply, RESULT_INVALID, "path", "secret",
+                          "secret: PagerDuty needs its routing key of %u characters (--secret-file)",
+                          ROUTING_KEY_BYTES);
     for (size_t i = 0; i < body->topic_count && !apply_refused(apply); i++)
         if (!alert_topic_known(body->topics[i], apply->level))
             apply_refuse_with(apply, RESULT_INVALID, "path", "topics",
@@ -318,11 +331,10 @@ static void set_target(struct apply *apply, const void *data)
     const bool known = find_target(apply, body->name, &before);
     if (!check_set(apply, body, !known))
         return;
-    const bool secret = text_given(body->secret);
     const char *shown = alert_url_shown(body->url, apply->arena);
     struct alert_target self = {.name = body->name,
                                 .url = body->url,
-                                .secret = secret ? body->secret : NULL,
+                                .secret = text_given(body->secret) ? body->secret : NULL,
                                 .form = body->form,
                                 .topics = body->topics,
                                 .topic_count = body->topic_count,
@@ -332,7 +344,7 @@ static void set_target(struct apply *apply, const void *data)
                                 .changed_by = apply->principal,
                                 .reason = body->reason};
     struct field_pair fields[] = {{"form", alert_form_names[self.form]},
-                                  {"signed", secret ? "true" : "false"},
+                                  {"signed", alert_is_signed(&self) ? "true" : "false"},
                                   {"topics", topics_text(apply, &self)},
                                   {"url", shown}};
     apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
@@ -343,7 +355,7 @@ static void set_target(struct apply *apply, const void *data)
     value_text(answer, "name", self.name);
     value_text(answer, "url", shown);
     value_text(answer, "form", alert_form_names[self.form]);
-    value_bool(answer, "signed", secret);
+    value_bool(answer, "signed", alert_is_signed(&self));
     value_u64(answer, "delivered", self.delivered);
 }
 

@@ -36,11 +36,11 @@ bool alert_topic_known(const char *topic, uint32_t level);
 
 /* --- targets: alert.c --- */
 
-enum alert_form { ALERT_CLOUDEVENTS, ALERT_TEXT, ALERT_FORM_COUNT };
+enum alert_form { ALERT_CLOUDEVENTS, ALERT_TEXT, ALERT_PAGERDUTY, ALERT_FORM_COUNT };
 extern const char *const alert_form_names[ALERT_FORM_COUNT];
 
 struct alert_target {
-    const char *name, *url, *secret; /* secret NULL: its requests aren't signed */
+    const char *name, *url, *secret; /* the secret signs, or is PagerDuty's routing key; may be NULL */
     uint32_t form;
     const char **topics; /* none: all */
     size_t topic_count;
@@ -72,6 +72,7 @@ extern const struct schema alert_progress_schema;
 const char *alert_url_shown(const char *url, struct arena *arena);
 /** @return NULL, or what is wrong with it and what to do */
 const char *alert_url_fault(const char *url);
+bool alert_is_signed(const struct alert_target *target);
 /** All targets by name. @param out  room for ALERT_TARGETS_MAX @return how many */
 uint32_t alert_targets(struct reader reader, struct arena *arena, struct alert_target *out);
 bool alert_wants(const struct alert_target *target, const struct alert_kind *kind,

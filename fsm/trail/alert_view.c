@@ -39,7 +39,7 @@ static json_t *target_item(void *context, struct view *view, struct span key, st
         return NULL;
     json_t *json = schema_to_json(&alert_target_schema, &self);
     json_object_set_new(json, "url", json_string(alert_url_shown(self.url, arena)));
-    json_object_set_new(json, "signed", json_boolean(self.secret != NULL));
+    json_object_set_new(json, "signed", json_boolean(alert_is_signed(&self)));
     add_waiting(json, view, &self);
     return json;
 }

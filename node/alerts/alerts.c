@@ -37,7 +37,8 @@ struct test {
     char request_id[REQUEST_ID_BYTES_MAX + 1];
     char name[NAME_BYTES_MAX + 1];
     char hidden[ALERT_URL_BYTES_MAX + 1]; /* the URL's path */
-    json_t *answer;                       /* NULL: it has yet to come */
+    char secret[ALERT_SECRET_BYTES_MAX + 1];
+    json_t *answer; /* NULL: it has yet to come */
 };
 
 struct alerts {
@@ -147,6 +148,11 @@ static struct test *free_test(struct alerts *self)
     return found;
 }
 
+static bool reveals(const struct bytes *text, const char *secret)
+{
+    return strlen(secret) > 1 && strstr((const char *)text->data, secret) != NULL;
+}
+
 /** What a target said, unless it repeats what nobody is to see. */
 static void quote(const struct test *test, const struct outside_answer *answer, char out[ANSWER_BYTES + 1])
 {
@@ -158,7 +164,7 @@ static void quote(const struct test *test, const struct outside_answer *answer, 
     bytes_init(&whole, 0);
     bytes_append(&whole, answer->body.data, answer->body.bytes);
     bytes_append(&whole, "", 1);
-    if (strlen(test->hidden) <= 1 || strstr((const char *)whole.data, test->hidden) == NULL) {
+    if (!reveals(&whole, test->hidden) && !reveals(&whole, test->secret)) {
         memcpy(out, answer->body.data, length);
         out[length] = '\0';
         utf8_mend(out);
@@ -210,7 +216,7 @@ static void send_test(struct operation *operation, const struct alert_target *ta
                                 .link = event_link(view, NULL, arena),
                                 .time_ms = clock_wall_ms(&service->clock)};
     bytes_init(&body, 0);
-    event_write(&event, target->form, view, service->now.cluster_id, &body);
+    event_write(&event, target, view, service->now.cluster_id, &body);
     if (!test || !event_post(self->outside, target, id, bytes_span(&body),
                              &(struct event_wait){TEST_MS, on_tested, test})) {
         operation_refuse(operation, 503, "busy", "too many alerts are on their way; retry later");
@@ -220,6 +226,7 @@ static void send_test(struct operation *operation, const struct alert_target *ta
         snprintf(test->request_id, sizeof test->request_id, "%s", operation->request_id);
         snprintf(test->name, sizeof test->name, "%s", target->name);
         snprintf(test->hidden, sizeof test->hidden, "%s", host + strcspn(host, "/?"));
+        snprintf(test->secret, sizeof test->secret, "%s", target->secret ? target->secret : "");
         operation_begin(operation, test_steps);
     }
     bytes_done(&body);

@@ -222,7 +222,7 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
                                 .time_ms = record->timestamp,
                                 .record = record};
     bytes_init(&body, 0);
-    event_write(&event, target->form, view, cluster_id, &body);
+    event_write(&event, target, view, cluster_id, &body);
     const struct delivery_letter letter = {.target = target, .id = id, .body = bytes_span(&body)};
     if (self->ports.post(self->ports.context, (uint32_t)(courier - self->couriers), &letter)) {
         courier->carries = record->seq;

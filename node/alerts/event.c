@@ -12,7 +12,8 @@
 #include "base/hash.h"
 #include "fsm/cluster/label.h"
 
-#define ZERO_WIDTH_SPACE "\xe2\x80\x8b"
+#define ZERO_WIDTH_SPACE  "\xe2\x80\x8b"
+#define SUMMARY_BYTES_MAX 1024u /* PagerDuty's limit */
 
 void event_lost_id(const char *term, char out[EVENT_ID_BYTES])
 {
@@ -172,13 +173,68 @@ static json_t *text_only(const struct event *event, const char *cluster)
     return json;
 }
 
-void event_write(const struct event *event, uint32_t form, struct view *view, const char *cluster_id,
-                 struct bytes *out)
+/* The types of alerts that a later one about the same subject ends. */
+static const struct pair {
+    const char *beginning, *end;
+} pairs[] = {
+    {"autonomy.outage.began", "autonomy.outage.ended"},
+    {"autonomy.problem.began", "autonomy.problem.ended"},
+    {"autonomy.waiting.began", "autonomy.waiting.ended"},
+    {"autonomy.quorum.lost", "autonomy.quorum.restored"},
+    {"autonomy.split_brain.detected", "autonomy.split_brain.cleared"},
+    {"autonomy.killswitch.activated", "autonomy.killswitch.reset"},
+    {"autonomy.incident.opened", "autonomy.incident.closed"},
+};
+
+static const struct pair *find_pair(const char *type)
+{
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++)
+        if (strcmp(type, pairs[i].beginning) == 0 || strcmp(type, pairs[i].end) == 0)
+            return &pairs[i];
+    return NULL;
+}
+
+static json_t *pagerduty_payload(const struct event *event, const char *cluster)
+{
+    char time[TIME_TEXT_BYTES], summary[SUMMARY_BYTES_MAX + 1], drill[48] = "";
+    time_format(event->time_ms, time);
+    if (event->drill != 0)
+        snprintf(drill, sizeof drill, " (part of drill %" PRIu64 ")", event->drill);
+    (void)text_print(summary, sizeof summary, "%s%s: %s", cluster, drill, event->text);
+    return json_pack("{s:o, s:s, s:s, s:s, s:s*, s:s, s:{s:o}}", "summary", printable_sentence(summary),
+                     "source", cluster, "severity", event->severity, "timestamp", time, "component",
+                     event->subject, "class", event->type, "custom_details", "text",
+                     printable_sentence(event->text));
+}
+
+/* The key has a hash of the subject, since it may be only 255 characters long. */
+static json_t *pagerduty_event(const struct event *event, const char *routing_key, const char *cluster,
+                               const char *cluster_id)
+{
+    const struct pair *pair = find_pair(event->type);
+    const bool resolves = pair != NULL && strcmp(event->type, pair->end) == 0;
+    json_t *key = pair != NULL && event->subject != NULL
+                      ? json_sprintf("%s/%s/%" PRIx64, cluster_id, pair->beginning,
+                                     span_hash(span_text(event->subject)))
+                      : json_sprintf("%s/%s", cluster_id, event->id);
+    json_t *json = json_pack("{s:s, s:s, s:o, s:o}", "routing_key", routing_key, "event_action",
+                             resolves ? "resolve" : "trigger", "dedup_key", key, "payload",
+                             pagerduty_payload(event, cluster));
+    if (event->link)
+        json_object_set_new(json, "links", json_pack("[{s:s, s:s}]", "href", event->link, "text", "Console"));
+    return json;
+}
+
+void event_write(const struct event *event, const struct alert_target *target, struct view *view,
+                 const char *cluster_id, struct bytes *out)
 {
     char cluster[NAME_BYTES_MAX + 1];
     const struct cluster_label label = label_read(view_reader(view));
     label_name(&label, cluster_id, cluster);
-    json_t *json = form == ALERT_TEXT ? text_only(event, cluster) : cloud_event(event, cluster, cluster_id);
+    json_t *json = target->form == ALERT_TEXT ? text_only(event, cluster)
+                   : target->form == ALERT_PAGERDUTY
+                       ? pagerduty_event(event, target->secret, cluster, cluster_id)
+                       : cloud_event(event, cluster, cluster_id);
     char *text = json_dumps(json, JSON_COMPACT);
     CHECK(text != NULL, "texts of the state are UTF-8");
     bytes_append(out, text, strlen(text));
@@ -188,8 +244,8 @@ void event_write(const struct event *event, uint32_t form, struct view *view, co
 
 static const char *content_type(uint32_t form)
 {
-    return form == ALERT_TEXT ? "Content-Type: application/json"
-                              : "Content-Type: application/cloudevents+json; charset=UTF-8";
+    return form != ALERT_CLOUDEVENTS ? "Content-Type: application/json"
+                                     : "Content-Type: application/cloudevents+json; charset=UTF-8";
 }
 
 void event_sign(const char *secret, struct span body, char out[EVENT_SIGNATURE_BYTES])
@@ -206,12 +262,12 @@ struct outside_post *event_post(struct outside *outside, const struct alert_targ
 {
     char id_header[EVENT_ID_BYTES + 32], signature[EVENT_SIGNATURE_BYTES];
     snprintf(id_header, sizeof id_header, "X-Autonomy-Event-Id: %s", id);
-    if (target->secret)
+    if (alert_is_signed(target))
         event_sign(target->secret, body, signature);
     const struct outside_request request = {
         .url = target->url,
         .body = body,
-        .headers = {content_type(target->form), id_header, target->secret ? signature : NULL},
+        .headers = {content_type(target->form), id_header, alert_is_signed(target) ? signature : NULL},
         .timeout_ms = wait->timeout_ms,
         .done = wait->done,
         .context = wait->context};

@@ -1,4 +1,4 @@
-/* What is sent about an alert: a CloudEvent, or a text for people.
+/* What is sent about an alert: a CloudEvent, a text for people, or an event for PagerDuty.
  *
  * The id of an event is made of its record, so every leader sends it under the same one. The record's hash is
  * in it: after a split brain two sides may have given the same number to different records. */
@@ -28,8 +28,8 @@ void event_lost_id(const char *term, char out[EVENT_ID_BYTES]);
 const char *event_link(struct view *view, const struct audit_record *record, struct arena *arena);
 /** Appends the request body. Markup and control characters in the event's text are made harmless.
  * @param view  for the cluster's name */
-void event_write(const struct event *event, uint32_t form, struct view *view, const char *cluster_id,
-                 struct bytes *out);
+void event_write(const struct event *event, const struct alert_target *target, struct view *view,
+                 const char *cluster_id, struct bytes *out);
 /** "X-Autonomy-Signature: sha256=..." */
 void event_sign(const char *secret, struct span body, char out[EVENT_SIGNATURE_BYTES]);
 
@@ -38,6 +38,6 @@ struct event_wait { /* for the answer */
     outside_done_fn *done;
     void *context;
 };
-/** Sends it, signed if the target has a secret. @return NULL: too many are on their way */
+/** Sends it, signed if the target asks for that. @return NULL: too many are on their way */
 struct outside_post *event_post(struct outside *outside, const struct alert_target *target, const char *id,
                                 struct span body, const struct event_wait *wait);

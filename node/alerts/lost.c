@@ -75,7 +75,7 @@ static void tell(struct lost *self, struct told *told, const struct alert_target
         .time_ms = self->service->quorum.last_lost_ms};
     struct bytes body;
     bytes_init(&body, 0);
-    event_write(&event, target->form, view, self->service->now.cluster_id, &body);
+    event_write(&event, target, view, self->service->now.cluster_id, &body);
     told->under_way = event_post(self->outside, target, id, bytes_span(&body),
                                  &(struct event_wait){TIMEOUT_MS, on_answer, told}) != NULL;
     told->loss = self->losses;

@@ -65,9 +65,9 @@ static const struct flag with_alert_target[] = {
     {.name = "form",
      .type = FLAG_CHOICE,
      .value = "FORM",
-     .choices = "cloudevents|text",
+     .choices = "cloudevents|text|pagerduty",
      .fallback = "cloudevents",
-     .help = "text: {\"text\": ...}, as chat systems expect"},
+     .help = "text: {\"text\": ...}, as chat systems expect; pagerduty: Events API v2"},
     {.name = "topics",
      .type = FLAG_WORD,
      .value = "TOPIC,TOPIC",
@@ -76,7 +76,8 @@ static const struct flag with_alert_target[] = {
     {.name = "secret-file",
      .type = FLAG_PATH,
      .value = "FILE",
-     .help = "sign each alert with the first line of this file, 16 to 256 bytes"},
+     .help =
+         "sign each alert with the first line of this file, 16 to 256 bytes; for pagerduty, its routing key"},
     REASON_ROW(true),
     {0}};
 

@@ -14,7 +14,7 @@ static json_t *body_of(struct fixture *self, uint32_t form, const char *text)
     struct bytes body;
     bytes_init(&body, 0);
     struct view *view = view_open(self->fsm);
-    event_write(&event, form, view, "0123456789abcdef", &body);
+    event_write(&event, &(struct alert_target){.form = form}, view, "0123456789abcdef", &body);
     view_close(view);
     json_t *json = json_loadb((const char *)body.data, body.length, 0, NULL);
     bytes_done(&body);

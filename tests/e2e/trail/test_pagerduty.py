@@ -1,0 +1,80 @@
+"""The form `pagerduty`, against a receiver on loopback with the rules of Events API v2.
+
+The rules are from docs/events-API-v2 in github.com/PagerDuty/developer-docs. No test calls the real service."""
+import datetime
+import json
+from typing import Any
+
+import outages
+from harness import LEAD, Cluster, main, wait_for
+from trail.test_alerts import CONSOLE, Alerts
+
+KEY = "0123456789abcdefROUTINGKEY456789"
+
+
+def add_pager(cluster: Cluster, topics: str) -> Alerts:
+    alerts = Alerts(cluster)
+    (cluster.folder / "key").write_text(KEY + "\r\n")
+    alerts.receiver.answers["/pager"] = 202, {}
+    alerts.run("cluster", "set", "--url", CONSOLE, "--reason", "a test")
+    alerts.add("pager", "--form", "pagerduty", "--secret-file", str(cluster.folder / "key"), "--topics", topics)
+    return alerts
+
+
+def check_rules(event: dict[str, Any]) -> None:
+    payload = event["payload"]
+    assert event["routing_key"] == KEY and event["event_action"] in ("trigger", "resolve") and 0 < len(event["dedup_key"]) <= 255, event
+    assert 0 < len(payload["summary"]) <= 1024 and payload["source"] and payload["severity"] in ("critical", "error", "warning", "info"), event
+    assert isinstance(payload["custom_details"], dict) and event["links"][0]["href"].startswith(CONSOLE), event
+    datetime.datetime.fromisoformat(payload["timestamp"])
+
+
+def wait_open(alerts: Alerts, *components: str) -> None:
+    def list_open() -> list[str]:
+        latest = {}
+        for headers, body in list(alerts.receiver.heard.get("/pager", [])):
+            assert headers["Content-Type"] == "application/json" and "X-Autonomy-Signature" not in headers, headers
+            check_rules(event := json.loads(body))
+            latest[event["dedup_key"]] = event
+        return sorted(event["payload"]["component"] for event in latest.values() if event["event_action"] == "trigger")
+    wait_for(f"the open alerts {components}", lambda: list_open() == sorted(components), 240)
+
+
+def test_each_end_resolves_its_own_alert_and_the_key_stays_secret() -> None:
+    with Cluster(3) as cluster:
+        cluster.make_people_admins()
+        alerts = add_pager(cluster, "kill-switch,quorum")
+        refused = alerts.run("alerts", "targets", "add", "keyless", "--url", alerts.receiver.url("/"), "--form", "pagerduty",
+                             "--reason", "a test", check=False)
+        assert refused.returncode != 0 and "routing key" in refused.stderr, refused
+        alerts.run("kill-switch", "activate", "DISABLE_NEW", "--reason", "x" * 1000)
+        wait_open(alerts, "DISABLE_NEW")
+        leader = cluster.wait_leader()
+        others = [node for node in cluster.nodes if node is not leader]
+        for node in others:
+            node.kill()
+        wait_open(alerts, "DISABLE_NEW", "cluster")
+        for node in others:
+            node.start()
+        wait_open(alerts, "DISABLE_NEW")
+        alerts.run("kill-switch", "reset", "DISABLE_NEW", "--reason", "over", "--approver", LEAD, "--root-cause", "a test")
+        wait_open(alerts)
+        alerts.run("alerts", "targets", "test", "pager")
+        wait_open(alerts, "pager")
+        assert not alerts.target("pager")["signed"]
+        assert KEY not in str([alerts.outputs, alerts.target("pager"), alerts.records("alert.target.defined"), [node.log() for node in cluster.nodes]])
+
+
+def test_outage_is_one_alert_without_the_workers_output() -> None:
+    with outages.shop() as shop:
+        alerts = add_pager(shop.cluster, "outage,problem,quorum")
+        outages.flag_crashes_workers(shop)
+        wait_open(alerts, "shop")
+        alerts.run("flags", "undo", "NEW_CART", "--reason", "a test")
+        wait_open(alerts)
+        events = alerts.receiver.events("/pager")
+        assert len({event["dedup_key"] for event in events}) == 1 and outages.CRASH_LINE not in str(events), events
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -13,6 +13,7 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import urllib.parse
 from collections.abc import Iterator
 from typing import Any
 
@@ -175,6 +176,31 @@ def test_rules_fire_for_their_cause_and_end_after_it() -> None:
             node.start()
         cluster.wait_ready()
         prometheus.wait_silent(ONE_NODE_LEFT | ONE_NODE_LOST)
+
+
+def read_colours(prometheus: Prometheus, panel: dict[str, Any]) -> set[str]:
+    """By Grafana's rules for thresholds, and for the mapping of no data."""
+    rules, values = panel["fieldConfig"]["defaults"], []
+    for target in panel["targets"]:
+        assert target["instant"] and not target["range"], f"{panel['title']} would show the last value of its time range"
+        query = urllib.parse.quote(target["expr"].replace("$job", "autonomy").replace("$instance", ".*"))
+        values += [float(series["value"][1]) for series in prometheus.ask(f"/api/v1/query?query={query}")["result"]]
+    return ({[step["color"] for step in rules["thresholds"]["steps"] if value >= (step["value"] or 0)][-1] for value in values}
+            or {mapping["options"]["result"]["color"] for mapping in rules["mappings"] if "null" in mapping["options"]["match"]})
+
+
+def test_dashboard_turns_red_as_nodes_stop() -> None:
+    def list_red() -> set[str]:
+        return {panel["title"] for panel in panels if "red" in read_colours(prometheus, panel)}
+
+    panels = [panel for panel in json.loads((METRICS / "dashboard.json").read_text())["panels"] if panel["type"] == "stat"]
+    with watched() as (cluster, _, prometheus):
+        wait_for("no red panel", lambda: not list_red())
+        for node in cluster.nodes[1:]:
+            node.kill()
+        wait_for("the lost quorum", lambda: list_red() >= {"Write authority", "Quorum", "Leader"})
+        cluster.nodes[0].kill()
+        wait_for("only red panels", lambda: len(list_red()) == len(panels))
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import shutil
 import subprocess
 
 import npm
-from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
+from harness import BIN, ROOT, Cluster, Skip, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from edge import Archive, manifest
 from network import free_port
@@ -108,8 +108,14 @@ def outcome_of(server: Server, plan_id: str) -> str:
     return wait_for("the plan's end", lambda: server.call("rollout_plan_describe", plan_id=plan_id)["outcome"])
 
 
+def documented_options() -> list[str]:
+    """Of the manual's entry for clients, without its address."""
+    entry = json.loads((ROOT / "docs/reference/mcp.md").read_text().split("```json")[1].split("```")[0])
+    return list(entry["mcpServers"]["autonomy"]["args"][1:-2])
+
+
 def test_short_list_ships_a_version_and_takes_it_back() -> None:
-    with fleet(1, nodes=1) as (cluster, hosts), Server(cli_env(cluster, AUTONOMY_ASSUME_YES=""), "--tools", "short") as server:
+    with fleet(1, nodes=1) as (cluster, hosts), Server(cli_env(cluster, AUTONOMY_ASSUME_YES=""), *documented_options()) as server:
         names = [tool["name"] for tool in server.ask("tools/list")["tools"]]
         assert len(names) == 16 and "verdict" in server.call("status"), names
         assert "no such tool" in server.ask("tools/call", "error", name="mcp_admin_flags", arguments={"action": "get"})["message"]

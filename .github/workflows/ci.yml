@@ -21,9 +21,13 @@ permissions:
 
 jobs:
   run:
-    name: ${{ inputs.task || (github.event.schedule == '17 1 * * *' && 'nightly') || (github.event.schedule && 'scheduled') || 'test' }}
+    name: ${{ inputs.task || (github.event.schedule == '17 1 * * *' && 'nightly') || (github.event.schedule && 'scheduled') || 'test' }}${{ matrix.part && format(' {0}', matrix.part) }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON((inputs.task == 'scheduled' || github.event.schedule == '17 2 * * 6') && '["secure", "slow-calls", "sweeps", "benchmarks", "sizes", "machines", "lint"]' || '[""]') }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 360
+    timeout-minutes: 360 # GitHub's cap. The steps' own limits leave time to upload the logs
     container:
       # Debian 12, with the newer Node.js that the tests' OpenID provider needs.
       image: node:20-bookworm
@@ -46,24 +50,29 @@ jobs:
             ~/.cache/ccache
             ~/.cache/autonomy/lint
             ~/.cache/autonomy/released
-          key: debian12-${{ env.TASK }}-${{ github.sha }}
+          key: debian12-${{ env.TASK }}${{ matrix.part }}-${{ github.sha }}
           restore-keys: debian12-
 
       - if: env.TASK == 'test'
         run: .ci/run
+        timeout-minutes: 340
         env:
           AUTONOMY_TEST_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
 
       - if: env.TASK == 'nightly'
         run: AUTONOMY_SEED=$GITHUB_RUN_NUMBER .ci/run --all
+        timeout-minutes: 170
       - if: ${{ env.TASK == 'nightly' && !cancelled() }}
         run: AUTONOMY_SEED=$GITHUB_RUN_NUMBER tools/test --release sweeps
+        timeout-minutes: 170
 
       - if: env.TASK == 'scheduled'
-        run: tools/test --scheduled
+        run: tools/test --release ${{ matrix.part }}
+        timeout-minutes: 340
 
       - if: env.TASK == 'release'
         name: Run the gate and build the release
+        timeout-minutes: 330
         run: |
           git config user.name "$GITHUB_ACTOR"
           git config user.email "$GITHUB_ACTOR_ID+$GITHUB_ACTOR@users.noreply.github.com"
@@ -79,8 +88,8 @@ jobs:
           path: build/dist/
           if-no-files-found: error
 
-      - if: failure()
+      - if: always()
         uses: actions/upload-artifact@v4
         with:
-          name: logs
+          name: logs-${{ matrix.part || env.TASK }}
           path: build/suite/*/*.log

@@ -28,6 +28,7 @@ struct survey {
     size_t artifact_count;
     uint64_t looks, hosts;
     json_t *measured, *failing; /* sets of hosts, since one may have several readers or ports */
+    json_t *asked;              /* the hosts that Prometheus is asked about */
     struct monitor_counts all, on_failing, on_canaries;
     bool awaits_canary; /* its history at this node is too short */
 };
@@ -84,6 +85,8 @@ static bool add_host(void *context, const char *host)
         add_counts(self, host, counts, past_is_failing(&kept->past, self->window_ms, self->limit_bps));
     }
     self->hosts += is_affected;
+    if (plan->guard.spec.prometheus.errors != NULL)
+        json_object_set_new(self->asked, host, json_true());
     self->looks++;
     return self->hosts < READ_MAX && self->looks < READINGS_MAX;
 }
@@ -231,9 +234,10 @@ static enum look look_at_plan(struct aftercare *self, struct survey *survey, uin
         store_wall_ms(reader_meta(view_reader(survey->view)), time_ms) < plan->ended_ms + SILENCE_MS)
         return LOOK_NO_NEWS;
     count_hosts(survey);
-    if (survey->hosts > 0 && guard->spec.prometheus.errors != NULL && !self->skips_prometheus) {
-        const enum prometheus_progress progress =
-            prometheus_survey(self->prometheus, survey->view, plan, survey->window_ms, add_series, survey);
+    if (json_object_size(survey->asked) > 0 && !self->skips_prometheus) {
+        const enum prometheus_progress progress = prometheus_survey(
+            self->prometheus, survey->view, plan, survey->window_ms, survey->asked, add_series, survey);
+        survey->hosts = json_object_size(survey->asked);
         if (progress == PROMETHEUS_ASKED)
             return LOOK_AGAIN;
         self->skips_prometheus =
@@ -264,10 +268,12 @@ bool aftercare_look(struct aftercare *self, struct view *view, uint64_t now_ms, 
                                 .arena = arena,
                                 .now_ms = now_ms,
                                 .measured = json_object(),
+                                .asked = json_object(),
                                 .failing = json_object()};
         look = look_at_plan(self, &survey, time_ms, out);
         looks += survey.looks;
         json_decref(survey.measured);
+        json_decref(survey.asked);
         json_decref(survey.failing);
         if (look == LOOK_AGAIN)
             self->after = before;

@@ -7,18 +7,21 @@
 #include "base/check.h"
 #include "fsm/fleet/host.h"
 #include "node/client/outside.h"
+#include "node/monitor/prometheus_memory.h"
 #include "node/requests/internal.h"
 #include "node/requests/operation.h"
 
-#define QUERIES_MAX  16u
-#define ANSWER_BYTES (2816u * 1024u) /* some 2,000 hosts */
-#define QUERY_MS     10000u
-#define TRY_MS       3000u /* within the deadline of a request */
-#define NAMED_MAX    10u
-#define HOUR_MS      3600000u
-#define BUSY_HOUR    120u /* requests before the plan, after which the new version must get one */
-#define BUSY_WINDOW  20u  /* requests that the same hour predicts for a window, which then must have one */
-#define ERRORS_LATE  "the samples of `errors` are over two minutes old for some hosts"
+#define QUERIES_MAX   16u
+#define ANSWER_BYTES  (2816u * 1024u) /* some 2,000 hosts */
+#define QUERY_MS      10000u
+#define TRY_MS        4500u /* for both queries, within the deadline of a request */
+#define FALLS_MAX     3u    /* of a counter, in five minutes of one version */
+#define KEEPS_FALLING "the canary's counters keep falling, as if each process counted alone; export their sum"
+#define NAMED_MAX     10u
+#define HOUR_MS       3600000u
+#define BUSY_HOUR     120u /* requests before the plan, after which the new version must get one */
+#define BUSY_WINDOW   20u  /* requests that the same hour predicts for a window, which then must have one */
+#define ERRORS_LATE   "the samples of `errors` are over two minutes old for some hosts"
 
 struct query {
     char plan_id[NAME_BYTES_MAX + 1];
@@ -30,6 +33,8 @@ struct query {
     /* From the first answer: */
     struct prometheus_newest newest;
     struct prometheus_times times;
+    json_t *chosen,
+        *lacking; /* the hosts that matter, and those of them without a baseline; `times` borrows them */
 };
 
 struct prometheus {
@@ -37,7 +42,7 @@ struct prometheus {
     struct outside *outside; /* NULL: none is configured */
     struct query queries[QUERIES_MAX];
     struct query survey;
-    json_t *counted; /* {plan id: the end of its last window} */
+    struct prometheus_memory *memories;
 };
 
 /* @param times  NULL: asks for the newest samples */
@@ -131,11 +136,11 @@ static void note_name(void *context, const struct prometheus_host *found)
 
 /* Several ports are one host's, but several domains are different machines. @return a new {host: why} */
 static json_t *find_ambiguous(struct view *view, struct span answer, const char *host_label,
-                              struct error *error)
+                              json_t *baselines, struct error *error)
 {
     struct names names = {view, json_object(), json_object()};
     if (error->code == ERROR_OK)
-        (void)!prometheus_query_read(answer, host_label, note_name, &names, error);
+        (void)!prometheus_query_read(answer, host_label, baselines, note_name, &names, error);
     json_decref(names.first);
     return names.ambiguous;
 }
@@ -152,11 +157,13 @@ struct summing {
     struct view *view;
     const struct monitor_task *task;
     const struct query *query;
+    struct prometheus_memory *memory;
     json_t *ambiguous;
-    json_t *late;     /* {host whose errors are stale: true} */
-    json_t *measured; /* {fresh host on the new version: whether its window began after its switch} */
-    const char *why;  /* a host is unmeasured */
-    bool is_late;     /* a host on the new version is in `late` */
+    json_t *late;       /* {host whose errors are stale: true} */
+    json_t *measured;   /* {fresh host on the new version: whether its window began after its switch} */
+    const char *why;    /* a host is unmeasured */
+    bool keeps_falling; /* a counter of the canary */
+    bool is_late;       /* a host on the new version is in `late` */
     struct monitor_counts now;
     struct monitor_check *out;
 };
@@ -222,6 +229,12 @@ static void add_host(void *context, const struct prometheus_host *found)
         return;
     const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(self->view)),
                                             view_monitor_host_since(self->view, self->task->plan_id, host));
+    self->memory->series = found->series;
+    if (found->falls >= FALLS_MAX) {
+        self->keeps_falling = true;
+        json_object_set_new(self->measured, host, json_false());
+        return;
+    }
     const bool is_after_switch = found->from_ms >= to_sample_time(self->query, since_ms);
     if (is_after_switch && is_canary(self->task, host))
         add_canary(self, found);
@@ -229,6 +242,9 @@ static void add_host(void *context, const struct prometheus_host *found)
         json_object_set_new(self->measured, host, json_true());
         return;
     }
+    if (since_ms == 0 &&
+        found->from_ms == 0) /* after a long gap, its counts would be those of its whole life */
+        return;
     if (since_ms == 0) {
         monitor_counts_add(&self->out->old, found->now);
         self->out->old_hosts++;
@@ -247,12 +263,15 @@ static void add_host(void *context, const struct prometheus_host *found)
 static bool count_expected(void *context, const char *host)
 {
     struct summing *self = context;
+    if (self->query->times.hosts != NULL && json_object_get(self->query->times.hosts, host) == NULL)
+        return true;
     const json_t *measured = json_object_get(self->measured, host),
                  *ambiguous = json_object_get(self->ambiguous, host);
     if (!json_is_true(measured) && self->out->unmeasured++ == 0)
-        self->why = ambiguous != NULL  ? json_string_value(ambiguous)
-                    : measured != NULL ? "it has too few samples from after the switch"
-                                       : "it has no fresh series for some hosts";
+        self->why = ambiguous != NULL     ? json_string_value(ambiguous)
+                    : self->keeps_falling ? KEEPS_FALLING
+                    : measured != NULL    ? "it has too few samples from after the switch"
+                                          : "it has no fresh series for some hosts";
     self->is_late |= json_object_get(self->late, host) != NULL;
     self->out->counting = ++self->out->hosts;
     return self->out->hosts < MONITOR_GUARDED_HOSTS_MAX;
@@ -274,10 +293,11 @@ static void sum_answer(struct query *query, struct summing *summing, struct aren
     *out = (struct monitor_check){.worst = arena_new(arena, sizeof *out->worst)};
     summing->measured = json_object();
     summing->late = find_late(query, summing->view);
-    summing->ambiguous = find_ambiguous(summing->view, bytes_span(&query->answer), host_label, &query->error);
+    summing->ambiguous = find_ambiguous(summing->view, bytes_span(&query->answer), host_label,
+                                        summing->memory->baselines, &query->error);
     if (query->error.code == ERROR_OK)
-        (void)!prometheus_query_read(bytes_span(&query->answer), host_label, add_host, summing,
-                                     &query->error);
+        (void)!prometheus_query_read(bytes_span(&query->answer), host_label, summing->memory->baselines,
+                                     add_host, summing, &query->error);
     view_monitor_hosts(summing->view, summing->task, count_expected, summing);
     if (out->unmeasured < out->hosts && has_fallen_silent(summing)) {
         out->unmeasured = out->hosts;
@@ -319,14 +339,13 @@ static uint64_t find_end_ms(const struct query *query, struct view *view, const 
 }
 
 /* A plan's first window at this leader, or after a long pause, is one interval long. */
-static enum error_code choose_window(const struct prometheus *self, struct query *query, struct view *view,
+static enum error_code choose_window(uint64_t counted_ms, struct query *query, struct view *view,
                                      const struct monitor_task *task)
 {
     if (prometheus_newest_read(bytes_span(&query->answer), task->prometheus.host_label, &query->newest,
                                &query->error) != ERROR_OK)
         return query->error.code;
     const uint64_t end_ms = find_end_ms(query, view, task), interval_ms = task->settings.interval_ms;
-    const uint64_t counted_ms = (uint64_t)json_integer_value(json_object_get(self->counted, task->plan_id));
     const uint64_t plan_ms = to_sample_time(query, task->plan_began_ms);
     if (end_ms <= counted_ms)
         return error_set(&query->error, ERROR_NOT_FOUND, "it has no %s for some hosts",
@@ -339,18 +358,84 @@ static enum error_code choose_window(const struct prometheus *self, struct query
     return ERROR_OK;
 }
 
-/* It also forgets the plans that have had no window for an hour. */
-static void remember_window(const struct prometheus *self, const struct query *query)
+/* --- the hosts of a check --- */
+
+static bool add_to_set(void *hosts, const char *host)
 {
-    const char *plan_id;
-    json_t *end;
-    void *next;
-    json_object_foreach_safe(self->counted, next, plan_id, end)
+    json_object_set_new(hosts, host, json_true());
+    return json_object_size(hosts) < MONITOR_GUARDED_HOSTS_MAX;
+}
+
+static json_t *find_old_hosts(const struct query *query, struct view *view)
+{
+    char host[NAME_BYTES_MAX + 1];
+    const char *label;
+    json_t *hosts = json_object(), *unused;
+    json_object_foreach(query->newest.by_label, label, unused)
     {
-        if ((uint64_t)json_integer_value(end) + HOUR_MS < query->times.end_ms)
-            json_object_del(self->counted, plan_id);
+        if (find_host(view, label, host) && view_monitor_has_host(view, query->plan_id, host) &&
+            view_monitor_host_since(view, query->plan_id, host) == 0)
+            json_object_set_new(hosts, host, json_true());
     }
-    json_object_set_new(self->counted, query->plan_id, json_integer((json_int_t)query->times.end_ms));
+    return hosts;
+}
+
+/* Names make a query long, so it has them only if the selectors match too many hosts. Two thirds are then updated ones. */
+static void choose_hosts(const struct prometheus_memory *memory, struct query *query, struct view *view,
+                         const struct monitor_task *task)
+{
+    const size_t affordable = prometheus_count_affordable(memory->series);
+    const bool are_too_many = json_object_size(query->newest.by_label) > affordable;
+    json_t *old = find_old_hosts(query, view);
+    query->chosen = json_object();
+    view_monitor_hosts(view, task, add_to_set, query->chosen);
+    if (are_too_many) {
+        prometheus_keep_sample(query->chosen, 2 * affordable / 3);
+        prometheus_keep_sample(old, affordable / 3);
+    }
+    json_object_update(query->chosen, old);
+    json_decref(old);
+    if (task->canary != NULL)
+        json_object_set_new(query->chosen, task->canary, json_true());
+    if (are_too_many && json_object_size(query->chosen) > 0)
+        query->times.hosts = query->chosen;
+}
+
+static void choose_baselines(struct prometheus_memory *memory, struct query *query,
+                             const struct monitor_task *task)
+{
+    const char *host;
+    json_t *unused;
+    if (memory->plan_began_ms != task->plan_began_ms || (query->times.has_signs && !memory->has_signs))
+        prometheus_memory_forget_baselines(memory);
+    memory->plan_began_ms = task->plan_began_ms;
+    memory->has_signs = query->times.has_signs;
+    query->lacking = json_copy(query->chosen);
+    json_object_foreach(memory->fetched, host, unused) json_object_del(query->lacking, host);
+    if (query->times.hosts != NULL || json_object_size(query->lacking) == 0)
+        query->times.baseline_hosts = query->lacking;
+}
+
+static struct prometheus_times add_canary_time(const struct query *query, struct view *view,
+                                               const struct monitor_task *task)
+{
+    struct prometheus_times times = query->times;
+    const uint64_t since_ms =
+        task->canary != NULL ? view_monitor_host_since(view, task->plan_id, task->canary) : 0;
+    const uint64_t switch_ms = to_sample_time(query, store_wall_ms(reader_meta(view_reader(view)), since_ms));
+    if (since_ms != 0 && times.end_ms > switch_ms) {
+        times.canary = task->canary;
+        times.canary_ms = times.end_ms - switch_ms;
+    }
+    return times;
+}
+
+/* While samples from before the plan are still arriving, its baseline isn't final. */
+static void remember_answer(struct prometheus_memory *memory, const struct query *query)
+{
+    memory->counted_ms = query->times.end_ms;
+    if (query->times.plan_age_ms > 0)
+        json_object_update(memory->fetched, query->lacking);
 }
 
 /* --- the queries of a check --- */
@@ -378,6 +463,8 @@ static void query_done(struct query *query)
 {
     bytes_done(&query->answer);
     json_decref(query->newest.by_label);
+    json_decref(query->chosen);
+    json_decref(query->lacking);
 }
 
 static void begin_query(const struct prometheus *self, struct query *query, const char *plan_id,
@@ -404,14 +491,19 @@ bool prometheus_gather(struct prometheus *self, struct view *view, const struct 
         begin_query(self, unused, task->plan_id, &task->prometheus, NULL);
     if (own == NULL || own->is_under_way)
         return false;
+    struct prometheus_memory *memory = prometheus_memory_find(&self->memories, task->plan_id, now_ms);
     if (own->error.code == ERROR_OK && own->times.end_ms == 0 &&
-        choose_window(self, own, view, task) == ERROR_OK) {
-        ask(self, own, &task->prometheus, &own->times);
+        choose_window(memory->counted_ms, own, view, task) == ERROR_OK) {
+        choose_hosts(memory, own, view, task);
+        choose_baselines(memory, own, task);
+        const struct prometheus_times times = add_canary_time(own, view, task);
+        ask(self, own, &task->prometheus, &times);
         return false;
     }
-    sum_answer(own, &(struct summing){.view = view, .task = task, .query = own, .out = out}, arena);
+    sum_answer(own, &(struct summing){.view = view, .task = task, .query = own, .memory = memory, .out = out},
+               arena);
     if (own->error.code == ERROR_OK)
-        remember_window(self, own);
+        remember_answer(memory, own);
     own->until_ms = 0;
     return out->hosts > 0;
 }
@@ -423,6 +515,7 @@ struct renaming {
     json_t *ambiguous;
     prometheus_host_fn *visit;
     void *context;
+    struct prometheus_memory *memory;
 };
 
 static void visit_as_host(void *context, const struct prometheus_host *found)
@@ -431,6 +524,7 @@ static void visit_as_host(void *context, const struct prometheus_host *found)
     char host[NAME_BYTES_MAX + 1];
     struct prometheus_host renamed = *found;
     renamed.name = host;
+    self->memory->series = found->series;
     if (found->is_fresh && find_host(self->view, found->name, host) &&
         json_object_get(self->ambiguous, host) == NULL)
         self->visit(self->context, &renamed);
@@ -452,11 +546,16 @@ static uint64_t find_survey_end_ms(const struct query *query)
 }
 
 enum prometheus_progress prometheus_survey(struct prometheus *self, struct view *view,
-                                           const struct plan *plan, uint64_t window_ms,
+                                           const struct plan *plan, uint64_t window_ms, json_t *hosts,
                                            prometheus_host_fn *visit, void *context)
 {
     const struct plan_prometheus *counters = &plan->guard.spec.prometheus;
     struct query *query = &self->survey;
+    struct prometheus_memory *memory =
+        prometheus_memory_find(&self->memories, plan->plan_id, service_now_ms(self->service));
+    const size_t affordable = prometheus_count_affordable(memory->series);
+    prometheus_memory_forget_baselines(memory);
+    prometheus_keep_sample(hosts, affordable);
     if (!query->is_under_way &&
         (query->until_ms <= service_now_ms(self->service) || strcmp(query->plan_id, plan->plan_id) != 0))
         begin_query(self, query, plan->plan_id, counters, NULL);
@@ -465,6 +564,8 @@ enum prometheus_progress prometheus_survey(struct prometheus *self, struct view 
                                &query->error) == ERROR_OK) {
         query->times = (struct prometheus_times){
             .end_ms = find_survey_end_ms(query), .window_ms = window_ms, .is_survey = true};
+        if (json_object_size(query->newest.by_label) > affordable)
+            query->times.hosts = query->chosen = json_copy(hosts);
         ask(self, query, counters, &query->times);
     }
     if (query->is_under_way)
@@ -474,10 +575,11 @@ enum prometheus_progress prometheus_survey(struct prometheus *self, struct view 
         bytes_span(&query->answer).bytes == 0) /* else it was partial */
         return PROMETHEUS_UNREACHABLE;
     const struct span answer = bytes_span(&query->answer);
-    struct renaming renaming = {view, find_ambiguous(view, answer, counters->host_label, &query->error),
-                                visit, context};
+    struct renaming renaming = {view, find_ambiguous(view, answer, counters->host_label, NULL, &query->error),
+                                visit, context, memory};
     if (query->error.code == ERROR_OK)
-        (void)!prometheus_query_read(answer, counters->host_label, visit_as_host, &renaming, &query->error);
+        (void)!prometheus_query_read(answer, counters->host_label, NULL, visit_as_host, &renaming,
+                                     &query->error);
     json_decref(renaming.ambiguous);
     return PROMETHEUS_ANSWERED;
 }
@@ -485,6 +587,10 @@ enum prometheus_progress prometheus_survey(struct prometheus *self, struct view 
 /* --- a dry run --- */
 
 struct trial {
+    struct operation *operation;
+    uint64_t until_ms;
+    struct prometheus_newest newest;
+    /* While it is answered: */
     struct view *view;
     json_t *ambiguous;
     json_t *names[2]; /* labels that are no host's, and hosts */
@@ -492,68 +598,139 @@ struct trial {
     struct monitor_counts sum;
 };
 
-static void name_host(void *context, const struct prometheus_host *found)
+static struct plan_prometheus read_counters(const struct operation *operation)
+{
+    return (struct plan_prometheus){json_string_value(json_object_get(operation->body, "errors")),
+                                    json_string_value(json_object_get(operation->body, "requests")),
+                                    json_string_value(json_object_get(operation->body, "host_label"))};
+}
+
+static void name_hosts(struct trial *self)
+{
+    char host[NAME_BYTES_MAX + 1];
+    const char *label;
+    json_t *unused;
+    json_object_foreach(self->newest.by_label, label, unused)
+    {
+        const bool is_known = find_host(self->view, label, host);
+        if ((!is_known || json_object_get(self->ambiguous, host) == NULL) &&
+            self->counts[is_known]++ < NAMED_MAX)
+            json_array_append_new(self->names[is_known], json_string(is_known ? host : label));
+    }
+}
+
+static void add_last_hour(void *context, const struct prometheus_host *found)
 {
     struct trial *self = context;
     char host[NAME_BYTES_MAX + 1];
-    const bool is_known = find_host(self->view, found->name, host);
-    if (!found->is_fresh || (is_known && json_object_get(self->ambiguous, host) != NULL))
-        return;
-    if (self->counts[is_known]++ < NAMED_MAX)
-        json_array_append_new(self->names[is_known], json_string(is_known ? host : found->name));
-    if (is_known)
+    if (found->is_fresh && find_host(self->view, found->name, host) &&
+        json_object_get(self->ambiguous, host) == NULL)
         monitor_counts_add(&self->sum, found->before);
 }
 
-static const char *body_text(const struct operation *operation, const char *name)
+/* @param answer  to the second query; empty if that wasn't needed */
+static void answer_trial(struct trial *self, struct span answer, struct error *error)
 {
-    return json_string_value(json_object_get(operation->body, name));
-}
-
-static void answer_trial(struct operation *operation, struct span answer, struct error *error)
-{
-    struct state *state = operation->service->state;
-    struct trial trial = {.view = state_view(state), .names = {json_array(), json_array()}};
-    trial.ambiguous = find_ambiguous(trial.view, answer, body_text(operation, "host_label"), error);
+    struct state *state = self->operation->service->state;
+    const char *host_label = read_counters(self->operation).host_label;
+    self->view = state_view(state);
+    self->names[false] = json_array();
+    self->names[true] = json_array();
+    if (answer.bytes > 0)
+        self->ambiguous = find_ambiguous(self->view, answer, host_label, NULL, error);
+    if (answer.bytes > 0 && error->code == ERROR_OK)
+        (void)!prometheus_query_read(answer, host_label, NULL, add_last_hour, self, error);
     if (error->code == ERROR_OK)
-        (void)!prometheus_query_read(answer, body_text(operation, "host_label"), name_host, &trial, error);
-    if (json_object_size(trial.ambiguous) > 0)
+        name_hosts(self);
+    if (json_object_size(self->ambiguous) > 0)
         (void)error_set(error, ERROR_INVALID, "%s",
-                        json_string_value(json_object_iter_value(json_object_iter(trial.ambiguous))));
-    json_decref(trial.ambiguous);
-    state_view_close(state, trial.view);
+                        json_string_value(json_object_iter_value(json_object_iter(self->ambiguous))));
+    json_decref(self->ambiguous);
+    state_view_close(state, self->view);
     utf8_mend(error->message);
-    operation_answer(operation, 200,
-                     json_pack("{s:I, s:o, s:I, s:o, s:I, s:I, s:s?}", "host_count", trial.counts[true],
-                               "hosts", trial.names[true], "unknown_count", trial.counts[false], "unknown",
-                               trial.names[false], "requests", (json_int_t)trial.sum.requests, "errors",
-                               (json_int_t)trial.sum.errors, "failure",
+    operation_answer(self->operation, 200,
+                     json_pack("{s:I, s:o, s:I, s:o, s:I, s:I, s:s?}", "host_count", self->counts[true],
+                               "hosts", self->names[true], "unknown_count", self->counts[false], "unknown",
+                               self->names[false], "requests", (json_int_t)self->sum.requests, "errors",
+                               (json_int_t)self->sum.errors, "failure",
                                error->code != ERROR_OK ? error->message : NULL));
 }
 
-static void on_trial_answer(void *context, const struct outside_answer *answer)
+static void end_trial(struct trial *self, struct span answer, struct error *error)
 {
-    struct operation *operation = context;
+    if (!self->operation->waiter.ended)
+        answer_trial(self, answer, error);
+    operation_drop(self->operation);
+    json_decref(self->newest.by_label);
+    free(self);
+}
+
+static void on_last_hour(void *context, const struct outside_answer *answer)
+{
     struct error error = {0};
     (void)check_answer(answer, &error);
-    if (!operation->waiter.ended)
-        answer_trial(operation, answer->body, &error);
-    operation_drop(operation);
+    end_trial(context, answer->body, &error);
+}
+
+/* @return a new set of the hosts that the answer will name; NULL: all can be read */
+static json_t *choose_trial_hosts(const struct trial *self)
+{
+    char host[NAME_BYTES_MAX + 1];
+    const char *label;
+    if (json_object_size(self->newest.by_label) <= prometheus_count_affordable(0))
+        return NULL;
+    struct state *state = self->operation->service->state;
+    struct view *view = state_view(state);
+    json_t *hosts = json_object(), *unused;
+    json_object_foreach(self->newest.by_label, label, unused)
+    {
+        if (json_object_size(hosts) < NAMED_MAX && find_host(view, label, host))
+            json_object_set_new(hosts, host, json_true());
+    }
+    state_view_close(state, view);
+    return hosts;
+}
+
+static bool ask_last_hour(struct trial *self, struct span first_answer, struct error *error)
+{
+    const struct plan_prometheus counters = read_counters(self->operation);
+    const uint64_t now_ms = service_now_ms(self->operation->service);
+    if (prometheus_newest_read(first_answer, counters.host_label, &self->newest, error) != ERROR_OK)
+        return false;
+    json_t *hosts = choose_trial_hosts(self);
+    const struct prometheus_times times = {
+        .window_ms = PROMETHEUS_FRESH_MS, .hosts = hosts, .baseline_hosts = hosts};
+    const struct outside_request request = {.timeout_ms =
+                                                self->until_ms > now_ms ? self->until_ms - now_ms : 1,
+                                            .done = on_last_hour,
+                                            .context = self};
+    const bool is_sent =
+        (hosts == NULL || json_object_size(hosts) > 0) &&
+        send_query(operation_room(self->operation), &counters, &times, request, error) == ERROR_OK;
+    json_decref(hosts);
+    return is_sent;
+}
+
+static void on_newest(void *context, const struct outside_answer *answer)
+{
+    struct trial *self = context;
+    struct error error = {0};
+    if (self->operation->waiter.ended || check_answer(answer, &error) != ERROR_OK ||
+        !ask_last_hour(self, answer->body, &error))
+        end_trial(self, (struct span){0}, &error);
 }
 
 void prometheus_try_run(struct operation *operation)
 {
-    const struct plan_prometheus counters = {body_text(operation, "errors"), body_text(operation, "requests"),
-                                             body_text(operation, "host_label")};
-    const struct outside_request request = {
-        .timeout_ms = TRY_MS, .done = on_trial_answer, .context = operation};
+    const struct plan_prometheus counters = read_counters(operation);
+    struct trial *trial = memory_new(sizeof *trial);
+    const struct outside_request request = {.timeout_ms = TRY_MS, .done = on_newest, .context = trial};
     struct error error = {0};
-    if (plan_prometheus_check(&counters, &error) == ERROR_OK &&
-        send_query(operation_room(operation), &counters,
-                   &(struct prometheus_times){.window_ms = PROMETHEUS_FRESH_MS}, request, &error) == ERROR_OK)
-        operation_hold(operation);
-    else
-        answer_trial(operation, (struct span){0}, &error);
+    *trial = (struct trial){.operation = operation, .until_ms = service_now_ms(operation->service) + TRY_MS};
+    operation_hold(operation);
+    if (plan_prometheus_check(&counters, &error) != ERROR_OK ||
+        send_query(operation_room(operation), &counters, NULL, request, &error) != ERROR_OK)
+        end_trial(trial, (struct span){0}, &error);
 }
 
 /* --- life --- */
@@ -562,7 +739,6 @@ struct prometheus *prometheus_open(struct service *service)
 {
     struct prometheus *self = memory_zero(1, sizeof *self);
     self->service = service;
-    self->counted = json_object();
     self->outside = service->config->prometheus_url != NULL ? outside_open(service->loop) : NULL;
     return self;
 }
@@ -574,6 +750,6 @@ void prometheus_close(struct prometheus *self)
     for (uint32_t i = 0; i < QUERIES_MAX; i++)
         query_done(&self->queries[i]);
     query_done(&self->survey);
-    json_decref(self->counted);
+    prometheus_memory_free(self->memories);
     free(self);
 }

@@ -20,9 +20,10 @@ bool prometheus_gather(struct prometheus *self, struct view *view, const struct 
                        struct arena *arena, struct monitor_check *out);
 
 enum prometheus_progress { PROMETHEUS_ASKED, PROMETHEUS_ANSWERED, PROMETHEUS_UNREACHABLE };
-/** For a plan that has ended: asks for the latest window, or visits the answer's fresh series under their hosts' names. */
+/** For a plan that has ended: asks for the latest window, or visits the answer's fresh series under their hosts' names.
+ * @param hosts  the set of the plan's, not empty. If they are too many, only the sample that was asked about is left */
 enum prometheus_progress prometheus_survey(struct prometheus *self, struct view *view,
-                                           const struct plan *plan, uint64_t window_ms,
+                                           const struct plan *plan, uint64_t window_ms, struct json_t *hosts,
                                            prometheus_host_fn *visit, void *context);
 /** SERVICE_PROMETHEUS: runs the query for a dry run, and says which hosts it has found. */
 void prometheus_try_run(struct operation *operation);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/archive/selector.h"
+#include "base/check.h"
 
 /* Fuzzed by: prometheus */
 
@@ -15,31 +16,61 @@
 #define TIME_MS_MAX       1e15
 #define BEFORE_MS         3600000u
 #define HINT              "PromQL info" /* some versions list hints about a metric's name among the warnings */
-#define QUERY_ARENA_BYTES (1024u * 1024u)
+#define QUERY_ARENA_BYTES (64u << 20)   /* each selector may name 1,500 hosts */
 
 /* --- the query --- */
+
+/* @param names  alternatives of a regular expression. A dot in one of them may match further hosts, which does no harm */
+static const char *narrow_to_names(const char *series, const char *label, const char *names,
+                                   struct arena *arena)
+{
+    const int name_length = (int)strcspn(series, "{");
+    return arena_printf(arena, "%.*s{%s=~\"(%s)([.:].*)?\",%s", name_length, series, label, names,
+                        series[name_length] != '\0' ? series + name_length + 1 : "}");
+}
+
+/* @return NULL: there is no selector, or no host */
+static const char *narrow(const char *series, const char *label, json_t *hosts, struct arena *arena)
+{
+    struct bytes names;
+    const char *host;
+    json_t *unused;
+    if (series == NULL || json_object_size(hosts) == 0)
+        return hosts == NULL ? series : NULL;
+    bytes_init(&names, 0);
+    json_object_foreach(hosts, host, unused) bytes_printf(&names, "%s|", host);
+    names.data[names.length - 1] = '\0';
+    series = narrow_to_names(series, label, (const char *)names.data, arena);
+    bytes_done(&names);
+    return series;
+}
 
 /* A series that has fallen or is new counts from 0. One that has only missed a scrape doesn't. */
 static const char *say_increase(const char *series, struct prometheus_times times, struct arena *arena)
 {
     const char *before =
-        arena_printf(arena, "last_over_time(%s[1h] offset %" PRIu64 "ms)", series, times.window_ms);
+        arena_printf(arena, "last_over_time(%s[5m] offset %" PRIu64 "ms)", series, times.window_ms);
     return arena_printf(arena, "((%s - %s >= 0) or %s) and timestamp(%s) > time() - %u", series, before,
                         series, series, PROMETHEUS_FRESH_MS / 1000);
 }
 
-/* No series of errors means no errors only if the metric exists, with each label of the selector that isn't optional. */
-static const char *say_known(const char *errors, struct arena *arena)
+/* No series of errors means no errors only if the metric exists, with each label of the selector that isn't optional.
+ * A metric that counts only errors may exist only on other hosts. */
+static const char *say_known(const struct plan_prometheus *counters, json_t *hosts, struct arena *arena)
 {
+    const char *errors = counters->errors, *label = counters->host_label;
     struct selector selector;
     struct error error = {0};
     if (selector_init(&selector, errors, &error) != ERROR_OK)
         return errors;
-    const char *text = arena_printf(arena, "count(%s)", selector.name);
-    for (size_t i = 0; i < selector.matcher_count; i++)
+    if (strcmp(selector.name, arena_text(arena, counters->requests, strcspn(counters->requests, " {"))) != 0)
+        hosts = NULL;
+    const char *text = arena_printf(arena, "count(%s)", narrow(selector.name, label, hosts, arena));
+    for (size_t i = 0; i < selector.matcher_count; i++) {
+        const char *labelled = arena_printf(arena, "%s{%s!=\"\"}", selector.name, selector.matchers[i].label);
         if (!matcher_label_is_optional(&selector.matchers[i]))
-            text = arena_printf(arena, "%s and count(%s{%s!=\"\"})", text, selector.name,
-                                selector.matchers[i].label);
+            text = arena_printf(arena, "%s and count(%s)", text, narrow(labelled, label, hosts, arena));
+    }
     selector_done(&selector);
     return text;
 }
@@ -111,9 +142,10 @@ static const char *say_refusals(const char *errors, struct arena *arena)
 static const char *say_before(const char *series, uint64_t ms, struct prometheus_times times,
                               struct arena *arena)
 {
-    return times.is_survey ? NULL
-                           : arena_printf(arena, "increase(%s[%" PRIu64 "ms] offset %" PRIu64 "ms)", series,
-                                          ms, times.plan_age_ms + 1);
+    return times.is_survey || series == NULL
+               ? NULL
+               : arena_printf(arena, "increase(%s[%" PRIu64 "ms] offset %" PRIu64 "ms)", series, ms,
+                              times.plan_age_ms + 1);
 }
 
 static const char *say_recent(const char *series, struct prometheus_times times, struct arena *arena)
@@ -123,12 +155,33 @@ static const char *say_recent(const char *series, struct prometheus_times times,
                : say_before(series, PROMETHEUS_RECENT_MS, times, arena);
 }
 
-static const char *say_fewest(const struct plan_prometheus *counters, struct prometheus_times times,
+static const char *say_fewest(const char *requests, const char *label, struct prometheus_times times,
                               struct arena *arena)
 {
-    return arena_printf(
-        arena, "1 + 60 * min_over_time(sum by (%s) (irate(%s[5m]))[%ums:15s] offset %" PRIu64 "ms)",
-        counters->host_label, counters->requests, PROMETHEUS_RECENT_MS, times.plan_age_ms + 1);
+    return arena_printf(arena,
+                        "1 + 60 * min_over_time(sum by (%s) (irate(%s[5m]))[%ums:15s] offset %" PRIu64 "ms)",
+                        label, requests, PROMETHEUS_RECENT_MS, times.plan_age_ms + 1);
+}
+
+static const char *say_falls(const struct plan_prometheus *counters, struct prometheus_times times,
+                             struct arena *arena)
+{
+    return arena_printf(arena, "max by (%s) (resets(%s[%" PRIu64 "ms]))", counters->host_label,
+                        narrow_to_names(counters->requests, counters->host_label, times.canary, arena),
+                        times.canary_ms < PROMETHEUS_RECENT_MS ? times.canary_ms : PROMETHEUS_RECENT_MS);
+}
+
+struct selectors {
+    const char *errors, *requests, *refusals; /* NULL: not asked for */
+};
+
+static struct selectors select_hosts(const struct plan_prometheus *counters, bool has_signs, json_t *hosts,
+                                     struct arena *arena)
+{
+    const char *label = counters->host_label;
+    return (struct selectors){
+        narrow(counters->errors, label, hosts, arena), narrow(counters->requests, label, hosts, arena),
+        narrow(has_signs ? say_refusals(counters->errors, arena) : NULL, label, hosts, arena)};
 }
 
 void prometheus_query_write(const struct plan_prometheus *counters, struct prometheus_times times,
@@ -136,21 +189,29 @@ void prometheus_query_write(const struct plan_prometheus *counters, struct prome
 {
     struct arena arena;
     arena_init(&arena, QUERY_ARENA_BYTES);
-    const char *refusals = times.has_signs ? say_refusals(counters->errors, &arena) : NULL;
+    CHECK(times.hosts == NULL || json_object_size(times.hosts) > 0, "a query about no host");
+    const struct selectors now = select_hosts(counters, times.has_signs, times.hosts, &arena),
+                           past = times.is_survey
+                                      ? now
+                                      : select_hosts(counters, times.has_signs, times.baseline_hosts, &arena);
     const char *const parts[][2] = {
-        {"errors", say_increase(counters->errors, times, &arena)},
-        {"requests", say_increase(counters->requests, times, &arena)},
+        {"errors", say_increase(now.errors, times, &arena)},
+        {"requests", say_increase(now.requests, times, &arena)},
         {TIME "start",
-         arena_printf(&arena, "timestamp(%s offset %" PRIu64 "ms)", counters->requests, times.window_ms)},
-        {"errors_before", say_before(counters->errors, BEFORE_MS, times, &arena)},
-        {"requests_before", say_before(counters->requests, BEFORE_MS, times, &arena)},
-        {"errors_recent", say_recent(counters->errors, times, &arena)},
-        {"requests_recent", say_recent(counters->requests, times, &arena)},
-        {"refused", refusals != NULL ? say_increase(refusals, times, &arena) : NULL},
-        {"refused_recent", refusals != NULL ? say_recent(refusals, times, &arena) : NULL},
-        {"fewest", times.has_signs ? say_fewest(counters, times, &arena) : NULL},
-        {TIME "end", times.has_signs ? say_newest(counters->requests, &arena) : NULL},
-        {"known", say_known(counters->errors, &arena)}};
+         arena_printf(&arena, "timestamp(%s offset %" PRIu64 "ms)", now.requests, times.window_ms)},
+        {"errors_before", say_before(past.errors, BEFORE_MS, times, &arena)},
+        {"requests_before", say_before(past.requests, BEFORE_MS, times, &arena)},
+        {"errors_recent", say_recent(past.errors, times, &arena)},
+        {"requests_recent", say_recent(past.requests, times, &arena)},
+        {"refused", now.refusals != NULL ? say_increase(now.refusals, times, &arena) : NULL},
+        {"refused_recent", past.refusals != NULL ? say_recent(past.refusals, times, &arena) : NULL},
+        {"fewest", times.has_signs && past.requests != NULL
+                       ? say_fewest(past.requests, counters->host_label, times, &arena)
+                       : NULL},
+        {TIME "end", times.has_signs ? say_newest(now.requests, &arena) : NULL},
+        {"falls", times.canary != NULL ? say_falls(counters, times, &arena) : NULL},
+        {"series", arena_printf(&arena, "count(%s)", now.requests)},
+        {"known", say_known(counters, times.hosts, &arena)}};
     write_parts(parts, sizeof parts / sizeof parts[0], counters->host_label, &arena, out);
     if (times.end_ms != 0)
         bytes_printf(out, "&time=%" PRIu64 ".%03" PRIu64, times.end_ms / 1000, times.end_ms % 1000);
@@ -251,14 +312,28 @@ static struct monitor_counts find_counts(const json_t *parts, const char *errors
     return (struct monitor_counts){failed, all > failed ? all : failed};
 }
 
-enum error_code prometheus_query_read(struct span answer, const char *host_label, prometheus_host_fn *visit,
-                                      void *context, struct error *error)
+static void join_baselines(json_t *parts, json_t *baselines)
+{
+    static const char *const names[] = {"errors_before",   "requests_before", "errors_recent",
+                                        "requests_recent", "refused_recent",  "fewest"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (json_object_get(baselines, names[i]) == NULL)
+            json_object_set_new(baselines, names[i], json_object());
+        json_object_update(json_object_get(baselines, names[i]), json_object_get(parts, names[i]));
+    }
+    json_object_update(parts, baselines);
+}
+
+enum error_code prometheus_query_read(struct span answer, const char *host_label, json_t *baselines,
+                                      prometheus_host_fn *visit, void *context, struct error *error)
 {
     json_t *json = json_loadb(answer.data, answer.bytes, 0, NULL), *parts = json_object(), *unused;
     enum error_code code = sort_answer(json, host_label, "requests", parts, error);
     if (code == ERROR_OK && json_object_get(parts, "known") == NULL)
         code =
             error_set(error, ERROR_NOT_FOUND, "it doesn't know the metric of `errors`, or one of its labels");
+    if (code == ERROR_OK && baselines != NULL)
+        join_baselines(parts, baselines);
     json_t *fresh = json_object_get(parts, "requests"), *hosts = code == ERROR_OK ? json_copy(fresh) : NULL;
     const char *host;
     json_object_update_missing(hosts, json_object_get(parts, "requests_before"));
@@ -272,6 +347,8 @@ enum error_code prometheus_query_read(struct span answer, const char *host_label
                            .refused = find_value(parts, "refused", host),
                            .refused_recent = find_value(parts, "refused_recent", host),
                            .fewest = find_value(parts, "fewest", host),
+                           .falls = find_value(parts, "falls", host),
+                           .series = usage_scale(find_value(parts, "series", ""), 1, json_object_size(fresh)),
                            .to_ms = find_value(parts, TIME "end", host),
                            .is_fresh = json_object_get(fresh, host) != NULL,
                            .from_ms = find_value(parts, TIME "start", host)});

@@ -1,6 +1,7 @@
 /* The two queries that a check sends to Prometheus, and their answers. Pure.
  *
- * The first finds the newest samples. The second asks for differences between two times, so the leader remembers no counters. */
+ * The first finds the newest samples. The second asks for differences between two times, so the leader remembers no counters, and
+ * for the baselines that it lacks. */
 #pragma once
 
 #include "fsm/rollout/record/plan.h"
@@ -17,6 +18,10 @@ struct prometheus_times {
     uint64_t plan_age_ms; /* at that end; the baseline is the hour before the plan */
     bool has_signs;       /* also asks for 4xx answers, and for the quietest time */
     bool is_survey;       /* asks for no baseline, and `recent` is the later half of the window */
+    /* Sets of hosts' names; NULL: all that the selectors match. */
+    struct json_t *hosts, *baseline_hosts;
+    const char *canary; /* NULL: no falls are asked for */
+    uint64_t canary_ms; /* for which it has run the new version */
 };
 
 struct prometheus_host {
@@ -28,6 +33,8 @@ struct prometheus_host {
     bool is_fresh;                    /* else only the baseline has it */
     uint64_t from_ms;                 /* the time of the sample that `now` counts from; 0: unknown */
     uint64_t to_ms;                   /* and of the one that it counts to */
+    uint64_t falls;                   /* of a counter of the canary, lately */
+    uint64_t series;                  /* of requests, on the average host */
 };
 
 struct prometheus_newest {
@@ -47,6 +54,8 @@ void prometheus_query_write(const struct plan_prometheus *counters, struct prome
                             struct bytes *out);
 
 typedef void prometheus_host_fn(void *context, const struct prometheus_host *host);
-/** Visits each host with a counter of requests. @return an error if none is fresh, or if the answer can't be trusted */
-enum error_code prometheus_query_read(struct span answer, const char *host_label, prometheus_host_fn *visit,
-                                      void *context, struct error *error) MUST_USE;
+/** Visits each host with a counter of requests.
+ * @param baselines  an object that keeps those of earlier answers, and gets this one's; may be NULL
+ * @return an error if none is fresh, or if the answer can't be trusted */
+enum error_code prometheus_query_read(struct span answer, const char *host_label, struct json_t *baselines,
+                                      prometheus_host_fn *visit, void *context, struct error *error) MUST_USE;

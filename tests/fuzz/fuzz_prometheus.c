@@ -16,7 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
     struct error error = {0};
     bool has_hosts = false;
     const enum error_code code =
-        prometheus_query_read(span_of(data, length), "instance", check_host, &has_hosts, &error);
+        prometheus_query_read(span_of(data, length), "instance", NULL, check_host, &has_hosts, &error);
     CHECK(has_hosts == (code == ERROR_OK), "an empty answer counts, or a refused one has hosts");
     struct prometheus_newest newest = {0};
     if (prometheus_newest_read(span_of(data, length), "instance", &newest, &error) == ERROR_OK)

@@ -29,7 +29,7 @@ static const struct field trial_fields[] = {
     SHAPE_TEXTS("hosts", .help = "the first ten that have fresh counters"),
     SHAPE_COUNT("unknown_count"),
     SHAPE_TEXTS("unknown", .help = "the first ten values of the label that are no host's name"),
-    SHAPE_COUNT("requests", .help = "of those hosts, in the last hour"),
+    SHAPE_COUNT("requests", .help = "in the last hour; beyond 150 hosts, of the first ten"),
     SHAPE_COUNT("errors"),
     SHAPE_TEXT("failure", .help = "why a check would be unmeasured", OR_NULL),
 };

@@ -4,6 +4,7 @@ import contextlib
 import functools
 import http.client
 import http.server
+import itertools
 import json
 import pathlib
 import re
@@ -210,6 +211,20 @@ def test_error_type_may_appear_with_the_first_error():
             assert "doesn't know the metric" in dry_run(cluster, host, plan.replace(right, wrong)), wrong
         assert "it fails 0.0% of its requests" in judge(cluster, host, "good", plan)
         assert "requests failed" in judge(cluster, host, "bad", plan, prove="10s", code=8) and versions([host]) == ["good"]
+
+
+def test_counters_of_several_processes_never_pass():
+    def export():
+        counts[process := next(turns)] += 100
+        return f'alone_total{{code="200"}} {counts[process] + 1000 * process}\n'
+
+    counts, turns, plan = collections.Counter(), itertools.cycle((2, 1, 0)), PLAN.replace("http_requests_total", "alone_total")
+    with judged_host() as (cluster, host, start), start(more=export):
+        release(cluster, pack_rules(host, "first"))
+        await_baseline(cluster, host, plan)
+        release(cluster, pack_rules(host, "alone"), *write_plan(cluster, plan), "--wait", "1s", prove="10s", code=11)
+        wait_for("the reason", lambda: "counters keep falling" in read_status(cluster), 180)
+        assert describe(cluster, "rules-alone")["phase"] == "active"
 
 
 def test_every_query_names_the_tenant():

@@ -7,6 +7,7 @@
 #include "agent/install/unit_internal.h"
 #include "agent/worker/group_limits.h"
 #include "base/clock.h"
+#include "base/definitions.h"
 #include "base/hash.h"
 #include "base/logger.h"
 
@@ -167,7 +168,9 @@ static void take_sample(struct unit *self, const struct keeper_status *status)
     const struct artifact_metrics *metrics = &self->artifact.worker.metrics;
     if (status->worker > 0 && clock_monotonic_ms() < self->sample_at_ms)
         return;
-    sample_take(self->keepers.worker, status, metrics, &self->sample);
+    sample_take(self->keepers.worker, status, metrics, &self->falls, &self->sample);
+    self->sample.definitions = definitions_make_part(DEFINES_PROCESS, self->artifact.is_external) |
+                               (counters_keep_falling(&self->falls) ? 0 : counters_hash_definitions(metrics));
     self->sample.is_reversible = self->artifact.apply_count == 0 && !self->artifact.is_external &&
                                  self->core.settings->window_count == 0;
     if (!self->sample.unmeasured[0]) /* else the warm-up's last counts are unknown */

@@ -50,6 +50,7 @@ struct unit {
     uint64_t sample_at_ms;
     struct worker_sample sample;
     struct warm_up warm_up;
+    struct counter_falls falls;
 };
 
 /** Carries out the unit's `action`; core.h says which results each has. */

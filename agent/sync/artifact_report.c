@@ -67,6 +67,8 @@ static json_t *sample_json(const struct unit_report *report, uint64_t node_level
         put(json, "unmeasured", json_string(sample->unmeasured));
     if (node_level >= LEVEL_5)
         add_usage(json, sample);
+    if (node_level >= LEVEL_6 && sample->definitions != 0)
+        put(json, "definitions", json_integer((json_int_t)sample->definitions));
     if (node_level >= LEVEL_5 && report->worker.has_recycled)
         put(json, "has_recycled", json_true());
     if (node_level >= LEVEL_5 && report->output[0])

@@ -7,6 +7,8 @@
 #include "agent/install/fetch.h"
 #include "agent/worker/series.h"
 #include "base/archive/regexp.h"
+#include "base/clock.h"
+#include "base/definitions.h"
 
 #define METRICS_BYTES_MAX (4u * 1024u * 1024u)
 #define MB                (1024u * 1024u)
@@ -254,8 +256,8 @@ enum error_code counters_parse(const struct artifact_metrics *metrics, struct by
     return ERROR_OK;
 }
 
-enum error_code counters_read(const struct artifact_metrics *metrics, struct worker_counts *out,
-                              struct matched_series *matched, struct error *error)
+static enum error_code read_page(const struct artifact_metrics *metrics, struct worker_counts *out,
+                                 struct matched_series *matched, struct error *error)
 {
     struct bytes page;
     char why[KEEPER_REASON_BYTES];
@@ -266,6 +268,100 @@ enum error_code counters_read(const struct artifact_metrics *metrics, struct wor
     bytes_done(&page);
     return code;
 }
+
+/* --- counters that keep falling --- */
+
+/* If requests are spread evenly, as in Node's cluster mode, each process overtakes the others between two samples. Only readings in
+ * quick succession show a fall then. Services may count those as requests, so they follow only a fall, and the 4th, 8th, 16th... busy sample. */
+#define FALLS_MAX       3u
+#define CLOSE_SAMPLES   10u  /* falls that are further apart are restarts */
+#define CALM_SAMPLES    150u /* without a fall, after which the counters are trusted again */
+#define SUSPECT_SAMPLES 2u
+#define READINGS_MAX    12u /* in a suspect sample */
+#define SPOT_READINGS   5u
+#define READINGS_MS     250u
+
+bool counters_keep_falling(const struct counter_falls *self)
+{
+    return self->count >= FALLS_MAX;
+}
+
+void counters_note_falls(struct counter_falls *self, uint64_t began_ms, const struct worker_counts *readings,
+                         size_t count)
+{
+    bool has_fallen = false;
+    if (self->began_ms != began_ms)
+        *self = (struct counter_falls){
+            .began_ms = began_ms, .suspect = counters_keep_falling(self) ? CLOSE_SAMPLES : self->suspect};
+    const bool is_busy = readings[0].requests > self->requests;
+    self->busy += is_busy;
+    self->owes_spot_check = is_busy && self->busy >= 4 && (self->busy & (self->busy - 1)) == 0;
+    for (size_t i = 0; i < count; i++) {
+        has_fallen |= readings[i].requests < self->requests || readings[i].errors < self->errors;
+        self->requests = readings[i].requests;
+        self->errors = readings[i].errors;
+    }
+    self->suspect -= self->suspect > 0;
+    self->calm = has_fallen ? 0 : self->calm + 1;
+    if (has_fallen && !counters_keep_falling(self))
+        self->suspect = ++self->count < FALLS_MAX ? self->suspect + SUSPECT_SAMPLES : 0;
+    if (self->calm >= (counters_keep_falling(self) ? CALM_SAMPLES : CLOSE_SAMPLES))
+        self->count = 0;
+}
+
+enum error_code counters_read(const struct artifact_metrics *metrics, struct counter_falls *falls,
+                              uint64_t began_ms, struct worker_counts *out, struct matched_series *matched,
+                              struct error *error)
+{
+    struct worker_counts readings[READINGS_MAX] = {0};
+    const uint64_t until_ms = clock_monotonic_ms() + READINGS_MS;
+    const size_t wanted = falls->suspect > 0                                       ? READINGS_MAX
+                          : falls->owes_spot_check || counters_keep_falling(falls) ? SPOT_READINGS
+                                                                                   : 1;
+    size_t count = 0;
+    do {
+        if (read_page(metrics, &readings[count++], matched, error) != ERROR_OK)
+            return error->code;
+    } while (count < wanted && clock_monotonic_ms() < until_ms);
+    counters_note_falls(falls, began_ms, readings, count);
+    if (counters_keep_falling(falls))
+        return error_set(error, ERROR_INVALID,
+                         "its counters keep falling, as if each process counted alone; export their sum "
+                         "(multiprocess mode, AggregatorRegistry)");
+    *out = readings[count - 1];
+    return ERROR_OK;
+}
+
+/* --- definitions --- */
+
+static uint64_t hash_counter(const struct artifact_metrics *metrics, enum counter counter, uint64_t part)
+{
+    struct selector selector;
+    struct error error = {0};
+    char text[2 * SELECTOR_BYTES_MAX];
+    if (artifact_counter(metrics, counter) == NULL ||
+        artifact_selector_init(metrics, counter, &selector, &error) != ERROR_OK)
+        return 0;
+    uint64_t hash = span_hash(span_text(selector.name));
+    for (const struct matcher *each = selector.matchers; each < selector.matchers + selector.matcher_count;
+         each++) {
+        (void)text_print(text, sizeof text, "%s %d%d %s", each->label, each->negated, each->regexp != NULL,
+                         each->value);
+        hash += span_hash(span_text(text));
+    }
+    selector_done(&selector);
+    return definitions_make_part(part, hash);
+}
+
+uint64_t counters_hash_definitions(const struct artifact_metrics *metrics)
+{
+    return hash_counter(metrics, COUNTER_REQUESTS, DEFINES_REQUESTS) |
+           hash_counter(metrics, COUNTER_ERRORS, DEFINES_ERRORS) |
+           hash_counter(metrics, COUNTER_DURATION, DEFINES_DURATION) |
+           definitions_make_part(DEFINES_SLOW_AFTER, metrics->slow_after_ms);
+}
+
+/* --- the warm-up --- */
 
 static uint64_t since(uint64_t now, uint64_t before)
 {

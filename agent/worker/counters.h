@@ -25,6 +25,17 @@ struct warm_up {
     struct worker_counts before;
 };
 
+/** Tells a page that several processes answer, each with its own counts, from a service that has restarted. Zeros at first. */
+struct counter_falls {
+    uint64_t began_ms;         /* which worker */
+    uint64_t requests, errors; /* at the last reading */
+    uint32_t busy;             /* samples with new requests */
+    uint32_t count;            /* of samples with a fall, each soon after the last */
+    uint32_t calm;             /* samples since then */
+    uint32_t suspect;          /* samples for which the page is still read several times */
+    bool owes_spot_check;
+};
+
 /** The series behind each count, in words for `edgectl doctor`; "" for a counter that wasn't read. */
 struct matched_series {
     char text[COUNTERS][COUNTERS_MATCHED_BYTES];
@@ -39,9 +50,17 @@ struct matched_series {
 enum error_code counters_parse(const struct artifact_metrics *metrics, struct bytes *page,
                                struct worker_counts *out, struct matched_series *matched,
                                struct error *error) MUST_USE;
-/** Fetches the worker's page, for two seconds at most, and parses it. */
-enum error_code counters_read(const struct artifact_metrics *metrics, struct worker_counts *out,
-                              struct matched_series *matched, struct error *error) MUST_USE;
+/** Fetches the worker's page, for about two seconds at most, and parses it. Counters that keep falling are an error.
+ * @param began_ms  of the worker */
+enum error_code counters_read(const struct artifact_metrics *metrics, struct counter_falls *falls,
+                              uint64_t began_ms, struct worker_counts *out, struct matched_series *matched,
+                              struct error *error) MUST_USE;
+/** The rule of counters_read(), for one sample's readings. */
+void counters_note_falls(struct counter_falls *self, uint64_t began_ms, const struct worker_counts *readings,
+                         size_t count);
+bool counters_keep_falling(const struct counter_falls *self);
+/** Their parts of base/definitions.h. Spaces, quotes and the order of matchers make no difference. */
+uint64_t counters_hash_definitions(const struct artifact_metrics *metrics);
 /** Leaves out what the worker counted in its first `warm_up`.
  * @param began_ms  when it began, by the steady clock */
 void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics, uint64_t began_ms,

@@ -84,7 +84,7 @@ static void take_files(pid_t process, struct worker_sample *out)
 }
 
 void sample_take(const char *run, const struct keeper_status *status, const struct artifact_metrics *metrics,
-                 struct worker_sample *out)
+                 struct counter_falls *falls, struct worker_sample *out)
 {
     pid_t processes[GROUP_LISTED_MAX] = {status->worker}; /* without a group it stands for all */
     struct group group;
@@ -105,7 +105,8 @@ void sample_take(const char *run, const struct keeper_status *status, const stru
     if (status->memory_bytes > 0)
         out->memory_mb = status->memory_bytes / MB;
     out->counts = metrics->url != NULL;
-    if (out->counts && counters_read(metrics, &out->counted, &out->matched, &error) != ERROR_OK)
+    if (out->counts &&
+        counters_read(metrics, falls, status->began_ms, &out->counted, &out->matched, &error) != ERROR_OK)
         (void)text_print(out->unmeasured, sizeof out->unmeasured, "%s", error.message);
     const uint64_t now_ms = clock_monotonic_ms();
     out->counted.cpu_ms = cpu_ms;

@@ -17,6 +17,7 @@ struct worker_sample {
     struct matched_series matched;
     uint64_t memory_mb;                  /* of all its processes; what they share counts once */
     uint64_t fd_used, fd_limit;          /* of the one that has the fewest left */
+    uint64_t definitions;                /* base/definitions.h */
     uint32_t counters_id;                /* a hash of how it counts requests */
     bool is_reversible;                  /* its version may be switched back and forth at any time */
     bool counts;                         /* its artifact names counters, */
@@ -27,4 +28,4 @@ struct worker_sample {
  * @param status  as its keeper tells it
  * @param out     zeros where nothing can be learned; it may take two seconds */
 void sample_take(const char *run, const struct keeper_status *status, const struct artifact_metrics *metrics,
-                 struct worker_sample *out);
+                 struct counter_falls *falls, struct worker_sample *out);

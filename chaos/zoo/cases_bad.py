@@ -285,3 +285,23 @@ class Dormant(Bad):
     def request(self, shop: Shop, route: str) -> None:
         if route == "/export":
             os._exit(1)
+
+
+class ErrorsSummed(Bad):
+    """A tenth of its requests fail, in three processes that export their sum."""
+    processes = 3
+
+    def request(self, shop: Shop, route: str) -> Reply:
+        return (500, {}) if chance(0.1) else None
+
+
+class ErrorsCountedAlone(ErrorsSummed):
+    """The same, but each reading comes from one of them."""
+    counts_alone = True
+
+
+class ErrorsAndStricterSlowAfter(ErrorsSummed):
+    """A tenth of its requests fail, and it lowers slow_after."""
+
+    def describe(self, worker: Json, period: int) -> None:
+        worker["metrics"]["slow_after"] = "50ms"

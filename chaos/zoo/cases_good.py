@@ -272,3 +272,11 @@ class CanaryShopCloses(Good):
         canary = await fleet.canary()
         await fleet.sleep(0.3)
         canary.pace = 0
+
+
+class StricterSlowAfter(Good):
+    """It lowers slow_after, so that 4 % of its requests count as slow. Three processes export their sum."""
+    processes = 3
+
+    def describe(self, worker: Json, period: int) -> None:
+        worker["metrics"]["slow_after"] = "50ms"

@@ -31,7 +31,7 @@ class Shop:
         self.data = os.environ["EDGED_DATA"]
         self.prefix = "http"
         self.lock = threading.Lock()
-        self.codes = {("/item", 200): 0}
+        self.codes = [{("/item", 200): 0} for _ in range(case.processes)]
         self.buckets, self.seconds, self.jobs = [0] * len(self.BUCKETS), 0.0, 0
         self.kept: list[Any] = []  # whatever a case holds on to
         self.is_frozen = self.is_new = False
@@ -70,7 +70,8 @@ class Shop:
 
     def count(self, route: str, code: int, seconds: float) -> None:
         with self.lock:
-            self.codes[route, code] = self.codes.get((route, code), 0) + 1
+            codes = random.choice(self.codes)
+            codes[route, code] = codes.get((route, code), 0) + 1
             if route != "/health":
                 self.seconds += seconds
                 self.buckets = [n + (seconds <= le) for n, le in zip(self.buckets, self.BUCKETS)]
@@ -79,7 +80,9 @@ class Shop:
         total, duration = f"{self.prefix}_requests_total", f"{self.prefix}_request_duration_seconds"
         with self.lock:
             lines = [f"# TYPE {total} counter"]
-            lines += [f'{total}{{path="{route}",code="{code}"}} {n}' for (route, code), n in self.codes.items()]
+            shown = [random.choice(self.codes)] if self.is_new and self.case.counts_alone else self.codes
+            sums = {key: sum(codes.get(key, 0) for codes in shown) for one in shown for key in one}
+            lines += [f'{total}{{path="{route}",code="{code}"}} {n}' for (route, code), n in sums.items()]
             lines += [f"# TYPE {duration} histogram"]
             lines += [f'{duration}_bucket{{le="{le}"}} {n}'.replace("inf", "+Inf") for le, n in zip(self.BUCKETS, self.buckets)]
             lines += [f"{duration}_sum {self.seconds}", f"{duration}_count {self.buckets[-1]}"]
@@ -135,6 +138,8 @@ class Case:
     via = "version"  # or "flag", or "config"
     incidents: tuple[str, ...] = ()  # public ones of this kind: from danluu/post-mortems at 696669c9, and model-labelled
     has_neighbour = False  # a second service on each host
+    processes = 1  # sets of counters, as if so many processes took the requests
+    counts_alone = False  # with the change, each page has one set in place of their sum
     period_min = 0  # seconds, where a shorter period would be unfair because of the product's fixed timers
     after: float = 0.5  # periods to keep watching once the command has exited
     harm_delay: float = 0  # periods from then until the harm begins

@@ -220,6 +220,8 @@ static void find_in_open_stage(struct release *self)
                           : wait == BLOCKER_STUCK ? still_ms
                                                   : plan->moved_ms;
         found->why = say_what_holds(self, blockers);
+        if (wait == BLOCKER_UNMEASURED)
+            monitor_explain_wait(self->view, plan, self->arena, found);
     } else {
         monitor_explain_wait(self->view, plan, self->arena, found);
     }

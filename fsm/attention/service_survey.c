@@ -27,6 +27,8 @@ static struct monitor_signal measure_errors(const struct plan *plan, const struc
     struct monitor_counts before = {score->detail.recent.errors, score->detail.recent.requests};
     if (before.requests == 0)
         before = score->before.requests == 0 && plan->guard.has_completed ? score->seen : score->before;
+    if (release_score_is_redefined(score, DEFINES_ERROR_RATE))
+        before = plan->guard.has_completed ? score->seen : (struct monitor_counts){0};
     struct monitor_signal signal = {.kind = SIGNAL_ERROR_RATE,
                                     .value = divide(now->errors, MONITOR_BPS, now->requests),
                                     .baseline = divide(before.errors, MONITOR_BPS, before.requests),
@@ -94,9 +96,13 @@ static void measure_version(const struct service_survey *self, struct service_ve
     signals_add(&version->signals, measure_errors(&plan, now));
     add_watched(self, &plan, &version->signals);
     add_unjudged(&version->signals, SIGNAL_SLOW_RATE, divide(now->slow, MONITOR_BPS, now->requests),
-                 divide(before->slow, MONITOR_BPS, before->requests));
+                 release_score_is_redefined(&plan.guard.score, DEFINES_SLOW_RATE)
+                     ? SIGNAL_NO_VALUE
+                     : divide(before->slow, MONITOR_BPS, before->requests));
     add_unjudged(&version->signals, SIGNAL_LATENCY, divide(now->latency_ms, 1000, now->timed),
-                 divide(before->latency_ms, 1000, before->timed));
+                 release_score_is_redefined(&plan.guard.score, DEFINES_DURATION)
+                     ? SIGNAL_NO_VALUE
+                     : divide(before->latency_ms, 1000, before->timed));
     if (version->signals.all[0].value != SIGNAL_NO_VALUE)
         return;
     version->is_unreadable = text_given(heard.unmeasured);

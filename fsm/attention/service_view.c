@@ -139,9 +139,10 @@ static json_t *version_json(const struct service_version *version)
                                count_json(signal->value), "baseline", count_json(signal->baseline), "limit",
                                count_json(signal->limit), "verdict", signal_verdict_names[signal->verdict]));
     }
-    return json_pack("{s:s, s:s?, s:o, s:o, s:o, s:s?}", "version", version->name, "plan_id",
+    return json_pack("{s:s, s:s?, s:o, s:o, s:o, s:s?, s:b}", "version", version->name, "plan_id",
                      version->plan_id, "hosts", count_json(version->hosts), "serving",
-                     count_json(version->serving), "signals", signals, "unmeasured", version->unmeasured);
+                     count_json(version->serving), "signals", signals, "unmeasured", version->unmeasured,
+                     "unreadable", version->is_unreadable);
 }
 
 static json_t *sick_json(const struct sick_host *sick, bool shows_output)
@@ -252,6 +253,7 @@ static const struct field version_fields[] = {
     SHAPE_COUNT("serving"),
     SHAPE_LIST("signals", signal_shape, .help = "the error rate first"),
     SHAPE_TEXT("unmeasured", .help = "why its error rate is unknown", OR_NULL),
+    SHAPE_YES_NO("unreadable", .help = "it has counters, but they can't be used"),
 };
 static const struct schema version_shape = SHAPE("service version", version_fields);
 static const struct field sick_fields[] = {

@@ -230,6 +230,8 @@ bool host_row_is_empty(const struct host_artifact *row)
 
 void host_told_limit(struct host_told *told, uint32_t level)
 {
+    if (level < LEVEL_6)
+        told->worker.recent.definitions = 0;
     if (level >= LEVEL_5) {
         host_trim_facts(told);
         return;

@@ -68,6 +68,13 @@ static void split_slow(const struct walk *walk, struct monitor_sample *sample, u
     sample->slow = 0;
 }
 
+/* The first host with counts speaks for its side of the comparison. */
+static void note_definitions(const struct walk *walk, const struct kept_reading *kept, uint64_t *definitions)
+{
+    if (*definitions == 0 && walk->task->has_detail && kept->reading.requests > 0)
+        *definitions = kept->reading.definitions;
+}
+
 static bool is_speaking(const struct walk *walk, const struct kept_reading *kept)
 {
     return kept != NULL && walk->now_ms < kept->heard_ms + walk->silence_ms;
@@ -138,6 +145,7 @@ static bool add_host(void *context, const char *host)
         if (!was_heard)
             enter(kept, &kept->own, task);
         sample = count(kept, &kept->own, task);
+        note_definitions(walk, kept, &walk->out.sums.definitions);
         walk->out.news += kept->reading.seq != kept->own.base.seq || !is_same_process(kept, &kept->own);
     } else if (!task->is_guarded && is_late(walk, host)) {
         walk->out.news++;
@@ -183,6 +191,7 @@ static void add_canary(struct walk *walk)
         .counts = kept->reading.counts,
         .is_reversible = kept->reading.is_reversible,
         .counters_id = kept->reading.counters_id,
+        .definitions = kept->reading.definitions,
         .neighbours = view_monitor_count_neighbours(walk->view, task, task->canary, walk->time_ms),
         .old_now.ms = COMMON_MS,
         .old_before.ms = COMMON_MS};
@@ -251,6 +260,7 @@ static bool add_old(void *context, struct kept_reading *kept)
         monitor_base_take(&kept->compared.base, &kept->reading); /* its process began before the watch */
     }
     struct monitor_sample sample = count(kept, &kept->compared, task);
+    note_definitions(walk, kept, &walk->out.sums.old_definitions);
     split_slow(walk, &sample, &walk->out.sums.old_slow);
     monitor_check_add_old(&walk->out.sums, &sample);
     walk->out.sums.old_hosts += task->is_guarded;

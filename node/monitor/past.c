@@ -54,6 +54,7 @@ struct baseline past_find_baseline(const struct past *self, const struct monitor
 {
     struct baseline found = {.fewest_good = MONITOR_COUNT_MAX,
                              .counters_id = reading->counters_id,
+                             .definitions = reading->definitions,
                              .is_reversible = reading->is_reversible,
                              .has_recycled = reading->has_recycled};
     uint32_t count = self->count;

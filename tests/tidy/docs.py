@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-ELSEWHERE = {"raft.h", "jobs/tasks.py"}  # libraft's, and one that the reader of a recipe writes
+ELSEWHERE = {"raft.h", "jobs/tasks.py", "shop/counted.py"}  # libraft's, and those that the reader of a recipe writes
 LATER = {("fsm/fsm.h", "interface.md")}
 
 SOURCE = r"(?:c|h|py|md|mjs|sh)"

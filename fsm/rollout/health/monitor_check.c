@@ -54,6 +54,9 @@ static const struct field check_fields[] = {
            .level = LEVEL_5),
     ROW(monitor_check, canary, FIELD_STRUCT, .schema = &canary_check_schema, .level = LEVEL_5),
     ROW(monitor_check, window, FIELD_STRUCT, .schema = &canary_window_schema, .level = LEVEL_5),
+    ROW(monitor_check, definitions, FIELD_U64, .max = DEFINITIONS_MAX, .omit_empty = true, .level = LEVEL_6),
+    ROW(monitor_check, old_definitions, FIELD_U64, .max = DEFINITIONS_MAX, .omit_empty = true,
+        .level = LEVEL_6),
 };
 const struct schema monitor_check_schema = SCHEMA("monitor sums", struct monitor_check, check_fields);
 

@@ -56,6 +56,8 @@ static const struct field heard_fields[] = {
         .help = "its last exit was a clean one"),
     ROW(monitor_reading, output, FIELD_TEXT, .max = MONITOR_OUTPUT_BYTES_MAX, .omit_empty = true,
         .help = "the last lines of a worker that is unhealthy or keeps exiting"),
+    ROW(monitor_reading, definitions, FIELD_U64, .max = DEFINITIONS_MAX, .omit_empty = true, .level = LEVEL_6,
+        .help = "hashes of how its version defines each signal"),
 };
 const struct schema monitor_heard_schema = SCHEMA("heard reading", struct monitor_reading, heard_fields);
 static const struct field readings_fields[] = {
@@ -71,6 +73,8 @@ const struct schema monitor_readings_schema =
 
 void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
 {
+    if (level < LEVEL_6)
+        self->definitions = 0;
     if (level >= LEVEL_5)
         return;
     self->counted_ms = self->refused = self->timed = self->latency_ms = self->cpu_ms = self->counters_id = 0;

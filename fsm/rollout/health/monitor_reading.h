@@ -30,8 +30,9 @@ struct monitor_reading {
     uint64_t counted_ms, refused, timed, latency_ms, cpu_ms;
     uint64_t counters_id;
     bool is_reversible, has_recycled;
-    bool is_sum;        /* of the readers of flags or files */
-    const char *output; /* the last lines of a worker that is unhealthy or keeps exiting */
+    bool is_sum;          /* of the readers of flags or files */
+    const char *output;   /* the last lines of a worker that is unhealthy or keeps exiting */
+    uint64_t definitions; /* since level 6 */
 };
 struct monitor_readings {
     struct monitor_reading *readings;

@@ -117,6 +117,7 @@ struct monitor_check {
     struct monitor_counts recent; /* the last minutes of `before` */
     struct canary_check canary;
     struct canary_window window;
+    uint64_t definitions, old_definitions; /* since level 6: of the new version, and of `old` */
 };
 
 /** One check as the window keeps it. */

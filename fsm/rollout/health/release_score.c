@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/levels.h"
 #include "fsm/rollout/health/monitor_signal.h"
 
 #define ERRORS(count)    ((uint64_t)(count)*MONITOR_BPS)
@@ -21,6 +22,7 @@
 #define HOPELESS_BPS     5000u /* no baseline excuses more */
 #define BURSTS_HARMFUL   3u
 #define OLD_SICK_PERIODS 3u /* after which a person decides */
+#define REDEFINED        ", with no baseline: the old version wasn't measured in the same way"
 
 #define DETAIL(member) ROW(release_detail, member, FIELD_U64)
 static const struct field detail_fields[] = {
@@ -40,6 +42,9 @@ static const struct field detail_fields[] = {
     DETAIL(excused_ms),
     ROW(release_detail, signs, FIELD_STRUCT, .schema = &signs_schema),
     ROW(release_detail, has_inherited, FIELD_BOOL),
+    ROW(release_detail, definitions, FIELD_U64, .max = DEFINITIONS_MAX, .omit_empty = true, .level = LEVEL_6),
+    ROW(release_detail, old_definitions, FIELD_U64, .max = DEFINITIONS_MAX, .omit_empty = true,
+        .level = LEVEL_6),
 };
 const struct schema release_detail_schema = SCHEMA("release detail", struct release_detail, detail_fields);
 
@@ -90,6 +95,19 @@ bool release_is_burst(struct monitor_counts counts, uint64_t limit_bps)
     return release_rate_bps(counts) >= BURST_BPS && release_is_excess(counts, limit_bps);
 }
 
+bool release_score_is_redefined(const struct release_score *self, uint64_t parts)
+{
+    return (definitions_find_changes(self->detail.old_definitions, self->detail.definitions) & parts) != 0;
+}
+
+bool release_score_admit(struct release_score *self, uint64_t old_definitions)
+{
+    if (self->detail.applies && (self->before.requests == 0 || self->detail.old_definitions == 0) &&
+        old_definitions != 0)
+        self->detail.old_definitions = old_definitions;
+    return definitions_find_changes(self->detail.old_definitions, old_definitions) == 0;
+}
+
 /* A few minutes of little traffic may be clean by luck. So the rate since the old processes started counts, as far as the recent
  * requests leave it plausible. @param recent  how many of those failed, or were slow */
 static uint64_t find_own_bps(const struct release_score *self, uint64_t recent)
@@ -100,11 +118,12 @@ static uint64_t find_own_bps(const struct release_score *self, uint64_t recent)
                    plausible.requests > 0 ? release_rate_bps(plausible) : MONITOR_BPS);
 }
 
-/* The hosts' own past allows for a noisy host, and the hosts on the old version for a shared outage. 0: there is no baseline */
-static uint64_t find_limit_bps(const struct release_score *self, uint64_t recent,
-                               struct monitor_counts beside)
+/* The hosts' own past allows for a noisy host, and the hosts on the old version for a shared outage.
+ * @param rate  DEFINES_ERROR_RATE or DEFINES_SLOW_RATE  @return 0: there is no baseline */
+static uint64_t find_limit_bps(const struct release_score *self, uint64_t rate, struct monitor_counts beside)
 {
-    if (self->before.requests == 0 && beside.requests == 0)
+    const uint64_t recent = rate == DEFINES_SLOW_RATE ? self->detail.recent.slow : self->detail.recent.errors;
+    if ((self->before.requests == 0 && beside.requests == 0) || release_score_is_redefined(self, rate))
         return 0;
     return derive_limit_bps(larger(find_own_bps(self, recent), release_rate_bps(beside)));
 }
@@ -112,9 +131,12 @@ static uint64_t find_limit_bps(const struct release_score *self, uint64_t recent
 /* The rate at which the version was accepted counts too, since a first release has no other. */
 uint64_t release_score_final_limit_bps(const struct release_score *self)
 {
+    if (release_score_is_redefined(self, DEFINES_ERROR_RATE))
+        return self->seen.requests < REQUESTS_MIN ? NO_BASELINE_BPS
+                                                  : smaller(release_limit_bps(self->seen), HOPELESS_BPS);
     if (self->before.requests + self->seen.requests < REQUESTS_MIN)
         return NO_BASELINE_BPS;
-    return smaller(find_limit_bps(self, self->detail.recent.errors, self->seen), HOPELESS_BPS);
+    return smaller(find_limit_bps(self, DEFINES_ERROR_RATE, self->seen), HOPELESS_BPS);
 }
 
 /* --- one check --- */
@@ -143,7 +165,7 @@ static void add_check(struct release_score *self, const struct monitor_check *ch
 static void add_slowness(struct release_score *self, const struct monitor_check *check)
 {
     struct release_detail *detail = &self->detail;
-    const uint64_t limit_bps = find_limit_bps(self, detail->recent.slow,
+    const uint64_t limit_bps = find_limit_bps(self, DEFINES_SLOW_RATE,
                                               (struct monitor_counts){check->old_slow, check->old.requests});
     detail->slow = smaller(detail->slow + check->slow, self->seen.requests);
     detail->slow_bps = release_rate_bps((struct monitor_counts){check->slow, check->requests});
@@ -236,6 +258,14 @@ static enum release_doubt find_doubt(const struct release_score *self, bool is_u
     return self->seen.requests == 0 && self->expected >= REQUESTS_MIN ? DOUBT_NO_REQUESTS : DOUBT_NONE;
 }
 
+/* Counters may raise a sign before they are found to be unusable. It can't clear then, and must not hide the real cause.
+ * Only level 6 has definitions. */
+static bool is_sign_unmeasured(const struct release_score *self, const struct monitor_check *check)
+{
+    return self->detail.old_definitions != 0 && check->unmeasured > 0 &&
+           (self->doubt == DOUBT_NONE || self->doubt == DOUBT_SIGN);
+}
+
 /* A fix that fails as much as the broken version is no worse, but mustn't count as a success. */
 static bool is_hopeless(const struct release_score *self, const struct monitor_watch *watch)
 {
@@ -264,6 +294,8 @@ static const char *say_slowness(const struct release_score *self, struct arena *
         say_rate(release_rate_bps((struct monitor_counts){self->detail.slow, self->seen.requests}), arena));
     if (self->ceiling_points >= HARMFUL)
         return arena_printf(arena, "%s, and the plan allows %s", now, say_rate(self->ceiling_bps, arena));
+    if (release_score_is_redefined(self, DEFINES_SLOW_RATE))
+        return arena_printf(arena, "%s" REDEFINED, now);
     return self->before.requests == 0 ? now
                                       : arena_printf(arena, "%s, and %s were with the old version", now,
                                                      say_baseline(self, self->detail.recent.slow, arena));
@@ -284,6 +316,8 @@ const char *release_score_say(const struct release_score *self, struct arena *ar
                      detail->bursts >= BURSTS_HARMFUL ? " in repeated bursts" : "");
     if (self->ceiling_points >= HARMFUL)
         return arena_printf(arena, "%s, and the plan allows %s", now, say_rate(self->ceiling_bps, arena));
+    if (release_score_is_redefined(self, DEFINES_ERROR_RATE))
+        return arena_printf(arena, "%s" REDEFINED, now);
     return self->before.requests == 0 ? now
                                       : arena_printf(arena, "%s, and the old version failed %s", now,
                                                      say_baseline(self, detail->recent.errors, arena));
@@ -319,9 +353,13 @@ static uint64_t recover_baseline(uint64_t limit_bps, bool has_baseline)
     return has_baseline && limit_bps < MONITOR_BPS ? (limit_bps - MARGIN_BPS) / 2 : SIGNAL_NO_VALUE;
 }
 
-static void add_detail_signals(const struct release_detail *self, bool has_baseline,
+static void add_detail_signals(const struct release_score *score, bool errors_have_baseline,
                                struct monitor_signals *signals)
 {
+    const struct release_detail *self = &score->detail;
+    const bool has_baseline = !release_score_is_redefined(score, DEFINES_SLOW_RATE) &&
+                              (errors_have_baseline || (release_score_is_redefined(score, DEFINES_ERRORS) &&
+                                                        self->slow_limit_bps != NO_BASELINE_BPS));
     const uint64_t limit = self->slow_limit_bps;
     if (self->slow > 0)
         signals_add(signals,
@@ -362,7 +400,7 @@ static struct monitor_signals list_signals(const struct release_score *self,
                                                       .limit = self->ceiling_bps,
                                                       .verdict = judge_points(self->ceiling_points, value),
                                                       .action = SIGNAL_ROLLS_BACK});
-    add_detail_signals(&self->detail, has_baseline, &signals);
+    add_detail_signals(self, has_baseline, &signals);
     return signals;
 }
 
@@ -375,7 +413,7 @@ struct monitor_signals release_score_signals(const struct release_score *score,
         return (struct monitor_signals){.count = 0};
     return list_signals(score, watch,
                         watch->settings.error_rate_bps != NO_BASELINE_BPS ||
-                            find_limit_bps(score, score->detail.recent.errors, (struct monitor_counts){0}) ==
+                            find_limit_bps(score, DEFINES_ERROR_RATE, (struct monitor_counts){0}) ==
                                 NO_BASELINE_BPS);
 }
 
@@ -394,16 +432,24 @@ struct signs_setting release_score_setting(const struct release_score *self,
                         release_is_burst((struct monitor_counts){check->errors, check->requests}, limit_bps)};
 }
 
+static void update_baseline(struct release_score *self, const struct monitor_check *check)
+{
+    self->before = check->before.requests > 0 ? check->before : self->before;
+    if (check->before.requests > 0 && self->detail.applies)
+        self->detail.recent =
+            (struct usage){.requests = check->recent.requests, .errors = check->recent.errors};
+    if (check->definitions != 0)
+        self->detail.definitions = check->definitions;
+    (void)release_score_admit(self, check->old_definitions);
+}
+
 bool release_score_take(struct release_score *self, struct monitor_watch *watch, uint64_t number,
                         uint64_t now_ms, const struct monitor_check *check, struct arena *arena)
 {
     if (!monitor_watch_goes_on(watch) || number != watch->checks + 1)
         return false;
-    self->before = check->before.requests > 0 ? check->before : self->before;
-    if (check->before.requests > 0 && self->detail.applies)
-        self->detail.recent =
-            (struct usage){.requests = check->recent.requests, .errors = check->recent.errors};
-    const uint64_t limit_bps = find_limit_bps(self, self->detail.recent.errors, check->old);
+    update_baseline(self, check);
+    const uint64_t limit_bps = find_limit_bps(self, DEFINES_ERROR_RATE, check->old);
     if (now_ms >= watch->next_ms + watch->settings.interval_ms) { /* time without checks proves nothing */
         watch->gaps++;
         watch->from_ms =
@@ -434,6 +480,8 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
     self->doubt = is_harmful ? DOUBT_NONE : find_doubt(self, is_unmeasured, is_over, now_ms);
     if (self->doubt == DOUBT_NONE && is_over && !is_harmful && is_hopeless(self, watch))
         self->doubt = DOUBT_UNDECIDED;
+    if (!is_harmful && is_unmeasured && now_ms >= end_ms && is_sign_unmeasured(self, check))
+        self->doubt = DOUBT_UNMEASURED;
     watch->unmeasured = self->doubt == DOUBT_UNMEASURED;
     watch->phase = is_harmful                             ? MONITOR_ROLLED_BACK
                    : is_over && self->doubt == DOUBT_NONE ? MONITOR_PASSED

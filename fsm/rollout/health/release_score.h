@@ -34,7 +34,8 @@ struct release_detail {
     uint64_t old_sick_ms;  /* since when most old hosts are sick; 0: they aren't */
     uint64_t excused_ms;   /* until when that explains unhealthy workers of the new version */
     struct signs signs;
-    bool has_inherited; /* the counts of an earlier plan */
+    bool has_inherited;                    /* the counts of an earlier plan */
+    uint64_t definitions, old_definitions; /* since level 6: of the new version, and of the baseline */
 };
 extern const struct schema release_detail_schema;
 
@@ -56,6 +57,11 @@ uint64_t release_limit_bps(struct monitor_counts baseline);
 /** Are there five errors more than the limit allows? A burst also fails a tenth of the requests. */
 bool release_is_excess(struct monitor_counts counts, uint64_t limit_bps);
 bool release_is_burst(struct monitor_counts counts, uint64_t limit_bps);
+
+/** Did the old version lack these parts of base/definitions.h, or define them differently? Their signal then has no baseline. */
+bool release_score_is_redefined(const struct release_score *self, uint64_t parts);
+/** May a host's counts be added to the baseline? Only if they are defined as the first host's were. */
+bool release_score_admit(struct release_score *self, uint64_t old_definitions);
 
 /** Those of a watch with this period; not resolved. */
 struct monitor_settings release_score_settings(uint64_t prove_seconds);

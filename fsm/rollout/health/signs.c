@@ -41,6 +41,13 @@ static const struct {
 };
 /* clang-format on */
 
+static const uint64_t defined_by[SIGN_KINDS] = {
+    [SIGN_REFUSALS] = DEFINES_ERROR_RATE,
+    [SIGN_GOOD_ANSWERS] = DEFINES_ERROR_RATE,
+    [SIGN_LATENCY] = DEFINES_DURATION,
+    [SIGN_CPU] = DEFINES_REQUESTS | DEFINES_PROCESS,
+};
+
 static uint64_t larger(uint64_t a, uint64_t b)
 {
     return a > b ? a : b;
@@ -74,7 +81,7 @@ static uint64_t measure(enum sign_kind kind, const struct usage *usage, uint64_t
 static uint64_t find_baseline(const struct signs *self, enum sign_kind kind)
 {
     const struct usage *usage = &self->baseline.usage;
-    if (kind == SIGN_CPU && self->baseline.is_from_prometheus)
+    if (self->baseline.is_from_prometheus ? kind == SIGN_CPU : (self->redefined & defined_by[kind]) != 0)
         return NO_VALUE;
     const bool has_served = usage_count_good(usage) >= larger(USAGE_REQUESTS_MIN, usage->requests / 4);
     return has_served || kind == SIGN_NEIGHBOURS ? measure(kind, usage, self->neighbours) : NO_VALUE;
@@ -202,6 +209,8 @@ static uint64_t find_leak_limit(const struct signs *self, enum leak_kind kind)
 static void step_leak(struct signs *self, enum leak_kind kind)
 {
     struct leak *leak = &self->leaks[kind];
+    if (self->redefined & DEFINES_PROCESS)
+        return;
     const uint64_t peak = read_level(kind, &self->baseline.usage), now = read_level(kind, &self->total);
     const bool has_grown = peak != 0 && leak->mark != 0 && now >= leak->mark + larger(peak / 10, 2);
     leak->growing = has_grown ? STREAK : leak->growing - (leak->growing > 0);
@@ -241,11 +250,12 @@ static void switch_canary(struct signs *self, enum cross_check to)
     }
 }
 
-/* A version that counts its requests in another way would be blamed for just that. */
+/* A version that counts its requests in another way would be blamed for just that, unless the signs that this affects are known. */
 static bool can_cross_check(const struct signs *self, const struct canary_check *check)
 {
     return self->old_version != NULL && self->baseline.is_reversible && check->is_reversible &&
-           self->baseline.counters_id == check->counters_id;
+           (self->baseline.counters_id == check->counters_id ||
+            (self->baseline.definitions != 0 && check->definitions != 0));
 }
 
 /* Was it beyond its limit at every step on the old version, before any restart of readers? */
@@ -310,6 +320,8 @@ void signs_take(struct signs *self, const struct canary_check *check, struct sig
     const char *version = self->cross_check == CROSS_BACK ? self->old_version : self->new_version;
     if (is_same(check->host, self->host) && (version == NULL || is_same(check->version, version))) {
         const struct usage step = usage_since(&check->total, &self->total);
+        if (self->cross_check == CROSS_NOT_BEGUN)
+            self->redefined = definitions_find_changes(self->baseline.definitions, check->definitions);
         if (check->process != self->process || usage_was_reset(&check->total, &self->total) ||
             setting.is_disturbed) {
             self->process = check->process;

@@ -36,7 +36,7 @@ struct canary_check {
     uint64_t process;           /* differs after each start */
     struct usage total;         /* since then */
     bool counts, is_reversible;
-    uint64_t counters_id;
+    uint64_t counters_id, definitions;
     uint64_t neighbours; /* other workers that fail there, unless they do on most old hosts too */
     struct usage old_now, old_before; /* hosts on the old version: lately, and before the plan */
 };
@@ -82,6 +82,7 @@ struct signs {
     struct usage windows;            /* the sum of those from Prometheus */
     struct sign all[SIGN_KINDS];
     struct leak leaks[LEAK_KINDS];
+    uint64_t redefined; /* the parts of base/definitions.h that differ from the baseline's */
 };
 extern const struct schema canary_check_schema, canary_window_schema, signs_schema;
 

@@ -1,5 +1,6 @@
 #include "fsm/rollout/health/usage.h"
 
+#include "base/levels.h"
 #include "fsm/rollout/health/monitor_rule.h"
 
 #define MINUTE_MS 60000u
@@ -19,6 +20,7 @@ static const struct field baseline_fields[] = {
     ROW(baseline, is_reversible, FIELD_BOOL),
     ROW(baseline, has_recycled, FIELD_BOOL),
     ROW(baseline, is_from_prometheus, FIELD_BOOL),
+    ROW(baseline, definitions, FIELD_U64, .max = DEFINITIONS_MAX, .omit_empty = true, .level = LEVEL_6),
 };
 const struct schema baseline_schema = SCHEMA("worker baseline", struct baseline, baseline_fields);
 

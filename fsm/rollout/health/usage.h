@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/definitions.h"
 #include "base/schema/schema.h"
 
 #define USAGE_REQUESTS_MIN 20u /* fewer say nothing about a rate */
@@ -25,6 +26,7 @@ struct baseline {
     bool is_reversible;   /* no hook or window speaks against switching back and forth */
     bool is_from_prometheus;
     bool has_recycled; /* its last exit was a clean one, to be restarted */
+    uint64_t definitions;
 };
 extern const struct schema usage_schema, baseline_schema;
 

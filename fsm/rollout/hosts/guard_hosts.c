@@ -147,7 +147,7 @@ static void inherit_baseline(const struct apply *apply, const struct release_sco
 {
     const struct signs *signs = &earlier->detail.signs;
     struct release_score *score = &plan->guard.score;
-    if (!score->detail.has_inherited) {
+    if (!score->detail.has_inherited && release_score_admit(score, signs->baseline.definitions)) {
         monitor_counts_add(&score->before, earlier->before);
         usage_extend(&score->detail.recent, &signs->baseline.usage);
     }
@@ -190,11 +190,14 @@ static void take_baseline(const struct apply *apply, const struct seats *seats, 
     if (earlier != NULL || row == NULL ||
         (detail->applies && seats->is.on != NULL && wanted_adrift(seats->plans, seats->count, &seats->is)))
         return;
-    count_requests(seats, plan, &plan->guard.score.before);
+    const struct baseline baseline = evidence_find_baseline(&seats->host, row);
+    const bool is_alike = release_score_admit(&plan->guard.score, baseline.definitions);
+    if (is_alike)
+        count_requests(seats, plan, &plan->guard.score.before);
     if (!detail->applies)
         return;
-    const struct baseline baseline = evidence_find_baseline(&seats->host, row);
-    usage_extend(&detail->recent, &baseline.usage);
+    if (is_alike)
+        usage_extend(&detail->recent, &baseline.usage);
     if (!gets_signs || (baseline.usage.ms == 0 && plan->guard.spec.prometheus.errors == NULL) ||
         version_same(plan->artifact.version, HOST_NO_VERSION))
         return;

@@ -432,6 +432,8 @@ static enum cli_exit create_plan(struct cli *cli, struct release *self)
         json_object_set_new(trial, "undetected", release_list_undetected(&self->about, found != NULL));
     if (!cli_on(cli, "remove") && cli_on(cli, "dry-run"))
         json_object_set_new(trial, "signals", release_list_signals(&self->about, counters));
+    if (exit == CLI_DONE && found == NULL && cli_on(cli, "dry-run") && self->about.worker.metrics.url != NULL)
+        release_warn_of_counters(cli, self->about.name, json_object_get(trial, "warnings"));
     json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);

@@ -25,6 +25,8 @@ struct release_log {
 struct json_t *release_list_undetected(const struct artifact *about, bool has_prometheus);
 /** [{name, needs}]. For files and flags, `needs` is null and `readers_need` names the setting that the signal takes. */
 struct json_t *release_list_signals(const struct artifact *about, const struct json_t *prometheus);
+/** Adds a warning for each running version whose counters can't be used. */
+void release_warn_of_counters(struct cli *cli, const char *artifact, struct json_t *warnings);
 void release_print_signals(struct cli *cli, const struct json_t *signals);
 /** Prints a trial's cautions to stderr. @return them, a new reference; NULL: the node is too old to tell */
 struct json_t *release_print_cautions(struct cli *cli, const struct json_t *trial);

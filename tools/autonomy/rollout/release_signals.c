@@ -4,6 +4,7 @@
 #include "base/archive/artifact.h"
 #include "base/archive/selector.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/rollout/release.h"
 
 static bool selects_status(const char *errors)
@@ -48,6 +49,23 @@ json_t *release_list_signals(const struct artifact *about, const json_t *prometh
                                               signals[i].is_there || has_readers ? NULL : signals[i].needs,
                                               "readers_need", has_readers ? signals[i].readers_need : NULL));
     return list;
+}
+
+void release_warn_of_counters(struct cli *cli, const char *artifact, json_t *warnings)
+{
+    json_t *service = voice_read(
+        cli, arena_printf(&cli->arena, "/v1/services/%s?consistency=stale", cli_escape(cli, artifact)));
+    const json_t *version;
+    size_t i;
+    json_array_foreach(json_object_get(service, "versions"), i, version)
+    {
+        if (json_is_true(json_object_get(version, "unreadable")))
+            json_array_append_new(warnings,
+                                  json_sprintf("version %s is unmeasured, so it gives no baseline: %s",
+                                               member_text(cli, version, "version"),
+                                               member_text(cli, version, "unmeasured")));
+    }
+    json_decref(service);
 }
 
 void release_print_signals(struct cli *cli, const json_t *signals)

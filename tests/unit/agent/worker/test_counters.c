@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "agent/worker/counters.h"
+#include "base/definitions.h"
 #include "base/disk/file.h"
 
 #define PAGES "tests/unit/agent/worker/pages/"
@@ -165,11 +166,48 @@ static void cold_worker_counts_for_nobody(void **state)
     assert_int_equal(counts.errors, 0);
 }
 
+static bool falls_after(struct counter_falls *falls, uint64_t began_ms, uint64_t requests)
+{
+    counters_note_falls(falls, began_ms, &(struct worker_counts){.requests = requests}, 1);
+    return counters_keep_falling(falls);
+}
+
+static void restarts_are_measured_and_several_processes_are_not(void **state)
+{
+    (void)state;
+    struct counter_falls falls = {0};
+    for (uint64_t i = 0; i < 100; i++) /* a child that is recycled */
+        assert_false(falls_after(&falls, 1, i % 12));
+    for (uint64_t start = 2; start < 9; start++)
+        assert_false(falls_after(&falls, start, 100 - start));
+    for (uint64_t i = 0; i < 6; i++)
+        assert_int_equal(falls_after(&falls, 9, i % 2 ? 50 + i : 70 + i), i == 5);
+    for (uint64_t i = 1; i <= 150; i++)
+        assert_int_equal(falls_after(&falls, 9, 100 + i), i < 150);
+}
+
+static void definitions_differ_by_meaning_and_not_by_spelling(void **state)
+{
+    (void)state;
+    struct artifact_metrics defined = {
+        .requests = "r", .errors = "r{a=\"1\",b!=\"2\"}", .duration = "d", .slow_after_ms = 500};
+    const uint64_t before = counters_hash_definitions(&defined);
+    defined.errors = "r{b != '2', a = '1'}";
+    assert_int_equal(counters_hash_definitions(&defined), before);
+    defined.slow_after_ms = 250;
+    assert_true((counters_hash_definitions(&defined) ^ before) & DEFINES_SLOW_RATE);
+    assert_false((counters_hash_definitions(&defined) ^ before) & ~DEFINES_SLOW_AFTER);
+    defined.errors = "r{a='1',b='2'}";
+    assert_true((counters_hash_definitions(&defined) ^ before) & DEFINES_ERRORS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(pages_of_client_libraries_are_measured_alike),
                                        cmocka_unit_test(unusual_pages_are_read_or_unmeasured),
                                        cmocka_unit_test(matched_series_are_listed_as_far_as_they_fit),
+                                       cmocka_unit_test(restarts_are_measured_and_several_processes_are_not),
+                                       cmocka_unit_test(definitions_differ_by_meaning_and_not_by_spelling),
                                        cmocka_unit_test(cold_worker_counts_for_nobody)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -369,12 +369,56 @@ static void sick_old_hosts_prove_nothing(void **state)
     assert_int_equal(self->watch.checks, 21);
 }
 
+static void redefine(struct stage *self, uint64_t part)
+{
+    self->score.detail.old_definitions = self->score.detail.signs.baseline.definitions = DEFINITIONS_MAX;
+    self->check.definitions = self->check.canary.definitions = DEFINITIONS_MAX & ~part;
+    self->check.canary.counters_id = 7;
+}
+
+static void each_signal_loses_its_baseline_only_with_its_own_definition(void **state)
+{
+    static const uint64_t parts[] = {DEFINES_REQUESTS, DEFINES_ERRORS, DEFINES_DURATION, DEFINES_SLOW_AFTER,
+                                     DEFINES_PROCESS};
+    const struct {
+        struct usage harm;
+        uint64_t excused_by;
+    } rows[] = {
+        {MINUTE(.requests = 100, .errors = 8), DEFINES_REQUESTS | DEFINES_ERRORS},
+        {MINUTE(.requests = 100, .slow = 8), DEFINES_REQUESTS | DEFINES_DURATION | DEFINES_SLOW_AFTER},
+        {REFUSING, DEFINES_REQUESTS | DEFINES_ERRORS},
+        {MINUTE(.requests = 30), DEFINES_REQUESTS | DEFINES_ERRORS},
+        {SLOWER, DEFINES_DURATION},
+        {MINUTE(.requests = 100, .cpu_ms = 9000), DEFINES_REQUESTS | DEFINES_PROCESS},
+    };
+    for (size_t row = 0; row < sizeof rows / sizeof rows[0]; row++)
+        for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+            struct stage *self = *state;
+            redefine(self, parts[i]);
+            play(self, rows[row].harm, USUAL);
+            if (self->watch.phase != (rows[row].excused_by & parts[i] ? MONITOR_PASSED : MONITOR_ROLLED_BACK))
+                fail_msg("row %zu, part %zu: %s", row, i, self->watch.reason);
+            tear_down(state);
+            set_up(state);
+        }
+}
+
+static void high_rate_without_a_baseline_waits_for_a_person(void **state)
+{
+    struct stage *self = *state;
+    redefine(self, DEFINES_SLOW_AFTER);
+    play(self, MINUTE(.requests = 100, .slow = 40), USUAL);
+    assert_int_equal(self->score.doubt, DOUBT_NO_BASELINE);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(plain_release_takes_one_period),
+        TEST(each_signal_loses_its_baseline_only_with_its_own_definition),
+        TEST(high_rate_without_a_baseline_waits_for_a_person),
         TEST(late_samples_are_awaited),
         TEST(first_step_is_not_awaited_forever),
         TEST(hanging_version_is_confirmed),

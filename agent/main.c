@@ -30,6 +30,7 @@
 #include "base/process/exit_code.h"
 #include "base/process/portable.h"
 #include "base/process/reaper.h"
+#include "base/process/signals.h"
 #include "base/version.h"
 
 static const char usage[] =
@@ -185,6 +186,7 @@ static int run(const struct edge_settings *settings, struct error *error)
     confine_export(settings);
     (void)group_leave_home(0); /* before there are keepers, or a reaper: no process may stay there */
     reaper_start();
+    signals_watch();
     log_queue_start();
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return EXIT_ENVIRONMENT;

@@ -12,6 +12,7 @@
 #include "base/process/memory_limit.h"
 #include "base/process/portable.h"
 #include "base/process/reaper.h"
+#include "base/process/signals.h"
 #include "base/version.h"
 #include "node/membership/bootstrap_check.h"
 #include "node/node.h"
@@ -261,6 +262,7 @@ int main(int argc, char **argv)
     }
     set_log_level(config.log_level);
     reaper_start();
+    signals_watch();
     log_queue_start();
     plan_memory(&config);
     do

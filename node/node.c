@@ -26,6 +26,7 @@
 #include "base/log_queue.h"
 #include "base/logger.h"
 #include "base/process/reaper.h"
+#include "base/process/signals.h"
 #include "base/process/wake.h"
 #include "base/version.h"
 #include "node/alerts/alerts.h"
@@ -389,8 +390,10 @@ static void on_signal(int number, siginfo_t *about, void *context)
     const int way = reaper_passed_on(about) ? 2 : 1;
     (void)context;
     last_signal = number;
-    if (atomic_fetch_or(&signal_ways, way) & way)
+    if (atomic_fetch_or(&signal_ways, way) & way) {
+        signals_log_fatal(about);
         _exit(EXIT_IMPATIENT);
+    }
     const int before = errno;
     const uint64_t one = 1;
     (void)!write(signal_event, &one, sizeof one);
@@ -517,7 +520,8 @@ static void serve(struct node *self)
 int node_run(struct node *self, struct error *error)
 {
     /* Until it serves, there is nothing to be ended in order. */
-    on_signals_do((struct sigaction){.sa_handler = SIG_DFL});
+    signals_make_fatal(SIGTERM);
+    signals_make_fatal(SIGINT);
     if (signal_ways != 0) {
         log_info("node", "signal", "signal=%d while=\"starting again\"", last_signal);
         return EXIT_CLEAN;

@@ -113,8 +113,10 @@ static void follow_sync(struct second_state *self, const struct sync_state *sync
         node_choice_is_visit(&sync->choice) ? self->place == sync->choice.next : shares_home(self, sync);
     if (self->sync_place != sync->choice.next || self->home_route != sync->route)
         self->leave_ms = (self->is_asking || self->is_open) && is_shared ? now_ms + LEAVE_MS : 0;
-    if (has_new_list && self->place >= sync->nodes.listed_count)
+    const bool is_removed = self->was_member[self->place] && !sync->nodes.is_member[self->place];
+    if (has_new_list && (self->place >= sync->nodes.listed_count || is_removed))
         self->leave_ms = now_ms;
+    memcpy(self->was_member, sync->nodes.is_member, sizeof self->was_member);
     if (self->is_open && sync->unoffered.name[0] &&
         memcmp(&self->unoffered, &sync->unoffered, sizeof self->unoffered) != 0)
         self->is_asking = false; /* the request must name it */

@@ -44,6 +44,7 @@ struct second_state {
     struct sync_switch unoffered;
     uint32_t home_route, list_version;
     bool was_lost, was_unwritten;
+    bool was_member[NODE_LIST_MAX];
 };
 
 struct second_host {

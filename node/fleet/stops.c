@@ -245,9 +245,11 @@ static enum host_sync_step look_for_stops(struct host_stops *self, struct view *
     service_status(self->desk.service, &node);
     const struct standing standing = standing_find(
         view, &node.consensus, &(struct host_report){.host_id = self->host_id}, &self->seen, false);
-    if (node.copy || standing.is_refused) {
+    if (node.copy || node.consensus.removed || standing.is_refused) {
         (void)error_set(&out->error, ERROR_UNAVAILABLE, "%s",
-                        node.copy ? SERVICE_COPY : "the host follows another cluster");
+                        node.copy                ? SERVICE_COPY
+                        : node.consensus.removed ? node.removed
+                                                 : "the host follows another cluster");
         return HOST_SYNC_REFUSE;
     }
     struct stops_news news = {

@@ -271,9 +271,25 @@ static void node_without_a_leader_is_no_contact(void **state)
     assert_int_equal(host.sync.lost_ms, 0);
 }
 
+static void stream_leaves_a_listed_node_that_was_removed(void **state)
+{
+    (void)state;
+    start_host(3, 200, 200);
+    sync_init(&host.sync, &(struct edge_settings){.name = "h", .urls = urls, .url_count = 3});
+    answer_sync();
+    run_for(1000);
+    assert_int_equal(host.second.place, 1);
+    const char *left[] = {node_list_url(&host.sync.nodes, 0), node_list_url(&host.sync.nodes, 2)};
+    sync_learn_members(&host.sync, left, 2);
+    run_for(1);
+    assert_true(host.second.is_open);
+    assert_int_equal(host.second.place, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(stream_leaves_a_listed_node_that_was_removed),
         cmocka_unit_test(hosts_spread_over_all_pairs_of_nodes),
         cmocka_unit_test(only_addresses_of_the_same_scheme_are_learned),
         cmocka_unit_test(single_node_gets_no_stream_and_no_warning),

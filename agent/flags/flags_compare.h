@@ -3,6 +3,7 @@
 
 struct json_t;
 
-/** Sets `flags`, `switches`, `lacks` and `difference_count` in a report's `memory`. A lost lease is no difference.
+/** Sets `flags`, `switches`, `lacks` and `difference_count` in a report's `memory`. A held flag is compared by its
+ * underlying value and all its switches. An unknown value is a difference.
  * @param own  NULL: the host has no flags */
 void flags_compare(const struct json_t *own, const struct json_t *cluster, struct json_t *memory);

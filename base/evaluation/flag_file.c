@@ -6,6 +6,7 @@
 
 #include "base/evaluation/rule.h"
 #include "base/evaluation/snapshot.h"
+#include "base/evaluation/underlying.h"
 #include "base/limits.h"
 
 #define KILL_SWITCH "killSwitch" /* in the metadata */
@@ -86,6 +87,12 @@ uint32_t flag_depth(const struct json_t *json)
 
 /* --- what an agent does by itself --- */
 
+const struct json_t *host_flag_value(const struct json_t *flag)
+{
+    return json_object_get(json_object_get(flag, "variants"),
+                           json_string_value(json_object_get(flag, "defaultVariant")));
+}
+
 const char *host_flag_switch(const struct json_t *flag)
 {
     const char *name = json_string_value(json_object_get(json_object_get(flag, "metadata"), KILL_SWITCH));
@@ -132,6 +139,7 @@ bool flag_file_lose_lease(struct json_t *file)
         const char *wanted = json_string_value(json_object_get(flag, HOST_FLAG_ON_LEASE_LOSS));
         if (wanted == NULL || strcmp(wanted, "safe") != 0 || host_flag_switch(flag) != NULL || has_lost(flag))
             continue;
+        json_object_set_new(flag, HOST_FLAG_UNDERLYING, underlying_find(file, key));
         json_object_del(flag, "targeting");
         json_t *safe = json_object_get(flag, "safe");
         json_object_set(flag, "defaultVariant", safe != NULL ? safe : json_null());
@@ -141,13 +149,13 @@ bool flag_file_lose_lease(struct json_t *file)
     return changed;
 }
 
-/* @return a new reference */
+/* @return a copy */
 static json_t *killed_here(json_t *flag, const json_t *own)
 {
     const char *safe = json_string_value(json_object_get(own, "safe"));
     json_t *value = safe != NULL ? json_object_get(json_object_get(own, "variants"), safe) : NULL;
     if (value == NULL || json_is_string(json_object_get(flag, "defaultVariant")))
-        return json_incref(flag);
+        return json_copy(flag);
     json_t *killed = json_copy((json_t *)(uintptr_t)own);
     host_flag_kill(killed, value, host_flag_switch(flag));
     return killed;
@@ -160,10 +168,14 @@ bool flag_file_kill_too(struct json_t *file, const struct json_t *news)
     bool changed = false;
     json_object_foreach(json_object_get(news, "flags"), key, flag)
     {
-        if (host_flag_switch(flag) == NULL || host_flag_switch(json_object_get(flags, key)) != NULL)
+        json_t *own = json_object_get(flags, key);
+        if (host_flag_switch(flag) == NULL)
             continue;
-        json_object_set_new(flags, key, killed_here(flag, json_object_get(flags, key)));
-        changed = true;
+        const bool is_new = host_flag_switch(own) == NULL;
+        json_t *killed = is_new ? killed_here(flag, own) : json_copy(own);
+        json_object_set_new(killed, HOST_FLAG_UNDERLYING, underlying_find(file, key));
+        changed |= underlying_add_switches(killed, flag) || is_new;
+        json_object_set_new(flags, key, killed);
     }
     return changed;
 }

@@ -35,6 +35,8 @@ void host_flag_kill(struct json_t *flag, struct json_t *safe, const char *switch
 
 /** Leaves only its safe value, because its needs aren't known to be met. */
 void host_flag_await_needs(struct json_t *flag);
+/** @return that of its default variant; NULL: none */
+const struct json_t *host_flag_value(const struct json_t *flag);
 /** @return the kill switch that it is under; NULL: none */
 const char *host_flag_switch(const struct json_t *flag);
 /** By a kill switch, or a lost lease. */

@@ -106,6 +106,12 @@ static json_t *expand(struct expansion *self, const json_t *rule, const struct n
     return out;
 }
 
+struct json_t *rule_expand(const struct json_t *targeting, const struct json_t *evaluators)
+{
+    struct error ignored = {0};
+    return expand(&(struct expansion){.evaluators = evaluators, .error = &ignored}, targeting, NULL);
+}
+
 enum error_code rule_compile(const struct json_t *targeting, const struct json_t *evaluators,
                              struct json_t *used, struct logic **out, struct error *error)
 {

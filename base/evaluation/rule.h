@@ -14,6 +14,8 @@ struct logic;
  * @return ERROR_INVALID naming the place */
 enum error_code rule_compile(const struct json_t *targeting, const struct json_t *evaluators,
                              struct json_t *used, struct logic **out, struct error *error) MUST_USE;
+/** The rule with the shared ones in place. @return a new reference; NULL: it is invalid */
+struct json_t *rule_expand(const struct json_t *targeting, const struct json_t *evaluators);
 /** Moves the shared rules of a flag into those of a file. Two flags may have different ones of one name, from different
  * files: then the later ones get other names. */
 void rule_share(struct json_t *flag, struct json_t *shared);

@@ -37,6 +37,7 @@ struct compiled {
 struct held {
     struct compiled *flag;
     char switch_name[NAME_BYTES_MAX + 1]; /* that covers it; "": none */
+    char *more_switches;
 };
 
 struct flag_snapshot {
@@ -151,8 +152,10 @@ void flag_snapshot_release(struct flag_snapshot *self)
 {
     if (self == NULL || atomic_fetch_sub(&self->holders, 1) > 1)
         return;
-    for (size_t i = 0; i < self->count; i++)
+    for (size_t i = 0; i < self->count; i++) {
         compiled_release(self->flags[i].flag);
+        free(self->flags[i].more_switches);
+    }
     free(self->flags);
     free(self);
 }
@@ -217,12 +220,24 @@ void flag_snapshot_sort(struct flag_snapshot *self)
         qsort(self->flags, self->count, sizeof *self->flags, compare_held);
 }
 
+static void add_switch(struct held *held, const char *name)
+{
+    if (held->switch_name[0] == '\0')
+        memcpy(held->switch_name, name, strlen(name) + 1);
+    if (strcmp(held->switch_name, name) == 0)
+        return;
+    const size_t length = held->more_switches != NULL ? strlen(held->more_switches) : 0,
+                 room = strlen(name) + 2;
+    held->more_switches = memory_resize(held->more_switches, length + room);
+    snprintf(held->more_switches + length, room, "%s%s", length > 0 ? "," : "", name);
+}
+
 void flag_snapshot_cover(struct flag_snapshot *self, const char *switch_name, flag_covered_fn *covered,
                          const void *context)
 {
     for (size_t i = 0; i < self->count; i++)
-        if (self->flags[i].switch_name[0] == '\0' && covered(context, self->flags[i].flag->key))
-            memcpy(self->flags[i].switch_name, switch_name, strlen(switch_name) + 1);
+        if (covered(context, self->flags[i].flag->key))
+            add_switch(&self->flags[i], switch_name);
 }
 
 void flag_snapshot_killed(const struct flag_snapshot *self, flag_killed_fn *visit, void *context)
@@ -231,6 +246,7 @@ void flag_snapshot_killed(const struct flag_snapshot *self, flag_killed_fn *visi
         const struct held *held = &self->flags[i];
         const struct flag_killed killed = {.key = held->flag->key,
                                            .switch_name = held->switch_name,
+                                           .more_switches = held->more_switches,
                                            .off = held->flag->off,
                                            .variant = held->flag->safe.variant,
                                            .value = held->flag->safe.value};
@@ -251,6 +267,12 @@ const char *flag_snapshot_switch(const struct flag_snapshot *self, const char *k
 {
     const struct held *held = find(self, key);
     return held != NULL ? held->switch_name : "";
+}
+
+const char *flag_snapshot_more_switches(const struct flag_snapshot *self, const char *key)
+{
+    const struct held *held = find(self, key);
+    return held != NULL ? held->more_switches : NULL;
 }
 
 /* --- evaluating --- */

@@ -38,13 +38,14 @@ bool flag_snapshot_share(struct flag_snapshot *self, const struct flag_snapshot 
                          struct span source);
 /** After the last flag, before anything below. */
 void flag_snapshot_sort(struct flag_snapshot *self);
-/** Puts a flag under this kill switch, unless it is under one already. */
+/** Puts a flag under this kill switch. Its answers name the first one. */
 typedef bool flag_covered_fn(const void *context, const char *key);
 void flag_snapshot_cover(struct flag_snapshot *self, const char *switch_name, flag_covered_fn *covered,
                          const void *context);
 /** Visits the flags that are under a kill switch, in the order of their keys. */
 struct flag_killed {
     const char *key, *switch_name;
+    const char *more_switches; /* see flag_snapshot_more_switches() */
     bool off;
     const char *variant, *value; /* the safe one, as JSON; NULL: it has no name, and none */
 };
@@ -54,6 +55,8 @@ void flag_snapshot_each_with_needs(const struct flag_snapshot *self,
                                    void (*visit)(void *context, const char *key), void *context);
 /** The kill switch that a flag is under. @return "": none */
 const char *flag_snapshot_switch(const struct flag_snapshot *self, const char *key);
+/** The other switches that cover it, with commas between. @return NULL: none */
+const char *flag_snapshot_more_switches(const struct flag_snapshot *self, const char *key);
 
 void flag_snapshot_hold(struct flag_snapshot *self);    /* one more holder; the first one has made it */
 void flag_snapshot_release(struct flag_snapshot *self); /* NULL is fine */

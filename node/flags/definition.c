@@ -8,6 +8,7 @@
 #include "base/evaluation/logic.h"
 #include "base/evaluation/rule.h"
 #include "base/evaluation/snapshot.h"
+#include "base/evaluation/underlying.h"
 #include "base/limits.h"
 #include "base/semver.h"
 #include "fsm/flags/flag.h"
@@ -168,9 +169,21 @@ static bool is_one_of(const char *name, const char *const *names, size_t count)
 /* A wrong letter would else mean: no default, or no targeting. */
 static enum error_code check_members(const json_t *flag, struct error *error)
 {
-    static const char *const known[] = {
-        "key",         "state", "variants", "defaultVariant",        "targeting",     "metadata",   "safe",
-        "description", "owner", "tags",     HOST_FLAG_ON_LEASE_LOSS, FLAG_FILE_NEEDS, "staged_only"};
+    static const char *const known[] = {"key",
+                                        "state",
+                                        "variants",
+                                        "defaultVariant",
+                                        "targeting",
+                                        "metadata",
+                                        "safe",
+                                        "description",
+                                        "owner",
+                                        "tags",
+                                        HOST_FLAG_ON_LEASE_LOSS,
+                                        FLAG_FILE_NEEDS,
+                                        "staged_only",
+                                        HOST_FLAG_UNDERLYING,
+                                        HOST_FLAG_MORE_SWITCHES};
     const char *name;
     json_t *value;
     if (!json_is_object(flag))
@@ -245,6 +258,8 @@ static json_t *make_definition(const json_t *flag, const json_t *file, json_t *u
     json_t *out = json_copy((json_t *)(uintptr_t)flag);
     json_t *metadata = json_object_get(file, "metadata");
     json_object_del(out, "key");
+    json_object_del(out, HOST_FLAG_UNDERLYING); /* of a host's file */
+    json_object_del(out, HOST_FLAG_MORE_SWITCHES);
     json_object_set_new(out, FLAG_FILE_NEEDS, make_needs(flag));
     if (json_object_get(out, "state") == NULL)
         json_object_set_new(out, "state", json_string("ENABLED"));
@@ -430,6 +445,19 @@ struct json_t *definitions_file(const struct json_t *flags)
     return file;
 }
 
+/* @param set  the value that was set; NULL: none */
+static void note_underlying(json_t *definition, json_t *set, const char *more_switches)
+{
+    json_t *unkilled = json_copy(definition);
+    if (set != NULL)
+        host_flag_fix(unkilled, set, "set");
+    json_object_set_new(definition, HOST_FLAG_UNDERLYING,
+                        underlying_summarize(unkilled, json_object_get(unkilled, RULE_EVALUATORS)));
+    if (more_switches != NULL)
+        json_object_set_new(definition, HOST_FLAG_MORE_SWITCHES, json_string(more_switches));
+    json_decref(unkilled);
+}
+
 void definitions_in_force(struct json_t *flags, const struct flag_snapshot *snapshot)
 {
     json_t *flag;
@@ -440,6 +468,9 @@ void definitions_in_force(struct json_t *flags, const struct flag_snapshot *snap
         const char *name = flag_snapshot_switch(snapshot, key);
         json_t *definition = definition_of(flag), *set = json_object_get(flag, "stored");
         host_flag_name_safe(definition, json_object_get(flag, "safe"));
+        if (name[0] != '\0')
+            note_underlying(definition, json_is_null(set) ? NULL : set,
+                            flag_snapshot_more_switches(snapshot, key));
         if (name[0] != '\0' && strcmp(key, FLAG_DISABLE_NEW) == 0) /* activated, and not on record yet */
             host_flag_kill(definition, json_true(), name);
         else if (name[0] != '\0')

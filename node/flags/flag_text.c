@@ -9,6 +9,7 @@
 #include "base/evaluation/flag_file.h"
 #include "base/evaluation/rule.h"
 #include "base/evaluation/snapshot.h"
+#include "base/evaluation/underlying.h"
 #include "base/logger.h"
 #include "base/schema/json_text.h"
 #include "node/flags/definition.h"
@@ -43,10 +44,18 @@ struct killing {
     size_t bytes;           /* with the larger ones */
 };
 
+/* A long list is left out like a large value. */
+static bool has_more_switches(const struct killing *self, const struct flag_killed *flag)
+{
+    return flag->more_switches != NULL && strlen(flag->more_switches) <= self->value_bytes_max;
+}
+
 static void measure_killed(void *context, const struct flag_killed *flag)
 {
     struct killing *self = context;
     const size_t bytes = flag->value != NULL ? strlen(flag->value) : 0;
+    if (has_more_switches(self, flag))
+        self->bytes += sizeof HOST_FLAG_MORE_SWITCHES + BETWEEN_BYTES + strlen(flag->more_switches);
     self->bytes +=
         KILLED_BYTES + strlen(flag->key) + strlen(flag->switch_name) +
         (bytes <= self->value_bytes_max ? bytes + 2 * (flag->variant ? strlen(flag->variant) : 0) : 0);
@@ -65,6 +74,8 @@ static void add_killed(void *context, const struct flag_killed *flag)
     if (value != NULL && flag->variant != NULL)
         json_object_set_new(out, "variants", json_pack("{s:O}", flag->variant, value));
     host_flag_kill(out, value, flag->switch_name);
+    if (has_more_switches(self, flag))
+        json_object_set_new(out, HOST_FLAG_MORE_SWITCHES, json_string(flag->more_switches));
     json_decref(value);
     json_object_set_new(self->flags, flag->key, out);
 }

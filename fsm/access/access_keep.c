@@ -1,4 +1,4 @@
-/* A restore undoes what the cluster did, and not who may use it: tokens, roles, issuers, break-glass, invitations, the authority and the
+/* A restore undoes what the cluster did, and not who may use it: tokens, roles, policies, issuers, break-glass, invitations, the authority and the
  * removal of members stay as they are today. Otherwise a stolen token that was revoked would be good again.
  *
  * It changes a store that belongs to no cluster yet. Whoever joins the new cluster fetches that store, so all nodes have
@@ -11,6 +11,7 @@
 #include "fsm/cluster/leadership.h"
 #include "fsm/commands.h"
 #include "fsm/fsm_internal.h"
+#include "fsm/rollout/policy/policy.h"
 #include "fsm/view.h"
 
 /* Fuzzed by: command, state */
@@ -121,6 +122,15 @@ static bool credential_visit(void *context, struct span key, struct span value)
     return is_read && self->meta->level < LEVEL_5;
 }
 
+/** No earlier level obeys a policy. */
+static bool policy_visit(void *context, struct span key, struct span value)
+{
+    const struct keeping *self = context;
+    if (self->meta->level < LEVEL_5)
+        self->meta->level = LEVEL_5;
+    return copy_visit(context, key, value);
+}
+
 /** The state's time goes on from where it is now: what ends at some time of it ends at the same moment. */
 static void replace_access(struct keeping *self)
 {
@@ -131,6 +141,9 @@ static void replace_access(struct keeping *self)
         view_scan(self->restored, &all, false, remove_visit, self);
         view_scan(self->today, &all, false, copy_visit, self);
     }
+    const struct store_key policies = policy_key("");
+    view_scan(self->restored, &policies, false, remove_visit, self);
+    view_scan(self->today, &policies, false, policy_visit, self);
     const struct store_key members = store_key1('b', span_of(NULL, 0));
     view_scan(self->today, &members, false, member_visit, self);
     if (self->meta->level < LEVEL_3 && credentials_are_indexed(view_reader(self->today)))

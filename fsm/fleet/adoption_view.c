@@ -184,8 +184,9 @@ static void add_flags(struct preview *self)
         const bool is_defined = name_valid(one->key) &&
                                 kill_switch_read(view_reader(self->view), one->key, &self->arena, &defined);
         count_host(self, "switches_on_hosts",
-                   json_pack("{s:s, s:s, s:b, s:b}", "name", one->key, "flags", one->value, "is_defined",
-                             (int)is_defined, "is_ordered", is_defined && defined.reset_ms > since_ms));
+                   json_pack("{s:s, s:s, s:b, s:b, s:b}", "name", one->key, "flags", one->value, "is_defined",
+                             (int)is_defined, "is_ordered", is_defined && defined.reset_ms > since_ms,
+                             "is_active", is_defined && defined.active));
     }
     for (size_t i = 0; i < memory->lack_count; i++) {
         const struct field_pair *one = &memory->lacks[i];
@@ -268,6 +269,26 @@ static bool visit_host(void *context, struct span key, struct span value)
     return true;
 }
 
+static bool add_plan_id(void *plan_ids, struct span key, struct span value)
+{
+    (void)value;
+    json_array_append_new(plan_ids,
+                          json_stringn((const char *)key.data + 2, key.bytes - 2)); /* after the phase */
+    return json_array_size(plan_ids) < ROWS_MAX;
+}
+
+/* The hosts can't tell that a plan was cancelled before their turn. */
+static json_t *list_suspended_plans(struct view *view)
+{
+    static const enum plan_phase phases[] = {PLAN_PUBLISHED, PLAN_ACTIVE, PLAN_PAUSED};
+    json_t *plan_ids = json_array();
+    for (size_t i = 0; i < sizeof phases / sizeof phases[0] && adoption_is_due(view_reader(view)); i++) {
+        const struct store_key prefix = plan_phase_key(phases[i], "");
+        view_scan(view, &prefix, false, add_plan_id, plan_ids);
+    }
+    return plan_ids;
+}
+
 enum error_code view_adoption(struct view *view, const char *artifact, json_t **out, struct error *error)
 {
     const struct reader reader = view_reader(view);
@@ -282,10 +303,10 @@ enum error_code view_adoption(struct view *view, const char *artifact, json_t **
         (void)find_history(&self, restored.from_cluster);
     arena_done(&self.arena);
     return view_answer(view,
-                       json_pack("{s:I, s:i, s:I, s:o, s:o, s:b}", "index", (json_int_t)view_index(view),
+                       json_pack("{s:I, s:i, s:I, s:o, s:o, s:b, s:o}", "index", (json_int_t)view_index(view),
                                  "level", (int)reader_meta(reader)->level, "hosts", (json_int_t)self.hosts,
                                  "histories", self.histories, "kept", self.kept, "is_kept_cut",
-                                 (int)self.is_kept_cut),
+                                 (int)self.is_kept_cut, "suspended_plans", list_suspended_plans(view)),
                        out, error);
 }
 
@@ -308,13 +329,15 @@ static const struct field switch_fields[] = {
     SHAPE_TEXT("name"),
     SHAPE_TEXT("flags", .help = "the keys that differ because of it, with commas"),
     SHAPE_YES_NO("is_defined", .help = "in this cluster", OR_LEFT_OUT),
+    SHAPE_YES_NO("is_active", .help = "in this cluster, for other flags", OR_LEFT_OUT),
     SHAPE_YES_NO("is_ordered", .help = "it was activated or reset here after the recovery"),
     WHICH_HOSTS,
 };
 static const struct schema switch_shape = SHAPE("adoption switch", switch_fields);
 static const struct field flag_fields[] = {
     SHAPE_TEXT("key"),
-    SHAPE_TEXT("on_hosts", .help = "its value as JSON; else `absent`, `disabled`, or `other`, as for rules"),
+    SHAPE_TEXT("on_hosts",
+               .help = "its value as JSON; else `absent`, `disabled`, `unknown`, or `other`, as for rules"),
     WHICH_HOSTS,
 };
 static const struct schema flag_shape = SHAPE("adoption flag", flag_fields);
@@ -348,6 +371,9 @@ static const struct field adoption_fields[] = {
     SHAPE_LIST("histories", history_shape),
     SHAPE_LIST("kept", kept_shape, .help = "versions that hosts have kept since a recovery, adopted or not"),
     SHAPE_YES_NO("is_kept_cut", .help = "`kept` is full, and lacks some hosts"),
+    SHAPE_TEXTS(
+        "suspended_plans",
+        .help = "unfinished in the restored backup, even if they were cancelled since; about 200 at most"),
 };
 const struct schema adoption_shape = SHAPE("adoption", adoption_fields);
 

@@ -28,6 +28,10 @@
 
 #define PATH_ARGUMENT_MAX 1024u /* see PATH_TEXT_BYTES */
 
+#define WITHOUT_KEY                                                                                          \
+    "Without the old cluster's authority.key, every host is locked out until it gets a new token file "      \
+    "(autonomy fleet add NAME), and people must log in again.\n"
+
 static const char usage[] =
     "autonomyd backup: looks at backups and restores them while no cluster runs.\n"
     "\n"
@@ -221,7 +225,8 @@ static int verify(struct arguments *arguments)
     if (downloaded)
         print_archives(manifest);
     if (json_is_true(json_object_get(manifest, "needs_authority_key")))
-        printf("It lacks the authority's key: to restore it on new machines, you also need authority.key.\n");
+        printf("It lacks the authority's key: to restore it on new machines, you also need "
+               "authority.key.\n" WITHOUT_KEY);
     json_decref(manifest);
     return EXIT_CLEAN;
 }
@@ -325,6 +330,15 @@ static void warn_of_tokens(const char *data_dir, uint64_t wall_ms)
     json_decref(note);
 }
 
+/** A backup doesn't name its authority, so a new machine may have another one. */
+static void warn_of_authority(const struct config *config)
+{
+    char log[PATH_TEXT_BYTES];
+    path_join(log, config->data_dir, "log");
+    if (config_is_secure(config) && !disk_exists(log))
+        fputs("Before you start this node, check that it was set up with --authority.\n" WITHOUT_KEY, stdout);
+}
+
 /** @param config  of the node; NULL: into a new folder */
 static int restore_into(const struct arguments *arguments, const struct config *config)
 {
@@ -343,6 +357,8 @@ static int restore_into(const struct arguments *arguments, const struct config *
     json_t *manifest = NULL;
     uint64_t wall_ms = clock_utc_ms();
     bytes_init(&replaced, 0);
+    if (config)
+        warn_of_authority(config);
     enum error_code code = config ? restore_here(&request, config, wall_ms, &replaced, &manifest, &error)
                                   : restore_copy(&request, wall_ms, &manifest, &error);
     if (code == ERROR_OK)

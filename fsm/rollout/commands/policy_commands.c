@@ -180,6 +180,7 @@ const struct command_type policy_set_command = {
     .handler = set_policy,
     .answer = &changed_shape,
     .permission = PERMISSION_WRITE_POLICIES,
+    .governs_access = true,
     .previews = PREVIEWS_MESSAGE,
     .safety = COMMAND_REVERSIBLE,
 };
@@ -207,6 +208,7 @@ const struct command_type policy_remove_command = {
     .handler = remove_policy,
     .answer = &changed_shape,
     .permission = PERMISSION_WRITE_POLICIES,
+    .governs_access = true,
     .previews = PREVIEWS_MESSAGE,
     .safety = COMMAND_REVERSIBLE,
 };

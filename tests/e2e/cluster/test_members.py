@@ -7,6 +7,8 @@ import time
 
 from harness import BIN, Cluster, cli, cli_env, main, wait_for
 from network import free_port
+from runbooks import Page
+from fleet.test_adoption import as_printed
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "members"}
 SMALL = "snapshot_entries: 64\ntrailing_entries: 16\n"
@@ -226,6 +228,16 @@ def test_a_node_with_another_wire_address_is_found_and_says_so():
         cluster.wait_equal()
         line = next(l for l in node.log().splitlines() if "another wire address" in l)
         assert f":{moved}" in line and f":{node.wire_port}" in line and "go_on=" in line, line
+
+
+def test_runbook_replaces_a_live_node_with_security_on():
+    page = Page("replace-node")
+    with Cluster(3, secure=True) as cluster:
+        cluster.make_people_admins()
+        cluster.grow(re.findall(r"Add `(.*?)` to its", page.text)[0] + "\n")
+        as_printed(cluster, page.sections["3"][0])
+        assert {row["name"] for row in cluster.wait_leader().status()["members"] if row["role"] == "voter"} == {"n1", "n2", "n4"}
+        wait_for("n3 to refuse second streams", lambda: cluster.nodes[2].ask("POST", "/v1/hosts/h1/stops", {"incarnation": "a"}).status == 503)
 
 
 main(globals())

@@ -116,6 +116,11 @@ static void print_switches(const struct printer *self, const json_t *history)
     {
         const char *name = quote(self, row, "name");
         say_difference(self, "Kill switch {name} holds {flags} on {hosts#host}, but not in the cluster", row);
+        if (has(row, "is_active")) {
+            say(self, "    It is on in the cluster, where these flags are missing, or outside its scope.",
+                row);
+            continue;
+        }
         if (has(row, "is_ordered")) {
             say(self,
                 "    It was reset since the recovery. The hosts keep it on until you add --accept-flags.",
@@ -140,11 +145,35 @@ static void print_switches(const struct printer *self, const json_t *history)
     }
 }
 
+static const char *name_type(const json_t *value)
+{
+    return json_is_boolean(value)   ? "bool"
+           : json_is_string(value)  ? "string"
+           : json_is_integer(value) ? "integer"
+                                    : "object";
+}
+
+static bool is_flag_lost(struct cli *cli, const char *key)
+{
+    json_t *flag = NULL;
+    const char *path = arena_printf(&cli->arena, "/v1/flags/%s?consistency=stale", cli_escape(cli, key));
+    const bool is_lost = cli_get_if_there(cli, path, &flag) == CLI_DONE && flag == NULL;
+    json_decref(flag);
+    return is_lost;
+}
+
 static void print_flag(const struct printer *self, const json_t *row)
 {
     struct cli *cli = self->cli;
     if (member_is(cli, row, "on_hosts", "absent")) {
         say_difference(self, "Flag {key} is missing on {hosts#host}", row);
+        return;
+    }
+    if (member_is(cli, row, "on_hosts", "unknown")) {
+        say_difference(self,
+                       "Flag {key} may differ on {hosts#host}: a kill switch or a lost lease hides its value",
+                       row);
+        say(self, "    Check its value in the cluster before you add --accept-flags.", row);
         return;
     }
     json_t *value = json_loads(member_text(cli, row, "on_hosts"), JSON_DECODE_ANY, NULL);
@@ -159,11 +188,29 @@ static void print_flag(const struct printer *self, const json_t *row)
     }
     say_difference(self, "Flag {key} is {on_hosts} on {hosts#host}, but not in the cluster", row);
     const char *typed = json_is_string(value) ? json_string_value(value) : member_text(cli, row, "on_hosts");
-    say_command(self, "To keep that value (if the flag itself was lost, define it first)",
-                arena_printf(&cli->arena, "flags set %s" WHY,
-                             cli_quoted(cli, arena_printf(&cli->arena, "%s=%s", member_text(cli, row, "key"),
-                                                          typed))));
+    if (is_flag_lost(cli, member_text(cli, row, "key")))
+        say_command(self, "To define it again, with the safe value from a host's flags.json",
+                    arena_printf(&cli->arena, "flags define %s --type %s --default %s --safe VALUE" WHY,
+                                 quote(self, row, "key"), name_type(value), cli_quoted(cli, typed)));
+    else
+        say_command(self, "To keep that value",
+                    arena_printf(&cli->arena, "flags set %s" WHY,
+                                 cli_quoted(cli, arena_printf(&cli->arena, "%s=%s",
+                                                              member_text(cli, row, "key"), typed))));
     json_decref(value);
+}
+
+static void print_suspended(const struct printer *self, const json_t *preview)
+{
+    const json_t *plan_ids = json_object_get(preview, "suspended_plans");
+    for (size_t i = 0; i < json_array_size(plan_ids); i++) {
+        json_t *row = json_pack("{s:O}", "plan_id", json_array_get(plan_ids, i));
+        fputc('\n', self->out);
+        say(self, "  Plan {plan_id} is unfinished in the backup, and may continue after adoption", row);
+        say_command(self, "If it was cancelled since, before adoption",
+                    arena_printf(&self->cli->arena, "rollout cancel %s" WHY, quote(self, row, "plan_id")));
+        json_decref(row);
+    }
 }
 
 static void print_effect(const struct printer *self, const json_t *history)
@@ -205,11 +252,12 @@ static void print_history(const struct printer *self, const json_t *preview, con
     {
         print_version(self, row, keeps_versions(preview));
     }
-    print_switches(self, history);
     json_array_foreach(json_object_get(history, "flags"), i, row)
     {
         print_flag(self, row);
     }
+    print_switches(self, history); /* a switch needs its flags */
+    print_suspended(self, preview);
     fputc('\n', self->out);
     if (has(history, "hosts_without_details"))
         say(self,

@@ -48,6 +48,7 @@ enum member_role { MEMBER_STANDBY, MEMBER_VOTER, MEMBER_SPARE }; /* libraft's nu
 struct consensus_member {
     uint64_t node_id;
     enum member_role role;
+    uint32_t bit;                       /* stands for it in `blocked` */
     char address[ADDRESS_BYTES_MAX];    /* of its wire, as the configuration has it */
     char reached_at[ADDRESS_BYTES_MAX]; /* where this node has a connection to it; "": it has none */
     bool connected;
@@ -64,9 +65,10 @@ struct consensus_member {
     uint64_t commit_ms;     /* of a change, if it led */
     uint64_t lag_ms;        /* how far its state may be behind */
     uint64_t leader_priority;
-    bool stale;   /* see freshness.h */
-    bool current; /* it has a leader, and isn't stale */
-    bool crowded; /* see consensus_set_crowded() */
+    uint32_t blocked; /* the members whose API it can't call */
+    bool stale;       /* see freshness.h */
+    bool current;     /* it has a leader, and isn't stale */
+    bool crowded;     /* see consensus_set_crowded() */
     char zone[NAME_BYTES_MAX + 1];
 };
 
@@ -336,6 +338,13 @@ enum error_code consensus_member_remove(struct consensus *self, uint64_t node_id
 /** Says whether this node is running out of connections for hosts. It only shows in the status.
  * @param tell_others  false while a member may run a build that can't read this in a pulse */
 void consensus_set_crowded(struct consensus *self, bool crowded, bool tell_others);
+/** Tells all members whose API this node can't call. While that includes the leader, this node lags, and becomes stale.
+ * @param blocked  their bits in the configuration with this index; 0 while a member's build can't read it in a pulse */
+void consensus_set_blocked(struct consensus *self, uint32_t blocked, uint64_t configuration_index);
+/** Do most of the other voters that are alive say that they can't call this member? */
+bool consensus_is_uncallable(const struct consensus *self, uint64_t node_id);
+/** On the leader: the best successor, if it can be called, and could take office at once. @return 0: none */
+uint64_t consensus_find_callable_successor(const struct consensus *self);
 void consensus_status(const struct consensus *self, struct consensus_status *out);
 
 /** What this node can tell against others; ids that were removed are left out. */

@@ -180,6 +180,7 @@ struct consensus {
     bool store_full;                /* it found no space for what it was given last */
     uint64_t stall_ms, stall_index; /* when all was durable or more became so, and what then was */
     uint64_t stall_told_ms;         /* when a successor was last looked for */
+    uint64_t unready_ms;            /* since when it leads without being ready; 0: it doesn't */
     uint64_t mark_index;
     bool disk_full;
     uint64_t full_ms; /* since when, or when a successor was last looked for */
@@ -238,6 +239,7 @@ void pulse_adapt_timing(struct consensus *self);
 /** The last pulse of a member, or of this node. @return NULL: there is no recent one */
 const struct pulse *pulse_of(const struct consensus *self, uint64_t node_id);
 bool pulse_shows_stale(const struct consensus *self, uint64_t node_id);
+bool pulse_shows_blocked(const struct consensus *self, uint64_t from_id, uint64_t to_id);
 void pulse_describe(const struct consensus *self, struct consensus_member *member);
 
 /* placement.c */
@@ -293,6 +295,8 @@ void handover_try(struct consensus *self, uint64_t node_id);
 void handover_progress(struct consensus *self);
 /** Hands over when our own disk stands still, for the log or for the state. */
 void handover_watch_disk(struct consensus *self);
+/** Hands over when this leader is still applying old entries, and another voter has them. */
+void handover_watch_replay(struct consensus *self);
 /** Hands over when our own disk is full and a majority has space. */
 void handover_watch_space(struct consensus *self);
 void handover_fail(struct consensus *self, enum error_code code, const char *reason);

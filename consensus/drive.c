@@ -112,7 +112,8 @@ static void take_office(struct consensus *self)
     const struct machine *machine = &self->options.machine;
     const char *cause = self->seen.by_transfer ? "transfer" : self->contact.crashed ? "crash" : "election";
 
-    if (self->seen.role != CONSENSUS_LEADER || self->elected_term == self->seen.term || !clock_ready(self))
+    if (self->seen.role != CONSENSUS_LEADER || self->elected_term == self->seen.term ||
+        self->seen.transferee != 0 || !clock_ready(self))
         return;
     bytes_init(&command, COMMAND_BYTES_MAX);
     machine->elected(machine->context, self->identity.node_id, self->seen.term, cause,
@@ -252,6 +253,7 @@ static void one_round(struct consensus *self, bool *changed)
         return; /* look again first */
     membership_progress(self);
     handover_watch_disk(self);
+    handover_watch_replay(self);
     handover_watch_space(self);
     handover_progress(self);
     repair_progress(self);

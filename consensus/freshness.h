@@ -16,7 +16,7 @@ struct freshness {
 };
 
 void freshness_note_commit(struct freshness *self, uint64_t commit_index);
-/** @param has_leader  this node hears a leader, or is one that hears a majority */
+/** @param has_leader  this node hears a leader and can call it, or is one that hears a majority */
 void freshness_update(struct freshness *self, bool has_leader, uint64_t applied_index, uint64_t now_ms);
 /** How far this node's state may be behind; 0: it has everything. */
 uint64_t freshness_lag_ms(const struct freshness *self, uint64_t now_ms);

@@ -17,6 +17,8 @@
 
 #include <inttypes.h>
 
+#include "base/logger.h"
+
 #define HANDOVER_AWAIT_TIMEOUTS 10u
 
 static void finish(struct consensus *self, uint64_t leader, uint64_t term, const struct error *error)
@@ -46,6 +48,19 @@ static bool is_full(const struct consensus *self, uint64_t node_id)
     return peer != NULL && peer->disk_full;
 }
 
+static void begin_handover(struct consensus *self, uint64_t successor, transfer_done_fn *done, void *context)
+{
+    self->handover = (struct handover){.phase = HANDOVER_CATCH_UP,
+                                       .successor = successor,
+                                       .term = self->seen.term,
+                                       .done = done,
+                                       .context = context};
+    pulse_adapt_timing(self); /* the successor may be slower than the majority */
+    self->handover.deadline_ms = consensus_now(self) + consensus_patience_ms(self);
+    self->work_left = true;
+    consensus_arm(self);
+}
+
 enum error_code consensus_transfer(struct consensus *self, uint64_t node_id, transfer_done_fn *done,
                                    void *context, struct error *error)
 {
@@ -66,15 +81,7 @@ enum error_code consensus_transfer(struct consensus *self, uint64_t node_id, tra
     code = placement_check_successor(self, successor, error);
     if (code != ERROR_OK)
         return code;
-    self->handover = (struct handover){.phase = HANDOVER_CATCH_UP,
-                                       .successor = successor,
-                                       .term = self->seen.term,
-                                       .done = done,
-                                       .context = context};
-    pulse_adapt_timing(self); /* the successor may be slower than the majority */
-    self->handover.deadline_ms = consensus_now(self) + consensus_patience_ms(self);
-    self->work_left = true;
-    consensus_arm(self);
+    begin_handover(self, successor, done, context);
     return ERROR_OK;
 }
 
@@ -108,6 +115,30 @@ void handover_watch_disk(struct consensus *self)
         return;
     self->stall_told_ms = now_ms; /* when nobody can take over: not again at once */
     handover_try(self, 0);
+}
+
+/* The successor has applied all that this node knows as committed, so it has no reason to hand back. */
+void handover_watch_replay(struct consensus *self)
+{
+    const uint64_t now_ms = consensus_now(self);
+    const uint64_t committed =
+        self->seen.commit_index > self->replay_index ? self->seen.commit_index : self->replay_index;
+
+    if (self->seen.role != CONSENSUS_LEADER || consensus_ready(self) ||
+        self->handover.phase != HANDOVER_NONE) {
+        self->unready_ms = 0;
+        return;
+    }
+    self->unready_ms = self->unready_ms != 0 ? self->unready_ms : now_ms;
+    if (now_ms < self->unready_ms + DRIVE_STALL_TIMEOUTS * consensus_patience_ms(self) ||
+        self->applied_index >= committed)
+        return;
+    const struct contact_peer *best = contact_find(&self->contact, consensus_find_callable_successor(self));
+    if (best == NULL || best->applied_index < committed)
+        return;
+    log_info("consensus", "handing over, because this node is still applying its log",
+             "node=%016" PRIx64 " applied=%" PRIu64, best->node_id, self->applied_index);
+    begin_handover(self, best->node_id, nobody_asked, NULL);
 }
 
 /* Could another leader commit? A node whose disk is full takes no entries, and ours is. */

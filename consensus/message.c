@@ -123,7 +123,9 @@ static const struct field pulse_fields[] = {
     {.name = "crowded",
      .type = FIELD_BOOL,
      .offset = offsetof(struct record, pulse.crowded),
-     .level = LEVEL_5}};
+     .level = LEVEL_5},
+    ROW_AS(record, pulse.blocked, "blocked", FIELD_U64, .max = UINT32_MAX, .level = LEVEL_6),
+    ROW_AS(record, pulse.blocked_index, "blocked_index", FIELD_U64, .level = LEVEL_6)};
 
 static const struct schema schemas[MESSAGE_KIND_COUNT] = {
     [MESSAGE_APPEND] = SCHEMA("append", struct record, append_fields),

@@ -42,7 +42,8 @@ struct pulse {
     uint64_t commit_ms; /* how long a change would take if it led; valid with reaches_majority */
     uint64_t lag_ms, leader_priority;
     bool reaches_majority, has_leader, stale;
-    bool crowded; /* see consensus_set_crowded() */
+    bool crowded;                    /* see consensus_set_crowded() */
+    uint64_t blocked, blocked_index; /* see consensus_set_blocked() */
     char zone[NAME_BYTES_MAX + 1];
 };
 

@@ -72,21 +72,46 @@ static uint64_t rank_of(const struct consensus *self, uint64_t node_id)
     return priority == 0 ? 0 : has_slow_disk(self, node_id) ? 1 : priority + 1;
 }
 
-/* Would this node refuse writes for lack of space, or take long to apply its log before it takes office? */
-static bool would_hesitate(const struct consensus *self, uint64_t node_id)
+bool consensus_is_uncallable(const struct consensus *self, uint64_t node_id)
+{
+    const struct configuration *configuration = self->seen.configuration;
+    uint32_t alive = 0, blocked = 0;
+
+    for (uint32_t i = 0; i < configuration->count; i++) {
+        const uint64_t other_id = configuration->members[i].node_id;
+        if (configuration->members[i].role != MEMBER_VOTER || other_id == node_id)
+            continue;
+        alive += pulse_of(self, other_id) != NULL;
+        blocked += pulse_shows_blocked(self, other_id, node_id);
+    }
+    return blocked > alive / 2;
+}
+
+/* Why a node would make a poor leader, the worst last. */
+enum handicap {
+    HANDICAP_NONE,
+    HANDICAP_STALE,   /* perhaps only because it can't call this leader */
+    HANDICAP_UNREADY, /* it would refuse writes for lack of space, or take long to apply its log */
+    HANDICAP_UNCALLABLE
+};
+
+static enum handicap find_handicap(const struct consensus *self, uint64_t node_id)
 {
     const struct contact_peer *peer = contact_find(&self->contact, node_id);
     const struct pulse *pulse = pulse_of(self, node_id);
 
-    return peer == NULL || peer->disk_full ||
-           peer->applied_index + CONSENSUS_LAG_ENTRIES_MAX < self->applied_index ||
-           (pulse != NULL && pulse->stale);
+    if (consensus_is_uncallable(self, node_id))
+        return HANDICAP_UNCALLABLE;
+    if (peer == NULL || peer->disk_full ||
+        peer->applied_index + CONSENSUS_LAG_ENTRIES_MAX < self->applied_index)
+        return HANDICAP_UNREADY;
+    return pulse != NULL && pulse->stale ? HANDICAP_STALE : HANDICAP_NONE;
 }
 
 static bool is_better_successor(const struct consensus *self, uint64_t node_id, uint64_t other_id)
 {
-    if (would_hesitate(self, node_id) != would_hesitate(self, other_id))
-        return would_hesitate(self, other_id);
+    if (find_handicap(self, node_id) != find_handicap(self, other_id))
+        return find_handicap(self, node_id) < find_handicap(self, other_id);
     if (rank_of(self, node_id) != rank_of(self, other_id))
         return rank_of(self, node_id) > rank_of(self, other_id);
     if (is_faster(self, other_id, node_id, SUCCESSOR_MARGIN_MS))
@@ -143,13 +168,31 @@ uint64_t placement_choose_successor(const struct consensus *self)
     return best;
 }
 
+uint64_t consensus_find_callable_successor(const struct consensus *self)
+{
+    const uint64_t best = placement_choose_successor(self);
+
+    return find_handicap(self, best) <= HANDICAP_STALE ? best : 0;
+}
+
+/* A busy follower is always some entries behind, and must not delay an election. */
+static bool is_rebuilding(const struct consensus *self)
+{
+    return self->applied_index + CONSENSUS_LAG_ENTRIES_MAX < self->replay_index ||
+           (self->pulse.stale && self->applied_index < self->seen.commit_index);
+}
+
 bool placement_yields(const struct consensus *self)
 {
     const struct configuration *configuration = self->seen.configuration;
 
-    for (uint32_t i = 0; i < configuration->count && self->options.leader_priority == 0; i++) {
-        const struct pulse *pulse = pulse_of(self, configuration->members[i].node_id);
-        if (configuration->members[i].role == MEMBER_VOTER && pulse != NULL && pulse->leader_priority > 0)
+    for (uint32_t i = 0; i < configuration->count; i++) {
+        const struct configuration_member *member = &configuration->members[i];
+        const struct pulse *pulse = pulse_of(self, member->node_id);
+        if (member->role != MEMBER_VOTER || member->node_id == self->identity.node_id || pulse == NULL)
+            continue;
+        if ((self->options.leader_priority == 0 && pulse->leader_priority > 0) ||
+            (is_rebuilding(self) && !pulse->stale))
             return true;
     }
     return false;
@@ -178,13 +221,13 @@ static uint64_t find_better_leader(const struct consensus *self, uint64_t faster
 {
     const uint64_t best = consensus_ready(self) ? placement_choose_successor(self) : 0;
 
-    if (best == 0 || would_hesitate(self, best) || !reports_health(self, best))
+    if (best == 0 || find_handicap(self, best) != HANDICAP_NONE || !reports_health(self, best))
         return 0;
     if (rank_of(self, best) != rank_of(self, self->identity.node_id))
         return rank_of(self, best) > rank_of(self, self->identity.node_id) ? best : 0;
     if (is_faster(self, best, self->identity.node_id, LEADER_MARGIN_MS))
         return best;
-    return would_hesitate(self, faster_id) ? 0 : faster_id;
+    return find_handicap(self, faster_id) != HANDICAP_NONE ? 0 : faster_id;
 }
 
 void placement_review(struct consensus *self)

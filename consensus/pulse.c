@@ -90,6 +90,24 @@ bool pulse_shows_stale(const struct consensus *self, uint64_t node_id)
     return heard != NULL && heard->said.stale && heard->heard_ms >= heard->stale_since_ms + STALE_CONFIRM_MS;
 }
 
+/* The bits of another configuration stand for other members. */
+static uint32_t read_blocked(const struct consensus *self, const struct pulse *pulse)
+{
+    return pulse != NULL && pulse->blocked_index == self->seen.configuration->index ? (uint32_t)pulse->blocked
+                                                                                    : 0;
+}
+
+bool pulse_shows_blocked(const struct consensus *self, uint64_t from_id, uint64_t to_id)
+{
+    const struct configuration *configuration = self->seen.configuration;
+    const uint32_t blocked = read_blocked(self, pulse_of(self, from_id));
+
+    for (uint32_t i = 0; i < configuration->count && blocked != 0; i++)
+        if (configuration->members[i].node_id == to_id)
+            return (blocked >> i & 1) != 0;
+    return false;
+}
+
 void pulse_describe(const struct consensus *self, struct consensus_member *member)
 {
     const struct pulse *pulse = pulse_of(self, member->node_id);
@@ -104,6 +122,7 @@ void pulse_describe(const struct consensus *self, struct consensus_member *membe
     member->leader_priority = pulse->leader_priority;
     member->stale = pulse_shows_stale(self, member->node_id);
     member->current = pulse->has_leader && !pulse->stale;
+    member->blocked = read_blocked(self, pulse);
     member->crowded = pulse->crowded;
     memcpy(member->zone, pulse->zone, sizeof member->zone);
 }
@@ -153,7 +172,9 @@ static void measure_self(struct consensus *self)
                           .leader_priority = self->options.leader_priority,
                           .has_leader = self->contact.quorum,
                           .stale = own->stale,
-                          .crowded = own->crowded};
+                          .crowded = own->crowded,
+                          .blocked = own->blocked,
+                          .blocked_index = own->blocked_index};
     snprintf(own->zone, sizeof own->zone, "%s", self->options.zone != NULL ? self->options.zone : "");
     const struct majority acknowledged = measure_majority(self, acknowledge_ms);
     own->reaches_majority = acknowledged.is_known;
@@ -234,6 +255,18 @@ void consensus_set_crowded(struct consensus *self, bool crowded, bool tell_other
     self->tells_crowded = tell_others;
 }
 
+void consensus_set_blocked(struct consensus *self, uint32_t blocked, uint64_t configuration_index)
+{
+    const uint64_t index = blocked != 0 ? configuration_index : 0;
+
+    if (blocked == self->pulse.blocked && index == self->pulse.blocked_index)
+        return;
+    self->pulse.blocked = blocked;
+    self->pulse.blocked_index = index;
+    self->pulse_ms = consensus_now(self);
+    consensus_arm(self);
+}
+
 static void send_pulse(struct consensus *self, const struct contact_peer *peer, uint64_t now_ms)
 {
     struct message message = {.kind = MESSAGE_PULSE, .pulse = self->pulse};
@@ -248,9 +281,11 @@ static void send_pulse(struct consensus *self, const struct contact_peer *peer, 
 void pulse_progress(struct consensus *self)
 {
     const uint64_t now_ms = consensus_now(self);
+    const bool has_leader =
+        self->contact.quorum && !pulse_shows_blocked(self, self->identity.node_id, self->seen.leader_id);
 
     freshness_note_commit(&self->freshness, self->seen.commit_index);
-    freshness_update(&self->freshness, self->contact.quorum, self->applied_index, now_ms);
+    freshness_update(&self->freshness, has_leader, self->applied_index, now_ms);
     const bool stale = freshness_is_stale(&self->freshness, now_ms) && rule_on(self, RULE_KNOWS_STALE);
     if (now_ms < self->pulse_ms && stale == self->pulse.stale)
         return;

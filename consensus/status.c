@@ -113,8 +113,10 @@ void consensus_status(const struct consensus *self, struct consensus_status *out
     out->membership_pending = seen->change_pending || self->change.phase != CHANGE_NONE;
     out->configuration_index = seen->configuration->index;
     out->member_count = seen->configuration->count;
-    for (uint32_t i = 0; i < seen->configuration->count; i++)
+    for (uint32_t i = 0; i < seen->configuration->count; i++) {
         member_status(self, &seen->configuration->members[i], &out->members[i]);
+        out->members[i].bit = 1u << i;
+    }
 }
 
 /** Ids that were removed never come back: what they did is settled. That one still runs isn't. */

@@ -230,9 +230,62 @@ static void handover_needs_a_reachable_successor(void **state)
     done(cluster);
 }
 
+/* Restarts a follower with an empty store that takes no entries. */
+static void begin_rebuilding(struct cluster *cluster, uint32_t leader, uint32_t node)
+{
+    struct error error = {0};
+
+    for (uint32_t i = 0; i < 2 * CONSENSUS_LAG_ENTRIES_MAX; i++) {
+        cluster_propose(cluster, leader);
+        cluster_run(cluster, 1);
+    }
+    cluster_run(cluster, 1000);
+    cluster_stop(cluster, node);
+    cluster_wipe_store(cluster, node);
+    assert_int_equal(cluster_restart(cluster, node, &error), ERROR_OK);
+    cluster_hold_state(cluster, node, true);
+    cluster_run(cluster, 1000);
+}
+
+/* Goal: a node that is rebuilding its state doesn't stand before the others.
+ * Method: each follower in turn, while the leader dies. */
+static void rebuilding_node_lets_others_stand_first(void **state)
+{
+    (void)state;
+    for (uint32_t step = 1; step <= 2; step++) {
+        struct cluster *cluster = form(3);
+        const uint32_t leader = cluster_await_leader(cluster, 1000), slow = (leader + step) % 3;
+        begin_rebuilding(cluster, leader, slow);
+        cluster_crash(cluster, leader);
+        assert_int_equal(cluster_await_leader(cluster, 3000), 3 - leader - slow);
+        assert_int_equal(cluster_status(cluster, slow).elections, 0);
+        cluster_hold_state(cluster, slow, false);
+        done(cluster);
+    }
+}
+
+/* Goal: such a node hands over if it is elected anyway. Method: it is named as the successor. */
+static void rebuilding_leader_hands_over(void **state)
+{
+    struct cluster *cluster = form(3);
+    const uint32_t leader = cluster_await_leader(cluster, 1000), slow = other_than(leader);
+
+    (void)state;
+    begin_rebuilding(cluster, leader, slow);
+    assert_int_equal(cluster_transfer(cluster, (int)slow, 0), ERROR_OK);
+    cluster_run(cluster, 200);
+    assert_int_equal(cluster_status(cluster, slow).role, CONSENSUS_LEADER);
+    assert_int_not_equal(cluster_await_leader(cluster, 2800), slow);
+    cluster_hold_state(cluster, slow, false);
+    assert_true(cluster_settle(cluster, 5000));
+    done(cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(rebuilding_node_lets_others_stand_first),
+        cmocka_unit_test(rebuilding_leader_hands_over),
         cmocka_unit_test(handover_is_quick_and_loses_nothing),
         cmocka_unit_test(successor_takes_commands_while_it_is_elected),
         cmocka_unit_test(leader_goes_on_when_its_successor_freezes),

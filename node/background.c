@@ -18,11 +18,13 @@
 #include "node/membership/join.h"
 #include "node/membership/leader.h"
 #include "node/membership/moved.h"
+#include "node/membership/paths.h"
 #include "node/monitor/monitors.h"
 #include "node/node_internal.h"
 #include "node/offline/skip_report.h"
 #include "node/renewal.h"
 #include "node/requests/status.h"
+#include "node/scrub/repairs.h"
 #include "node/scrub/scrub.h"
 #include "node/second_opinion.h"
 #include "node/security/identity.h"
@@ -69,6 +71,7 @@ static void run_pass(struct node *self)
         return;
     }
     leader_turn(self->leader);
+    paths_turn(self->paths);
     if (second_opinion_turn(self->second_opinion) && self->http != NULL)
         stream_hub_walk(server_streams(self->http));
     hosts_turn(self->hosts);
@@ -88,6 +91,7 @@ static void run_pass(struct node *self)
     compressor_turn(self->compressor);
     damage_turn(&self->damage);
     scrub_turn(self->scrub);
+    repairs_turn(self->repairs);
     detector_turn(self->detector);
     mirror_feed_pump(self->service.mirror);
     checkpoints_sweep(self->service.checkpoints);

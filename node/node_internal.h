@@ -53,6 +53,8 @@ struct node {
     struct join *join;
     struct quorum *quorum;
     struct moved *moved;
+    struct paths *paths;
+    struct repairs *repairs;
     struct bootstrap_check *bootstrap_check; /* NULL: nobody was to be asked */
     struct detector *detector;
     struct backup_jobs *backups;
@@ -112,6 +114,7 @@ struct node {
     bool ticked;                    /* consensus' timer fired in this turn */
 
     /* Start and stop. */
+    bool had_log;     /* when it started; such a node has had a state too */
     uint32_t started; /* steps */
     bool serving;     /* all steps have started, and node_finish() hasn't been called */
     enum phase phase;

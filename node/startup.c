@@ -40,6 +40,7 @@
 #include "node/membership/leader.h"
 #include "node/membership/member_change.h"
 #include "node/membership/moved.h"
+#include "node/membership/paths.h"
 #include "node/membership/quorum.h"
 #include "node/monitor/monitors.h"
 #include "node/monitor/prometheus.h"
@@ -51,6 +52,7 @@
 #include "node/requests/mailbox.h"
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
+#include "node/scrub/repairs.h"
 #include "node/scrub/scrub.h"
 #include "node/second_opinion.h"
 #include "node/security/identity.h"
@@ -136,6 +138,7 @@ static void machine_fetch(void *context, const char *folder, uint64_t index_min,
     struct transfer_request request = {.folder = path,
                                        .own = state_folder(service->state),
                                        .index_min = index_min,
+                                       .is_ordered = self->had_log && state_was_missing(service->state),
                                        .generation = service->now.generation,
                                        .done = done,
                                        .context = done_context};
@@ -285,6 +288,7 @@ static enum error_code state_start(struct node *self, struct error *error)
     struct fsm_state state;
     struct consensus_status status;
     consensus_status(service->consensus, &status);
+    self->had_log = status.last_index > 0;
     if (state_open(service->state, consensus_state_folder(service->consensus), status.snapshot_index == 0,
                    error) != ERROR_OK)
         return error->code;
@@ -586,6 +590,8 @@ static enum error_code scrubbing_open(struct node *self, struct error *error)
     PART(quorum, quorum, self->quorum = quorum_open(service))                                                \
     PART(skip_report, skip_report, self->skip_report = skip_report_open(service))                            \
     PART(moved, moved, self->moved = moved_open(service))                                                    \
+    PART(paths, paths, self->paths = paths_open(service))                                                    \
+    PART(repairs, repairs, self->repairs = repairs_open(service, self->files))                               \
     PART(detector, detector, self->detector = detector_open(service, self->join))                            \
     PART(scrub, scrub, (void)!scrubbing_open(self, error))                                                   \
     PART(transfer, service.transfer, (void)!fetching_open(self, error))                                      \

@@ -30,6 +30,7 @@ struct attention_node {
     const char *name;
     bool votes, reachable;
     bool is_stale, is_crowded;
+    uint32_t bit, blocked;       /* `blocked` has the bits of the nodes whose API it can't call */
     uint64_t sync_ms, commit_ms; /* of a write to its log; of a change, if it led */
     uint64_t away_ms;            /* since when it isn't reachable, at the latest */
 };

@@ -4,14 +4,17 @@
 #include "fsm/access/issuer.h"
 #include "fsm/access/issuer_keys.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/cluster/leadership.h"
+#include "fsm/cluster/repair.h"
 #include "fsm/cluster/split_brain.h"
 #include "fsm/drill/drill.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/adoption.h"
 
-#define SCRATCH_BYTES  (4u * 1024u * 1024u)
-#define RESET_WAITS_MS (30u * 60u * 1000u) /* for its approval; fsm/flags/switch_reset.c refuses it later */
-#define DISK_STUCK_MS  1000u
+#define SCRATCH_BYTES   (4u * 1024u * 1024u)
+#define RESET_WAITS_MS  (30u * 60u * 1000u) /* for its approval; fsm/flags/switch_reset.c refuses it later */
+#define REPAIR_SHOWN_MS (24u * 3600u * 1000u)
+#define DISK_STUCK_MS   1000u
 
 /* --- kill switches --- */
 
@@ -55,7 +58,7 @@ bool switch_find(struct view *view, const char *name, struct attention_time *tim
     return true;
 }
 
-struct switch_walk {
+struct finding_walk {
     struct view *view;
     struct attention_time *time;
     finding_fn *found;
@@ -64,7 +67,7 @@ struct switch_walk {
 
 static bool visit_active_switch(void *context, struct span key, struct span value)
 {
-    const struct switch_walk *walk = context;
+    const struct finding_walk *walk = context;
     struct finding finding;
     struct arena one;
     (void)value;
@@ -137,16 +140,46 @@ static void find_failing_issuers(struct reader reader, struct arena *arena, find
 
 /* --- the cluster, as the state has it --- */
 
+static struct finding node_finding(enum condition condition, const char *name, struct arena *arena)
+{
+    return (struct finding){.condition = condition,
+                            .id = arena_printf(arena, "node/%s", name),
+                            .subject = arena_printf(arena, "Node %s", name)};
+}
+
+static bool visit_repair(void *context, struct span key, struct span value)
+{
+    const struct finding_walk *walk = context;
+    struct repair_record repair;
+    struct member member;
+    struct arena one;
+    (void)key;
+    arena_init(&one, SCRATCH_BYTES);
+    if (view_unpack(walk->view, &repair_record_schema, value, &one, &repair) && repair.is_repeat &&
+        time_is_before(walk->time, repair.at_ms + REPAIR_SHOWN_MS) &&
+        member_get(view_reader(walk->view), repair.node_id, &one, &member) &&
+        member.role != MEMBER_ROLE_REMOVED) {
+        struct finding finding = node_finding(NODE_REPAIRS_AGAIN, member.name, &one);
+        finding.names = repair_part_names[repair.part];
+        finding.id = arena_printf(&one, "repairs/%s/%s", member.name, finding.names);
+        finding.since_ms = repair.at_ms;
+        walk->found(walk->context, &finding);
+    }
+    arena_done(&one);
+    return true;
+}
+
 void cluster_find_recorded(struct view *view, struct attention_time *time, finding_fn *found, void *context)
 {
-    const struct store_key active = store_key1('K', span_of(NULL, 0));
+    const struct store_key active = store_key1('K', span_of(NULL, 0)), repairs = repair_key_prefix();
     const uint64_t break_glass = reader_meta(view_reader(view))->break_glass_count;
-    struct switch_walk walk = {view, time, found, context};
+    struct finding_walk walk = {view, time, found, context};
     struct split_brain_report split = {0};
     struct error error = {0};
     struct arena arena;
     arena_init(&arena, SCRATCH_BYTES);
     view_scan(view, &active, false, visit_active_switch, &walk);
+    view_scan(view, &repairs, false, visit_repair, &walk);
     if (view_split_brain(view, &arena, &split, &error) != ERROR_OK)
         view_fail(view, error.code, "%s", error.message);
     else if (split.finding_count > 0)
@@ -169,13 +202,6 @@ void cluster_find_recorded(struct view *view, struct attention_time *time, findi
 }
 
 /* --- the cluster, as this node sees it --- */
-
-static struct finding node_finding(enum condition condition, const char *name, struct arena *arena)
-{
-    return (struct finding){.condition = condition,
-                            .id = arena_printf(arena, "node/%s", name),
-                            .subject = arena_printf(arena, "Node %s", name)};
-}
 
 static const char *say_who_is_missing(const struct attention_cluster *cluster, struct arena *arena)
 {
@@ -252,6 +278,24 @@ static void find_sick_nodes(const struct attention_cluster *cluster, struct aren
                                words_number(cluster->leader.commit_ms, arena), cluster->faster_voter.name,
                                words_number(cluster->faster_voter.commit_ms, arena));
     found(context, &finding);
+}
+
+static void find_blocked_paths(const struct attention_cluster *cluster, struct arena *arena,
+                               finding_fn *found, void *context)
+{
+    for (const struct attention_node *to = cluster->nodes; to < cluster->nodes + cluster->node_count; to++) {
+        const char *names[NODES_MAX];
+        uint32_t count = 0;
+        for (uint32_t i = 0; i < cluster->node_count; i++)
+            if ((cluster->nodes[i].blocked & to->bit) != 0)
+                names[count++] = cluster->nodes[i].name;
+        if (count == 0)
+            continue;
+        struct finding finding = node_finding(NODE_IS_BLOCKED, to->name, arena);
+        finding.id = arena_printf(arena, "path/%s", to->name);
+        finding.names = words_names(names, count, arena);
+        found(context, &finding);
+    }
 }
 
 static void find_crowded_nodes(const struct attention_cluster *cluster, struct arena *arena,
@@ -344,6 +388,7 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
             found(context, &finding);
         find_nodes_away(cluster, &arena, found, context);
         find_sick_nodes(cluster, &arena, found, context);
+        find_blocked_paths(cluster, &arena, found, context);
         find_crowded_nodes(cluster, &arena, found, context);
         find_missing_archives(cluster, &arena, found, context);
     }

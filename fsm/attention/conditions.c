@@ -87,6 +87,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "{shares its|share their} name with another machine: {names}", "One machine is refused. Give the clone its own name and token, then restart both agents."},
 
     /* a decision is needed */
+    [NODE_IS_BLOCKED]       = {"path_blocked", RANK_WAITS, false,
+        "can't be called by {names}", "Its Raft port works, but its API port doesn't. Check firewalls, the MTU and its api.advertise_url."},
     [NODE_IS_BEHIND]        = {"node_behind", RANK_WAITS, false,
         "is behind the others", "What it shows may be out of date. Ask another node."},
     [NODE_DISK_FULL]        = {"disk_full", RANK_WAITS, false,
@@ -95,6 +97,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "has another state than the majority", "{why} It serves nothing until it has fetched theirs."},
     [NODE_IS_DAMAGED]       = {"damage_repairing", RANK_WAITS, false,
         "is repairing damaged data", "{why} Check its disk."},
+    [NODE_REPAIRS_AGAIN]    = {"repair_repeated", RANK_WAITS, false,
+        "has repaired its {names} twice within a week", "Check its disk and memory, or replace it. See the causes: autonomy audit query --event-type ha.node.repaired"},
     [NODE_IS_AWAY]          = {"node_away", RANK_WAITS, false,
         "doesn't answer", "The others continue without it. {why}"},
     [NODE_IS_STALE]         = {"node_stale", RANK_WAITS, false,

@@ -8,8 +8,8 @@
 #include "fsm/incident/incident.h"
 #include "fsm/rollout/record/plan.h"
 
-const char *const drill_fault_names[DRILL_FAULT_COUNT] = {"handover", "slow-disk", "isolate",
-                                                          "freeze",   "crash",     "unplug"};
+const char *const drill_fault_names[DRILL_FAULT_COUNT] = {"handover", "slow-disk", "isolate",  "freeze",
+                                                          "crash",    "unplug",    "block-api"};
 const char *const drill_state_names[DRILL_STATE_COUNT] = {"planned", "running", "passed", "failed",
                                                           "stopped"};
 
@@ -147,7 +147,8 @@ struct drill_node *drill_find_target(const struct drill_round *round, const char
 
 bool drill_round_mutes(const struct drill_round *round)
 {
-    return round->fault == DRILL_FREEZE || round->fault == DRILL_UNPLUG || round->fault == DRILL_CRASH;
+    return round->fault == DRILL_FREEZE || round->fault == DRILL_UNPLUG || round->fault == DRILL_CRASH ||
+           round->fault == DRILL_BLOCK_API;
 }
 
 bool drill_round_is_claimed(const struct drill_round *round)

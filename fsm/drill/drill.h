@@ -19,7 +19,7 @@
 #include "fsm/view.h"
 
 #define DRILLS_KEPT        50u
-#define DRILL_ROUNDS_MAX   111u /* a handover, and five faults for 15 voters and 7 zones */
+#define DRILL_ROUNDS_MAX   133u /* a handover, and six faults for 15 voters and 7 zones */
 #define DRILL_FAULT_MIN_MS 1000u
 #define DRILL_FAULT_MAX_MS 300000u
 #define DRILL_ARENA_BYTES  (4u << 20)
@@ -30,7 +30,8 @@ enum drill_fault {
     DRILL_ISOLATE,
     DRILL_FREEZE,
     DRILL_CRASH,
-    DRILL_UNPLUG, /* since level 5 */
+    DRILL_UNPLUG,    /* since level 5 */
+    DRILL_BLOCK_API, /* since level 6 */
     DRILL_FAULT_COUNT
 };
 enum drill_state {

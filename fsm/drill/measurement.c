@@ -13,7 +13,7 @@ static const struct field bounds_fields[] = {
     ROW(drill_bounds, gap_ms, FIELD_U64, .max = DRILL_BOUND_MAX_MS, .omit_empty = true,
         .help = "5,000 when absent"),
     ROW(drill_bounds, switch_ms, FIELD_U64, .max = DRILL_BOUND_MAX_MS, .omit_empty = true,
-        .help = "when absent, 10,000 plus the length of a freeze or an unplug"),
+        .help = "when absent, 10,000 plus the length of a freeze, unplug or block-api"),
     ROW(drill_bounds, catch_up_ms, FIELD_U64, .max = DRILL_BOUND_MAX_MS, .omit_empty = true,
         .help = "60,000 when absent"),
 };

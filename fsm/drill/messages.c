@@ -4,7 +4,8 @@
 
 static const struct field request_fields[] = {
     ROW(drill_request, fault, FIELD_NAME,
-        .help = "handover, slow-disk, isolate, freeze, unplug or crash; when absent, a handover, or with "
+        .help = "handover, slow-disk, isolate, freeze, unplug, block-api or crash; when absent, a handover, "
+                "or with "
                 "`all` each "
                 "of them"),
     ROW(drill_request, node, FIELD_NAME, .help = "a voter, `leader` or `follower`; the leader when absent"),

@@ -8,7 +8,7 @@ import { capital, count, duration, number, sum, when } from "./words.js";
 
 const DRAWN = 6; // rounds
 const LIVE_MS = 1500;
-const FAULTS = { handover: "Hand over leadership", "slow-disk": "Slow down the disk", isolate: "Isolate", freeze: "Freeze", unplug: "Unplug", crash: "Crash" };
+const FAULTS = { handover: "Hand over leadership", "slow-disk": "Slow down the disk", isolate: "Isolate", freeze: "Freeze", unplug: "Unplug", "block-api": "Block the API", crash: "Crash" };
 const MARKS = { planned: "later", running: "going", passed: "done", failed: "harm", stopped: "risk" };
 
 export async function readDrills(id) {

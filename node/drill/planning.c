@@ -56,6 +56,8 @@ static const char *find_danger(const struct planning *self, const struct drill_r
         return NULL;
     if (round->fault == DRILL_UNPLUG && self->roll->service->level < LEVEL_5)
         return "the fault unplug needs level 5";
+    if (round->fault == DRILL_BLOCK_API && self->roll->service->level < LEVEL_6)
+        return "the fault block-api needs level 6";
     if (round->target_count > self->margin.voters)
         return arena_printf(self->arena, "the cluster has no quorum without zone %s", round->zone);
     EACH_VOTER (voter, self->roll)
@@ -158,6 +160,6 @@ const char *drill_plan(const struct drill_request *request, const struct roll_ca
     if (refusal == NULL && out->round_count == 0)
         return out->left_out != NULL
                    ? out->left_out
-                   : "the faults are handover, slow-disk, isolate, freeze, unplug and crash";
+                   : "the faults are handover, slow-disk, isolate, freeze, unplug, block-api and crash";
     return refusal != NULL ? refusal : check_settings(&self);
 }

@@ -46,6 +46,7 @@ struct files {
     _Atomic bool has_news;
     pthread_mutex_t damage_lock; /* the loop takes it, so nothing waits for the disk under it */
     struct files_damage damage;
+    _Atomic uint64_t repairs;
 };
 
 bool file_id_make(const char *artifact, const char *sha256, struct file_id *out)
@@ -218,8 +219,10 @@ static enum error_code extend_file(struct files *self, const struct file_id *id,
     if (code != ERROR_OK || disk_replace(partial, whole, error) != ERROR_OK)
         return error->code;
     log_info("files", "stored an archive", "artifact=%s sha256=%s", id->artifact, id->sha256);
-    if (unlink(damaged) == 0)
+    if (unlink(damaged) == 0) {
+        self->repairs++;
         announce_change(self, id);
+    }
     state->is_stored = true;
     return ERROR_OK;
 }
@@ -389,6 +392,11 @@ void files_note_damage(struct files *self, const struct files_damage *damage)
     pthread_mutex_lock(&self->damage_lock);
     self->damage = *damage;
     pthread_mutex_unlock(&self->damage_lock);
+}
+
+uint64_t files_count_repairs(const struct files *self)
+{
+    return self->repairs;
 }
 
 struct files_damage files_get_damage(struct files *self)

@@ -82,6 +82,8 @@ struct files_damage {
 /** These two never wait for the disk. */
 void files_note_damage(struct files *self, const struct files_damage *damage);
 struct files_damage files_get_damage(struct files *self);
+/** How many damaged archives were replaced since the start. */
+uint64_t files_count_repairs(const struct files *self);
 
 /* --- the rate --- */
 

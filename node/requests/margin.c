@@ -33,15 +33,19 @@ static void add_zone(struct margin *self, const struct consensus_status *status,
 
 void margin_measure(const struct consensus_status *status, struct margin *out)
 {
-    uint32_t voters = 0, healthy = 0;
+    uint32_t voters = 0, healthy = 0, voter_bits = 0, blocked = 0;
     for (uint32_t i = 0; i < status->member_count; i++) {
-        voters += status->members[i].role == MEMBER_VOTER;
+        if (status->members[i].role != MEMBER_VOTER)
+            continue;
+        voters++;
+        voter_bits |= status->members[i].bit;
+        blocked |= status->members[i].blocked;
         healthy += is_healthy_voter(status, &status->members[i]);
     }
     *out = (struct margin){.voters = CONSENSUS_UNKNOWN};
     if (!status->quorum || healthy <= voters / 2)
         return;
-    out->is_whole = healthy == voters;
+    out->is_whole = healthy == voters && (blocked & voter_bits) == 0;
     out->voters = healthy - (voters / 2 + 1);
     for (uint32_t i = 0; i < status->member_count; i++)
         if (is_healthy_voter(status, &status->members[i]) && status->members[i].zone[0] != '\0')

@@ -280,6 +280,16 @@ static bool out_of_contact(const struct service *self, const struct consensus_me
     return member->role == MEMBER_VOTER && member->node_id != self->now.node_id && !member->connected;
 }
 
+/** @return a voter whose API this member can't call; NULL: none */
+static const struct consensus_member *find_uncalled(const struct service *self,
+                                                    const struct consensus_member *member)
+{
+    for (uint32_t i = 0; i < self->now.member_count; i++)
+        if (self->now.members[i].role == MEMBER_VOTER && (member->blocked & self->now.members[i].bit) != 0)
+            return &self->now.members[i];
+    return NULL;
+}
+
 /** @param why  the first thing that is wrong with it; "" while it is healthy, or lost */
 static const char *quorum_health(const struct service *self, char *why, size_t why_bytes)
 {
@@ -288,9 +298,13 @@ static const char *quorum_health(const struct service *self, char *why, size_t w
         return "lost";
     for (uint32_t i = 0; i < self->now.member_count; i++) {
         const struct consensus_member *member = &self->now.members[i],
-                                      *missed = member_configured(self, member->misses_id);
+                                      *missed = member_configured(self, member->misses_id),
+                                      *uncalled = find_uncalled(self, member);
         if (out_of_contact(self, member))
             snprintf(why, why_bytes, "%s is out of contact", member_name(self, member->node_id));
+        else if (member->role == MEMBER_VOTER && uncalled != NULL)
+            snprintf(why, why_bytes, "%s can't call the API of %s", member_name(self, member->node_id),
+                     member_name(self, uncalled->node_id));
         else if (member->role == MEMBER_VOTER && member->stale && self->now.quorum)
             snprintf(why, why_bytes, "%s is stale", member_name(self, member->node_id));
         else if (member->role == MEMBER_VOTER && missed && !out_of_contact(self, missed) && why[0] == '\0')
@@ -345,7 +359,11 @@ static void fill_freshness(const struct service *self, struct service_status *ou
     if (!self->now.stale || self->now.state_diverged)
         return;
     const bool is_left_behind = find_current_peer(self) != 0;
+    const struct consensus_member *own = member_configured(self, self->now.node_id),
+                                  *leader = member_configured(self, self->now.leader_id);
+    const bool is_blocked = own != NULL && leader != NULL && (own->blocked & leader->bit) != 0;
     const char *why = !self->now.quorum ? (is_left_behind ? "is cut off from the leader" : "hears no leader")
+                      : is_blocked      ? "can't call the API of the leader"
                       : self->now.disk_full                      ? "has a full disk"
                       : self->now.fetching                       ? "is fetching the state from another node"
                       : self->now.disk_busy_ms >= LAG_WARNING_MS ? "is waiting for its disk"

@@ -9,7 +9,8 @@
  *   (1) Only hashes of one cluster, generation, method, round, index and term are compared. Different terms mean different
  *       logs, which is for node/split_brain.
  *   (2) A node that differs takes no part until its state is replaced, so every verdict rests on a majority that is in service.
- *   (3) Of two rounds that are being opened, the one with the higher number wins. Hashing is never interrupted for another. */
+ *   (3) Of two rounds that are being opened, the one with the higher number wins. Hashing is never interrupted for another.
+ *   (4) A fetched state outvotes no other until it has agreed with a majority that needs no copies, or with all voters. */
 #include "node/scrub/compare.h"
 
 #include <inttypes.h>
@@ -23,6 +24,7 @@
 #include "node/requests/status.h"
 #include "node/scrub/peers.h"
 #include "node/scrub/reading.h"
+#include "node/state/transfer.h"
 
 #define SMALL_STATE_BYTES (24u << 20) /* a larger one is compared less often, in proportion */
 #define ATTEMPTS_MAX      8u
@@ -111,6 +113,7 @@ static json_t *make_report(const struct compare *self, enum scrub_order order)
         .index = round->index,
         .term = round->term,
         .hash = span_of(round->own.hash, round->stage == SCRUB_HASHED ? DIGEST_BYTES : 0),
+        .is_copy = round->own.is_copy,
         .trouble = trouble->kind,
         .why = trouble->why};
     return schema_to_json(&scrub_report_schema, &report);
@@ -182,6 +185,7 @@ static void hash_contents(struct compare *self)
     else
         self->state_bytes = progress.bytes;
     self->round.own.has_hash = error == NULL;
+    self->round.own.is_copy = state_is_copy(self->service->state);
     memcpy(self->round.own.hash, progress.hash, DIGEST_BYTES);
     leave_round(self, error == NULL ? SCRUB_HASHED : SCRUB_OUT);
     plan_round(self, 1);
@@ -229,6 +233,7 @@ static void on_report(void *context, struct peer *peer, const struct scrub_repor
     if (report->stage == SCRUB_HASHED && report->hash.bytes == DIGEST_BYTES &&
         report->term == self->round.term) {
         peer->ballot.has_hash = true;
+        peer->ballot.is_copy = report->is_copy;
         memcpy(peer->ballot.hash, report->hash.data, DIGEST_BYTES);
     }
 }
@@ -367,15 +372,20 @@ static void judge_round(struct compare *self)
         return;
     const enum verdict verdict =
         verdict_find(poll.ballots, now->member_count, poll.own, majority, &majority_count);
-    if (verdict == VERDICT_OPEN || (verdict == VERDICT_DISPUTED && !poll.is_complete))
+    if (verdict == VERDICT_OPEN ||
+        ((verdict == VERDICT_DISPUTED || verdict == VERDICT_UNOPPOSED) && !poll.is_complete))
         return;
     self->round.is_judged = true;
     if (verdict == VERDICT_DISPUTED) {
         note_dispute(self, &poll);
         return;
     }
+    if (verdict == VERDICT_UNOPPOSED && self->dispute.kind != TROUBLE_NONE)
+        return; /* the other side is only silent */
     self->dispute.kind = TROUBLE_NONE;
-    if (verdict == VERDICT_AGREES) {
+    if (verdict == VERDICT_AGREES)
+        state_confirm(self->service->state);
+    if (verdict != VERDICT_DIFFERS) {
         self->counts.agreed++;
         self->counts.agreed_ms = clock_wall_ms(&self->service->clock);
         self->counts.agreed_index = self->round.index;
@@ -398,6 +408,8 @@ static void follow_store(struct compare *self)
     if (self->due_ms != 0 && self->installs == self->service->now.installs_total)
         return;
     self->installs = self->service->now.installs_total;
+    if (self->installs > 0 && transfer_took_disputed(self->service->transfer))
+        state_confirm(self->service->state);
     self->opening = (struct opening){0};
     leave_round(self, SCRUB_OUT);
     plan_round(self, FIRST_SHARE);

@@ -9,14 +9,16 @@
 struct ballot {
     uint64_t node_id;
     bool votes, has_hash;
+    bool is_copy; /* of another node's state, so it is no second witness for that */
     uint8_t hash[DIGEST_BYTES];
 };
 
 enum verdict {
-    VERDICT_OPEN,    /* too few have answered, and those agree */
-    VERDICT_AGREES,  /* with a majority of the voters */
-    VERDICT_DIFFERS, /* from such a majority */
-    VERDICT_DISPUTED /* hashes differ, and none has a majority */
+    VERDICT_OPEN,      /* too few have answered, and those agree */
+    VERDICT_AGREES,    /* with a majority of the voters */
+    VERDICT_UNOPPOSED, /* it agrees with a majority that needs copies, and a silent voter may still differ */
+    VERDICT_DIFFERS,   /* from a majority of the voters */
+    VERDICT_DISPUTED   /* hashes differ, and none has a majority */
 };
 
 /** @param ballots  one for each member, whether it has answered or not  @param own  one of them, with a hash

@@ -21,6 +21,7 @@
 #define COMMAND_ARENA_BYTES (1024u * 1024u)
 #define CORRUPT             ".corrupt-"     /* in the name of a store that was set aside, before the time */
 #define CONDEMNED           KV_DAMAGED_FILE /* a file in the folder of a store that is to be replaced: why */
+#define COPY_MARK           "unconfirmed"   /* a file in the folder of a store: see state_is_copy() */
 #define DIVERGED            "diverged: "    /* how that reason begins if the store's contents are wrong */
 #define DAY_MS              86400000u
 #define REMOVED_MAX         1024u /* ids remembered between two looks; past it every look reads the store */
@@ -34,7 +35,7 @@ struct state_hold { /* one store and how many hold it */
     uint32_t count; /* views, workers, and one for being current */
     bool replaced;  /* its folder goes with its last reader, */
     bool condemned; /* or is kept under another name */
-    bool opened_condemned;
+    bool opened_condemned, is_copy, was_missing;
     struct error why; /* it is condemned */
 };
 
@@ -50,6 +51,8 @@ struct state {
     const char *opening; /* the folder, while state_open() runs */
     char cluster_id[CLUSTER_ID_BYTES];
     uint64_t generation;
+    uint64_t repairs;
+    struct error repaired; /* why, the last time */
 
     pthread_mutex_t lock; /* guards what follows */
     struct state_hold *current;
@@ -318,11 +321,19 @@ static struct state_hold *hold_open(struct state *self, const char *folder, stru
     }
     if (self->applying)
         fsm_note_applying(hold->fsm, self->applying);
-    char mark[PATH_BYTES + sizeof "/" TRANSFER_MARK];
+    char mark[PATH_BYTES + sizeof "/" TRANSFER_MARK], copy[PATH_BYTES + sizeof "/" COPY_MARK];
+    snprintf(copy, sizeof copy, "%s/" COPY_MARK, hold->folder);
     snprintf(mark, sizeof mark, "%s/" TRANSFER_MARK, hold->folder);
     /* It is ours now. Not synced, since the loop would wait: if it comes back, so does this line. */
-    (void)unlink(mark);
+    (void)rename(mark, copy);
+    hold->is_copy = disk_exists(copy) || disk_exists(mark);
     return hold;
+}
+
+static void count_repair(struct state *self, const struct error *why)
+{
+    self->repairs++;
+    self->repaired = *why;
 }
 
 static enum error_code machine_stage(void *context, const char *folder, struct error *error)
@@ -347,6 +358,8 @@ static enum error_code machine_install(void *context, const char *folder, struct
         return error->code;
     }
     struct state_hold *old = self->current;
+    if (old->condemned)
+        count_repair(self, &old->why);
     pthread_mutex_lock(&self->lock);
     self->current = next;
     old->replaced = true;
@@ -525,6 +538,31 @@ bool state_opened_condemned(const struct state *self)
     return self->current && self->current->opened_condemned;
 }
 
+uint64_t state_count_repairs(const struct state *self, const char **why)
+{
+    *why = self->repaired.message;
+    return self->repairs;
+}
+
+bool state_is_copy(const struct state *self)
+{
+    return self->current->is_copy;
+}
+
+void state_confirm(struct state *self)
+{
+    char path[PATH_BYTES + sizeof "/" COPY_MARK];
+    snprintf(path, sizeof path, "%s/" COPY_MARK, self->current->folder);
+    if (self->current->is_copy)
+        (void)unlink(path); /* not synced: the next comparison would confirm it again */
+    self->current->is_copy = self->current->was_missing = false;
+}
+
+bool state_was_missing(const struct state *self)
+{
+    return self->current->was_missing;
+}
+
 bool state_damage(const struct state *self, struct error *out)
 {
     return self->current && !self->current->condemned && fsm_damage(self->current->fsm, out);
@@ -558,7 +596,7 @@ enum error_code state_open(struct state *self, const char *folder, bool whole_lo
     snprintf(path, sizeof path, "%s/%s", self->data_dir, folder);
     if (disk_list(self->data_dir, remove_if_stale, self, error) != ERROR_OK)
         return error->code;
-    const bool condemned = is_condemned(path, &why);
+    const bool is_missing = !disk_exists(path), condemned = is_condemned(path, &why);
     const bool is_refilled = condemned && whole_log && !is_diverged(&why) && !state_replaced_lately(self);
     const bool stays_condemned = condemned && !is_refilled && (is_diverged(&why) || !acquit(path));
     *error = is_refilled ? why : (struct error){0};
@@ -568,10 +606,13 @@ enum error_code state_open(struct state *self, const char *folder, bool whole_lo
         self->current->condemned = self->current->opened_condemned = true;
         self->current->why = why;
     }
-    if (!self->current && error->code == ERROR_CORRUPT && set_aside(self, path, error) == ERROR_OK)
+    if (!self->current && error->code == ERROR_CORRUPT && set_aside(self, path, error) == ERROR_OK) {
+        count_repair(self, error);
         self->current = hold_open(self, folder, error);
+    }
     if (!self->current)
         return error->code;
+    self->current->was_missing = is_missing;
     look(self);
     return ERROR_OK;
 }

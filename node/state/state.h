@@ -86,6 +86,14 @@ const char *state_condemned(const struct state *self);
 bool state_opened_condemned(const struct state *self);
 /** Was a store set aside within the last day? Then the disk probably damages what is written to it. */
 bool state_replaced_lately(const struct state *self);
+/** How many stores were set aside since state_new(). @param why  for the last one; borrowed. Loop thread. */
+uint64_t state_count_repairs(const struct state *self, const char **why);
+/** Was the present store fetched, and not yet found equal to stores that weren't? Loop thread. */
+bool state_is_copy(const struct state *self);
+/** A comparison or an operator has vouched for the present store. */
+void state_confirm(struct state *self);
+/** Did the present store begin without a folder, and hasn't been confirmed since? */
+bool state_was_missing(const struct state *self);
 /** Opens the newest store in a data folder for reading, without the log that names it.
  * @return ERROR_NOT_FOUND unless there is one that belongs to a cluster and has applied entries */
 enum error_code state_open_stored(const char *data_dir, char folder[NAME_BYTES_MAX], struct fsm **out,

@@ -41,7 +41,7 @@ struct transfer {
     char source[ADDRESS_BYTES_MAX],
         checkpoint_id[33]; /* as in TRANSFER_MARK: what the folder has is of them */
     bool busy;
-    _Atomic bool closing;
+    _Atomic bool closing, took_disputed;
     _Atomic uint64_t whole_bytes; /* of the state under way */
     _Atomic int64_t ahead_bytes;  /* what is here of it, less all that was ever received */
     struct exchange *exchange;    /* the worker's */
@@ -84,6 +84,13 @@ static enum error_code manifest_ask(struct transfer *self, const char *source, c
     snprintf(path, sizeof path, "/v1/internal/checkpoints%s%s", again[0] ? "?again=" : "", again);
     bytes_init(&text, MANIFEST_BYTES_MAX);
     enum error_code code = exchange_ask(self->exchange, "POST", source, path, &status, &text, error);
+    self->took_disputed = code == ERROR_OK && status == 409 && self->request.is_ordered;
+    if (self->took_disputed) { /* only now, because older nodes refuse the argument */
+        snprintf(path, sizeof path, "/v1/internal/checkpoints?despite_dispute=true%s%s",
+                 again[0] ? "&again=" : "", again);
+        bytes_clear(&text);
+        code = exchange_ask(self->exchange, "POST", source, path, &status, &text, error);
+    }
     if (code == ERROR_OK && json_parse(bytes_span(&text), &json, error) != ERROR_OK)
         code = error_set(error, ERROR_CORRUPT, "%s answered what is no JSON", source);
     if (code == ERROR_OK && status >= 300) {
@@ -512,6 +519,11 @@ void transfer_fetch(struct transfer *self, const struct transfer_request *reques
             self->request.sources[self->request.source_count++] = text_copy(request->sources[i]);
     self->job = (struct worker_job){.work = work, .done = finish};
     worker_submit(self->worker, &self->job);
+}
+
+bool transfer_took_disputed(const struct transfer *self)
+{
+    return self->took_disputed;
 }
 
 static void remove_part(void *context, const char *name)

@@ -43,6 +43,7 @@ struct transfer_request {
     const char *folder; /* absolute */
     const char *own;    /* the folder of our present store, whose tables may be the source's; NULL: none */
     uint64_t index_min;
+    bool is_ordered; /* an operator has moved the state away, so even a disputed one may replace it */
     char cluster_id[CLUSTER_ID_BYTES];
     uint64_t generation;
     const char *sources[TRANSFER_SOURCES_MAX]; /* base URLs, asked in this order */
@@ -73,3 +74,5 @@ uint32_t transfer_percent(const struct transfer *self);
 void transfer_sweep(struct transfer *self);
 /** Ends what is under way (its `done` runs with ERROR_CLOSED) and waits for it. */
 void transfer_close(struct transfer *self);
+/** Did the last transfer take a disputed state, because it `is_ordered`? */
+bool transfer_took_disputed(const struct transfer *self);

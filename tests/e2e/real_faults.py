@@ -32,16 +32,19 @@ def marked(port):
 
 
 @contextlib.contextmanager
-def unplugged(port, peer_port, only_from_servers=False):
-    """Drops the packets of a marked server in both directions."""
-    ports, whose = f"{{ {port}, {peer_port} }}", "ct mark != 0" if only_from_servers else ""
-    matches = f"ct mark {port}", f"{whose} tcp dport {ports}", f"{whose} tcp sport {ports}"
+def dropping(*matches):
     nft("add table ip cut; add chain ip cut in { type filter hook input priority 0; }; "
         + "; ".join(f"add rule ip cut in {match} drop" for match in matches))
     try:
         yield
     finally:
         nft("delete table ip cut")
+
+
+def unplugged(port, peer_port, only_from_servers=False):
+    """Drops the packets of a marked server in both directions."""
+    ports, whose = f"{{ {port}, {peer_port} }}", "ct mark != 0" if only_from_servers else ""
+    return dropping(f"ct mark {port}", f"{whose} tcp dport {ports}", f"{whose} tcp sport {ports}")
 
 
 @contextlib.contextmanager

@@ -7,6 +7,7 @@
 
 #include "base/schema/schema.h"
 #include "fsm/cluster/leadership.h"
+#include "fsm/cluster/repair.h"
 #include "fsm/drill/messages.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
@@ -32,6 +33,8 @@ static const struct schema *choose(uint8_t byte)
         return &active_switches_schema;
     if (byte == UINT8_MAX - 1)
         return &roll_answer_schema;
+    if (byte == UINT8_MAX - 2)
+        return &repair_record_schema;
     return byte < STORED ? stored[byte] : fuzz_command_type((uint8_t)(byte - STORED))->schema;
 }
 

@@ -177,6 +177,7 @@ NAMED_ROUTES = {
     "hosts-4-adoption": ("GET /v1/fleet/adoption", "", ""),
     "hosts-4-recovery": ("GET /v1/fleet/recovery", "", ""),
     "hosts-4-adopt": ("POST /v1/fleet/adopt", OPERATOR, '{"cluster_id":"0123456789abcdef0123456789abcdef","reason":"r"}'),
+    "echo": ("POST /v1/internal/echo", OPERATOR, '{"padding":"x"}'),
     "scrub-report": ("POST /v1/internal/scrub", OPERATOR, '{"node_id":"0123456789abcdef","order":"hold","stage":"waiting","round":7,"index":9}'),
     "hosts-5-pulses": ("POST /v1/internal/pulses", OPERATOR, '{"contacts":[{"host":"e1","ago_ms":5}]}'),
     "hosts-5-questions": ("POST /v1/internal/questions", OPERATOR, '{"hosts":["e1","e2"],"asked_ms":5}'),
@@ -546,6 +547,7 @@ def write_all(build, corpus):
     write(corpus / "command", "monitor.regression", bytes([89]) + b'{"plan_id":"p1","failing":2,"hosts":3,"errors":5,"requests":9}')
     for name, number, body in (("invitation.add", 172, {"digest": "1" * 64, "names": "w*", "labels": {"a": "b"}, "valid_s": 60, "reason": "r"}),
                                ("invitation.revoke", 173, {"invitation_id": "1" * 16, "reason": "r"}),
+                               ("node.repaired", 91, {"node_id": 1, "part": "log", "reason": "r"}),
                                ("host.forget", 156, {"listened_ms": 1000}),
                                ("host.join", 174, {"invitation": "1" * 64, "token": "2" * 64, "host_id": "w1"})):
         write(corpus / "command", name, bytes([number]) + json.dumps(body).encode())
@@ -562,6 +564,7 @@ def write_all(build, corpus):
         write(corpus / "record", f"stored-{i}", bytes([i]) + content.encode())
     write(corpus / "record", "active-switches", b'\xff{"cluster_id":"c","index":9,"current":true,"switches":[{"name":"s","flags":["f"]}]}')
     write(corpus / "record", "roll-call", b'\xfe{"process":"p","index":9,"step":7,"sees_all":true,"trouble":"t"}')
+    write(corpus / "record", "repair", b'\xfd{"node_id":1,"part":"log","at_ms":9,"is_repeat":true}')
     write(corpus / "message", "pulse", b"\xdc\x00\x10\x0b\x00" + bytes(range(1, 11)) + b"\xc3\xc3\xc2\xa2eu")
     write(corpus / "state", "cursor", b"c\0pa")
     write(corpus / "state", "cursor-flag", b"c\x016631")

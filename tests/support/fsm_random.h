@@ -633,6 +633,10 @@ FIXTURE_FN const char *random_cluster(struct fsm_random *r, const struct fixture
             node % 3 + 1, (a.d[0] % 9), (a.d[1] % 24), (a.d[2] % 24));
         return "quorum.report";
     case 8:
+        if (r->level >= 6 && a.d[1] % 2 == 0) {
+            snprintf(json, bytes, "{\"node_id\": %u, \"part\": \"log\"}", node % 3 + 1);
+            return "node.repaired";
+        }
         snprintf(json, bytes, "{\"risk\": \"detected\", \"node\": \"n1\", \"findings\": [%s]}",
                  PICK(a.d[0], "", "{\"key\": \"a\", \"detail\": \"d\"}", "{\"key\": \"b\"}"));
         return "split_brain.detected";

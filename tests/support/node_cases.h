@@ -17,6 +17,9 @@ static void sick_nodes_are_named(void **state)
     cluster.faster_voter = (struct attention_node){.name = "n1", .commit_ms = 3};
     assert_row("node/n2", "waits: Node n2 slows down every change | As leader it needs 400 ms for a change, "
                           "and n1 would need 3 ms. If this lasts, it hands over leadership.");
+    cluster.nodes[0].blocked = cluster.nodes[2].blocked = cluster.nodes[1].bit = 2;
+    assert_non_null(strstr(row_says(self, "path/n2"), "waits: Node n2 can't be called by n1, n3 |"));
+    assert_row("path/n1", "no row");
     cluster.has_majority = cluster.nodes[1].reachable = false;
     cluster.is_cut_off = true;
     assert_row("node/n1", "harm: Node n1 is cut off: ask another node | The other nodes have a majority, and "
@@ -38,4 +41,24 @@ static void damage_has_a_row_for_each_node_and_a_dispute_has_one(void **state)
     assert_non_null(
         strstr(row_says(self, "cluster/disputed"), "harm: The cluster has nodes whose states differ"));
     assert_row("damage/n3", "no row");
+}
+
+static void repeated_repair_is_a_row_for_a_day(void **state)
+{
+    struct fixture *self = *state;
+    const char *repair = "{\"node_id\": 7, \"part\": \"log\"}";
+    const uint64_t day_ms = UINT64_C(24) * 3600 * 1000;
+    assert_done(
+        run(self, "leader.elected", "{\"node_id\": 7, \"term\": 1, \"cause\": \"election\", \"level\": 6}"));
+    assert_done(
+        run(self, "member.add", "{\"node_id\": 7, \"name\": \"n7\", \"address\": \"h:7\", \"level\": 6}"));
+    assert_done(run(self, "node.repaired", repair));
+    self->log->wall_ms += 8 * day_ms;
+    assert_done(run(self, "node.repaired", repair));
+    assert_row("repairs/n7/log", "no row");
+    self->log->wall_ms += 6 * day_ms;
+    assert_done(run(self, "node.repaired", repair));
+    assert_non_null(strstr(row_says(self, "repairs/n7/log"), "waits: Node n7 has repaired its log twice"));
+    self->log->wall_ms += day_ms + 1000;
+    assert_row("repairs/n7/log", "no row");
 }

@@ -99,6 +99,12 @@ uint32_t transfer_percent(const struct transfer *self)
     return 0;
 }
 
+bool transfer_took_disputed(const struct transfer *self)
+{
+    (void)self;
+    return false;
+}
+
 void transfer_sweep(struct transfer *self)
 {
     (void)self;

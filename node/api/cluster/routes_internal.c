@@ -64,9 +64,31 @@ static void internal_addresses(struct request *request)
                           (json_int_t)status->generation, "members", members));
 }
 
+struct echo {
+    const char *padding;
+};
+static const struct field echo_fields[] = {ROW(echo, padding, FIELD_TEXT, .required = true, .max = 16384)};
+static const struct schema echo_schema = SCHEMA("echo", struct echo, echo_fields);
+
+/* For node/membership/paths.c. It doesn't wait for the loop, so that it tests only the path. */
+static void internal_echo(struct request *request)
+{
+    if (body_read(request) && body_take(request, &echo_schema) != NULL)
+        answer_json(request, 200, json_incref(request->json));
+}
+
 static void internal_checkpoint(struct request *request)
 {
-    request_checkpoint(request, flow_act_answer);
+    struct error error = {0};
+    bool is_ordered = false;
+    if (query_bool(request, "despite_dispute", &is_ordered, &error) != ERROR_OK)
+        problem_error(request, &error);
+    else if (status_take(request)->scrub.own.kind == TROUBLE_DISPUTED && !is_ordered)
+        problem_answer(request, 409, "conflict",
+                       "this node's state is disputed, so an operator must choose the state to keep; see the "
+                       "runbook damage.md");
+    else
+        request_checkpoint(request, flow_act_answer);
 }
 
 /* --- files, with ranges --- */
@@ -131,6 +153,9 @@ const struct route internal_routes[] = {
     LOCAL("/v1/internal/addresses", internal_addresses, .id = "get_addresses",
           .about = "Between nodes: this node's addresses, and those it uses for other members.",
           ANSWERS(&addresses_shape)),
+    ACT("POST", "/v1/internal/echo", internal_echo, .by_node = true, .id = "echo",
+        .about = "Between nodes: returns its body, to check the path.", .body = &echo_schema,
+        ANSWERS(&echo_schema), EXAMPLE("{\"padding\": \"x\"}")),
     ACT("POST", SCRUB_REPORT_PATH, flow_act, .act = SERVICE_SCRUB_REPORT, .by_node = true,
         .id = "exchange_scrub_reports",
         .about = "Between nodes: compares the hashes of their states, and tells of damage.",
@@ -139,7 +164,7 @@ const struct route internal_routes[] = {
     ACT("POST", "/v1/internal/checkpoints", internal_checkpoint, .id = "make_checkpoint",
         .about = "Between nodes: a copy of the state for one that is far behind; `again`: an earlier one, if "
                  "it is still there.",
-        .query = "again", ANSWERS(&checkpoint_shape), .location = ""),
+        .query = "again despite_dispute", ANSWERS(&checkpoint_shape), .location = ""),
     ACT("GET", "/v1/internal/checkpoints/{checkpoint_id}/files/{file}", internal_checkpoint_file,
         .id = "get_checkpoint_file", .about = "Between nodes: one file of a checkpoint; supports ranges.",
         .content = "application/octet-stream"),

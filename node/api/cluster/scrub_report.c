@@ -18,6 +18,8 @@ static const struct field fields[] = {
     ROW(scrub_report, index, FIELD_U64, .help = "at which the round compares"),
     ROW(scrub_report, term, FIELD_U64, .help = "of that entry"),
     ROW(scrub_report, hash, FIELD_BLOB, .max = DIGEST_BYTES, .omit_empty = true),
+    ROW(scrub_report, is_copy, FIELD_BOOL, .omit_empty = true,
+        .help = "its state was fetched, and isn't confirmed yet"),
     ROW(scrub_report, trouble, FIELD_ENUM, .names = state_trouble_names, .names_count = TROUBLE_COUNT),
     ROW(scrub_report, why, FIELD_TEXT, .max = ERROR_MESSAGE_BYTES, .omit_empty = true),
 };

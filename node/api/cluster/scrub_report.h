@@ -26,6 +26,7 @@ struct scrub_report {
     uint32_t order, stage;
     uint64_t round, index, term;
     struct span hash;
+    bool is_copy;
     uint32_t trouble; /* enum state_trouble */
     const char *why;
 };

@@ -385,6 +385,7 @@ def use_the_rest(judge):
     ask("POST", "/v1/ha/split-brain/detect", {}, 200)
     ask("GET", "/v1/internal/statement?digest_to=5000", status=200)
     ask("GET", "/v1/internal/addresses", status=200)
+    ask("POST", "/v1/internal/echo", {"padding": "x"}, 200)
     ask("GET", "/v1/internal/active-switches", status=200)
     judge.until("DELETE", "/v1/ha/members/ghost", {"reason": "r"}, 200)
 

@@ -7,6 +7,8 @@ import threading
 
 from harness import BIN, Cluster, cli, cli_env, main, make_records, wait_for
 from agent.test_edge_fleet import fleet
+from cluster.test_backup import records
+from cluster.test_sick_nodes import SickCluster
 from rollout.test_release import release
 from rollout.test_uploads import pack_large, stored, wait_everywhere
 
@@ -121,6 +123,50 @@ def test_leader_that_lacks_a_key_stops_serving_and_is_repaired():
         wait_agreed(cluster.nodes)
         wait_for("the row to go", lambda: not any(troubles(node) for node in cluster.nodes))
         assert list(third.data.glob("state.*.corrupt-*")), "the old state is kept"
+        repair, = wait_for("the record", lambda: records(first, "ha.node.repaired"))
+        assert repair["resource"] == "n3" and "differs" in repair["reason"], repair
+
+
+def prepare_transfer_from_wrong_leader(cluster):
+    """n1 leads and lacks a key. n3 is stopped, and too far behind for the log."""
+    first, _, third = cluster.nodes
+    kill_flag(cluster)
+    third.stop()
+    make_records(cluster)
+    lose_key(first, "Kstop", OFTEN + SHORT_LOG)
+    SickCluster.make_leader(cluster, first)
+
+
+def test_disputed_state_is_fetched_only_for_an_operator():
+    with Cluster(3, extra=OFTEN + SHORT_LOG) as cluster:
+        first, second, third = cluster.nodes
+        prepare_transfer_from_wrong_leader(cluster)
+        wait_for("the dispute", lambda: troubles(first) == {"n1": "disputed", "n2": "disputed"})
+        folder = state_folder(third)
+        third.start()
+        third.wait_logged("an operator must choose")
+        SickCluster.make_leader(cluster, second)
+        third.stop()
+        folder.rename(third.folder / "state-kept")
+        third.start()
+        wait_for("the chosen state everywhere", lambda: all(evaluate(node) is False for node in cluster.nodes))
+
+
+def test_copy_has_no_vote_against_a_state_that_it_never_met():
+    with Cluster(3, extra=NEVER + SHORT_LOG) as cluster:
+        _, second, third = cluster.nodes
+        prepare_transfer_from_wrong_leader(cluster)
+        third.configure(OFTEN + SHORT_LOG)
+        third.start()
+        wait_agreed([third])
+        assert evaluate(third) is True
+        for node in third, second:
+            node.stop()
+            node.configure(OFTEN + SHORT_LOG)
+            node.start()
+            cluster.wait_ready()
+        wait_for("the dispute", lambda: all(comparisons(node, "disputed") >= 3 for node in cluster.nodes))
+        assert evaluate(second) is False
 
 
 def test_difference_without_a_majority_pages_and_changes_nothing():

@@ -4,7 +4,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import Cluster, cli, cli_env, main, wait_for
-from real_faults import Fleet, killed, slow_disk, stopped, unplugged
+from real_faults import Fleet, dropping, killed, slow_disk, stopped, unplugged
 from cluster.test_sick_nodes import DEFAULT_TIMEOUT, SickCluster
 
 FAULT_S = 6
@@ -18,7 +18,8 @@ def handed_over(node):
 
 REAL = {"handover": handed_over, "slow-disk": lambda node: slow_disk(node, 400),
         "isolate": lambda node: unplugged(node.port, node.wire_port, only_from_servers=True), "freeze": stopped,
-        "unplug": lambda node: unplugged(node.port, node.wire_port), "crash": killed}
+        "unplug": lambda node: unplugged(node.port, node.wire_port), "crash": killed,
+        "block-api": lambda node: dropping(f"tcp dport {node.port}", f"tcp sport {node.port}")}
 
 
 def drill_passes(fleet, fault, _switch):

@@ -31,7 +31,7 @@ def test_runbook_on_three_nodes():
     with site(3, 3) as (laptop, nodes, hosts):
         allow_drills(laptop, nodes, hosts)
         shell(laptop, printed_blocks("runbooks/failover.md", "your machine"))
-        check_last_drill(laptop, 1 + 5 * 3, hosts)
+        check_last_drill(laptop, 1 + 6 * 3, hosts)
         assert laptop.path("/root/drill.html").read_text().count("<svg") == 16
         assert all(shell(node, "systemctl show -P NRestarts autonomyd") == "1\n" for node in nodes)
         shell(laptop, printed_blocks("drills.md", "your machine"))
@@ -43,7 +43,7 @@ def test_five_nodes_in_three_zones():
             shell(node, f"echo 'zone: {zone}' >>/etc/autonomy/autonomyd.yaml")
         allow_drills(laptop, nodes, hosts)
         shell(laptop, "autonomy ha drill --all --for 6s --reason test")
-        check_last_drill(laptop, 1 + 5 * (5 + 2), hosts)
+        check_last_drill(laptop, 1 + 6 * (5 + 2), hosts)
 
 
 main(globals(), own_network=False)

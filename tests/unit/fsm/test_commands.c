@@ -75,6 +75,7 @@ static void numbers_and_names_are_those_of_the_log(void **state)
         {98, "entry.skip"},
         {99, "entry.skipped"},
         {90, "split_brain.detected"},
+        {91, "node.repaired"},
         {110, "level.raise"},
         {130, "role.assign"},
         {131, "role.unassign"},

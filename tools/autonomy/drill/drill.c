@@ -30,7 +30,7 @@ const struct flag with_measuring[] = {
      .type = FLAG_DURATION,
      .value = "DURATION",
      .help = "fail if a test kill switch needs longer to reach hosts and programs; when absent, 10s plus the "
-             "length of a drill's freeze or unplug. Hosts must also get it while the fault lasts"},
+             "length of a drill's freeze, unplug or block-api. Hosts must also get it while the fault lasts"},
     {.name = "report",
      .type = FLAG_PATH,
      .value = "FILE",
@@ -254,7 +254,7 @@ static const struct flag with_drill[] = {
     {.name = "fault",
      .type = FLAG_CHOICE,
      .value = "FAULT",
-     .choices = "handover|slow-disk|isolate|freeze|unplug|crash",
+     .choices = "handover|slow-disk|isolate|freeze|unplug|block-api|crash",
      .help = "what the node does to itself"},
     {.name = "node",
      .type = FLAG_WORD,

@@ -788,6 +788,8 @@ int main(void)
         attention_test(issuer_without_keys_is_a_row),
         attention_test(verdict_is_not_calm_while_silence_is_unknown),
         attention_test(sick_nodes_are_named),
+        cmocka_unit_test_setup_teardown(repeated_repair_is_a_row_for_a_day, fixture_set_up,
+                                        fixture_tear_down),
         attention_test(damage_has_a_row_for_each_node_and_a_dispute_has_one),
         attention_test(failed_read_is_no_answer),
         attention_test(many_rows_hide_no_worse_one_and_no_kill_switch),

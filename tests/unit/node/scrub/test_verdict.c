@@ -10,7 +10,8 @@
 
 #include "node/scrub/verdict.h"
 
-static enum verdict judge_first(const char *members)
+/* @param copies  a bit for each member, the first one lowest */
+static enum verdict judge_with_copies(const char *members, uint32_t copies)
 {
     struct ballot ballots[NODES_MAX] = {{0}};
     uint64_t majority[NODES_MAX];
@@ -19,6 +20,7 @@ static enum verdict judge_first(const char *members)
         const unsigned char letter = (unsigned char)members[count];
         ballots[count] = (struct ballot){.node_id = count + 1,
                                          .votes = !islower(letter),
+                                         .is_copy = copies >> count & 1,
                                          .has_hash = letter != '.',
                                          .hash = {(uint8_t)toupper(letter)}};
     }
@@ -26,6 +28,11 @@ static enum verdict judge_first(const char *members)
     for (uint32_t i = 0; verdict == VERDICT_DIFFERS && i < majority_count; i++)
         assert_false(ballots_agree(&ballots[majority[i] - 1], &ballots[0]));
     return verdict;
+}
+
+static enum verdict judge_first(const char *members)
+{
+    return judge_with_copies(members, 0);
 }
 
 static void majority_decides(void **state)
@@ -55,9 +62,21 @@ static void standbys_are_judged_and_judge_nobody(void **state)
     assert_int_equal(judge_first("Abb"), VERDICT_AGREES);
 }
 
+static void copy_outvotes_no_other_state(void **state)
+{
+    (void)state;
+    assert_int_equal(judge_with_copies("BAA", 4), VERDICT_DISPUTED);
+    assert_int_equal(judge_with_copies("ABA", 4), VERDICT_DISPUTED);
+    assert_int_equal(judge_with_copies("A.A", 1), VERDICT_UNOPPOSED);
+    assert_int_equal(judge_with_copies("AAA", 3), VERDICT_AGREES);
+    assert_int_equal(judge_with_copies("BAA", 1), VERDICT_DIFFERS);
+    assert_int_equal(judge_with_copies("BAAAA", 2), VERDICT_DIFFERS);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(majority_decides),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(copy_outvotes_no_other_state),
+                                       cmocka_unit_test(majority_decides),
                                        cmocka_unit_test(silent_voters_count_for_nobody),
                                        cmocka_unit_test(standbys_are_judged_and_judge_nobody)};
     return cmocka_run_group_tests(tests, NULL, NULL);

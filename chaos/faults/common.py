@@ -2,6 +2,8 @@
 import time
 from collections.abc import Callable
 
+SINGLE_FAULT_GAP_S = 15  # without an acknowledged change, while only one node has a fault
+
 
 class Environment(Exception):
     """The machine can't do this (no right, no tool, no space): exit 3, never a violation."""

@@ -8,7 +8,7 @@ from contextlib import ExitStack, contextmanager
 from typing import Any, List, Optional
 
 from catalog import fault
-from common import Violation, wait_for
+from common import SINGLE_FAULT_GAP_S, Environment, Violation, wait_for
 from name_server import SILENCE_S
 
 NEEDS = ("namespaces",)
@@ -83,6 +83,26 @@ def one_way_leader(run):
     deaf = run.random().random() < 0.5
     with cuts(run, "one-way-leader", [(n, leader) if deaf else (leader, n) for n in others], leader):
         run.hold(1, 6)
+
+
+@fault("block-leader-api", "network", "the leader's API port drops all packets from other nodes, or the large ones", NEEDS, mixes=False)
+def block_leader_api(run: Any) -> None:
+    if run.arguments.old_nodes:
+        raise Environment("old nodes don't check their paths")
+    leader, above_bytes = run.cluster.leader(), run.random().choice((0, 1000))
+    with cuts(run, "block-leader-api", [], leader):
+        for node in run.cluster.nodes:
+            run.world.block(node.number, leader.number, leader.api[1], above_bytes)
+        wait_for("another node to lead", lambda: run.cluster.leader() is not leader, SINGLE_FAULT_GAP_S)
+        run.hold(1, 4)
+
+
+@fault("block-port", "network", "one node can't reach the API port or the Raft port of one other", NEEDS)
+def block_port(run: Any) -> None:
+    source, target = shuffled(run)[:2]
+    with cuts(run, "block-port", [], target):
+        run.world.block(source.number, target.number, run.random().choice((target.api[1], target.wire[1])))
+        run.hold(2, 8)
 
 
 @fault("bridge", "network", "two halves that only one node in the middle reaches both", NEEDS)

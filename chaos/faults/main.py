@@ -95,7 +95,7 @@ def names_of(text, parser):
 def inner(arguments):
     """In the namespaces: the run itself. Its words for the outer process go to OUT/outcome.json."""
     outcome = {"count": None, "environment": None, "interrupted": False, "failures": [], "violations": [], "notes": [], "damages": 0,
-               "fleet": None, "promises": [], "comparisons": 0}
+               "fleet": None, "promises": [], "comparisons": 0, "is_single": {}}
     run = None
     try:
         with world.ending_with_the_input():
@@ -116,7 +116,7 @@ def inner(arguments):
             run.close()
             run.join_history()
             outcome.update(violations=run.violations, notes=run.notes, damages=len(run.damages), comparisons=len(run.compared),
-                           fleet=run.fleet and run.fleet.summary(), promises=run.promises.describe())
+                           fleet=run.fleet and run.fleet.summary(), promises=run.promises.describe(), is_single=run.is_single)
             if not arguments.keep_data and not run.violations:
                 run.cluster.erase_data()
                 if run.fleet:

@@ -41,6 +41,7 @@ class Run:
         self.lock = threading.Lock()        # of the history and of what is taken
         self.network = threading.Lock()     # one fault of the network at a time
         self.taken = set()
+        self.is_single: dict[str, bool] = {}  # by fault: it has always hit exactly one node
         self.violations, self.notes, self.damages, self.failures = [], [], [], []
         self.spare_number = None
         self.quota = None
@@ -103,6 +104,7 @@ class Run:
     @contextmanager
     def fault(self, name, *nodes):
         record = {"type": "fault", "name": name, "begin_ns": now_us() * 1000}
+        self.is_single[name] = self.is_single.get(name, True) and len(nodes) == 1
         if nodes:
             record["node"] = ",".join(n.name for n in nodes)
         self.say(f"{name} {record.get('node', '')}")
@@ -357,14 +359,7 @@ class Run:
                     line[name] = value
             self.write(line)
 
-    def go(self):
-        """The whole run; the clients' count of operations."""
-        self.began = now_us()
-        self.quota = world.Quota()
-        names = [n for n in self.arguments.fault_names if not self._left_out(n)]
-        if not names:
-            raise Environment("none of the wanted faults can be made here")
-        self.say(f"{len(self.cluster.nodes)} nodes, seed {self.arguments.seed}, {len(names)} kinds of faults")
+    def set_up(self) -> None:
         self.cluster.start()
         self.cluster.begin_tokens(self.arguments.clients)
         for node in self.cluster.nodes:
@@ -375,6 +370,19 @@ class Run:
             self.operator.thread.start()
         if self.arguments.probe:
             self.probe = Probe(self.cluster, self.out / "probe.log")
+
+    def go(self):
+        """The whole run; the clients' count of operations."""
+        self.began = now_us()
+        self.quota = world.Quota()
+        names = [n for n in self.arguments.fault_names if not self._left_out(n)]
+        if not names:
+            raise Environment("none of the wanted faults can be made here")
+        self.say(f"{len(self.cluster.nodes)} nodes, seed {self.arguments.seed}, {len(names)} kinds of faults")
+        try:
+            self.set_up()
+        except Violation as error:
+            raise Environment(f"the setup failed: {error}") from error
         self.pause(1)
         self.make_faults(names, time.monotonic() + self.arguments.minutes * 60)
         last = now_us()

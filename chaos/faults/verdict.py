@@ -2,6 +2,9 @@
 import json
 import pathlib
 import subprocess
+from typing import Any
+
+from common import SINGLE_FAULT_GAP_S
 
 REQUIRED = "flags,plans,switches,prefix,session,audit,bank,events,leaders,final,recovery,faults"
 
@@ -26,12 +29,19 @@ def table(rows):
               f"{row['changes']:7} changes, {share:>6} % decided, longest gap {row['longest_gap_ms']} ms")
 
 
+def find_long_gaps(rows: list[dict[str, Any]], is_single: dict[str, bool]) -> list[str]:
+    return [f"{row['fault']} hit one node, and no change was acknowledged for {row['longest_gap_ms']} ms"
+            for row in rows if is_single.get(row["fault"]) and row["longest_gap_ms"] > SINGLE_FAULT_GAP_S * 1000]
+
+
 def judge(arguments, outcome):
     """Prints the verdict's sentence; the exit code. A run that didn't come to its end has proven nothing."""
     out = pathlib.Path(arguments.out)
     checked, verdict = check(arguments, outcome)
     rows = verdict["availability"] if verdict else []
     damages = verdict["damages"] if verdict else []
+    if outcome["count"]:
+        outcome["violations"] += find_long_gaps(rows, outcome["is_single"])
     table(rows)
     print(*outcome["promises"], sep="\n")
     for violation in outcome["violations"]:

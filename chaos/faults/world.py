@@ -223,6 +223,10 @@ class Network:
         """Nothing that `source` sends reaches `target`; the other way stays open."""
         self._rules(target, f"add rule inet chaos entrance {self._from(source)} drop")
 
+    def block(self, source: int, target: int, port: int, above_bytes: int = 0) -> None:
+        """Drops the packets above this size that `source` sends to one port of `target`."""
+        self._rules(target, f"add rule inet chaos entrance {self._from(source)} tcp dport {port} meta length > {above_bytes} drop")
+
     def lose(self, target, percent):
         """Of what other nodes send to `target`, so many packets in a hundred are lost."""
         for source in self.numbers:

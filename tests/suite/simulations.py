@@ -15,6 +15,8 @@ FIXED = {
     "whole_seeds": "sim-whole --seeds 1..150 --minutes 2",
     "whole_bad_days": "sim-whole --scenario bad-day --seeds 1..400 --minutes 2",
     "whole_recoveries": "sim-whole --scenario recovery --seeds 1..150",
+    "whole_held_flags": "sim-whole --scenario held-flags --seeds 1..100",
+    "whole_blocked_ports": "sim-whole --scenario blocked-port --seeds 1..60",
     "whole_churn": "sim-whole --scenario churn --seeds 1..2 --minutes 35",
     "whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1",
     "whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20",
@@ -32,6 +34,8 @@ DRAWN = {
     "whole_fresh_seeds": (50, "sim-whole --minutes 3"),
     "sweep_bad_days": (3000, "sim-whole --scenario bad-day --minutes 2"),
     "sweep_recoveries": (500, "sim-whole --scenario recovery"),
+    "sweep_held_flags": (3000, "sim-whole --scenario held-flags"),
+    "sweep_blocked_ports": (3000, "sim-whole --scenario blocked-port"),
     "sweep_whole": (500, "sim-whole --minutes 3"),
 }
 SEEDS_MAX = max(count for count, _ in DRAWN.values())

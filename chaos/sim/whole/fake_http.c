@@ -30,7 +30,8 @@ static uint64_t draw_delay_ms(const struct client_call *call)
 static bool is_cut(const struct client_call *call)
 {
     return call->to != NULL &&
-           (world.cut[call->from][call->to->number] || world.cut[call->to->number][call->from]);
+           (world.cut[call->from][call->to->number] || world.cut[call->to->number][call->from] ||
+            world.blocked[call->from][call->to->number]);
 }
 
 static bool client_is_frozen(const struct client_call *call)

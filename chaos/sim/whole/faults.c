@@ -14,10 +14,13 @@ enum fault_kind {
     SLOW_DISK,
     FAR,
     HANDOVER,
+    BLOCK_API,
+    BLOCK_CALLS,
     FAULT_KINDS
 };
-static const char *const fault_names[FAULT_KINDS] = {
-    "crash", "crash-all", "freeze", "isolate", "half-cut", "hung-disk", "slow-disk", "far", "handover"};
+static const char *const fault_names[FAULT_KINDS] = {"crash",    "crash-all", "freeze",     "isolate",
+                                                     "half-cut", "hung-disk", "slow-disk",  "far",
+                                                     "handover", "block-api", "block-calls"};
 
 struct fault {
     struct alarm end; /* set while it lasts */
@@ -45,6 +48,12 @@ void world_isolate(uint32_t node, bool cut)
 {
     for (uint32_t other = 0; other < world.count; other++)
         world_cut(node, other, cut);
+}
+
+void world_block(uint32_t node, bool is_blocked)
+{
+    for (uint32_t other = 0; other < world.count; other++)
+        world.blocked[other][node] = is_blocked && other != node;
 }
 
 static void set_power(struct process *process, bool on)
@@ -76,6 +85,12 @@ static void switch_fault(const struct fault *fault, bool on)
         break;
     case HALF_CUT:
         world_cut(fault->node, fault->other, on);
+        break;
+    case BLOCK_API:
+        world_block(fault->node, on);
+        break;
+    case BLOCK_CALLS:
+        world.blocked[fault->other][fault->node] = on && fault->other != fault->node;
         break;
     case HUNG_DISK:
         process->disk_hangs = on;

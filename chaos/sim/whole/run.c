@@ -44,6 +44,8 @@ static const struct scenario {
     {"switch-race", play_switch_race, 2},
     {"bad-day", play_bad_day, 0}, /* only by name */
     {"recovery", play_recovery, 0},
+    {"held-flags", play_held_flags, 0},
+    {"blocked-port", play_blocked_port, 0},
     {"churn", play_churn, 0},
     {"wrong-silence", play_wrong_silence, 0},
     {"tight-spot", play_tight_spot, 0},

@@ -73,7 +73,8 @@ WRAP(consensus_inject, void, struct consensus *self, struct consensus_fault faul
 {
     struct process *process = running;
     struct injection *injection = &injections[process->number];
-    injection->node = fault.is_cut || fault.sync_delay_ms != 0 ? process->node : NULL;
+    injection->node =
+        fault.is_cut || process->is_server_frozen || fault.sync_delay_ms != 0 ? process->node : NULL;
     alarm_clear(&injection->alarm);
     if (injection->node != NULL)
         alarm_set(&note_injection(process)->alarm, fault_ms + LATE_MS, check_fault_has_ended, process);
@@ -162,7 +163,8 @@ static bool blames_only_older_agent(const json_t *drill)
     EACH_HOST (host)
         if (agent_is_older(host) &&
             strstr(member_text(drill, "detail"), text_of("host %s while", host->name)) != NULL)
-            return strcmp(fault, "freeze") == 0 || strcmp(fault, "unplug") == 0;
+            return strcmp(fault, "freeze") == 0 || strcmp(fault, "unplug") == 0 ||
+                   strcmp(fault, "block-api") == 0;
     return false;
 }
 
@@ -170,7 +172,7 @@ void play_healthy_drills(void)
 {
     prepare_cluster(world_chance(70) ? 3 : 5, world_draw(6000, 10000));
     for (uint32_t i = 0; i < 2; i++) {
-        (void)world_do("POST", "/v1/ha/drills", draw_request(DRILL_HANDOVER, DRILL_UNPLUG));
+        (void)world_do("POST", "/v1/ha/drills", draw_request(DRILL_HANDOVER, DRILL_BLOCK_API));
         const json_t *drill = await_end();
         REQUIRE(strcmp(member_text(drill, "state"), "passed") == 0 || blames_only_older_agent(drill),
                 name_failure(member_text(drill, "detail")), "a healthy cluster doesn't pass: %s",
@@ -184,9 +186,9 @@ void play_drills_among_faults(void)
     faults_begin();
     for (const uint64_t end_ms = world.now_ms + world.options.minutes * MINUTE_MS / 2; world.now_ms < end_ms;
          world_run(world_draw(0, 6000)))
-        world_tell(
-            &world.processes[world_draw(0, world.count - 1)],
-            (struct question){.path = "/v1/ha/drills", .json = draw_request(DRILL_HANDOVER, DRILL_UNPLUG)});
+        world_tell(&world.processes[world_draw(0, world.count - 1)],
+                   (struct question){.path = "/v1/ha/drills",
+                                     .json = draw_request(DRILL_HANDOVER, DRILL_BLOCK_API)});
     faults_end();
     (void)await_end();
     const json_t *drills = json_object_get(world_do("GET", "/v1/ha/drills", NULL), "items");
@@ -210,7 +212,7 @@ void play_second_failure(void)
 {
     prepare_cluster(3, DRILL_FAULT_MAX_MS);
     (void)world_do("POST", "/v1/ha/drills",
-                   world_chance(30) ? draw_request(DRILL_UNPLUG, DRILL_UNPLUG)
+                   world_chance(30) ? draw_request(DRILL_UNPLUG, DRILL_BLOCK_API)
                                     : draw_request(DRILL_ISOLATE, DRILL_FREEZE));
     AWAIT(find_target() != NULL, MINUTE_MS, "drill", "no fault is injected");
     const struct process *target = find_target();

@@ -3,10 +3,13 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "chaos/sim/whole/bad_day/bad_day.h"
 #include "chaos/sim/whole/fleet.h"
 #include "chaos/sim/whole/scenarios.h"
+#include "node/node_internal.h"
 
 #define COMMIT_MS   (15 * SECOND_MS) /* enough to replace a leader whose disk hangs */
+#define RESUME_MS   (3 * SECOND_MS)  /* ten election timeouts */
 #define SWITCH_MS   (5 * SECOND_MS)
 #define ROLLBACK_MS (15 * SECOND_MS)
 #define SILENCE_MS  (42 * SECOND_MS) /* until an agent gives up a node that doesn't answer at all */
@@ -98,4 +101,61 @@ void play_slow_disks(void)
     process_crash(leader);
     check_stop_buttons(&world.processes[(leader->number + 1) % world.count], COMMIT_MS + 30ull * sync_ms,
                        2ull * sync_ms);
+}
+
+/* --- API ports that are blocked while Raft works --- */
+
+enum blockage { LEADER_PORT, FOLLOWER_PORT, CALLS_TO_LEADER, CALLS_BY_LEADER, ALL_PORTS, BLOCKAGES };
+
+/** @return a node that some other can't call */
+static const struct process *block_paths(enum blockage blockage, const struct process *leader,
+                                         const struct process *follower)
+{
+    const struct process *target =
+        blockage == FOLLOWER_PORT || blockage == CALLS_BY_LEADER ? follower : leader;
+    world_note("blockage", target->number, blockage, 0);
+    world.report.faults++;
+    for (uint32_t i = 0; i < world.count; i++)
+        world_block(i, blockage == ALL_PORTS || (blockage <= FOLLOWER_PORT && i == target->number));
+    world.blocked[WORLD_OUTSIDE][target->number] = blockage <= FOLLOWER_PORT && world_chance(50);
+    world.blocked[follower->number][leader->number] |= blockage == CALLS_TO_LEADER;
+    world.blocked[leader->number][follower->number] |= blockage == CALLS_BY_LEADER;
+    return target;
+}
+
+static bool names_path(const struct process *asked, const struct process *target)
+{
+    const struct reply reply = world_ask(asked, (struct question){.path = "/v1/attention?consistency=stale"});
+    return find_item(reply.json, "items", "id", text_of("path/%s", target->name)) != NULL;
+}
+
+/* The checks of promise 4 run meanwhile. */
+void play_blocked_port(void)
+{
+    prepare_fleet(world_chance(75) ? 3 : 5);
+    world_run(15 * SECOND_MS);
+    const enum blockage blockage = world_draw(0, BLOCKAGES - 1);
+    const struct process *leader = world_await_leader(),
+                         *follower = &world.processes[(leader->number + 1) % world.count];
+    const struct process *asked = blockage == LEADER_PORT ? follower : leader,
+                         *target = block_paths(blockage, leader, follower);
+    const uint64_t term = leader->node->service.now.term;
+    day.sick_ms = world.now_ms;
+    stop_watch_begin();
+    world_run(world_draw(0, 1) * world_draw(0, 10000));
+    commit_within(asked, "/v1/kill-switches/STOP/activate", "{'reason': 'r'}", RESUME_MS);
+    day.killed_ms = world.now_ms;
+    commit_within(asked, "/v1/rollouts/h1/recover", "{'strategy': 'rollback', 'reason': 'r'}", RESUME_MS);
+    AWAIT(fleet_count_running("1.0") == fleet.count, ROLLBACK_MS + SILENCE_MS, "lasting",
+          "the rollback doesn't reach every host in time");
+    world_run(MINUTE_MS);
+    stop_watch_end();
+    EACH_HOST (host)
+        REQUIRE(!world.blocked[agent_home(host)->number][world_await_leader()->number], "paths",
+                "%s stays at a node that can't record its reports", host->name);
+    REQUIRE(names_path(asked, target), "paths", "attention doesn't name %s", target->name);
+    memset(world.blocked, 0, sizeof world.blocked);
+    AWAIT(!names_path(asked, target), SWITCH_MS, "paths", "attention names a path that is open again");
+    const uint64_t elections = world_await_leader()->node->service.now.term - term;
+    REQUIRE(elections == (blockage == LEADER_PORT), "paths", "there were %" PRIu64 " elections", elections);
 }

@@ -26,6 +26,7 @@ void play_hardships(void);
 
 /* scenario_sick.c */
 void play_sick_node(void);
+void play_blocked_port(void);
 void play_slow_disks(void);
 
 /* scenario_members.c */
@@ -45,6 +46,7 @@ void play_second_failure(void);
 /* bad_day/scenario.c */
 void play_bad_day(void);
 void play_recovery(void);
+void play_held_flags(void);
 void play_tight_spot(void);
 void play_cross_check(void);
 void play_switch_race(void);

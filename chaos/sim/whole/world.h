@@ -58,6 +58,8 @@ struct world {
     const char *settings; /* YAML for all nodes; NULL: the defaults */
     uint32_t first_level; /* of a new cluster; 0: the newest */
     bool cut[WORLD_NODES_MAX + 1][WORLD_NODES_MAX + 1];
+    bool blocked[WORLD_NODES_MAX + 1]
+                [WORLD_NODES_MAX]; /* only HTTP, and only calls from the first to the second */
     uint32_t
         delay_ms[WORLD_NODES_MAX + 1]; /* added to everything that passes between this node and another */
     uint64_t alerts;                   /* that have reached their target */
@@ -140,6 +142,8 @@ void faults_begin(void);
 void faults_end(void);
 void world_cut(uint32_t one, uint32_t other, bool cut);
 void world_isolate(uint32_t node, bool cut);
+/** Its API port, for all other nodes. */
+void world_block(uint32_t node, bool is_blocked);
 
 /* --- ask.c: what an operator does --- */
 

@@ -18,7 +18,7 @@ import world  # pylint: disable=wrong-import-position
 
 # One of each sort, and quick ones. None that preloads a library: so does AddressSanitizer.
 FAULTS = ("kill-leader,kill-all,thaw-leader,isolate-leader,majority,one-way,resets,corrupt-mark,wipe,second-cluster,failover,malformed,"
-          "move-all,names-slow")
+          "move-all,names-slow,block-leader-api,block-port")
 
 
 def need_namespaces():
@@ -237,6 +237,20 @@ run.Run.start_clients = start_clients
             assert run.returncode == 3, run
             assert f"planted {name}" in run.stdout and "NOT PROVEN" in run.stdout.splitlines()[-1], run
             assert "no violation" not in run.stdout + run.stderr, run
+
+
+def run_planted(text: str) -> "subprocess.CompletedProcess[str]":
+    with Folder() as folder:
+        (folder / "sitecustomize.py").write_text(f"import sys\nsys.path.insert(0, {str(ROOT / 'chaos/faults')!r})\n{text}")
+        return subprocess.run(words(folder / "run", "--nodes", "3", "--minutes", "0.005", "--faults", "kill-leader", "--agents", "0", "--no-namespaces"),
+                              env=dict(os.environ, PYTHONPATH=str(folder)), capture_output=True, text=True, timeout=200, check=False)
+
+
+def test_a_failed_setup_is_no_violation_but_a_long_gap_is() -> None:
+    run = run_planted("import common, run\nrun.Run.start_clients = lambda _: common.wait_for('clients', bool, 0)")
+    assert run.returncode == 3 and "the setup failed" in run.stderr and "VIOLATION" not in run.stdout, run
+    run = run_planted("import common\ncommon.SINGLE_FAULT_GAP_S = 0")
+    assert run.returncode == 1 and "kill-leader hit one node" in run.stdout, run
 
 
 def test_a_soak_without_anything_to_do_is_no_success():

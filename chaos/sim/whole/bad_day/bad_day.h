@@ -84,6 +84,8 @@ enum recovery_kind { RECOVERY_REVERT, RECOVERY_RESTORE, RECOVERY_FORCE };
 /** The cluster returns to what was saved, and adopts its hosts. The other promises' checks end here, since the history has forked. */
 void recovery_check(enum recovery_kind kind);
 void recovery_check_releases(void);
+/** Starts the crashed cluster from the saved disks. */
+void recovery_go_back(enum recovery_kind kind);
 
 /* expected.c */
 /** As world_fail(), but a check that is expected to fail is only counted. */

@@ -160,17 +160,17 @@ static void restore_backup(struct process *node)
     fsm_close(fsm);
 }
 
-static void go_back(void)
+void recovery_go_back(enum recovery_kind kind)
 {
     struct error error = {0};
     REQUIRE(disk_remove(DISKS, &error) == ERROR_OK, "recovery", "%s", error.message);
-    if (recovery.kind == RECOVERY_RESTORE)
+    if (kind == RECOVERY_RESTORE)
         restore_backup(world.processes);
     else
         fake_disk_copy(SNAPSHOT, DISKS);
-    if (recovery.kind == RECOVERY_FORCE)
+    if (kind == RECOVERY_FORCE)
         process_force_quorum(world.processes);
-    for (uint32_t i = 0; i < (recovery.kind == RECOVERY_REVERT ? world.count : 1); i++) {
+    for (uint32_t i = 0; i < (kind == RECOVERY_REVERT ? world.count : 1); i++) {
         process_start(&world.processes[i]);
         world_run(world_draw(0, 1) * world_draw(0, 15000));
     }
@@ -245,7 +245,7 @@ void recovery_check(enum recovery_kind kind)
     reference_stop();
     note_hosts();
     fleet.watch_action = watch_action;
-    go_back();
+    recovery_go_back(kind);
     watch_flags(world_draw(0, WATCH_S));
     while (find_applied_index() < reference_index()) /* other teams continue their work */
         (void)world_do("PUT", "/v1/flags/other/definition",

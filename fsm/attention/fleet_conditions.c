@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/shell.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/kept.h"
 #include "fsm/attention/name_table.h"
@@ -253,7 +254,7 @@ static const char *say_adopted(const struct host *host, const struct version_dif
                             host->host_id, difference->planned, difference->plan_id);
     const char *keep = difference->has_plan && !difference->is_withdrawn
                            ? arena_printf(arena, "run autonomy rollout undo %s --version %s",
-                                          difference->artifact, difference->planned)
+                                          difference->artifact, shell_word(difference->planned, arena))
                            : "release it again";
     return arena_printf(
         arena, "%s has %s %s, and the plans have %s. To keep it, %s. To follow the plans, %s.", host->host_id,

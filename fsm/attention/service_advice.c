@@ -1,6 +1,7 @@
 /* The one command to run next for a service. It takes a change back only if that change is the suspect. */
 #include <string.h>
 
+#include "base/shell.h"
 #include "fsm/attention/service.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -67,11 +68,9 @@ struct advice service_advise(const struct service_survey *self)
     if (!self->question->cluster->takes_changes)
         return advise_without_quorum(self);
     if (flag != NULL)
-        return (struct advice){ADVICE_UNDO_FLAG, flag, "take the flag back",
-                               arena_printf(arena,
-                                            name_valid(flag) ? "autonomy flags undo %s --reason REASON"
-                                                             : "autonomy flags undo '%s' --reason REASON",
-                                            flag)};
+        return (struct advice){
+            ADVICE_UNDO_FLAG, flag, "take the flag back",
+            arena_printf(arena, "autonomy flags undo %s --reason REASON", shell_word(flag, arena))};
     const struct plan *plan = find_plan_to_undo(self);
     if (plan != NULL)
         return (struct advice){

@@ -83,6 +83,6 @@ export async function flag(_, key) {
     staged && card("Under way", {}, stairs({ error: staged.error, items: [staged.summary], total: 1 })),
     h("div", { class: "split", "data-id": "flag" }, history(trail, { find: key }), section("About it",
       facts([["What for", one.description], ["Type", one.type], ["Set to", whole(one.stored)], ["Default", whole(one.default)], ["Safe value", whole(one.safe)],
-        ["Needs", whole(one.definition?.needs)], ["Targeting", whole(one.definition?.targeting)]]), command(`autonomy flags get ${key}`))),
+        ["Needs", whole(one.definition?.needs)], ["Targeting", whole(one.definition?.targeting)]]), command(`autonomy flags get ${key.includes(" ") ? `'${key}'` : key}`))),
   ];
 }

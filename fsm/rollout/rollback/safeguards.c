@@ -1,5 +1,6 @@
 #include "fsm/rollout/rollback/safeguards.h"
 
+#include "base/shell.h"
 #include "fsm/access/roles.h"
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/gates/guard.h"
@@ -62,12 +63,13 @@ static struct safeguard_verdict check_way_back(struct reader reader, struct aren
                *running = undo_find_dependent(reader, plan, arena);
     if (running == NULL)
         return (struct safeguard_verdict){0};
+    const bool is_quoted = reader.view != NULL || reader_meta(reader)->level >= LEVEL_6;
     return ask_for_override(arena_printf(
         arena,
         "withdrawing %s %s would take no host back, and hosts that run %s could no longer go back to it. "
         "To go back to %s, name the bad version: `autonomy rollout undo %s --version %s`. "
         "To withdraw %s anyway, add --despite way_back to `rollout undo` or `rollout recover`",
-        name, version, running, version, name, running, version));
+        name, version, running, version, name, is_quoted ? shell_word(running, arena) : running, version));
 }
 
 /* The sender is judged as for the approval itself, so limits, jobs and break-glass count in the same way. */

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/semver.h"
+#include "base/shell.h"
 #include "fsm/flags/flag.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/undo.h"
@@ -118,9 +119,9 @@ static const char *say_stranded(const struct undo *self)
     const uint64_t hosts = plan_exposed(plan) + plan_revert_stay(plan);
     const uint64_t late = plan_sum(plan, NODE_REVERT_OFFERED);
     if (!plan->artifact.no_rollback && late > 0)
-        return arena_printf(self->arena,
-                            "%" PRIu64 " %s answered that rollback; `--version %s` shows its progress. ",
-                            late, late == 1 ? "host hasn't" : "hosts haven't", self->last->version);
+        return arena_printf(
+            self->arena, "%" PRIu64 " %s answered that rollback; `--version %s` shows its progress. ", late,
+            late == 1 ? "host hasn't" : "hosts haven't", shell_word(self->last->version, self->arena));
     if (hosts == 0)
         return "";
     if (!plan->artifact.no_rollback)

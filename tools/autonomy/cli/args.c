@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/schema/spelling.h"
+#include "base/shell.h"
 #include "tools/autonomy/cli/guesses.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/client/user_identity.h"
@@ -363,37 +364,15 @@ static enum cli_exit parse_flag(struct cli *cli, uint32_t *at)
 
 /* --- the line to type again --- */
 
-static void append_quoted(struct bytes *out, const char *text)
-{
-    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-/:=@%+,";
-    if (*text && text[strspn(text, plain)] == '\0') {
-        bytes_append_text(out, text);
-        return;
-    }
-    bytes_append_text(out, "'");
-    for (; *text; text++) {
-        if (*text == '\'')
-            bytes_append_text(out, "'\\''");
-        else
-            bytes_append(out, text, 1);
-    }
-    bytes_append_text(out, "'");
-}
-
 const char *cli_quoted(struct cli *cli, const char *text)
 {
-    struct bytes word;
-    bytes_init(&word, 0);
-    append_quoted(&word, text);
-    text = arena_text(&cli->arena, (const char *)word.data, word.length);
-    bytes_done(&word);
-    return text;
+    return shell_word(text, &cli->arena);
 }
 
 static void append_word(struct bytes *line, const char *text)
 {
     bytes_append_text(line, " ");
-    append_quoted(line, text);
+    shell_append_word(line, text);
 }
 
 /* --- the command --- */

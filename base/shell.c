@@ -1,0 +1,30 @@
+#include "base/shell.h"
+
+#include <string.h>
+
+void shell_append_word(struct bytes *out, const char *text)
+{
+    static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-/:=@%+,";
+    if (*text && text[strspn(text, plain)] == '\0') {
+        bytes_append_text(out, text);
+        return;
+    }
+    bytes_append_text(out, "'");
+    for (; *text; text++) {
+        if (*text == '\'')
+            bytes_append_text(out, "'\\''");
+        else
+            bytes_append(out, text, 1);
+    }
+    bytes_append_text(out, "'");
+}
+
+const char *shell_word(const char *text, struct arena *arena)
+{
+    struct bytes word;
+    bytes_init(&word, 0);
+    shell_append_word(&word, text);
+    text = arena_text(arena, (const char *)word.data, word.length);
+    bytes_done(&word);
+    return text;
+}

@@ -183,7 +183,9 @@ static const struct field imported_fields[] = {
     SHAPE_COUNT("version", .help = "that the flag has now; in a dry run: that it has"),
 };
 static const struct schema imported_shape = SHAPE("imported flag", imported_fields);
-static const struct field import_fields[] = {SHAPE_LIST("flags", imported_shape), SHAPE_SUPERSEDED};
+static const struct field import_fields[] = {
+    SHAPE_LIST("flags", imported_shape), SHAPE_SUPERSEDED,
+    SHAPE_COUNT("room", .help = "in a dry run: how many more flags the cluster can hold now", OR_LEFT_OUT)};
 const struct schema flags_import_shape = SHAPE("flags imported", import_fields);
 
 #define SHAPE_LAST_VERSION                                                                                   \

@@ -9,6 +9,7 @@
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
+#include "fsm/flags/flag_room.h"
 #include "fsm/flags/flag_undo.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/flags/staging.h"
@@ -300,6 +301,14 @@ static uint64_t stored_flags(struct apply *apply)
         meta->flags_plus_1 = count + 1;
     }
     return meta->flags_plus_1 - 1;
+}
+
+uint64_t flag_count_room(struct reader reader)
+{
+    const struct store_key all = flag_key("");
+    uint64_t count = 0;
+    reader_scan(reader, &all, false, count_key, &count);
+    return count < FLAGS_MAX ? FLAGS_MAX - count : 0;
 }
 
 static bool check_value(struct apply *apply, const struct flag *flag, const char *field, struct span given,

@@ -4,6 +4,7 @@
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/flags/flag.h"
+#include "fsm/flags/flag_room.h"
 #include "node/api/routes.h"
 #include "node/flags/definition.h"
 #include "node/http/body.h"
@@ -70,6 +71,8 @@ static enum error_code definitions_trial(struct request *request, struct view *v
 {
     const struct flags_import *import = request->parsed;
     json_t *flags = json_array();
+    const json_int_t room = (json_int_t)flag_count_room(view_reader(view));
+    json_int_t created = 0;
     for (size_t i = 0; i < import->flag_count; i++) {
         struct arena arena;
         uint64_t version;
@@ -79,6 +82,11 @@ static enum error_code definitions_trial(struct request *request, struct view *v
         struct flag_obstacle found = {.code = RESULT_OK};
         if (what != FLAG_IMPORT_SAME)
             found = flag_define_obstacle(view_reader(view), &import->flags[i], &arena);
+        if (what == FLAG_IMPORT_CREATES && ++created > room)
+            found = (struct flag_obstacle){
+                .code = RESULT_TOO_MANY,
+                .why = arena_printf(&arena, "a cluster holds %u flags, and this one has room for %lld more",
+                                    FLAGS_MAX, room)};
         if (found.code != RESULT_OK) {
             problem_answer(request, result_status(found.code), result_name(found.code), "%s", found.why);
             arena_done(&arena);
@@ -90,7 +98,7 @@ static enum error_code definitions_trial(struct request *request, struct view *v
                                                flag_import_names[what], "version", (json_int_t)version));
         arena_done(&arena);
     }
-    *out = json_pack("{s:o}", "flags", flags);
+    *out = json_pack("{s:o, s:I}", "flags", flags, "room", room);
     const enum error_code code = view_result(view, error);
     if (code != ERROR_OK)
         json_decref(*out);

@@ -166,5 +166,17 @@ def test_without_a_quorum_commands_say_what_programs_get() -> None:
         wait_for("the host to know", lambda: (host.value("cart", {}), host.value("DISABLE_NEW", {})) == (False, True))
 
 
+def test_a_file_with_too_many_flags_changes_nothing() -> None:
+    with Cluster(1) as cluster:
+        env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")
+        load(env, {"flags": {"f0": ON}})
+        flags = {f"f{i}": ON for i in range(4096)}
+        load(env, {"flags": flags}, "--dry-run")
+        for more in ["--dry-run"], []:
+            done = cli(env, "flags", "import", "-", *more, stdin=json.dumps({"flags": {**flags, "extra": ON}}), check=False)
+            assert done.returncode == 1 and "4096 new flags, and the cluster has room for 4095" in done.stderr, done
+        assert list(cluster.nodes[0].ask("GET", "/v1/flag-definitions").json()["flags"]) == ["f0"]
+
+
 if __name__ == "__main__":
     main(globals())

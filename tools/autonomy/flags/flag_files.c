@@ -47,6 +47,7 @@ struct import {
     json_t *done; /* what became of each flag */
     const char *request_id;
     uint32_t parts;
+    size_t room; /* for new flags; SIZE_MAX: an older node doesn't say */
 };
 
 /* Each part is a change of its own. With the same --request-id, a repeat gives them the same ids. */
@@ -73,6 +74,8 @@ static enum cli_exit send_part(struct import *self, json_t *flags)
     const enum cli_exit exit = cli_call(self->cli, "POST", self->path, part, &answer);
     if (exit == CLI_DONE)
         json_array_extend(self->done, json_object_get(answer, "flags"));
+    if (json_is_integer(json_object_get(answer, "room")))
+        self->room = (size_t)json_integer_value(json_object_get(answer, "room"));
     flag_note_superseded(self->cli, answer);
     json_decref(answer);
     json_decref(part);
@@ -172,6 +175,19 @@ static void print_import(struct cli *cli, const json_t *done, size_t total, bool
     json_decref(changed);
 }
 
+/* The node tries each part alone. */
+static enum cli_exit check_room(const struct import *self)
+{
+    size_t created = 0;
+    for (size_t i = 0; i < json_array_size(self->done); i++)
+        created += member_is(self->cli, json_array_get(self->done, i), "outcome", "created");
+    return created <= self->room
+               ? CLI_DONE
+               : cli_fail(self->cli, CLI_FAILED,
+                          "the file has %zu new flags, and the cluster has room for %zu; nothing was changed",
+                          created, self->room);
+}
+
 /* First a trial of the whole file: a mistake in its last flag must not leave the first ones changed. */
 static enum cli_exit import(struct import *self, json_t *flags)
 {
@@ -181,6 +197,8 @@ static enum cli_exit import(struct import *self, json_t *flags)
     self->flags = flags;
     self->path = "/v1/flag-definitions?dry_run=true";
     enum cli_exit exit = send_all(self);
+    if (exit == CLI_DONE)
+        exit = check_room(self);
     json_t *changed = exit == CLI_DONE ? without_unchanged(cli, flags, self->done) : NULL;
     if (exit == CLI_DONE && !is_trial && json_object_size(changed) > 0) {
         json_array_clear(self->done);
@@ -213,7 +231,7 @@ static enum cli_exit run_flags_import(struct cli *cli)
     enum cli_exit exit = flag_file_load(cli, cli->positional[0], &file);
     if (exit != CLI_DONE)
         return exit;
-    struct import work = {.cli = cli, .file = file.json, .done = json_array()};
+    struct import work = {.cli = cli, .file = file.json, .done = json_array(), .room = SIZE_MAX};
     flag_file_keep_texts(&file);
     exit = by_key(cli, file.json, &flags);
     json_object_update_existing(flags, json_object_get(file.json, "needs")); /* of an export */

@@ -348,12 +348,13 @@ static bool has_left(const struct host *host, const struct host_join *join)
 static const char *find_namesake(const struct joining *self)
 {
     const char *name = self->join->host_id;
+    const bool is_reworded = self->reader.view != NULL || reader_meta(self->reader)->level >= LEVEL_6;
     struct host host;
     if (host_read(self->reader, name, self->arena, &host) && !has_left(&host, self->join))
         return arena_printf(self->arena,
                             "the fleet has a host %s already. Choose another name with --name, or if that "
-                            "machine is gone: autonomy fleet remove %s",
-                            name, name);
+                            "machine is gone: autonomy fleet remove %s%s",
+                            name, name, is_reworded ? " --revoke --reason REASON" : "");
     for (const struct credential_found *found = credentials_of(self->reader, self->arena, self->principal);
          found; found = found->next)
         if (holds_name(self, &found->credential))

@@ -661,8 +661,10 @@ static int run_permit(struct arguments *arguments)
         puts(pin);
     } else if (arguments->end_all) {
         if (invitation_end_all(authority, &config, arguments->reason, &error) == ERROR_OK)
-            puts("All invitations have ended. Who has used one: autonomy audit query --event-type "
-                 "auth.invitation.used");
+            puts(
+                "All invitations have ended. Who has used one: autonomy audit query --event-type "
+                "auth.invitation.used,auth.host.joined\n"
+                "Hosts keep their tokens. To evict one: autonomy fleet remove HOST --revoke --reason REASON");
     } else if (strcmp(arguments->verb, "invite") == 0) {
         invitation_print(authority, &config, wish_of(arguments));
     } else {

@@ -102,6 +102,23 @@ def a_name_has_one_machine(cluster):
     assert [status_of(cluster, cluster.folder / name) for name in ("web-5", "successor")] == [401, 200]
 
 
+def run_advice(cluster: Cluster, said: str) -> None:
+    for command in re.findall(r"autonomy (fleet remove .* REASON)", said):
+        cli(cli_env(cluster), *command.split())
+
+
+def advice_frees_a_name_and_evicts_strangers(cluster: Cluster) -> None:
+    made = ask(cluster, "fleet", "invite", "--names", "*", "--reason", "r")
+    run_advice(cluster, join(cluster, "web-1", made["invitation"], code=1))
+    for name in "web-1", "lurker":  # the second one never reports
+        join(cluster, name, made["invitation"])
+    assert status_of(cluster, cluster.folder / "web-1", "/v1/hosts/web-1/sync", {"labels": {}, "artifacts": []}) == 200
+    wait_for("the host", lambda: ask(cluster, "fleet", "list"))
+    run_advice(cluster, cli(cli_env(cluster), "fleet", "invitations", "revoke", made["invitation_id"], "--reason", "r").stderr)
+    assert [status_of(cluster, cluster.folder / name) for name in ("web-1", "lurker", "web-2")] == [401, 401, 200]
+    assert not ask(cluster, "fleet", "list")
+
+
 def test_hosts_join_on_the_terms_of_their_invitation():
     with Cluster(3) as cluster:
         for person in PEOPLE:
@@ -109,6 +126,7 @@ def test_hosts_join_on_the_terms_of_their_invitation():
         host_keeps_to_its_terms(cluster)
         mistakes_use_nothing_up(cluster)
         a_name_has_one_machine(cluster)
+        advice_frees_a_name_and_evicts_strangers(cluster)
         made = ask(cluster, "fleet", "invite", "--names", "*", "--reason", "r")
         next(node for node in cluster.nodes if node.url == made["invitation"].split(",")[2]).kill()
         join(cluster, "web-6", "--wait", "1m", made["invitation"])

@@ -11,6 +11,7 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/commands.h"
@@ -386,13 +387,53 @@ static const struct command invitations_list_row = {
     .mcp = {.kind = MCP_READS},
 };
 
+/** A renewed token keeps its invitation. @return the owners' names, as keys; NULL: they can't be read */
+static json_t *find_invited(struct cli *cli, const char *invitation_id)
+{
+    json_t *tokens = NULL, *token;
+    size_t i;
+    if (cli_list(cli, "/v1/credentials", 0, &tokens) != CLI_DONE)
+        return NULL;
+    json_t *hosts = json_object();
+    json_array_foreach(tokens, i, token)
+    {
+        const char *owner = member_text(cli, token, "principal");
+        if (member_is(cli, token, "invitation_id", invitation_id) && strlen(owner) > strlen(PRINCIPAL_HOST))
+            json_object_set_new(hosts, owner + strlen(PRINCIPAL_HOST), json_true());
+    }
+    json_decref(tokens);
+    return hosts;
+}
+
+static void print_evictions(struct cli *cli, json_t *hosts)
+{
+    FILE *out = cli->for_people ? cli->out : cli->err;
+    (void)fflush(cli->out);
+    if (hosts == NULL)
+        fputs("The invitation is revoked, but its hosts are unknown; see autonomy access token list --output "
+              "json\n",
+              out);
+    else if (json_object_size(hosts) > 0)
+        fprintf(out, "%s joined with it and can still get releases. Evict any that you don't recognise:\n",
+                voice_count(cli, json_object_size(hosts), "host"));
+    for (void *at = json_object_iter(hosts); at != NULL; at = json_object_iter_next(hosts, at))
+        fprintf(out, "  autonomy fleet remove %s --revoke --reason REASON\n",
+                cli_quoted(cli, printable(cli, json_object_iter_key(at))));
+}
+
 static enum cli_exit run_invitations_revoke(struct cli *cli)
 {
     const char *path = arena_printf(&cli->arena, INVITATIONS "/%s", cli_escape(cli, cli->positional[0]));
     json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
-    const enum cli_exit exit = cli_call(cli, "DELETE", path, body, &answer);
+    enum cli_exit exit = cli_call(cli, "DELETE", path, body, &answer);
     json_decref(body);
-    return answer_print(cli, exit, answer);
+    exit = answer_print(cli, exit, answer);
+    if (exit != CLI_DONE)
+        return exit;
+    json_t *hosts = find_invited(cli, cli->positional[0]);
+    print_evictions(cli, hosts);
+    json_decref(hosts);
+    return CLI_DONE;
 }
 
 static const struct command invitations_revoke_row = {

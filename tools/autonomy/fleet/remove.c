@@ -199,6 +199,31 @@ static enum cli_exit remove_selected(struct removal *self)
     return exit;
 }
 
+/* A machine that has joined and never reported, or was forgotten, has a token but no record. */
+static enum cli_exit evict_named(struct removal *self, const char *host_id)
+{
+    struct cli *cli = self->cli;
+    json_t *host = NULL;
+    enum cli_exit exit = cli_get_if_there(cli, host_path(cli, host_id), &host);
+    if (exit == CLI_DONE && host == NULL)
+        exit = find_owners(self);
+    json_decref(host);
+    if (exit != CLI_DONE)
+        return exit;
+    if (json_object_get(self->owners, arena_printf(&cli->arena, PRINCIPAL_HOST "%s", host_id)) == NULL)
+        return remove_selected(self);
+    const char *effect =
+        arena_printf(&cli->arena, "revokes the tokens of %s, which isn't in the fleet", host_id);
+    if (!cli_on(cli, "dry-run")) {
+        exit = confirm(cli, effect, host_id);
+        exit = exit == CLI_DONE ? revoke_access(self, host_id) : exit;
+        json_array_append_new(self->removed, json_string(host_id));
+    }
+    if (exit == CLI_DONE)
+        print_outcome(self, effect);
+    return exit;
+}
+
 static enum cli_exit remove_named(struct cli *cli, const char *host_id)
 {
     json_t *answer = NULL;
@@ -222,7 +247,8 @@ static enum cli_exit run_fleet_remove(struct cli *cli)
                            .owners = json_object(),
                            .removed = json_array(),
                            .skipped = json_array()};
-    const enum cli_exit exit = remove_selected(&self);
+    const enum cli_exit exit =
+        !selects && cli_on(cli, "revoke") ? evict_named(&self, cli->positional[0]) : remove_selected(&self);
     json_decref(self.labels);
     json_decref(self.hosts);
     json_decref(self.owners);

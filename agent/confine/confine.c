@@ -1,5 +1,6 @@
 #include "agent/confine/confine.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,6 +90,21 @@ static void export_secret(void *context, const char *path)
     append_item(SECRET_LIST, path);
 }
 
+/** The log quotes the output of every artifact. */
+static void export_log(const struct edge_settings *settings)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    if (settings->log == EDGE_LOG_FILE) {
+        path_join(path, settings->run_dir, "log");
+        append_item(SECRET_LIST, path);
+        path_join(path, settings->run_dir, "log.1");
+        append_item(SECRET_LIST, path);
+    } else if (realpath("/proc/self/fd/2", path) && stat(path, &status) == 0 && S_ISREG(status.st_mode)) {
+        append_item(SECRET_LIST, path);
+    }
+}
+
 /** The relay opens after the first workers have started, and a rule needs a folder that exists. */
 static void export_relay_folder(const char *path)
 {
@@ -108,6 +124,7 @@ void confine_export(const struct edge_settings *settings)
     export_text(STATE_VARIABLE, settings->state_dir);
     export_text(RUN_VARIABLE, settings->run_dir);
     secrets_each(settings, export_secret, NULL);
+    export_log(settings);
     for (size_t i = 0; i < settings->writable_count; i++)
         append_item(WRITABLE_LIST, settings->writable[i]);
     if (relay_settings_wanted(&settings->relay)) {

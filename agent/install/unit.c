@@ -9,6 +9,7 @@
 
 #include "agent/confine/shared.h"
 #include "agent/flags/flags.h"
+#include "agent/install/masking.h"
 #include "agent/install/unit_internal.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -92,6 +93,7 @@ bool unit_may_continue(void *context)
     if (continues && self->action.keeps_watch && now_ms >= self->look_at_ms) {
         struct unit_event look = {0};
         look_at_version(self, &look);
+        masking_clean_event(self, &look);
         unit_note_look(&self->core, &look);
         unit_publish(self);
         drift_look(self);
@@ -220,6 +222,7 @@ static void *run(void *context)
         event = (struct unit_event){0};
         if (self->action.kind != ACTION_PAUSE)
             actions[self->action.kind](self, &event);
+        masking_clean_event(self, &event);
     }
 }
 

@@ -114,6 +114,18 @@ def test_nothing_changes_without_the_setting():
         assert site.read("/v1/status")["confinement_gaps"] is None and not (site.state / "for-workers").exists()
 
 
+def test_the_agents_log_is_hidden() -> None:
+    with confined() as site:
+        edgectl(site, "activate", site.pack("shop"))
+        assert "Permission denied" in site.run("shop", "cat $TOP/edged.log", code=1)
+        state, site.state = site.state, site.folder / "run"  # where the socket is from now on
+        site.restart(log="file", run_dir=str(site.state))
+        edgectl(site, "restart", "shop")
+        site.state = state
+        assert "Permission denied" in site.run("shop", "cat $TOP/run/log", code=1)
+        site.run("shop", "edgectl --socket $TOP/run/ctl.sock status")
+
+
 def test_every_command_of_an_artifact_is_confined():
     def trying(kind):
         return ["sh", "-c", f'out=$EDGED_DATA/tried-{kind}; [ -e $out ] || (sh tries >$out.new && mv $out.new $out); echo same']

@@ -1,0 +1,73 @@
+#include "agent/install/masking.h"
+
+#include <string.h>
+#include <sys/stat.h>
+
+#include "agent/install/unit_internal.h"
+#include "agent/worker/mask.h"
+#include "base/output.h"
+
+#define MASKING_MEMORY (128u * ARTIFACT_MEMORY) /* for two files of the shortest possible lines */
+
+/** @return NULL: it has none, or it is the loaded version */
+static const char *find_other_file(const struct unit *self, struct arena *arena)
+{
+    const struct unit_action *action = &self->action;
+    const char *sha256 = action->kind == ACTION_CHECK ? action->release->sha256 : action->command.sha256;
+    char version[PATH_TEXT_BYTES];
+    struct artifact artifact;
+    struct error error = {0};
+    if (!text_given(sha256) || strcmp(sha256, self->loaded) == 0)
+        return NULL;
+    path_join(version, self->versions, sha256);
+    return artifact_read(version, arena, &artifact, &error) == ERROR_OK &&
+                   keeper_fill_manifest(self->folder, self->keepers.worker, &artifact, arena, &error) ==
+                       ERROR_OK
+               ? artifact.worker.environment_file
+               : NULL;
+}
+
+static void add_variables(const struct unit *self, const char *path, struct arena *arena,
+                          struct variable **list)
+{
+    struct environment_file file;
+    struct stat status;
+    /* Reading a pipe would empty it, and no keeper can pass on a larger file. */
+    if (!path || stat(path, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > ARTIFACT_MEMORY)
+        return;
+    environment_file_read(path, arena, &file);
+    while (*list)
+        list = &(*list)->next;
+    *list = file.variables[environment_syntax_of(self->folder)];
+}
+
+void masking_clean_text(const struct unit *self, char *text)
+{
+    struct variable *variables = NULL;
+    struct arena arena;
+    if (!text[0])
+        return;
+    arena_init(&arena, MASKING_MEMORY);
+    add_variables(self, self->artifact.worker.environment_file, &arena, &variables);
+    add_variables(self, find_other_file(self, &arena), &arena, &variables);
+    mask_values(text, variables);
+    mask_url_passwords(text);
+    arena_done(&arena);
+}
+
+/* The agent's own words stay whole, because nodes find the output by them. */
+static void clean_reason(const struct unit *self, char *reason)
+{
+    const char *output = output_take(reason);
+    if (output)
+        masking_clean_text(self, reason + (output - reason));
+}
+
+void masking_clean_event(const struct unit *self, struct unit_event *event)
+{
+    masking_clean_text(self, event->output);
+    clean_reason(self, event->probe.why);
+    clean_reason(self, event->look.why);
+    if (self->action.kind == ACTION_HOLD && event->error.code == ERROR_BUSY)
+        masking_clean_text(self, event->error.message);
+}

@@ -3,15 +3,32 @@
 #include <jansson.h>
 
 #include "base/schema/shape.h"
+#include "fsm/access/roles.h"
 #include "fsm/rollout/policy/policy.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/view/policy_coverage.h"
 
 #define LABELS_ARENA_BYTES (64u * 1024u)
+#define PAGE_ARENA_BYTES   (POLICIES_MAX * 32u * 1024u)
+
+static const struct field coverage_fields[] = {
+    SHAPE_COUNT("hosts", .help = "that have the labels"),
+    SHAPE_COUNT("artifacts", .help = "that match the pattern, on those hosts"),
+    SHAPE_TEXT("gap", .help = "why nothing is covered", OR_NULL),
+};
+static const struct schema coverage_shape = SHAPE("policy coverage", coverage_fields);
+
+static json_t *coverage_json(const struct policy_coverage *coverage, struct arena *arena)
+{
+    return json_pack("{s:I, s:I, s:s?}", "hosts", (json_int_t)coverage->hosts, "artifacts",
+                     (json_int_t)coverage->artifacts, "gap", policy_say_gap(coverage, arena));
+}
 
 static const struct field item_fields[] = {
     SHAPE_TEXT("name"),
     SHAPE_TEXT("summary", .help = "its settings in words"),
     SHAPE_STRUCT("policy", policy_schema),
+    SHAPE_STRUCT("coverage", coverage_shape, .help = "only in the list of all policies", OR_LEFT_OUT),
 };
 static const struct schema item_shape = SHAPE("policy item", item_fields);
 static const struct field page_fields[] = SHAPE_PAGE(item_shape);
@@ -23,19 +40,39 @@ static json_t *item_json(const struct policy *policy, struct arena *arena)
                      schema_to_json(&policy_schema, policy));
 }
 
+struct listing {
+    struct arena arena;
+    struct policy_coverage *rows;
+    size_t count;
+};
+
 static json_t *list_policy(void *context, struct view *view, struct span key, struct span value,
                            struct arena *arena)
 {
-    struct policy policy;
-    (void)context;
+    struct listing *self = context;
+    struct policy *policy = arena_new(&self->arena, sizeof *policy);
     (void)key;
-    return policy_unpack(view_reader(view), value, arena, &policy) ? item_json(&policy, arena) : NULL;
+    json_t *item =
+        policy_unpack(view_reader(view), value, &self->arena, policy) ? item_json(policy, arena) : NULL;
+    if (item != NULL)
+        self->rows[self->count++].policy = policy;
+    return item;
 }
 
 enum error_code view_policies(struct view *self, const struct page *page, json_t **out, struct error *error)
 {
     const struct store_key prefix = policy_key("");
-    return view_page(self, &prefix, page, list_policy, NULL, out, error);
+    struct listing list = {.count = 0};
+    json_t *json = NULL;
+    arena_init(&list.arena, PAGE_ARENA_BYTES);
+    list.rows = arena_new(&list.arena, PAGE_LIMIT_MAX * sizeof *list.rows);
+    const enum error_code code = view_page(self, &prefix, page, list_policy, &list, &json, error);
+    policy_count_coverage(self, list.rows, list.count, true, &list.arena);
+    for (size_t i = 0; code == ERROR_OK && i < list.count; i++)
+        json_object_set_new(json_array_get(json_object_get(json, "items"), i), "coverage",
+                            coverage_json(&list.rows[i], &list.arena));
+    arena_done(&list.arena);
+    return code == ERROR_OK ? view_answer(self, json, out, error) : code;
 }
 
 static const struct field setting_fields[] = {
@@ -50,6 +87,10 @@ static const struct field rules_fields[] = {
     SHAPE_TEXT("conflict", .help = "why no release to this scope can meet them all", OR_NULL),
     SHAPE_LIST("settings", setting_shape),
     SHAPE_LIST("policies", item_shape, .help = "all that apply"),
+    SHAPE_STRUCT("coverage", coverage_shape,
+                 .help = "of a policy with this name as its pattern, and these labels", OR_LEFT_OUT),
+    SHAPE_YES_NO("lacks_responder", .help = "the cluster has roles, and no responder was ever named",
+                 OR_LEFT_OUT),
 };
 const struct schema policy_rules_shape = SHAPE("policy rules", rules_fields);
 
@@ -97,7 +138,15 @@ enum error_code view_policy_rules(struct view *self, const char *artifact, const
         return error_set(error, ERROR_INVALID, "labels: give KEY=VALUE,...");
     }
     policy_rules_init_scope(&rules, view_reader(self), artifact, &scope);
+    const struct policy asked = {
+        .pattern = artifact, .labels = scope.labels, .label_count = scope.label_count};
+    struct policy_coverage coverage = {.policy = &asked};
+    policy_count_coverage(self, &coverage, 1, true, &rules.arena);
     json_t *json = rules_json(&rules);
+    json_object_set_new(json, "coverage", coverage_json(&coverage, &rules.arena));
+    json_object_set_new(json, "lacks_responder",
+                        json_boolean(reader_meta(view_reader(self))->role_holder_count > 0 &&
+                                     !responders_are_named(view_reader(self))));
     policy_rules_done(&rules);
     arena_done(&arena);
     return view_answer(self, json, out, error);

@@ -16,8 +16,15 @@ static enum error_code get_rules(struct request *request, struct view *view, jso
 }
 
 const struct route policy_routes[] = {
-    LIST("/v1/policies", list_policies, "limit cursor", .id = "list_policies",
-         .about = "Artifacts' policies, ordered by name.", ANSWERS(&policy_page_shape)),
+    {.method = "GET",
+     .path = "/v1/policies",
+     .kind = ROUTE_SCAN,
+     .view = list_policies,
+     .prepare = query_page,
+     .query = "limit cursor",
+     .id = "list_policies",
+     .about = "Artifacts' policies, ordered by name.",
+     ANSWERS(&policy_page_shape)},
     CHANGE(
         "PUT", "/v1/policies/{pattern}", &policy_set_command, .id = "set_policy",
         .about =
@@ -28,8 +35,13 @@ const struct route policy_routes[] = {
            .prepare = query_reason, .id = "remove_policy",
            .about = "Removes the policy with this pattern and these labels.",
            EXAMPLE("{\"labels\": {\"env\": \"prod\"}, \"reason\": \"the service is retired\"}")),
-    READ("/v1/artifacts/{artifact}/policy", get_rules, NULL, .query = "labels", .id = "get_artifact_policy",
-         .about = "The strictest value of each setting for a release, and the policy that it comes from.",
-         ANSWERS(&policy_rules_shape)),
+    {.method = "GET",
+     .path = "/v1/artifacts/{artifact}/policy",
+     .kind = ROUTE_SCAN,
+     .view = get_rules,
+     .query = "labels",
+     .id = "get_artifact_policy",
+     .about = "The strictest value of each setting for a release, and the policy that it comes from.",
+     ANSWERS(&policy_rules_shape)},
     {0},
 };

@@ -116,6 +116,7 @@ static const char *command_for(struct cli *cli, const json_t *row)
                     {"cluster", "ha status", false},
                     {"node/", "ha status", false},
                     {"issuer/", "rbac issuer check ", true},
+                    {"policy/", "artifact policy list", false},
                     {"break-glass", "ha status", false}};
     const char *id = shown(cli, row, "id"), *artifact = shown(cli, row, "artifact");
     if (*artifact && member_is(cli, row, "rank", "harm") && may_say_more(cli))

@@ -2,11 +2,13 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/rollout/policy.h"
 
 static json_int_t number(const json_t *object, const char *name)
 {
@@ -121,6 +123,8 @@ static enum cli_exit run_level_raise(struct cli *cli)
     const bool nothing = to == number(level, "level");
     if (exit == CLI_DONE)
         warn_of_old_agents(cli, level);
+    if (exit == CLI_DONE && to >= LEVEL_6 && number(level, "level") < LEVEL_6)
+        policy_warn_of_responders(cli);
     if (exit == CLI_DONE && !nothing && !cli_on(cli, "dry-run"))
         exit = raise_to(cli, to);
     else if (exit == CLI_DONE && cli->json)

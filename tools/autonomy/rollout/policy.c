@@ -10,11 +10,68 @@
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/plan_file.h"
 #include "tools/autonomy/rollout/plan_text.h"
+#include "tools/autonomy/rollout/policy.h"
 
 #define LABELS_ROW(flag_name, text)                                                                          \
     {                                                                                                        \
         .name = (flag_name), .type = FLAG_WORD, .value = "KEY=VALUE,...", .help = (text)                     \
     }
+
+/* --- what a policy covers --- */
+
+/* A pipe keeps its released output. Older nodes count nothing. */
+static void print_coverage(struct cli *cli, const char *subject, const json_t *row, bool is_required)
+{
+    const json_t *coverage = json_object_get(row, "coverage");
+    if (coverage == NULL)
+        return;
+    (void)fflush(cli->out);
+    fprintf(cli->for_people ? cli->out : cli->err, "%s covers %s.\n", subject,
+            voice_fill(cli, "{hosts#host} and {artifacts#artifact}", coverage));
+    if (is_required && json_is_string(json_object_get(coverage, "gap")))
+        fprintf(cli->err, "warning: it is required, but guards nothing: %s\n",
+                printable(cli, member_text(cli, coverage, "gap")));
+}
+
+static void print_responder_warning(struct cli *cli, const json_t *rules)
+{
+    if (json_is_true(json_object_get(rules, "lacks_responder")))
+        fputs("warning: no responder is named. Below level 6, a viewer can override a required policy by "
+              "break-glass; from level 6, "
+              "only a responder can. Name the people on call: autonomy access assign NAME --role responder "
+              "--reason REASON\n",
+              cli->err);
+}
+
+static const char *rules_path(struct cli *cli, const char *pattern, const char *labels)
+{
+    return cli_query(cli, arena_printf(&cli->arena, "/v1/artifacts/%s/policy", cli_escape(cli, pattern)),
+                     "labels", labels);
+}
+
+void policy_warn_of_responders(struct cli *cli)
+{
+    json_t *rules = voice_read(cli, rules_path(cli, "*", NULL));
+    print_responder_warning(cli, rules);
+    json_decref(rules);
+}
+
+static void review_policy(struct cli *cli, const json_t *policy)
+{
+    const bool is_required = json_is_true(json_object_get(policy, "required"));
+    const char *labels = NULL, *key;
+    json_t *value;
+    json_object_foreach(json_object_get(policy, "labels"), key, value)
+    {
+        labels = arena_printf(&cli->arena, "%s%s%s=%s", labels ? labels : "", labels ? "," : "", key,
+                              json_string_value(value));
+    }
+    json_t *rules = voice_read(cli, rules_path(cli, cli->positional[0], labels));
+    print_coverage(cli, "The policy", rules, is_required);
+    if (is_required)
+        print_responder_warning(cli, rules);
+    json_decref(rules);
+}
 
 /* --- changes --- */
 
@@ -96,6 +153,8 @@ static enum cli_exit run_policy_set(struct cli *cli)
     json_object_del(file.json, "pattern"); /* the path has it */
     if (exit == CLI_DONE)
         exit = send_change(cli, "PUT", file.json);
+    if (exit == CLI_DONE)
+        review_policy(cli, file.json);
     document_done(&file);
     return exit;
 }
@@ -169,12 +228,9 @@ static enum cli_exit run_policy_show(struct cli *cli)
 {
     static const char *const names[] = {"SETTING", "VALUE", "KIND", "FROM", NULL};
     static const char *const members[] = {"setting", "value", "kind", "from", NULL};
-    const char *path =
-        arena_printf(&cli->arena, "/v1/artifacts/%s/policy", cli_escape(cli, cli->positional[0]));
+    const char *path = rules_path(cli, cli->positional[0], cli_value(cli, "labels"));
     json_t *rules = NULL;
-    const enum cli_exit exit =
-        cli_call(cli, "GET", cli_read_path(cli, cli_query(cli, path, "labels", cli_value(cli, "labels"))),
-                 NULL, &rules);
+    const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, path), NULL, &rules);
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, rules);
     rows_print(cli, json_object_get(rules, "settings"), names, members, "no policy applies");
@@ -208,6 +264,11 @@ static enum cli_exit print_list(struct cli *cli, const char *path, const char *c
         json_print(cli, rows);
     else if (exit == CLI_DONE)
         rows_print(cli, rows, names, members, empty);
+    for (size_t i = 0; !cli->json && i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i);
+        print_coverage(cli, printable(cli, member_text(cli, row, "name")), row,
+                       json_is_true(json_object_get(json_object_get(row, "policy"), "required")));
+    }
     json_decref(rows);
     return exit;
 }

@@ -71,6 +71,13 @@ bool break_glass_excludes_session(struct reader reader, const struct rights *rig
            !(rights->assigned & ROLE_BIT(ROLE_RESPONDER));
 }
 
+bool break_glass_would_widen(struct reader reader, const struct rights *rights)
+{
+    const uint64_t kept =
+        rights->assigned & ROLE_BIT(ROLE_RESPONDER) ? ROLE_BIT(ROLE_OPERATOR) : ROLES_OF_PARTS;
+    return reader_meta(reader)->level >= LEVEL_6 && (rights->limited & kept) != 0;
+}
+
 #define ROLES_OF_PROGRAMS                                                                                    \
     (ROLE_BIT(ROLE_CLIENT) | ROLE_BIT(ROLE_AGENT) | ROLE_BIT(ROLE_ALERTMANAGER) | ROLE_BIT(ROLE_SCRAPER) |   \
      ROLE_BIT(ROLE_BACKUP))
@@ -104,7 +111,8 @@ static const char *beginning_barred(struct reader reader, struct arena *arena, c
     if (break_glass_excludes(rights))
         return exclusion(arena, rights);
     if (rights->assigned & ROLE_BIT(ROLE_RESPONDER) ||
-        (!responders_are_named(reader) && !break_glass_excludes_session(reader, rights)))
+        (!responders_are_named(reader) && !break_glass_excludes_session(reader, rights) &&
+         !break_glass_would_widen(reader, rights)))
         return NULL;
     return arena_printf(arena,
                         "%s may not break glass: only people whom an admin has made responders may. In an "

@@ -161,6 +161,8 @@ bool break_glass_holds(struct reader reader, struct arena *arena, const char *pr
 bool break_glass_is_open(struct reader reader, struct arena *arena, const char *principal);
 /** Is this a session without the role `responder`? Since level 4, break-glass gives it nothing. */
 bool break_glass_excludes_session(struct reader reader, const struct rights *rights);
+/** Would it take them beyond the limits that an admin has set? Since level 6, it gives them no role. */
+bool break_glass_would_widen(struct reader reader, const struct rights *rights);
 /** Would it help somebody who lacks this? */
 bool break_glass_gives(const char *permission);
 /** A host, a job, or a program by its roles: an emergency is for people. */

@@ -11,6 +11,7 @@
 #include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/policy/enforce.h"
 
 #define HEALTHY_MS     900000u  /* before a reset */
 #define ASKED_HOLDS_MS 1800000u /* until it is approved */
@@ -93,6 +94,8 @@ static void turn_off(struct apply *apply, struct kill_switch *self, const struct
                      const char *approver)
 {
     CHECK(asked->by != NULL && approver != NULL, "the reset of %s takes two people", self->name);
+    if (!policy_permit_reset(apply, self, asked->by, asked->reason))
+        return;
     const uint64_t now_ms = apply_wall_ms(apply);
     const uint64_t active_s = now_ms > self->activated_ms ? (now_ms - self->activated_ms) / 1000 : 0;
     self->reset_ms = now_ms;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/output.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/evidence.h"
@@ -212,7 +213,8 @@ static void stop_because(struct apply *apply, struct restart *self, const char *
 {
     self->phase = RESTART_STOPPED;
     self->why_stopped = why;
-    record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE, why);
+    record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE,
+                 apply->level < LEVEL_6 ? why : output_remove(why, apply->arena));
     recall_orders(apply, self);
     restart_budget_tell(apply, self, self->out, self->out_count);
 }
@@ -519,8 +521,7 @@ static void start_restart(struct apply *apply, const void *body)
                      request.artifact, before.started_by);
         return;
     }
-    const struct plan_target scope = {.labels = request.labels, .label_count = request.label_count};
-    if (request.despite_one_per && !policy_permit_restart(apply, request.artifact, &scope, request.reason))
+    if (!policy_permit_restart(apply, &request))
         return;
     write_turns(apply, &before, NULL);
     struct restart restart = {
@@ -576,6 +577,8 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, e
                      verb->artifact, restart_phase_names[restart.phase], restart_phase_names[from], action);
         return;
     }
+    if (!stops && apply->level >= LEVEL_6 && !policy_permit_restart(apply, &restart.request))
+        return;
     restart.phase = to;
     restart.why_stopped =
         stops ? arena_printf(apply->arena, "%s stopped it: %s", apply->principal, verb->reason) : NULL;

@@ -2,11 +2,13 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/output.h"
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
@@ -25,7 +27,8 @@ json_t *restart_order_json(struct reader reader, const struct host_artifact *row
 
 static json_t *host_json(const char *host_id, const char *detail)
 {
-    return json_pack("{s:s, s:s?}", "host_id", host_id, "detail", detail);
+    return json_pack("{s:s, s:s?, s:s*}", "host_id", host_id, "detail", detail, "output",
+                     output_take(detail));
 }
 
 static json_t *named_json(const struct restart_hosts *hosts)
@@ -152,9 +155,10 @@ static enum error_code try_restart(struct trial *self, json_t **out, struct erro
         return error->code;
     *out = request_json(&self->request);
     json_object_update_new(
-        *out, json_pack("{s:b, s:I, s:o, s:I, s:o}", "running", running, "hosts",
+        *out, json_pack("{s:b, s:I, s:o, s:I, s:o, s:s*}", "running", running, "hosts",
                         (json_int_t)self->meant.count, "first_hosts", named_json(&self->meant), "skipped",
-                        (json_int_t)self->skipped.count, "skipped_hosts", named_json(&self->skipped)));
+                        (json_int_t)self->skipped.count, "skipped_hosts", named_json(&self->skipped),
+                        "overrides", policy_foresee_restart(reader, &self->request, self->arena)));
     return ERROR_OK;
 }
 
@@ -171,7 +175,10 @@ enum error_code view_restart_trial(struct view *self, const struct restart_reque
 
 /* --- what these answers are made of --- */
 
-static const struct field host_fields[] = {SHAPE_TEXT("host_id"), SHAPE_TEXT("detail", OR_NULL)};
+static const struct field host_fields[] = {
+    SHAPE_TEXT("host_id"), SHAPE_TEXT("detail", OR_NULL),
+    SHAPE_TEXT("output", .help = "the worker's part of `detail`, for those who may release the artifact",
+               OR_LEFT_OUT)};
 static const struct schema named_shape = SHAPE("restart host shown", host_fields);
 
 #define REQUEST_ROWS                                                                                         \
@@ -204,5 +211,6 @@ static const struct field trial_fields[] = {
     SHAPE_LIST("first_hosts", named_shape, .help = "the first ten, in their order"),
     SHAPE_COUNT("skipped"),
     SHAPE_LIST("skipped_hosts", named_shape, .help = "the first ten"),
+    SHAPE_TEXT("overrides", .help = "what it would override of a required policy", OR_LEFT_OUT),
 };
 const struct schema restart_trial_shape = SHAPE("restart tried", trial_fields);

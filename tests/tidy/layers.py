@@ -54,10 +54,11 @@ MAY_INCLUDE = {
     "fsm/": ["fsm/trail/audit.h", "generated/"],
     **{f"fsm/{name}.c": ["fsm/"] for name in ("answers", "answers_view", "build", "commands", "tick")},
     "fsm/access/": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/incident/incident.h"],
-    "fsm/attention/": ["fsm/cluster/", "fsm/drill/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/audit.h", "fsm/access/issuer"],
+    "fsm/attention/": ["fsm/cluster/", "fsm/drill/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/audit.h", "fsm/access/issuer",
+                       "fsm/access/audience.h"],
     "fsm/cluster/": [],
     "fsm/drill/": ["fsm/flags/", "fsm/fleet/host.h", "fsm/rollout/", "fsm/incident/incident.h"],
-    "fsm/flags/": ["fsm/rollout/health/", "fsm/rollout/monitor/monitor.h"],  # a monitor that sees trouble keeps a switch on
+    "fsm/flags/": ["fsm/rollout/health/", "fsm/rollout/monitor/monitor.h", "fsm/rollout/policy/enforce.h"],  # these can keep a switch on
     "fsm/fleet/": ["fsm/rollout/", "fsm/access/credential.h", "fsm/flags/kill_switch.h", "fsm/trail/audit.h", "fsm/trail/audit_attempt.h"],
     "fsm/incident/": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/"],
     "fsm/preview/": ["fsm/flags/", "fsm/rollout/", "fsm/fleet/"],

@@ -1,4 +1,4 @@
-/* Holds commands to the policies of their artifact. No rollback, halt, pause or kill switch calls anything here.
+/* Holds commands to the policies of their artifact. No rollback, halt, pause or activation of a kill switch calls anything here.
  *
  * A plan is shaped once, when it is created. It is checked again whenever a person moves it on, so a plan that is older than
  * a policy gains nothing. Functions that return bool return false after apply_refuse(). */
@@ -9,6 +9,8 @@
 
 struct host;
 struct host_artifact;
+struct kill_switch;
+struct restart_request;
 
 /* --- policy_plan.c --- */
 
@@ -41,15 +43,20 @@ bool policy_permit_skip(struct apply *apply, const struct plan *plan, const char
 bool policy_permit_progress(struct apply *apply, const struct plan *plan, const char *reason);
 /** The same for an approval, which the plan's author can never give. */
 bool policy_permit_approval(struct apply *apply, const struct plan *plan, const char *reason);
-/** Ending or replacing a pin is an override. So is pinning a host on trial, because another one would take its place. */
+/** Ending or replacing a pin is an override. So is pinning a host on trial, and since level 6 any host. */
 bool policy_permit_pin(struct apply *apply, const struct host *host, const struct host_artifact *row,
                        bool pins, const char *reason);
-/** Removing a host has both effects, for all its artifacts. */
+/** Removing a host ends its pins. Below level 6, ending its trials needs the right too. */
 bool policy_permit_removal(struct apply *apply, const struct host *host, const char *reason);
-/** For a restart that ignores one_per. */
-bool policy_permit_restart(struct apply *apply, const char *artifact, const struct plan_target *scope,
-                           const char *reason);
+/** For a restart that ignores one_per, or since level 6 exceeds max_parallel. */
+bool policy_permit_restart(struct apply *apply, const struct restart_request *request);
+/** For ending another person's freeze, since level 6. The right of the asker or of the sender is enough. */
+bool policy_permit_reset(struct apply *apply, const struct kill_switch *freeze, const char *asker,
+                         const char *reason);
 
+/** @return what the restart would override; NULL: nothing */
+const char *policy_foresee_restart(struct reader reader, const struct restart_request *request,
+                                   struct arena *arena);
 /** Why this sender's skip, or else retry, would be refused. @return a sentence in the plan's arena; NULL: it wouldn't */
 const char *policy_foresee_denial(struct reader reader, const struct plan *plan, bool skips,
                                   const char *principal, const char *credential);

@@ -1,22 +1,28 @@
 /* Decides who may override under a required policy, and records each override. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/person.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
+#include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/host.h"
+#include "fsm/fleet/restart_record.h"
+#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
 
 struct override {
     const char *policy; /* the name of a required one; NULL: none applies */
     const char *what, *resource_type, *resource, *reason;
 };
 
-/* Until responders are named, any token may break glass, and a limited role is all that marks a pipeline's token. */
+/* Until responders are named, any token may break glass. Level 5 lets it override, unless a limited role marks it as a pipeline's. */
 static bool may_override(struct reader reader, struct arena *arena, const char *principal,
                          const char *credential)
 {
@@ -25,7 +31,8 @@ static bool may_override(struct reader reader, struct arena *arena, const char *
         return false;
     return roles_have(rights.roles, PERMISSION_OVERRIDE) ||
            (break_glass_holds(reader, arena, principal) && !break_glass_excludes(&rights) &&
-            (rights.assigned & ROLE_BIT(ROLE_RESPONDER) || (rights.limited == 0 && !rights.session)));
+            (rights.assigned & ROLE_BIT(ROLE_RESPONDER) ||
+             (reader_meta(reader)->level < LEVEL_6 && rights.limited == 0 && !rights.session)));
 }
 
 static const char *say_denial(const struct override *self, const char *principal, struct arena *arena)
@@ -208,22 +215,28 @@ bool policy_permit_approval(struct apply *apply, const struct plan *plan, const 
 
 /* --- hosts --- */
 
+static bool permit_on_host(struct apply *apply, const struct host *host, const char *artifact,
+                           const char *what, const char *reason)
+{
+    const struct candidate who = {.labels = host->labels, .label_count = host->label_count};
+    struct override self = {NULL, what, "host", host->host_id, reason};
+    struct policy_rules rules;
+    policy_rules_init_scope(&rules, apply_reader(apply), artifact, &(struct plan_target){0});
+    for (const struct policy *one = rules.first; one != NULL; one = one->next)
+        if (one->required && candidate_has_labels(&who, one->labels, one->label_count))
+            self.policy = one->name;
+    const bool is_permitted = permit_override(apply, &self);
+    policy_rules_done(&rules);
+    return is_permitted;
+}
+
 static bool permit_unpinning(struct apply *apply, const struct host *host, const struct host_artifact *row,
                              const char *reason)
 {
-    const struct candidate who = {.labels = host->labels, .label_count = host->label_count};
-    struct policy_rules rules;
-    if (row->pin == NULL)
-        return true;
-    struct override pin = {NULL, arena_printf(apply->arena, "the pin of %s by %s", row->told.name, row->pin),
-                           "host", host->host_id, reason};
-    policy_rules_init_scope(&rules, apply_reader(apply), row->told.name, &(struct plan_target){0});
-    for (const struct policy *one = rules.first; one != NULL; one = one->next)
-        if (one->required && candidate_has_labels(&who, one->labels, one->label_count))
-            pin.policy = one->name;
-    const bool is_permitted = permit_override(apply, &pin);
-    policy_rules_done(&rules);
-    return is_permitted;
+    return row->pin == NULL ||
+           permit_on_host(apply, host, row->told.name,
+                          arena_printf(apply->arena, "the pin of %s by %s", row->told.name, row->pin),
+                          reason);
 }
 
 /* After a fix that failed, the host's newest offer is no longer from the plan that has stranded it. */
@@ -242,40 +255,153 @@ static bool read_trial(struct reader reader, const struct host *host, const stru
            policy_is_stranded(reader, out, host);
 }
 
-static bool permit_leaving(struct apply *apply, const struct host *host, const struct host_artifact *row,
-                           const char *reason)
+/* @param is_early  the host is a canary, or stays on a withdrawn one's version */
+static struct override describe_trial(struct apply *apply, const struct host *host,
+                                      const struct host_artifact *row, const char *reason, bool *is_early)
 {
+    struct override self = {.resource_type = "rollout_plan", .reason = reason};
     struct arena arena;
     struct plan plan;
     arena_init(&arena, 2 * PLAN_ARENA_BYTES);
-    const bool is_on_trial = apply->level >= LEVEL_5 && row->pin == NULL &&
-                             read_trial(apply_reader(apply), host, row, &arena, &plan);
-    const bool is_permitted =
-        !is_on_trial ||
-        policy_permit_override(apply, &plan, arena_printf(&arena, "the trial on %s", host->host_id), reason);
+    if (apply->level >= LEVEL_5 && row->pin == NULL &&
+        read_trial(apply_reader(apply), host, row, &arena, &plan)) {
+        self.policy = find_required(apply, &plan);
+        self.what = arena_printf(apply->arena, "the trial on %s", host->host_id);
+        self.resource = arena_printf(apply->arena, "%s", plan.plan_id);
+        *is_early = plan.current == 0 || plan_phase_terminal(plan.phase);
+    }
     arena_done(&arena);
-    return is_permitted;
+    return self;
 }
 
+/* A pinned host skips a release's stages, and gets the version when the pin ends. So a pin can't be its author's to end. */
 bool policy_permit_pin(struct apply *apply, const struct host *host, const struct host_artifact *row,
                        bool pins, const char *reason)
 {
-    return permit_unpinning(apply, host, row, reason) && (!pins || permit_leaving(apply, host, row, reason));
+    bool is_early;
+    if (!pins || row->pin != NULL)
+        return permit_unpinning(apply, host, row, reason);
+    const struct override trial = describe_trial(apply, host, row, reason, &is_early);
+    if (trial.policy != NULL || apply->level < LEVEL_6)
+        return permit_override(apply, &trial);
+    return permit_on_host(apply, host, row->told.name,
+                          arena_printf(apply->arena, "the releases of %s with a pin", row->told.name),
+                          reason);
 }
 
+/* A refusal can't keep a machine from going away. Replacing a canary still raises the alert, since the old one may live on. */
 bool policy_permit_removal(struct apply *apply, const struct host *host, const char *reason)
 {
-    for (size_t i = 0; i < host->artifact_count; i++)
-        if (!policy_permit_pin(apply, host, &host->artifacts[i], true, reason))
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        bool is_early = false;
+        const struct override trial = describe_trial(apply, host, &host->artifacts[i], reason, &is_early);
+        if (!permit_unpinning(apply, host, &host->artifacts[i], reason) ||
+            (apply->level < LEVEL_6 && !permit_override(apply, &trial)))
             return false;
+        if (apply->level >= LEVEL_6 && trial.policy != NULL && is_early)
+            record_override(apply, &trial);
+    }
     return true;
 }
 
-bool policy_permit_restart(struct apply *apply, const char *artifact, const struct plan_target *scope,
-                           const char *reason)
+/* --- restarts --- */
+
+/* A restart has the groups and the number of hosts from the newest release. Without the policy's groups, it stops one at a time. */
+static uint64_t find_restart_pace(struct reader reader, const struct policy_rules *rules,
+                                  const struct restart_request *request)
 {
+    const struct policy *most = rules->minimums[POLICY_PARALLEL], *groups = rules->minimums[POLICY_ONE_PER];
+    const struct plan_guard_spec spec = {.max_parallel = most != NULL ? most->settings.guard.max_parallel : 0,
+                                         .is_pace_capped = rules->minimums[POLICY_TENTH] != NULL};
+    const char *plan_ids[PLAN_STARTED_MAX];
+    struct arena arena;
+    struct plan plan;
+    bool is_found = false;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    const uint32_t count = plan_started(reader, request->artifact, &arena, PLAN_STARTED_MAX, plan_ids);
+    for (uint32_t i = 0; i < count && !is_found; i++)
+        is_found = plan_read_alone(reader, plan_ids[i], &arena, &plan) && !plan_is_withdrawn(&plan) &&
+                   policy_reaches_plan(rules->required, &plan) &&
+                   budget_meets_labels(&plan, request->labels, request->label_count);
+    const bool lacks_groups =
+        groups != NULL && !(is_found && version_same(plan.one_per, groups->settings.one_per));
+    const uint64_t pace = lacks_groups ? 1 : guard_pace(&spec, is_found ? guard_count_scope(&plan) : 0);
+    arena_done(&arena);
+    return pace;
+}
+
+static struct override describe_restart(struct reader reader, const struct restart_request *request,
+                                        struct arena *arena)
+{
+    const struct plan_target scope = {.labels = request->labels, .label_count = request->label_count};
+    const char *what = request->despite_one_per ? "one_per" : NULL;
     struct policy_rules rules;
-    policy_rules_init_scope(&rules, apply_reader(apply), artifact, scope);
-    return permit_override(apply, &(struct override){take_required(&rules, apply->arena), "one_per",
-                                                     "artifact", artifact, reason});
+    policy_rules_init_scope(&rules, reader, request->artifact, &scope);
+    const uint64_t pace = rules.required != NULL && reader_meta(reader)->level >= LEVEL_6
+                              ? find_restart_pace(reader, &rules, request)
+                              : UINT64_MAX;
+    if (request->max_parallel > pace)
+        what = arena_printf(arena, "%smax_parallel %" PRIu64, what != NULL ? "one_per and " : "", pace);
+    const char *policy = take_required(&rules, arena);
+    return (struct override){what != NULL ? policy : NULL, what, "artifact", request->artifact,
+                             request->reason};
+}
+
+bool policy_permit_restart(struct apply *apply, const struct restart_request *request)
+{
+    const struct override self = describe_restart(apply_reader(apply), request, apply->arena);
+    return permit_override(apply, &self);
+}
+
+const char *policy_foresee_restart(struct reader reader, const struct restart_request *request,
+                                   struct arena *arena)
+{
+    const struct override self = describe_restart(reader, request, arena);
+    return self.policy != NULL ? arena_printf(arena, "%s of policy %s", self.what, self.policy) : NULL;
+}
+
+/* --- freezes --- */
+
+struct freeze_search {
+    struct apply *apply;
+    const struct kill_switch *freeze;
+    const char *policy;
+};
+
+static bool match_freeze(void *context, struct span key, struct span value)
+{
+    struct freeze_search *self = context;
+    struct apply_part part;
+    struct policy one;
+    (void)key;
+    apply_part_begin(self->apply, &part);
+    const bool is_required =
+        policy_unpack(apply_reader(self->apply), value, self->apply->arena, &one) && one.required;
+    for (size_t i = 0; is_required && i < self->freeze->artifact_count; i++) {
+        const char *frozen = self->freeze->artifacts[i];
+        if (pattern_matches(one.pattern, strlen(one.pattern), frozen) ||
+            pattern_matches(frozen, strlen(frozen), one.pattern))
+            self->policy = arena_printf(part.outer, "%s", one.name);
+    }
+    apply_part_end(self->apply, &part);
+    return self->policy == NULL;
+}
+
+bool policy_permit_reset(struct apply *apply, const struct kill_switch *freeze, const char *asker,
+                         const char *reason)
+{
+    const struct reader reader = apply_reader(apply);
+    const struct store_key all = policy_key("");
+    struct freeze_search search = {apply, freeze, NULL};
+    if (apply->level < LEVEL_6 || freeze->artifact_count == 0 ||
+        person_is_same(freeze->activated_by, asker) || person_is_same(freeze->activated_by, apply->principal))
+        return true;
+    reader_scan(reader, &all, false, match_freeze, &search);
+    const struct override self = {search.policy,
+                                  arena_printf(apply->arena, "the freeze by %s", freeze->activated_by),
+                                  "kill_switch", freeze->name, reason};
+    if (self.policy == NULL || !may_override(reader, apply->arena, asker, ""))
+        return permit_override(apply, &self);
+    record_override(apply, &self);
+    return true;
 }

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import re
+import time
 
 from edge import Archive, Host, steady
 from harness import LEAD, Cluster, cli, cli_env, main, wait_for
@@ -88,17 +89,18 @@ def list_attempts(two, three, other):
         ("recover_rollout", {}, {"strategy": "retry", "despite_one_per": True}, "may not override one_per"),
         ("execute_rollback", {}, skip, "may not override the gates"),
         ("pin_host", {}, {}, "may not override the trial"),
+        ("pin_host", {"host_id": other}, {}, "may not override the releases of rules with a pin"),
         ("unpin_host", {"host_id": "web-2"}, {}, "may not override the pin"),
         ("start_restart", {}, {"despite_one_per": True}, "may not override one_per"),
-        ("start_restart", {}, {"max_parallel": 3}, 201),
+        ("start_restart", {}, {"max_parallel": 3}, "may not override max_parallel 1"),
+        ("start_restart", {}, {}, 201),
         ("pause_rollout", {}, {}, 200),
         ("resume_rollout", {}, {}, 200),
         ("recover_rollout", {}, {"strategy": "retry"}, 200),
         ("cancel_rollout", {}, {}, 409),
         ("adopt_fleet", {}, {"cluster_id": "lost"}, 403),
-        ("begin_break_glass", {}, {}, 201),  # no responder is named, so it now is an operator without limits
-        ("remove_host", {}, {}, "may not override the trial"),
-        ("remove_host", {"host_id": "web-2"}, {}, "may not override the pin"),
+        ("begin_break_glass", {}, {}, "may not break glass"),
+        ("remove_host", {}, {}, 403),
         ("halt_rollout", {}, {}, 200),
         ("execute_rollback", {}, skip, "may not override the gates"),
     ]
@@ -314,7 +316,96 @@ def test_an_override_needs_a_right_and_raises_an_alert():
         run_as(cluster, sam, "access", "break-glass")
         run_as(cluster, sam, "fleet", "unpin", "web-0", "rules")
         assert sorted(record["fields"]["overridden"] for record in read_trail(cluster, "policy.overridden")) == [
-            "DISABLE_NEW,policy", "the pin of rules by oncall@example.com (test)"]
+            "DISABLE_NEW,policy", "the pin of rules by oncall@example.com (test)", "the releases of rules with a pin"]
+
+
+def list_overrides(cluster: Cluster) -> list[str]:
+    return sorted(record["fields"]["overridden"] for record in read_trail(cluster, "policy.overridden"))
+
+
+def test_a_policy_says_what_it_covers() -> None:
+    with fleet_of("production", "production") as (cluster, hosts):
+        release(cluster, pack_rules(hosts[0], "1"))
+        for more in ["--dry-run"], []:
+            said = set_policy(cluster, "rul*", "--labels", "env=prod", "--required", *more)
+            assert "covers 0 hosts and 0 artifacts" in said and "is on a host with env=production" in said and "no responder" in said, said
+        run(cluster, "access", "assign", LEAD, "--role", "responder")
+        assert "no host in its scope has rulez" in set_policy(cluster, "rulez", "--required", "--dry-run")
+        said = set_policy(cluster, "rul*", "--labels", "env=production", "--required")
+        assert "covers 2 hosts and 1 artifact." in said and "warning" not in said, said
+        assert [row["coverage"]["hosts"] for row in read_policy(cluster, "list")] == [0, 2]
+        assert "rul*@env=production covers 2 hosts" in cli(cli_env(cluster), "artifact", "policy", "list").stderr
+
+
+def test_only_a_responder_overrides_by_break_glass() -> None:
+    with fleet_of("prod") as (cluster, hosts):
+        viewer, billing = "viewer@example.com", "billing@example.com"
+        run(cluster, "access", "assign", viewer, "--role", "viewer")
+        run(cluster, "access", "assign", billing, "--role", "operator", "--only", "rollout:billing")
+        set_policy(cluster, "rules", "--required")
+        hurry = "release", pack_rules(hosts[0], "1").path, "--prove", "1s", "--despite", "policy"
+        run_as(cluster, viewer, "access", "break-glass")
+        assert "may not override policy" in run_as(cluster, viewer, *hurry, code=4)
+        for who in billing, CI:
+            run(cluster, "access", "assign", who, "--role", "responder")
+            run_as(cluster, who, "access", "break-glass")
+        run_as(cluster, billing, *hurry, code=4)
+        assert versions(hosts) == [None]
+        run_as(cluster, CI, *hurry)
+        assert versions(hosts) == ["1"]
+
+
+def test_restarts_and_freezes_keep_to_the_policy() -> None:
+    with fleet_of("prod") as (cluster, hosts):
+        release(cluster, Archive(hosts[0].folder, {"name": "rules", "version": "1", "worker": {"command": ["sleep", "900"]}}))
+        run_as(cluster, CI, "fleet", "restart", "rules", "--max-parallel", "5", "--healthy-for", "1h")
+        run_as(cluster, CI, "fleet", "restarts", "stop", "rules")
+        (plan := cluster.folder / "plan.yaml").write_text("guard: {max_parallel: 2}")
+        set_policy(cluster, "rules", "--required", "-f", plan)
+        assert "may not override max_parallel 2" in run_as(cluster, CI, "fleet", "restarts", "resume", "rules", code=4)
+        assert "overrides" not in run_as(cluster, CI, "fleet", "restart", "rules", "--max-parallel", "2", "--dry-run")
+        set_policy(cluster, "rules", "--required", "-f", plan, "--one-per", "id")
+        assert "this overrides max_parallel 1" in run(cluster, "fleet", "restart", "rules", "--max-parallel", "2")
+
+        def reset(asker: str, approver: str) -> int:
+            node = cluster.nodes[0]
+            first, second = ({"Authorization": f"Bearer {cluster.security.issue(node, who)}"} for who in (asker, approver))
+            body = {"reason": "test", "approver": approver, "root_cause": "none"}
+            assert b"approval_pending" in node.ask("POST", "/v1/kill-switches/sale/reset", body, first, approved=False).body
+            return int(node.ask("POST", "/v1/kill-switches/sale/approve-reset", {}, second).status)
+
+        other = "other-ci@example.com"
+        run(cluster, "access", "assign", other, "--role", "operator", "--only", "rollout:rules")
+        assert cluster.nodes[0].ask("PUT", "/v1/kill-switches/sale", {"artifacts": ["rules"], "reason": "test"}).status == 201
+        for pair in (CI, LEAD), (LEAD, CI):
+            run(cluster, "kill-switch", "activate", "sale")
+            assert (reset(CI, other), reset(*pair)) == (403, 200)
+        run_as(cluster, CI, "kill-switch", "activate", "sale")
+        assert reset(CI, other) == 200
+        assert list_overrides(cluster) == ["max_parallel 1", *["the freeze by oncall@example.com"] * 2]
+
+
+def test_a_termination_hook_removes_a_canary() -> None:
+    with fleet_of("prod", "prod", "prod", "prod") as (cluster, hosts):
+        hook = "hook@example.com"
+        run(cluster, "access", "assign", hook, "--role", "operator")
+        release(cluster, pack_rules(hosts[0], "1"))
+        run(cluster, "fleet", "pin", "web-3", "rules")
+        (plan := cluster.folder / "plan.yaml").write_text("guard: {prove_seconds: 5, approve_after: [canary]}")
+        set_policy(cluster, "rules", "--required", "-f", plan)
+        assert "may not override the pin" in run_as(cluster, hook, "fleet", "remove", "web-3", code=4)
+        run_as(cluster, CI, "release", pack_rules(hosts[0], "2").path, code=11)
+        first = describe(cluster, "rules-2")["guard"]["canary"]
+        hosts.pop(versions(hosts).index("2")).stop()
+        removed_s = time.monotonic()
+        run_as(cluster, hook, "fleet", "remove", first)
+        wait_for("a new canary", lambda: "2" in versions(hosts))
+        wait_for("its proof", lambda: describe(cluster, "rules-2")["condition"] == "approval")
+        assert sorted(versions(hosts)) == ["1", "1", "2"] and describe(cluster, "rules-2")["guard"]["canary"] != first
+        run(cluster, "rollout", "approve", "rules", "canary")
+        wait_for("the next host", lambda: versions(hosts) == ["2", "2", "1"])
+        assert time.monotonic() - removed_s >= 5, "the new canary has inherited the old one's proof"
+        assert list_overrides(cluster) == [f"the trial on {first}"]
 
 
 if __name__ == "__main__":

@@ -149,6 +149,9 @@ static enum cli_exit run_fleet_restart(struct cli *cli)
     enum cli_exit exit = put_labels(cli, body)
                              ? cli_call(cli, "POST", restart_path(cli, "?dry_run=true"), body, &trial)
                              : cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,... with each key once");
+    if (json_object_get(trial, "overrides") != NULL)
+        fprintf(cli->err, "warning: this overrides %s, which needs that right and raises an alert\n",
+                printable(cli, member_text(cli, trial, "overrides")));
     if (exit == CLI_DONE)
         exit = number_of(trial, "hosts") == 0 ? refuse_nobody(cli, trial)
                : cli_on(cli, "dry-run")       ? show_trial(cli, trial)

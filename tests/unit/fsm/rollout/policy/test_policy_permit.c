@@ -73,10 +73,12 @@ static void admins_and_overriders_may_override(void **state)
     assert_true(may_override("bob", 0));
 }
 
-static void break_glass_lets_a_person_override_but_no_program(void **state)
+static void break_glass_lets_a_responder_override_but_no_program(void **state)
 {
     (void)state;
     break_glass("bob");
+    assert_false(may_override("bob", 0));
+    assert_ok(access_assign(fixture, "bob", "responder", ""));
     assert_true(may_override("bob", 0));
     assert_ok(access_assign(fixture, "bob", "client", ""));
     assert_false(may_override("bob", 0));
@@ -85,11 +87,13 @@ static void break_glass_lets_a_person_override_but_no_program(void **state)
 static void limited_role_overrides_only_as_a_responder(void **state)
 {
     (void)state;
-    assert_ok(access_assign(fixture, "pipeline", "operator", "'rollout:web'"));
     break_glass("pipeline");
+    assert_ok(access_assign(fixture, "pipeline", "operator", "'rollout:web'"));
     assert_false(may_override("pipeline", 0));
     assert_ok(access_assign(fixture, "pipeline", "responder", ""));
     assert_true(may_override("pipeline", 0));
+    assert_result(SEND_AS("pipeline", "fleet.restart", "{'artifact': 'db', 'reason': 'r'}"),
+                  RESULT_FORBIDDEN);
 }
 
 static void session_overrides_only_as_a_responder(void **state)
@@ -167,16 +171,16 @@ static void only_agents_report_to_a_guarded_plan(void **state)
 
 /* --- hosts --- */
 
-static void ending_a_pin_is_an_override_on_the_hosts_of_the_policy(void **state)
+static void a_pin_is_an_override_on_the_hosts_of_the_policy(void **state)
 {
     (void)state;
     set_policy("web", IN_PROD REQUIRED);
     assert_no_override("host.pin", PIN("beta-1"));
     assert_no_override("host.unpin", PIN("beta-1"));
-    assert_no_override("host.pin", PIN("prod-1"));
-    assert_override("host.unpin", PIN("prod-1"), "the pin of web by bob (r)");
-    assert_no_override("host.pin", PIN("prod-1"));
-    assert_override("host.remove", HOST("prod-1"), "the pin of web by bob (r)");
+    assert_override("host.pin", PIN("prod-1"), "the releases of web with a pin");
+    assert_override("host.unpin", PIN("prod-1"), "the pin of web by ann (r)");
+    assert_override("host.pin", PIN("prod-1"), "the releases of web with a pin");
+    assert_override("host.remove", HOST("prod-1"), "the pin of web by ann (r)");
     assert_no_override("host.remove", HOST("prod-2"));
 }
 
@@ -189,20 +193,21 @@ static void pinning_a_canary_is_an_override(void **state)
     assert_override("host.pin", PIN("prod-3"), "the trial on prod-3");
 }
 
-static void removing_a_stranded_canary_is_an_override(void **state)
+static void removing_a_stranded_canary_needs_no_right_but_is_recorded(void **state)
 {
     (void)state;
     set_policy("web", IN_PROD REQUIRED);
     RELEASE("p", "2", DB, .no_rollback = true);
     roll_back("p");
-    assert_override("host.remove", HOST("prod-3"), "the trial on prod-3");
+    assert_ok(SEND_AS("bob", "host.remove", HOST("prod-3")));
+    assert_string_equal(read_record("policy.overridden", "overridden"), "the trial on prod-3");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         POLICY_TEST(admins_and_overriders_may_override),
-        POLICY_TEST(break_glass_lets_a_person_override_but_no_program),
+        POLICY_TEST(break_glass_lets_a_responder_override_but_no_program),
         POLICY_TEST(limited_role_overrides_only_as_a_responder),
         POLICY_TEST(session_overrides_only_as_a_responder),
         POLICY_TEST(skipping_is_an_override_only_under_a_required_policy),
@@ -210,9 +215,9 @@ int main(void)
         POLICY_TEST(resuming_is_an_override_once_the_plan_falls_short),
         POLICY_TEST(author_cannot_approve_even_as_an_admin),
         POLICY_TEST(only_agents_report_to_a_guarded_plan),
-        POLICY_TEST(ending_a_pin_is_an_override_on_the_hosts_of_the_policy),
+        POLICY_TEST(a_pin_is_an_override_on_the_hosts_of_the_policy),
         POLICY_TEST(pinning_a_canary_is_an_override),
-        POLICY_TEST(removing_a_stranded_canary_is_an_override),
+        POLICY_TEST(removing_a_stranded_canary_needs_no_right_but_is_recorded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -52,6 +52,8 @@ static const struct field node_fields[] = {
     SHAPE_TEXT("stage_id", OR_NULL),
     SHAPE_TEXT("version", OR_NULL),
     SHAPE_TEXT("detail", OR_NULL),
+    SHAPE_TEXT("output", .help = "the worker's part of `detail`, for those who may release the artifact",
+               OR_LEFT_OUT),
     SHAPE_TIME("activated_at", OR_NULL),
     SHAPE_TIME("updated_at", OR_NULL),
     SHAPE_YES_NO(

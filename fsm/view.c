@@ -13,6 +13,7 @@
 #include "fsm/fsm_internal.h"
 #include "fsm/memo.h"
 #include "fsm/moment.h"
+#include "fsm/view_filter.h"
 #include "fsm/view_pulses.h"
 
 /* Fuzzed by: state */
@@ -24,6 +25,7 @@ struct view {
     struct store_meta meta; /* its own: see view_pass_time() */
     struct error error;     /* latched */
     const struct pulses *pulses;
+    struct view_filter *filter;
 };
 
 struct view *view_open(struct fsm *fsm)
@@ -33,6 +35,7 @@ struct view *view_open(struct fsm *fsm)
     self->meta = self->moment->meta;
     self->error = self->moment->error;
     self->pulses = NULL;
+    self->filter = NULL;
     return self;
 }
 
@@ -78,6 +81,16 @@ void view_set_pulses(struct view *self, const struct pulses *pulses)
 const struct pulses *view_pulses(const struct view *self)
 {
     return self->pulses;
+}
+
+void view_set_filter(struct view *self, struct view_filter *filter)
+{
+    self->filter = filter;
+}
+
+struct view_filter *view_filter(const struct view *self)
+{
+    return self != NULL ? self->filter : NULL;
 }
 
 uint64_t view_audit_last(const struct view *self)
@@ -138,6 +151,8 @@ bool view_unpack(struct view *self, const struct schema *schema, struct span val
     const enum error_code code = schema_unpack(schema, value, arena, record, &error);
     if (code != ERROR_OK) /* what this read has gathered is too much for it: the record itself is fine */
         view_fail(self, arena->full ? ERROR_TOO_BIG : code, "%s", error.message);
+    else if (self->filter != NULL)
+        self->filter->apply(self, schema, record, NULL, arena);
     return code == ERROR_OK;
 }
 

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
+#include "fsm/access/audience.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/pulses.h"
 #include "fsm/attention/settled.h"
@@ -309,11 +310,15 @@ const char *attention_sentence(struct view *view, const struct audit_record *rec
     if (version_same(record->event_name, EVENT_HOST_WORKER_ENDING))
         return fleet_name_suspects(view, &(struct attention_time){now_ms, UINT64_MAX}, arena);
     arena_init(&scratch, SCRATCH_BYTES);
+    struct view_filter *before = view_filter(view);
+    struct audience any_target = {0};
+    audience_attach(&any_target, view);
     if (find_for_record(view, record, now_ms, &scratch, &finding) && view_result(view, NULL) == ERROR_OK) {
         const struct attention_row row = finding_row(&finding, &scratch);
         sentence = arena_printf(arena, "%s %s.%s%s", row.subject, row.text, row.detail[0] == '\0' ? "" : " ",
                                 row.detail);
     }
+    view_set_filter(view, before);
     arena_done(&scratch);
     return sentence;
 }

@@ -2,6 +2,7 @@
 
 #include <jansson.h>
 
+#include "base/output.h"
 #include "base/schema/json_text.h"
 #include "fsm/attention/serving.h"
 #include "fsm/fleet/adoption.h"
@@ -56,10 +57,11 @@ static json_t *artifact_json(struct reader reader, const struct host *host, cons
                              struct attention_time *time, struct arena *arena)
 {
     const struct verdict verdict = serving_judge(reader.view, host, row, time);
+    const char *detail = detail_of(row, &verdict, arena);
     json_t *json =
-        json_pack("{s:s, s:s?, s:s?, s:s, s:s?, s:s?, s:o}", "name", row->told.name, "version",
+        json_pack("{s:s, s:s?, s:s?, s:s, s:s?, s:s?, s:s*, s:o}", "name", row->told.name, "version",
                   row->told.version, "wanted_version", row->version, "state", state_name(row, &verdict),
-                  "plan_id", row->plan_id, "detail", detail_of(row, &verdict, arena), "since",
+                  "plan_id", row->plan_id, "detail", detail, "output", output_take(detail), "since",
                   json_of_time(store_wall_ms(reader_meta(reader), row->since_ms)));
     json_object_set_new(json, "status", status_json(host_last_status(row), verdict_health(&verdict)));
     if (verdict.state != SERVING_ABSENT)

@@ -1,5 +1,7 @@
 #include "fsm/attention/serving.h"
 
+#include "base/output.h"
+#include "fsm/access/audience.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/record/record.h"
@@ -165,6 +167,7 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
     if (self.state == SERVING_ABSENT)
         return self;
     self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
+    self.hides_output = self.worker != NULL && !audience_sees_output(view, row->told.name);
     const uint64_t recorded_ms = host->silent_ms != 0 ? host->silent_ms : row->since_ms;
     if (self.worker != NULL && add_reading(&self, view_pulses(view), to_wall_ms(view, recorded_ms)))
         return self;
@@ -250,7 +253,7 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
     if (self->is_by_reader)
         return arena_printf(arena, "its reader %s is %s", self->row->told.name,
                             self->is_starting ? "starting" : "unhealthy");
-    *output = worker.output;
+    *output = self->hides_output ? NULL : worker.output;
     if (self->state == SERVING_SILENT)
         return "its agent is silent, so its health is unknown";
     if (self->is_starting)
@@ -260,7 +263,7 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
     if (self->state == SERVING_CRASHING)
         return "its worker is up again, but not for long yet";
     if (text_given(worker.reason))
-        return worker.reason;
+        return self->hides_output ? output_remove(worker.reason, arena) : worker.reason;
     if (text_given(self->row->told.detail) && !has_left_its_failure(self))
         return words_failure(self->row->told.detail, arena, output);
     if (host_last_status(self->row).owes_undrain)

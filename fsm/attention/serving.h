@@ -52,7 +52,8 @@ struct verdict {
     bool is_secondary; /* it has lost no worker of its own: it is files, or a first installation */
     bool is_just_up;   /* for less than SERVING_RECOVERY_MS */
     bool is_by_reader;
-    bool was_sick; /* when it fell silent */
+    bool hides_output; /* that of `worker`, from this view's audience */
+    bool was_sick;     /* when it fell silent */
 };
 
 /** Reads nothing from the store. @param row  may be NULL */

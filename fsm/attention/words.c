@@ -4,11 +4,12 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/output.h"
 #include "fsm/attention/conditions.h"
 
 #define LINE_BYTES_MAX 300u
-#define NEAR_MS        3600000u          /* a time of day is clear without its day */
-#define LAST_LINES     "; last lines:\n" /* an agent puts it before what its worker wrote */
+#define NEAR_MS        3600000u /* a time of day is clear without its day */
+#define LAST_LINES     OUTPUT_MARK "\n"
 
 bool time_is_before(struct attention_time *time, uint64_t until_ms)
 {

@@ -386,6 +386,8 @@ static const struct field artifact_fields[] = {
     SHAPE_STRUCT("status", status_shape, .help = "inferred below level 5, and for agents up to 0.4.0"),
     SHAPE_TEXT("verdict", .help = "whether it serves: healthy, changing, silent, errors, crashing or down",
                OR_LEFT_OUT),
+    SHAPE_TEXT("output", .help = "the worker's part of `detail`, for those who may release the artifact",
+               OR_LEFT_OUT),
     SHAPE_TEXT("pinned_by", .help = "who has pinned it, and why", OR_LEFT_OUT),
     SHAPE_TEXT("waits", .help = "why the host doesn't begin with an offer or a restart yet", OR_LEFT_OUT),
     SHAPE_TIME("files_changed_at", .help = "by the host's clock, if its files aren't those of the version",

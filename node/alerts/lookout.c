@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/process/worker.h"
+#include "fsm/access/audience.h"
 #include "fsm/attention/census.h"
 #include "fsm/attention/notice.h"
 #include "fsm/attention/pulses.h"
@@ -63,6 +64,8 @@ static void read_state(struct worker_job *job)
     struct pulses for_alerts = pulses != NULL ? *pulses : (struct pulses){0};
     for_alerts.unheard_count = 0; /* a host is worth a page only after fleet.stale_after */
     view_set_pulses(view, &for_alerts);
+    struct audience trail = {0};
+    audience_attach(&trail, view);
     if (self->compares)
         compare_state(self, view);
     view_set_pulses(view, pulses);

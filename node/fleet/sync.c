@@ -18,6 +18,7 @@
 #include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
+#include "node/fleet/report_output.h"
 #include "node/fleet/standing.h"
 
 #define SYNC_AFTER_MS   250   /* a host that was answered early asks again so soon at the earliest */
@@ -375,6 +376,7 @@ static void complete_report(struct host_sync *self, struct view *view)
         note_memory(self);
         report->seen = answer_held_question(self, view);
     }
+    report_protect_output(report, reader_meta(view_reader(view))->level, self->desk.arena);
     bytes_clear(self->desk.packed);
     schema_pack(&host_report_schema, report, self->desk.packed);
 }

@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/output.h"
 #include "base/schema/json_line.h"
 #include "base/schema/schema.h"
 #include "base/schema/value_line.h"
+#include "fsm/access/audience.h"
 #include "fsm/result.h"
 #include "fsm/view.h"
 #include "fsm/view_pulses.h"
@@ -182,7 +184,9 @@ void flow_change_answer(struct request *request)
         json_object_set_new(fields, "version", json_integer((json_int_t)version)); /* as the flag shows it */
     const char *detail = json_string_value(json_object_get(fields, "detail"));
     char *text = arena_printf(&request->arena, "%s", detail != NULL ? detail : result_name(outcome->code));
-    problem_members(request, status, result_name(outcome->code), text, fields);
+    /* A refusal may quote a kill switch's reason, into which an older level has copied output. */
+    problem_members(request, status, result_name(outcome->code), output_remove(text, &request->arena),
+                    fields);
 }
 
 void flow_act(struct request *request)
@@ -279,6 +283,11 @@ static void read_now(struct request *request)
     }
     struct pulses *pulses = bulletin_hold_pulses(request->service);
     view_set_pulses(view, pulses);
+    struct audience audience = {.principal = request->principal,
+                                .credential = request->credential,
+                                .is_trusted = request->anybody || !server_is_secure(request->server),
+                                .arena = &request->arena};
+    audience_attach(&audience, view);
     request->answer.index = view_index(view);
     request->answer.term = request->outcome.term;
     enum error_code code = request->route->view(request, view, &json, &error);

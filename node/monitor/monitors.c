@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
+#include "base/output.h"
 #include "fsm/flags/flag.h"
 #include "fsm/result.h"
 #include "fsm/rollout/monitor/monitor.h"
@@ -157,6 +158,8 @@ static bool check(struct monitors *self, struct view *view, const struct monitor
         counted.is_old_sick = found.sums.is_old_sick;
         found.sums = counted;
     }
+    for (size_t i = 0; i < found.sums.worst_count; i++) /* these go into the audit trail */
+        found.sums.worst[i] = output_remove(found.sums.worst[i], arena);
     const struct monitor_report body = {
         .plan_id = task->plan_id, .watch = task->watch, .number = task->next_number, .sums = found.sums};
     propose(self, task, OWN_COMMAND(monitor_check_command, body), on_checked);

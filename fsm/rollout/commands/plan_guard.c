@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/output.h"
 #include "fsm/access/roles.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/host.h"
@@ -152,14 +153,13 @@ static void record_wait(struct apply *apply, struct plan *plan)
     plan->guard.wait_recorded |= wait != NULL;
 }
 
-static void activate_named_switch(struct apply *apply, const struct plan *plan)
+static void activate_named_switch(struct apply *apply, const struct plan *plan, const char *reason)
 {
     struct kill_switch found;
     const char *name = plan_switch(apply_reader(apply), plan, &plan->monitor.settings, apply->arena);
     if (name != NULL && kill_switch_read(apply_reader(apply), name, apply->arena, &found) && !found.active)
         (void)kill_switch_activate(
-            apply, name,
-            arena_printf(apply->arena, "plan %s was rolled back: %s", plan->plan_id, plan->guard.harm));
+            apply, name, arena_printf(apply->arena, "plan %s was rolled back: %s", plan->plan_id, reason));
 }
 
 static bool end_rehearsal(struct apply *apply, struct plan *plan)
@@ -184,14 +184,14 @@ void plan_guard_run(struct apply *apply, struct plan *plan)
     if (end_rehearsal(apply, plan))
         return;
     record_wait(apply, plan);
-    const struct plan_recover request = {.plan_id = plan->plan_id,
-                                         .strategy = RECOVER_ROLLBACK,
-                                         .reason = plan->guard.harm,
-                                         .pace = REVERT_STAGED};
+    const char *cause =
+        apply->level < LEVEL_6 ? plan->guard.harm : output_remove(plan->guard.harm, plan->arena);
+    const struct plan_recover request = {
+        .plan_id = plan->plan_id, .strategy = RECOVER_ROLLBACK, .reason = cause, .pace = REVERT_STAGED};
     if (plan->guard.harm == NULL)
         return;
     if (plan->guard.has_started)
-        activate_named_switch(apply, plan);
+        activate_named_switch(apply, plan, cause);
     const char *stage_id = plan_current_stage_id(plan);
     if (plan_recover_with(apply, plan, &request,
                           &verdict)) /* the record that pages, as for a rollback by error rates */

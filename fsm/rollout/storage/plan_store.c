@@ -5,6 +5,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/roster.h"
+#include "fsm/view_filter.h"
 
 static struct plan_place place_of(const struct plan *plan)
 {
@@ -286,7 +287,8 @@ void plan_write(struct apply *apply, struct plan *plan)
     count_place(store_meta(apply->store)->tally, &plan->stored);
 }
 
-static bool plan_node_take(struct reader reader, const struct plan *plan, struct plan_node *node)
+static bool plan_node_take(struct reader reader, const struct plan *plan, struct arena *arena,
+                           struct plan_node *node)
 {
     if (!plan_node_fits(plan, node)) {
         reader_damaged(reader, "a node of a plan belongs to none of its stages");
@@ -296,13 +298,16 @@ static bool plan_node_take(struct reader reader, const struct plan *plan, struct
     node->stored_state = node->state;
     node->stored_stage = node->stage;
     plan_node_show(reader, node);
+    if (view_filter(reader.view) != NULL)
+        view_filter(reader.view)->apply(reader.view, &plan_node_schema, node, plan->artifact.name, arena);
     return true;
 }
 
 bool plan_node_unpack(struct reader reader, const struct plan *plan, struct span value, struct arena *arena,
                       struct plan_node *out)
 {
-    return reader_unpack(reader, &plan_node_schema, value, arena, out) && plan_node_take(reader, plan, out);
+    return reader_unpack(reader, &plan_node_schema, value, arena, out) &&
+           plan_node_take(reader, plan, arena, out);
 }
 
 bool plan_node_read(struct reader reader, const struct plan *plan, const char *node_id, struct arena *arena,
@@ -310,7 +315,7 @@ bool plan_node_read(struct reader reader, const struct plan *plan, const char *n
 {
     const struct store_key key = plan_node_key(plan->plan_id, node_id);
     return reader_get_record(reader, &key, &plan_node_schema, arena, out) &&
-           plan_node_take(reader, plan, out);
+           plan_node_take(reader, plan, arena, out);
 }
 
 bool plan_node_state(struct apply *apply, const char *plan_id, const char *node_id, uint32_t *out)

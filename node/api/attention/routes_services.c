@@ -1,6 +1,5 @@
 /* A service's present health, from a scan of its hosts. */
-#include "fsm/access/limit.h"
-#include "fsm/access/roles.h"
+#include "fsm/access/audience.h"
 #include "fsm/attention/service.h"
 #include "node/api/attention/routes_attention.h"
 #include "node/api/routes.h"
@@ -15,30 +14,18 @@ static enum error_code check_artifact(struct request *request, struct error *err
                : error_set(error, ERROR_INVALID, "artifact: must be an artifact's name, such as checkout");
 }
 
-/* A worker may print secrets, so its output is for those who could replace it on every host. */
-static bool may_see_output(struct request *request, struct view *view, struct arena *arena)
-{
-    struct rights rights;
-    struct limits limits;
-    if (request->anybody || !server_is_secure(request->server))
-        return true;
-    return rights_read(view_reader(view), arena, request->principal, request->credential, &rights) &&
-           roles_have(rights.roles | rights.limited, PERMISSION_WRITE_PLANS) &&
-           (!rights_limit(arena, &rights, PERMISSION_WRITE_PLANS, &limits) ||
-            limits_cover_rollout(&limits, request_parameter(request, "artifact"), NULL, 0));
-}
-
 static enum error_code service_get(struct request *request, struct view *view, json_t **out,
                                    struct error *error)
 {
     struct arena arena;
     arena_init(&arena, ARENA_BYTES);
     const struct attention_cluster cluster = attention_see_node(request, view, &arena);
-    struct service_question question = {.artifact = request_parameter(request, "artifact"),
-                                        .host_id = request_query(request, "host"),
-                                        .now_ms = service_wall_ms(request->service),
-                                        .cluster = &cluster,
-                                        .shows_output = may_see_output(request, view, &arena)};
+    struct service_question question = {
+        .artifact = request_parameter(request, "artifact"),
+        .host_id = request_query(request, "host"),
+        .now_ms = service_wall_ms(request->service),
+        .cluster = &cluster,
+        .shows_output = audience_sees_output(view, request_parameter(request, "artifact"))};
     const enum error_code code = view_service(view, &question, out, error);
     arena_done(&arena);
     return code;

@@ -4,6 +4,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/output.h"
 #include "base/schema/shape.h"
 #include "fsm/preview/preview.h"
 #include "node/api/routes.h"
@@ -157,7 +158,7 @@ static enum error_code try_command(struct request *trial, struct view *view, jso
     arena_init(&arena, PREVIEW_ARENA_BYTES);
     const enum error_code code = view_try(view, bytes_span(&trial->command), &arena, &preview, error);
     if (code == ERROR_OK && preview.refusal != NULL) {
-        *out = refused_json(result_name(preview.code), preview.refusal);
+        *out = refused_json(result_name(preview.code), output_remove(preview.refusal, &arena));
     } else if (code == ERROR_OK) {
         if (preview.text == NULL)
             preview.text = trial->route->about;

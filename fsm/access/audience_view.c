@@ -1,0 +1,164 @@
+/* Reads an audience's rights, and filters each kind of record by them. */
+#include "fsm/access/audience.h"
+
+#include <string.h>
+
+#include "base/output.h"
+#include "fsm/access/roles.h"
+#include "fsm/fleet/host.h"
+#include "fsm/fleet/restart_record.h"
+#include "fsm/permissions.h"
+#include "fsm/rollout/storage/storage.h"
+
+/* --- who --- */
+
+static const struct audience *read_audience(struct view *view)
+{
+    static const struct audience node_itself = {.sees_all = true, .reads_trail = true};
+    struct audience *self = (struct audience *)view_filter(view);
+    struct rights rights;
+    if (self == NULL || self->is_trusted)
+        return &node_itself;
+    if (self->has_rights || self->principal == NULL)
+        return self;
+    self->has_rights = true; /* first, because the records of roles pass the filter too */
+    if (rights_read(view_reader(view), self->arena, self->principal, self->credential, &rights)) {
+        self->sees_all = !rights_limit(self->arena, &rights, PERMISSION_WRITE_PLANS, &self->limits);
+        self->reads_trail = roles_have(rights.roles | rights.limited, PERMISSION_READ_AUDIT);
+    }
+    return self;
+}
+
+bool audience_sees_output(struct view *view, const char *artifact)
+{
+    const struct audience *self = read_audience(view);
+    return self->sees_all || (artifact != NULL && limits_cover_rollout(&self->limits, artifact, NULL, 0));
+}
+
+const char *audience_describe(struct view *view, struct arena *arena)
+{
+    const struct audience *self = read_audience(view);
+    struct bytes text;
+    bytes_init(&text, 0);
+    bytes_printf(&text, "%d %d", self->sees_all, self->reads_trail);
+    for (size_t i = 0; i < self->limits.count; i++)
+        bytes_printf(&text, " %zu %s", strlen(self->limits.texts[i]), self->limits.texts[i]);
+    const char *description = arena_text(arena, (const char *)text.data, text.length);
+    bytes_done(&text);
+    return description;
+}
+
+/* --- what --- */
+
+struct screening {
+    struct view *view;
+    const char *artifact;
+    struct arena *arena;
+};
+
+static void choose_text(const struct screening *self, const char **text, const char *cause)
+{
+    if (cause != *text && !audience_sees_output(self->view, self->artifact))
+        *text = cause;
+}
+
+static void screen_text(const struct screening *self, const char **text)
+{
+    choose_text(self, text, output_remove(*text, self->arena));
+}
+
+static void screen_failure(const struct screening *self, const char **text)
+{
+    *text = output_unwrap(*text, self->arena);
+    screen_text(self, text);
+}
+
+static void screen_comparison(const struct screening *self, struct answer_comparison *comparison)
+{
+    choose_text(self, &comparison->detail, output_remove_from_comparison(comparison->detail, self->arena));
+}
+
+/* Older levels have copied output into the reasons of many kinds of records, so all texts are searched. */
+static void screen_fields(const struct screening *self, const struct schema *schema, void *record)
+{
+    for (const struct field *field = schema->fields; field < schema->fields + schema->field_count; field++) {
+        void *member = (char *)record + field->offset;
+        const bool has_items =
+            field->type == FIELD_LIST || field->type == FIELD_TEXTS || field->type == FIELD_MAP;
+        const size_t count = has_items ? *(size_t *)((char *)record + field->count_offset) : 0;
+        if (field->type == FIELD_TEXT)
+            screen_text(self, member);
+        else if (field->type == FIELD_STRUCT)
+            screen_fields(self, field->schema, member);
+        for (size_t i = 0; i < count; i++)
+            if (field->type == FIELD_LIST)
+                screen_fields(self, field->schema, *(char **)member + i * field->schema->bytes);
+            else
+                screen_text(self, field->type == FIELD_TEXTS ? &(*(const char ***)member)[i]
+                                                             : &(*(struct field_pair **)member)[i].value);
+    }
+}
+
+static void screen_host(struct screening *self, struct host *host)
+{
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        struct host_told *told = &host->artifacts[i].told;
+        self->artifact = told->name;
+        screen_failure(self, &told->detail);
+        screen_comparison(self, &told->comparison);
+        choose_text(self, &told->waits, output_remove_from_wait(told->waits));
+    }
+}
+
+/* Below level 6, the reason for a rollback only names the host that has the output. */
+static const char *complete_harm(const struct screening *self, const struct plan *plan)
+{
+    struct plan_node node;
+    const char *cause, *host_id = output_find_host(plan->guard.harm, self->arena, &cause);
+    if (host_id == NULL || !name_valid(host_id))
+        return plan->guard.harm;
+    const struct store_key key = plan_node_key(plan->plan_id, host_id);
+    const char *output = view_get_record(self->view, &key, &plan_node_schema, self->arena, &node)
+                             ? output_find(output_unwrap(node.detail, self->arena))
+                             : NULL;
+    if (output == NULL)
+        return plan->guard.harm;
+    const char *last = strrchr(output, '\n');
+    return arena_printf(self->arena, "%s%.*s%s%s", cause, (int)strcspn(output, "\n"), output,
+                        last != NULL ? " " : "", last != NULL ? last + 1 : "");
+}
+
+static void screen_plan(struct screening *self, struct plan *plan)
+{
+    const char *recorded = output_remove(plan->guard.harm, self->arena);
+    self->artifact = plan->artifact.name;
+    plan->guard.harm = complete_harm(self, plan);
+    if (recorded != NULL && plan->last_reason != NULL && strcmp(recorded, plan->last_reason) == 0)
+        plan->last_reason = plan->guard.harm;
+    screen_comparison(self, &plan->guard.comparison);
+    screen_fields(self, &plan_schema, plan);
+}
+
+/* A plan's host passes twice, the second time with its artifact. Readers of the audit trail get its records whole, or their
+ * hashes would be wrong. */
+static void screen_record(struct view *view, const struct schema *schema, void *record, const char *artifact,
+                          struct arena *arena)
+{
+    struct screening self = {view, artifact, arena};
+    if (schema == &restart_schema)
+        self.artifact = ((struct restart *)record)->request.artifact;
+    if (schema == &host_schema)
+        screen_host(&self, record);
+    else if (schema == &plan_schema)
+        screen_plan(&self, record);
+    else if (schema == &plan_node_schema && artifact != NULL)
+        screen_failure(&self, &((struct plan_node *)record)->detail);
+    else if (schema != &plan_node_schema && (schema != &audit_schema || !read_audience(view)->reads_trail))
+        screen_fields(&self, schema, record);
+}
+
+void audience_attach(struct audience *self, struct view *view)
+{
+    self->filter.apply = screen_record;
+    view_set_filter(view, &self->filter);
+}

@@ -29,7 +29,7 @@ static void print_coverage(struct cli *cli, const char *subject, const json_t *r
     fprintf(cli->for_people ? cli->out : cli->err, "%s covers %s.\n", subject,
             voice_fill(cli, "{hosts#host} and {artifacts#artifact}", coverage));
     if (is_required && json_is_string(json_object_get(coverage, "gap")))
-        fprintf(cli->err, "warning: it is required, but guards nothing: %s\n",
+        fprintf(cli->err, "warning: it is required, but covers nothing: %s\n",
                 printable(cli, member_text(cli, coverage, "gap")));
 }
 

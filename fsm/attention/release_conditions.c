@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/shell.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/kept.h"
 #include "fsm/attention/serving.h"
@@ -248,8 +249,9 @@ static void offer_undo(struct release *self)
     const struct plan *plan = self->plan;
     struct finding *found = &self->found;
     if (plan_stages_flags(plan))
-        found->remedies[found->remedy_count++] = arena_printf(
-            self->arena, "take it back: autonomy flags undo %s --reason REASON", plan->flags.keys[0]);
+        found->remedies[found->remedy_count++] =
+            arena_printf(self->arena, "take it back: autonomy flags undo %s --reason REASON",
+                         shell_word(plan->flags.keys[0], self->arena));
     else if (!release_has_no_way_back(view_reader(self->view), plan, self->arena))
         found->remedies[found->remedy_count++] =
             arena_printf(self->arena, "take it back: autonomy rollout %s --reason REASON",

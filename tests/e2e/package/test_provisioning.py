@@ -22,6 +22,19 @@ PAGE = (ROOT / "docs/provisioning.md").read_text()
 PLAYBOOK, USER_DATA = re.findall(r"^```yaml\n(.*?)^```", PAGE, re.M | re.S)
 INVITATION = "invite-aut_0f3c..."
 NODES = ["n1", "n2", "n3"]
+CLOUD_NAME = "ip-10-0-1-23"
+# Runs a command, and holds dpkg's lock until that has complained about it.
+WHILE_LOCKED = """
+import fcntl, subprocess, sys
+lock = open("/var/lib/dpkg/lock-frontend", "w")
+fcntl.lockf(lock, fcntl.LOCK_EX)
+command = subprocess.Popen(sys.argv[1], shell=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+for line in command.stdout:
+    print(line, end="")
+    if "Could not get lock" in line:
+        lock.close()
+assert command.wait() == 0 and lock.closed == ("apt-get" in sys.argv[1])
+"""
 
 
 @functools.cache
@@ -38,6 +51,7 @@ def site(*names):
         connect(list(machines.values()), "example.net")
         for machine in machines.values():
             add_operator(machine)
+            machine.run("sh", "-ec", "rm -f /etc/apt/sources.list.d/backports.list; ! dpkg-query -W | grep '~bpo'")
             for name in set(re.findall(r"autonomy[\w.-]*\.deb", PAGE)):
                 shutil.copy(current_package("--edge") if "edge" in name else current_package(), machine.path(f"{HOME}/{name}"))
         yield machines
@@ -60,7 +74,9 @@ def follow_user_data(machine, invitation):
     data = json.loads(machine.run("python3", "-c", "import json, sys, yaml; print(json.dumps(yaml.safe_load(sys.stdin)))", stdin=text).stdout)
     for file in data["write_files"]:
         machine.path(file["path"]).write_text(file["content"])
-    machine.run("sh", "-ec", "\n".join(data["runcmd"]))
+    machine.path("/etc/apt/sources.list").write_text("")  # it can reach no mirror
+    for command in data["runcmd"]:
+        machine.run("python3", "-c", WHILE_LOCKED, command)
     before = footprint(machine)
     assert machine.run("sh", "-ec", data["runcmd"][-1]).stdout.startswith("unchanged:") and footprint(machine) == before
 
@@ -71,7 +87,7 @@ def footprint(machine):
 
 def test_three_nodes_and_ten_hosts_take_at_most_twenty_commands():
     hosts, said, count = [f"web-{number}" for number in range(1, 11)], "", 0
-    with site(*NODES, *hosts, "web-cloud") as machines:
+    with site(*NODES, *hosts, CLOUD_NAME) as machines:
         for names, block in BY_HAND:
             block = block.replace("\\\n", "")
             assert not re.search("[;&]", block), "one command a line"
@@ -83,18 +99,20 @@ def test_three_nodes_and_ten_hosts_take_at_most_twenty_commands():
                 count += len(block.splitlines())
         assert count <= 20 and f"in {count} commands" in PAGE, count
         check_fleet(machines, hosts)
-        follow_user_data(machines["web-cloud"], Shell(machines["n1"]).run(FOR_AUTOSCALING[1]).strip())
-        check_fleet(machines, [*hosts, "web-cloud"])
+        follow_user_data(machines[CLOUD_NAME], Shell(machines["n1"]).run(FOR_AUTOSCALING[1]).strip())
+        check_fleet({**machines, f"web-{CLOUD_NAME}": machines[CLOUD_NAME]}, [*hosts, f"web-{CLOUD_NAME}"])
 
 
-def run_playbook(laptop, hosts):
+def run_playbook(laptop, hosts, *limit):
     """@return the machines that it has changed"""
     lines = [name if name[0] == "[" else f"{name}.example.net" for name in ("[nodes]", *NODES, "[web]", *hosts)]
     laptop.path(f"{HOME}/inventory").write_text("\n".join(lines))
     laptop.path(f"{HOME}/site.yaml").write_text(PLAYBOOK)
-    said = laptop.run(*Shell(laptop).login("LC_ALL=C.UTF-8 ANSIBLE_PIPELINING=1 ansible-playbook -i inventory site.yaml"), timeout_s=900).stdout
+    option = "--limit " + ",".join(f"{name}.example.net" for name in limit) if limit else ""
+    said = laptop.run(*Shell(laptop).login(f"LC_ALL=C.UTF-8 ANSIBLE_PIPELINING=1 ansible-playbook -i inventory site.yaml {option}"),
+                      timeout_s=900).stdout
     recap = re.findall(r"^(\S+)\.example\.net +: ok=[1-9]\d* +changed=(\d+)", said, re.M)
-    assert len(recap) == len(NODES) + len(hosts), said
+    assert len(recap) == len(limit or [*NODES, *hosts]), said
     return {name for name, changed in recap if changed != "0"}
 
 
@@ -113,11 +131,12 @@ def test_the_playbook_changes_nothing_the_second_time():
             assert "auth.host.joined" in trail
             return trail, [footprint(machines[name]) for name in (*NODES, *hosts)]
 
-        assert run_playbook(laptop, hosts) == {*NODES, *hosts}
+        assert run_playbook(laptop, hosts, "n1", "n2", *hosts) == {"n1", "n2", *hosts}
+        assert run_playbook(laptop, hosts, "n3") == {"n3"}
         check_fleet(machines, hosts)
         before = state()
         assert run_playbook(laptop, hosts) == set() and state() == before
-        assert "web-3" in run_playbook(laptop, [*hosts, "web-3"]) and state()[1] == before[1]
+        assert "web-3" in run_playbook(laptop, [*hosts, "web-3"], "web-3") and state()[1] == before[1]
         check_fleet(machines, [*hosts, "web-3"])
 
 

@@ -90,28 +90,42 @@ def check_nginx(laptop, hosts):
         assert "Failed" in shell(hosts[0], f"runuser -u edged -- systemctl --no-ask-password {words} 2>&1 || true")
 
 
+def check_missing_image_stops_nothing(laptop, hosts):
+    def list_starts():
+        return [shell(host, "docker inspect --format '{{.State.StartedAt}}' $(docker ps -q)") for host in hosts]
+    before = list_starts()
+    release(laptop, "blog", "v3", {}, code=8)
+    assert list_starts() == before
+
+
 def check_restarted_service(laptop, hosts, name, port):
     for version in "v1", "v2":
         release(laptop, name, version, {"shop/bin/serve": f"#!/bin/sh\n{serve(version, port)}"})
         assert answers(hosts, port) == [version, version]
     shell(laptop, f"autonomy rollout undo {name} --yes --reason test --wait")
     assert answers(hosts, port) == ["v1", "v1"]
+    if name == "blog":
+        check_missing_image_stops_nothing(laptop, hosts)
     shell(laptop, f"autonomy release --remove {name} --yes --prove 3s")
     assert answers(hosts, port) == ["", ""]
 
 
 def start_docker(host):
-    """This machine is a container itself, without a registry."""
+    """This machine is a container itself. The images are only in a registry on its loopback."""
     settings = {"storage-driver": "vfs", "iptables": False, "bridge": "none", "ip-forward": False}
-    write_files(host, {"/etc/docker/daemon.json": json.dumps(settings)})
+    registry = "{version: 0.1, storage: {inmemory: {}}, http: {addr: '127.0.0.2:80'}}"
+    shell(host, "echo 127.0.0.2 registry.example.com >>/etc/hosts; rm /etc/nginx/sites-enabled/default; systemctl restart nginx")
+    write_files(host, {"registry.yml": registry, "/etc/docker/daemon.json": json.dumps(settings)})
+    shell(host, "systemd-run docker-registry serve /root/registry.yml; curl -fs --retry 8 --retry-connrefused http://127.0.0.2/v2/")
     shell(host, "systemctl reset-failed; systemctl restart docker; mkdir -p image/bin image/tmp; cp /bin/busybox image/bin")
     for version in "v1", "v2":
+        image = f"registry.example.com/blog:{version}"
         command = json.dumps(["/bin/busybox", "sh", "-c", serve(version, 8082)])
-        shell(host, f"tar -c -C image . | docker import --change 'CMD {command}' - registry.example.com/blog:{version}")
+        shell(host, f"tar -c -C image . | docker import --change 'CMD {command}' - {image}; docker push {image}; docker rmi {image}")
 
 
 def test_examples_of_existing_services():
-    with site(1, 2, "nginx", "polkitd", "dbus", "busybox-static", "docker.io", "docker-compose") as (laptop, _, hosts):
+    with site(1, 2, "nginx", "polkitd", "dbus", "busybox-static", "docker.io", "docker-compose", "docker-registry") as (laptop, _, hosts):
         for host in hosts:
             write_files(host, example_files("/etc/"))
             start_docker(host)

@@ -93,7 +93,8 @@ class Fleet:
 class Waiting:
     """So many hosts in one thread, each with a connection of its own and, after a first answer, a request that waits longer than an agent's."""
 
-    def __init__(self, cluster: Cluster, count: int) -> None:
+    def __init__(self, cluster: Cluster, count: int, wait: str = "50s") -> None:
+        self.wait = wait
         self.hosts = [Host(cluster, f"h{i}", "1", wait="0s") for i in range(count)]
         self.answers = 0
         self.loop = asyncio.new_event_loop()
@@ -111,7 +112,7 @@ class Waiting:
             assert head.startswith(b"HTTP/1.1 200") and length, head
             host.obey(json.loads(await reader.readexactly(int(length[1]))))
             self.answers += 1
-            host.wait = "50s"
+            host.wait = self.wait
 
     async def run(self) -> None:
         ports = [node.port for node in self.hosts[0].cluster.nodes]

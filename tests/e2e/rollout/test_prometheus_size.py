@@ -51,8 +51,10 @@ def prometheus(folder: pathlib.Path, port: int, fleet: Waiting) -> Iterator[None
         threading.Thread(target=exporter.serve_forever, daemon=True).start()
         stack.callback(exporter.shutdown)
         job = {"job_name": "all", "honor_labels": True, "static_configs": [{"targets": [f"127.0.0.1:{exporter.server_port}"]}]}
-        (folder / "prometheus.yml").write_text(json.dumps({"global": {"scrape_interval": "8s", "query_log_file": "queries"}, "scrape_configs": [job]}))
-        words = [program(), "--config.file=prometheus.yml", "--storage.tsdb.path=data", f"--web.listen-address=127.0.0.1:{port}", "--log.level=error"]
+        (folder / "prometheus.yml").write_text(json.dumps({"global": {"scrape_interval": "8s", "query_log_file": "queries"},
+                                                           "scrape_configs": [job]}))
+        words = [program(), "--config.file=prometheus.yml", "--storage.tsdb.path=data", f"--web.listen-address=127.0.0.1:{port}",
+                 "--log.level=error"]
         stack.callback(stack.enter_context(subprocess.Popen(words, cwd=folder)).kill)
         yield
 
@@ -73,17 +75,18 @@ def check_costs(log: pathlib.Path) -> None:
 
 def test_checks_stay_small_and_a_bad_canary_is_rolled_back() -> None:
     port = free_port()
-    with Cluster(1, f"prometheus: {{url: 'http://127.0.0.1:{port}'}}\n") as cluster, Waiting(cluster, HOSTS) as fleet:
+    with Cluster(3, f"prometheus: {{url: 'http://127.0.0.1:{port}'}}\n") as cluster, Waiting(cluster, HOSTS, "30s") as fleet:
         first, bad, good = (Archive(cluster.folder, manifest("web", version)) for version in ("first", "bad", "good"))
         wait_for("all hosts", lambda: all(host.seen for host in fleet.hosts))
-        release(cluster, first, "--max-parallel", HOSTS)
+        release(cluster, first)
         write_history(cluster.folder)
         with prometheus(cluster.folder, port, fleet):
-            plan = [*map(str, write_plan(cluster, PLAN)), "--max-parallel", str(HOSTS)]
-            wait_for("the dry run", lambda: f"counters for {HOSTS} hosts" in release(cluster, bad, *plan, "--dry-run"))
+            plan = list(map(str, write_plan(cluster, PLAN)))
+            wait_for("the dry run", lambda: f"counters for {HOSTS} hosts" in release(cluster, bad, *plan, "--dry-run"), 300)
             said = release(cluster, bad, *plan, prove="40s", code=8)
             assert "1 host went back" in said and "the old version failed 0.0%" in said and fleet.on("first") == HOSTS, said
-            done = cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "release", str(good.path), *plan, "--prove", "40s", "--wait", "10m", timeout_s=700)
+            done = cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "release", str(good.path), *plan, "--prove", "40s", "--wait", "10m",
+                       timeout_s=700)
             assert "it fails 0.0% of its requests" in done.stdout + done.stderr and fleet.on("good") == HOSTS, done
             log = cluster.folder / "queries"
             wait_for("a survey after completion", lambda: log.read_text().count("offset 18000ms"), 120)

@@ -62,7 +62,8 @@ def test_each_end_resolves_its_own_alert_and_the_key_stays_secret() -> None:
         alerts.run("alerts", "targets", "test", "pager")
         wait_open(alerts, "pager")
         assert not alerts.target("pager")["signed"]
-        assert KEY not in str([alerts.outputs, alerts.target("pager"), alerts.records("alert.target.defined"), [node.log() for node in cluster.nodes]])
+        assert KEY not in str([alerts.outputs, alerts.target("pager"), alerts.records("alert.target.defined"),
+                               [node.log() for node in cluster.nodes]])
 
 
 def test_outage_is_one_alert_without_the_workers_output() -> None:

@@ -324,6 +324,19 @@ static int set_up_fleet(void **state)
     return 0;
 }
 
+static void pagerduty_needs_level_6_and_a_routing_key(void **state)
+{
+    const char *pager =
+        TARGET("p", ", \"form\": \"pagerduty\", \"secret\": \"0123456789abcdef0123456789abcdef\"");
+    assert_int_equal(schema_level(&alert_target_schema, &(struct alert_target){.form = ALERT_TEXT}), LEVEL_1);
+    assert_int_equal(schema_level(&alert_target_schema, &(struct alert_target){.form = ALERT_PAGERDUTY}),
+                     LEVEL_6);
+    fixture_raise(*state, LEVEL_6);
+    assert_result(fixture_run(*state, "alert.target.set", TARGET("p", ", \"form\": \"pagerduty\"")),
+                  RESULT_INVALID);
+    assert_result(fixture_run(*state, "alert.target.set", pager), RESULT_CREATED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -335,6 +348,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(refusal_of_a_refusal_leaves_no_record, set_up, plan_tear_down),
         cmocka_unit_test_setup_teardown(gone_target_is_off_until_it_is_defined_again, set_up, plan_tear_down),
         cmocka_unit_test_setup_teardown(prune_keeps_what_is_not_delivered_for_a_week, set_up, plan_tear_down),
+        cmocka_unit_test_setup_teardown(pagerduty_needs_level_6_and_a_routing_key, set_up_fleet,
+                                        plan_tear_down),
         cmocka_unit_test_setup_teardown(nothing_shows_a_secret, set_up, plan_tear_down),
         cmocka_unit_test_setup_teardown(alert_halts_the_running_plan_of_its_artifact, set_up, plan_tear_down),
         cmocka_unit_test_setup_teardown(long_labels_are_no_names, set_up, plan_tear_down),

@@ -189,11 +189,24 @@ static bool is_on_its_way(void *context, const char *name)
     return found;
 }
 
+static bool awaits_neighbour(void *context, const char *name, const struct lease *lease)
+{
+    struct agent *self = context;
+    struct unit_report report;
+    bool found = false;
+    pthread_mutex_lock(&self->lock);
+    for (uint32_t i = 0; i < self->unit_count && !found; i++)
+        found = strcmp(self->names[i], name) != 0 && unit_report(self->units[i], &report) &&
+                lease_awaits_neighbour(lease, &report);
+    pthread_mutex_unlock(&self->lock);
+    return found;
+}
+
 /** @return the unit, made if need be; NULL with `error`. `changing` is held. */
 static struct unit *unit_of(struct agent *self, const char *name, struct error *error)
 {
     const struct unit_owner owner = {self->settings, agent_note_change, is_on_its_way, self,
-                                     &self->lost_ms, find_access,       self->flags};
+                                     &self->lost_ms, find_access,       self->flags,   awaits_neighbour};
     struct unit *unit;
     for (uint32_t i = 0; i < self->unit_count; i++)
         if (strcmp(self->names[i], name) == 0)

@@ -28,7 +28,8 @@ const char *const unit_interrupt_names[UNIT_INTERRUPT_COUNT] = {"stop", "unwante
 #define TO(state)  (UINT64_C(1) << STATE_##state)
 #define TO_WATCH   (TO(WATCHING) | TO(LOADING_DEBT))
 #define TO_ASIDE   (TO_WATCH | TO(YIELDING))
-#define TO_CONFIRM (TO_ASIDE | TO(CONFIRMING) | TO(ASKING_HOLD) | TO(INSPECTING))
+#define TO_TURN    (TO(ASKING_LEASE) | TO(INSPECTING))
+#define TO_CONFIRM (TO_ASIDE | TO(CONFIRMING) | TO(ASKING_HOLD) | TO_TURN)
 #define TO_FAIL    (TO(BEGINNING_BACK) | TO(READING_LINK) | TO(EXITED))
 #define TO_FINISH  (TO_WATCH | TO(RESTART_ENDING) | TO(EXITED))
 
@@ -41,7 +42,7 @@ const char *const unit_interrupt_names[UNIT_INTERRUPT_COUNT] = {"stop", "unwante
 const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_RESTING] = {"resting", after_resting, ACTION_REST, STEP_COUNT, 0,
         TO_WATCH | TO(SWEEPING) | TO(NOTING) | TO(CLEARING) | TO(FETCHING) |
-        TO(CONFIRMING) | TO(ASKING_HOLD) | TO(INSPECTING) | TO(BEGINNING) | TO_FAIL |
+        TO(CONFIRMING) | TO(ASKING_HOLD) | TO_TURN | TO(BEGINNING) | TO_FAIL |
         TO(LOADING_BACK) | TO(RESTART_ASKING) | TO(RESTART_BEGINNING) | TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_WATCHING] = {"watching", after_watching, ACTION_LOOK, STEP_RESTING, 0,
         TO(RESTING) | TO(NOTING) | TO(RECORDING) | TO(LOADING_PREVIOUS) | TO(BEGINNING_BACK) |
@@ -66,13 +67,15 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_CLEARING] = {"clearing", offer_fetch, ACTION_SWEEP, STEP_RESTING, 0,
         TO(FETCHING) | TO_CONFIRM},
     [STATE_FETCHING] = {"fetching", after_fetching, ACTION_FETCH, STEP_RESTING, IF_UNWANTED,
-        TO(CHECKING) | TO(INSPECTING) | TO(RECORDING) | TO_ASIDE},
+        TO(CHECKING) | TO_TURN | TO(RECORDING) | TO_ASIDE},
     [STATE_CHECKING] = {"checking", after_checking, ACTION_CHECK, STEP_RESTING, IF_UNWANTED,
         TO_CONFIRM | TO(RECORDING)},
     [STATE_CONFIRMING] = {"confirming", offer_confirm, ACTION_PAUSE, STEP_RESTING, IF_UNWANTED,
         TO_CONFIRM},
     [STATE_ASKING_HOLD] = {"asking hold", after_asking_hold, ACTION_HOLD, STEP_RESTING, IF_UNWANTED,
-        TO(INSPECTING) | TO_ASIDE},
+        TO_TURN | TO_ASIDE},
+    [STATE_ASKING_LEASE] = {"asking lease", after_asking_lease, ACTION_PAUSE, STEP_RESTING, IF_UNWANTED,
+        TO_TURN | TO(RESTART_BEGINNING) | TO_WATCH},
     [STATE_YIELDING] = {"yielding", watch_begin, ACTION_PAUSE, STEP_RESTING, 0,
         TO_WATCH},
     [STATE_INSPECTING] = {"inspecting", after_inspecting, ACTION_LOAD, STEP_RESTING, 0,
@@ -127,7 +130,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
         TO(REFUSING) | TO(EXITED)},
 
     [STATE_RESTART_ASKING] = {"restart asking", after_restart_asking, ACTION_HOLD, STEP_RESTING, IF_UNWANTED,
-        TO_WATCH | TO(RESTART_BEGINNING)},
+        TO_WATCH | TO(ASKING_LEASE) | TO(RESTART_BEGINNING)},
     [STATE_RESTART_BEGINNING] = {"restart beginning", after_restart_beginning, ACTION_WRITE_RESTART, STEP_RESTING, 0,
         TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_RESTART_LOADING] = {"restart loading", after_restart_loading, ACTION_LOAD, STEP_RESTING, 0,
@@ -210,6 +213,10 @@ static bool is_overruled(const struct unit_core *self, const struct unit_wishes 
                            !command->restart && strcmp(command->release.sha256, coming->sha256) != 0;
     if (self->state == STATE_APPLYING && (journal->goes_back || journal->is_one_way))
         return false; /* no later hook would fix a half-finished restore or migration */
+    const bool is_long_retry = self->state == STATE_STARTING && self->offer.is_retry && self->slow_starts > 0;
+    if (is_long_retry && offer->name[0] && !offer->is_retry &&
+        strcmp(offer->release.version, coming->version) != 0)
+        return true; /* a fix doesn't wait for up to half an hour */
     return by_person || core_is_aborted(self, wishes) ||
            (offer->name[0] && !core_is_outdated(journal, offer) && offer->direction == DIRECTION_ROLLBACK &&
             strcmp(offer->offer_id, journal->next_offer) != 0 &&
@@ -238,7 +245,7 @@ bool unit_awaits_time(const struct unit_core *self)
 {
     const struct journal *journal = &self->journal;
     return journal->owes_apply || journal_is_drained(journal) || journal_is_stranded(journal) ||
-           restart_is_open(&self->restart.record) ||
+           restart_is_open(&self->restart.record) || self->report.lease != 0 ||
            (journal->may_retry && !journal->by_hand && !self->report.well && !self->report.wants_retry);
 }
 
@@ -287,8 +294,9 @@ static struct unit_action describe_action(const struct unit_core *self)
                                                  .sha256 = self->journal.now.sha256,
                                                  .seconds = self->settings->limits.check_seconds};
     if (action.kind == ACTION_PAUSE)
-        action.delay_ms =
-            self->state == STATE_CONFIRMING || self->state == STATE_YIELDING ? UNIT_POLL_MS : STALLED_MS;
+        action.delay_ms = (row->interrupts & INTERRUPT_UNWANTED) || self->state == STATE_YIELDING
+                              ? UNIT_POLL_MS
+                              : STALLED_MS;
     if (action.kind == ACTION_START && self->start_began_ms != 0)
         action.delay_ms = UNIT_POLL_MS;
     return action;

@@ -39,6 +39,7 @@ enum unit_state {
     STATE_CHECKING,
     STATE_CONFIRMING,
     STATE_ASKING_HOLD,
+    STATE_ASKING_LEASE, /* also for a restart */
     STATE_YIELDING,
     STATE_INSPECTING,
     /* The switch: */
@@ -122,14 +123,19 @@ struct version_traits {
     bool is_readable;
     bool has_worker, has_probe, has_hold, has_before, has_apply, has_drain, has_undrain, is_external,
         has_compare, no_rollback;
-    bool is_kept;      /* a keeper looks after its worker now */
+    bool is_kept; /* a keeper looks after its worker now */
+    bool has_start_within;
     uint64_t start_ms; /* how long that may take to come up */
     uint64_t stop_ms, hooks_ms;
 };
 
+/** How long a start may take after so many that have failed: twice as long each time, unless the manifest has `start_within`. */
+uint64_t retry_start_ms(const struct version_traits *traits, uint64_t failures);
+
 struct unit_look {
     bool is_healthy; /* its worker is, or it needs none; never while the journal owes an `apply` */
     char why[KEEPER_REASON_BYTES]; /* not; "": no new reason */
+    uint64_t passed_ms;            /* its probe has passed at this time or later; 0: the last one failed */
     struct keeper_status worker;
     struct worker_sample sample;
     char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1];
@@ -142,6 +148,7 @@ struct unit_event {
     uint64_t lost_ms;      /* since when no node answers; 0: one does */
     bool has_staged_flags; /* that came after the core's `up_ms` */
     bool is_window_closed;
+    bool awaits_neighbour; /* while it holds a lease: lease_awaits_neighbour() for any other artifact */
     uint64_t flag_staged_ms, flag_withdrawn_ms; /* of the last staged change that was taken back; 0: none */
     uint32_t window_opens_minute;
 
@@ -174,6 +181,7 @@ struct unit_core {
     struct release prepared; /* of that offer, or of the one that waits */
     bool is_prepared;        /* it is checked, and on disk */
     struct hold hold;
+    struct lease lease;
     struct stuck_reader stuck_reader;
     struct version_traits loaded, other;
     bool was_applied;        /* the failed switch got as far as the worker */
@@ -186,6 +194,7 @@ struct unit_core {
     bool drain_must_pass;          /* of the restart */
     uint64_t down_ms, retry_at_ms; /* since when nothing serves; when a failed version may be tried again */
     uint32_t retries;
+    uint32_t slow_starts;      /* of new versions that ran out of time, since the host last served */
     char reason[DETAIL_BYTES]; /* why the version on trial has failed */
 };
 

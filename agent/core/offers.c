@@ -188,6 +188,8 @@ static enum unit_state follow_hold(struct unit_core *self, const struct unit_eve
 {
     if (verdict != HOLD_IS_OVER)
         return verdict == HOLD_MUST_ASK ? STATE_ASKING_HOLD : put_aside(self, event);
+    if (!is_in_use(self))
+        return lease_begin(self, event);
     hold_end(self);
     return STATE_INSPECTING;
 }

@@ -121,6 +121,8 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
                       !report->was_looked_at || report->owes_undrain != owes_undrain;
     self->loaded = event->loaded;
     report->was_looked_at = true;
+    report->failed_ms = report->well && !well ? event->now_ms : report->failed_ms;
+    report->passed_ms = look->passed_ms;
     report->well = well;
     report->owes_undrain = owes_undrain;
     report->wants_retry &= !well;

@@ -58,6 +58,11 @@ static enum unit_state follow_hold(struct unit_core *self, const struct unit_eve
 {
     if (verdict != HOLD_IS_OVER)
         return verdict == HOLD_MUST_ASK ? STATE_RESTART_ASKING : watch_begin(self, event);
+    return lease_begin(self, event);
+}
+
+enum unit_state restart_take_turn(struct unit_core *self)
+{
     take_order(self);
     return STATE_RESTART_BEGINNING;
 }

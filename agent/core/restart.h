@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/core/lease.h"
 #include "agent/install/journal.h"
 
 #define RESTART_DETAIL_BYTES 401u
@@ -19,6 +20,7 @@ extern const char *const restart_step_names[RESTART_STEP_COUNT];
 struct restart_order {
     char id[OFFER_ID_BYTES]; /* "": none */
     uint64_t healthy_seconds;
+    struct lease_terms lease; /* never on disk */
 };
 
 /** The newest one that was begun, as it is on disk. */

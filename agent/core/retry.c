@@ -5,6 +5,14 @@
 
 #define PAUSE_MIN_MS 5000u
 #define PAUSE_MAX_MS 60000u
+#define START_MAX_MS 1800000u
+
+uint64_t retry_start_ms(const struct version_traits *traits, uint64_t failures)
+{
+    return traits->has_start_within || traits->start_ms >= START_MAX_MS
+               ? traits->start_ms
+               : backoff_ms(traits->start_ms, START_MAX_MS, failures);
+}
 
 void retry_note_outcome(struct unit_core *self, bool may_retry)
 {
@@ -21,12 +29,14 @@ void retry_watch(struct unit_core *self, const struct unit_event *event)
     struct unit_report *report = &self->report;
     const bool is_empty = !journal->now.version[0];
     const bool is_down = is_empty || (!event->look.is_healthy && !report->unreadable);
+    self->slow_starts = is_down ? self->slow_starts : 0;
     if (!is_down || self->down_ms == 0)
         self->down_ms = is_down ? event->now_ms : 0;
     if (self->retry_at_ms == 0)
         self->retry_at_ms = event->now_ms + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->retries);
-    const bool has_had_its_chance = is_empty || (report->worker.restarts > 0 && report->worker.worker == 0) ||
-                                    event->now_ms > self->down_ms + self->loaded.start_ms;
+    const bool has_had_its_chance =
+        is_empty || (report->worker.restarts > 0 && report->worker.worker == 0) ||
+        event->now_ms > self->down_ms + retry_start_ms(&self->loaded, self->slow_starts);
     const bool wants = journal->may_retry && !journal->by_hand && is_down &&
                        (report->wants_retry || (has_had_its_chance && event->now_ms >= self->retry_at_ms));
     self->has_news |= wants != report->wants_retry;

@@ -87,6 +87,13 @@ enum hold_verdict hold_wait(struct unit_core *self, enum hold_cause cause, const
                             uint64_t now_ms);
 void hold_end(struct unit_core *self);
 
+/* --- lease.c --- */
+
+/** The hold of the offer, or else of the restart, is over. */
+step_fn lease_begin, after_asking_lease;
+/** Gives the lease back when the turn is over. @param event  of a look */
+void lease_watch(struct unit_core *self, const struct unit_event *event);
+
 /* --- switch.c --- */
 
 step_fn switch_begin, switch_resume, after_beginning, after_running_before, after_noting_before,
@@ -118,5 +125,6 @@ bool return_settle_debt(struct unit_core *self, const struct unit_event *event);
 step_fn restart_follow, restart_begin, restart_watch, after_restart_asking, after_restart_beginning,
     after_restart_loading, after_restart_noting_drain, after_restart_draining, after_restart_stopping,
     after_restart_starting, after_restart_ending;
+enum unit_state restart_take_turn(struct unit_core *self);
 bool restart_is_ordered(const struct unit_core *self, const struct unit_wishes *wishes);
 bool restart_is_open(const struct restart_record *record);

@@ -64,6 +64,8 @@ enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_
                                       char why[KEEPER_REASON_BYTES])
 {
     const struct keeper_status *status = &event->look.worker;
+    const bool is_retry = self->state == STATE_STARTING && self->offer.is_retry;
+    const uint64_t start_ms = retry_start_ms(&self->loaded, is_retry ? self->slow_starts : 0);
     if (self->start_began_ms == 0)
         self->start_began_ms = event->now_ms;
     if (status->exits == 0 && is_up(self, event))
@@ -73,13 +75,14 @@ enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_
         return START_ABANDONED;
     if (status->exits > 0)
         (void)text_print(why, KEEPER_REASON_BYTES, "it stopped with %.80s", status->last);
-    else if (event->now_ms > self->start_began_ms + self->loaded.start_ms)
+    else if (event->now_ms > self->start_began_ms + start_ms)
         (void)text_print(why, KEEPER_REASON_BYTES, "it wasn't up within %" PRIu64 " s: %s",
-                         (self->loaded.start_ms + 999) / 1000, event->probe.why);
+                         (start_ms + 999) / 1000, event->probe.why);
     else if (is_cancelled)
         (void)text_print(why, KEEPER_REASON_BYTES, "another version was requested during its startup");
     else
         return START_PENDING;
+    self->slow_starts += self->state == STATE_STARTING && status->exits == 0 && !is_cancelled;
     return START_FAILED;
 }
 
@@ -159,6 +162,7 @@ enum unit_state after_reading_link(struct unit_core *self, const struct unit_eve
     (void)take_over(self, event);
     report_outcome(self, journal->next_offer, reason);
     journal->on_trial = false;
+    journal->may_retry = journal->is_rollback && !switch_restores_data(self);
     journal->next = left; /* its `apply` is then owed as if the opposite switch had been undone */
     journal->goes_back = !journal->goes_back;
     journal->owes_apply = !self->was_applied;
@@ -189,7 +193,8 @@ static enum unit_state fail_switch(struct unit_core *self, const struct unit_eve
         journal->is_canary = false;
     }
     if (self->state == STATE_DRAINING)
-        SET_TEXT(reason, "version %.100s wasn't stopped: %s", journal->now.version, why);
+        SET_TEXT(reason, "version %.100s wasn't stopped: %s%s", journal->now.version, why,
+                 self->interrupts == 0 ? "; if the hook is broken, release with --despite drain" : "");
     else if (journal->next.version[0])
         SET_TEXT(reason, "version %.100s failed to start: %s%s", journal->next.version, why,
                  suggest_quorum(self, event));
@@ -301,7 +306,8 @@ enum unit_state after_draining(struct unit_core *self, const struct unit_event *
 {
     const struct journal *journal = &self->journal;
     const bool must_pass = journal->next_offer[0] && journal->was_serving && !journal->goes_back &&
-                           !journal->kept[0].was_rolled_back;
+                           !journal->kept[0].was_rolled_back && !self->offer.despite_drain &&
+                           !event->wishes->offer.despite_drain;
     if (has_failed(event) && (must_pass || (self->interrupts & (INTERRUPT_STOP | INTERRUPT_OVERRULED))))
         return fail_switch(self, event, event->error.message);
     drain_log_failure(self, event);

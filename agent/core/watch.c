@@ -141,6 +141,7 @@ enum unit_state after_watching(struct unit_core *self, const struct unit_event *
     unit_note_journal(self, UNIT_RESTING);
     unit_note_look(self, event);
     retry_watch(self, event);
+    lease_watch(self, event);
     if (journal_is_stranded(journal) && watch_finds_it_up(self, event))
         return note_arrival(self);
     if (journal->on_trial && (event->has_staged_flags || has_passed_trial(self, event->now_ms))) {

@@ -33,6 +33,8 @@ struct offer {
     bool restart;  /* the worker of the version in use, and nothing else is wanted; only from this host */
     uint64_t unlock_seconds; /* files may be changed for so long, and nothing else is wanted; likewise */
     char reason[201];
+    struct lease_terms lease;
+    bool despite_drain, despite_window;
 };
 
 /** Times are by the steady clock. */

@@ -61,6 +61,7 @@ struct version_traits activate_traits(const struct unit *self, const struct arti
                                                   : self->owner.settings->limits.check_seconds * 1000,
         .is_external = artifact->is_external,
         .no_rollback = artifact->no_rollback,
+        .has_start_within = worker->start_within_ms > 0,
         .start_ms = worker->start_within_ms > 0 ? worker->start_within_ms
                                                 : self->owner.settings->limits.start_seconds * 1000};
 }

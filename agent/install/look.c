@@ -118,11 +118,12 @@ static bool waits_for_others(const struct unit *self, char why[KEEPER_REASON_BYT
 /** A canary is left hanging, so that its release judges what the version really does. */
 static void restart_if_hung(struct unit *self, const struct keeper_status *status)
 {
+    const struct version_traits traits = activate_traits(self, &self->artifact);
     struct hang_look look = {.probe = &self->probe,
                              .now_ms = clock_monotonic_ms(),
                              .began_ms = status->began_ms,
                              .restart_after_ms = self->artifact.worker.restart_after_ms,
-                             .start_within_ms = activate_traits(self, &self->artifact).start_ms};
+                             .start_within_ms = retry_start_ms(&traits, self->hang.restarts)};
     if (look.restart_after_ms == 0)
         return;
     random_bytes(&look.random, sizeof look.random);
@@ -210,6 +211,16 @@ static bool look_after_worker(struct unit *self, struct unit_look *look)
     return true;
 }
 
+/** A keeper doesn't say when it ran the probe, so that may be a whole period ago. */
+static uint64_t date_probe(const struct unit *self)
+{
+    const struct artifact_probe *probe = &self->artifact.worker.probe;
+    const uint64_t next_ms = probe->http || probe->tcp ? self->probe_at_ms : clock_monotonic_ms();
+    if (probe->kind == PROBE_NONE)
+        return next_ms;
+    return self->probe.failures == 0 && next_ms > probe->every_ms ? next_ms - probe->every_ms : 0;
+}
+
 void look_at_version(struct unit *self, struct unit_event *result)
 {
     struct unit_look *look = &result->look;
@@ -219,6 +230,7 @@ void look_at_version(struct unit *self, struct unit_event *result)
     } else { /* whatever runs continues */
         (void)keepers_look(&self->keepers, self->core.journal.now.sha256, &look->worker);
     }
+    look->passed_ms = date_probe(self);
     take_sample(self, &look->worker);
     look->sample = self->sample;
     for (size_t i = 0; i < AGENT_READERS_MAX && i < self->artifact.reader_count; i++)

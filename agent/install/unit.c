@@ -91,7 +91,7 @@ bool unit_may_continue(void *context)
     const bool continues = !unit_must_cancel(&self->core, &self->wishes);
     pthread_mutex_unlock(&self->lock);
     if (continues && self->action.keeps_watch && now_ms >= self->look_at_ms) {
-        struct unit_event look = {0};
+        struct unit_event look = {.now_ms = now_ms};
         look_at_version(self, &look);
         masking_clean_event(self, &look);
         unit_note_look(&self->core, &look);
@@ -202,6 +202,9 @@ static void take_step(struct unit *self, struct unit_event *event, struct unit_w
         event->is_window_closed = hold_waits_for_window(settings->window, settings->window_count, &opens);
         event->window_opens_minute = opens.minute;
     }
+    event->awaits_neighbour =
+        self->core.state == STATE_WATCHING && self->core.lease.granted_ms != 0 &&
+        self->owner.awaits_neighbour(self->owner.context, self->name, &self->core.lease);
     self->action = unit_step(&self->core, event);
     unit_publish(self);
 }

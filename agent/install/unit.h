@@ -33,6 +33,7 @@ struct unit_owner {
     const _Atomic uint64_t *lost_ms; /* since when no node answers, by the steady clock; 0: one does */
     void (*find_access)(void *context, struct node_access *out);
     struct edge_flags *flags; /* they depend on its versions */
+    bool (*awaits_neighbour)(void *context, const char *name, const struct lease *lease);
 };
 
 /** Begins where the journal ends. */

@@ -114,7 +114,7 @@ static void add_readers(json_t *artifact, const struct unit_report *report)
 }
 
 /** A worker whose flags couldn't be written may run with the wrong ones, so it doesn't count as healthy. */
-static json_t *facts_json(const struct unit_report *report, bool flags_are_outdated)
+static json_t *facts_json(const struct unit_report *report, uint64_t node_level, bool flags_are_outdated)
 {
     const enum artifact_health health = report_health(report);
     json_t *facts = json_pack(
@@ -129,6 +129,8 @@ static json_t *facts_json(const struct unit_report *report, bool flags_are_outda
         put(facts, "owes_undrain", json_true());
     if (report->wants_retry)
         put(facts, "wants_retry", json_true());
+    if (report->wants_retry && node_level >= LEVEL_6)
+        put(facts, "takes_leases", json_true());
     return facts;
 }
 
@@ -177,7 +179,9 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
     if (node_level >= LEVEL_5 && report->files && report->well && report->sample.is_reversible)
         put(artifact, "is_reversible", json_true());
     if (node_level >= LEVEL_5)
-        put(artifact, "facts", facts_json(report, flags_are_outdated));
+        put(artifact, "facts", facts_json(report, node_level, flags_are_outdated));
+    if (node_level >= LEVEL_6 && report->lease != 0)
+        put(artifact, "lease", json_integer((json_int_t)report->lease));
     const struct answer_diff *diff = &report->comparison;
     if (node_level >= LEVEL_5 && diff->verdict != COMPARISON_PENDING)
         put(artifact, "comparison",

@@ -22,11 +22,14 @@ struct offer_record {
     const char *offer_id, *name, *version, *url, *signature, *from;
     struct span sha256;
     uint32_t action;
-    bool at_once, remove, is_older, no_rollback, immediate, has_run, retry, abort;
+    bool at_once, remove, is_older, no_rollback, immediate, has_run, retry, abort, despite_drain,
+        despite_window;
+    struct lease_terms lease;
 };
 struct restart_order_record {
     const char *restart_id, *name;
     uint64_t healthy_seconds;
+    struct lease_terms lease;
 };
 struct relay_order_record {
     const char *order_id, *segment_id, *peer_id, *strategy, *stream;
@@ -77,6 +80,10 @@ static const struct field offer_fields[] = {
     ROW(offer_record, has_run, FIELD_BOOL),
     ROW(offer_record, retry, FIELD_BOOL),
     ROW(offer_record, abort, FIELD_BOOL),
+    ROW(offer_record, despite_drain, FIELD_BOOL),
+    ROW(offer_record, despite_window, FIELD_BOOL),
+    ROW_AS(offer_record, lease.is_needed, "needs_lease", FIELD_BOOL),
+    ROW_AS(offer_record, lease.granted, "lease", FIELD_U64),
 };
 static const struct schema offer_schema = SCHEMA("offer", struct offer_record, offer_fields);
 
@@ -84,6 +91,8 @@ static const struct field restart_fields[] = {
     ROW(restart_order_record, restart_id, FIELD_TEXT, .required = true, .max = OFFER_ID_BYTES - 1),
     ROW(restart_order_record, name, FIELD_NAME, .required = true),
     ROW(restart_order_record, healthy_seconds, FIELD_U64, .max = UINT32_MAX),
+    ROW_AS(restart_order_record, lease.is_needed, "needs_lease", FIELD_BOOL),
+    ROW_AS(restart_order_record, lease.granted, "lease", FIELD_U64),
 };
 static const struct schema restart_schema =
     SCHEMA("restart order", struct restart_order_record, restart_fields);
@@ -211,7 +220,10 @@ static void offer_of(const struct offer_record *record, struct offer *out)
                           .is_immediate = record->immediate,
                           .has_run = record->has_run,
                           .is_retry = record->retry,
-                          .aborts = record->abort};
+                          .aborts = record->abort,
+                          .lease = record->lease,
+                          .despite_drain = record->despite_drain,
+                          .despite_window = record->despite_window};
     COPY(out->from, record->from);
     COPY(out->offer_id, record->offer_id);
     COPY(out->name, record->name);
@@ -229,6 +241,7 @@ static void take_restarts(const struct answer_record *record, struct sync_answer
         COPY(out->restarts[i].name, record->restarts[i].name);
         COPY(out->restarts[i].order.id, record->restarts[i].restart_id);
         out->restarts[i].order.healthy_seconds = record->restarts[i].healthy_seconds;
+        out->restarts[i].order.lease = record->restarts[i].lease;
     }
 }
 

@@ -59,10 +59,13 @@ static void add_remedy(struct finding *found, const char *purpose, const char *c
         arena_printf(arena, "%s: autonomy rollout %s%s --reason REASON", purpose, command, more);
 }
 
-static void add_override(struct finding *found, const char *command, struct arena *arena)
+static void add_override(struct finding *found, const struct plan *plan, const char *command,
+                         struct arena *arena)
 {
-    add_remedy(found, "continue, though another host stops", command,
-               found->stall == STALL_PARTNER ? " --despite one_per" : " --despite down", arena);
+    add_remedy(found,
+               plan->budget.spared != NULL ? "continue, though no host serves meanwhile"
+                                           : "continue, though another host stops",
+               command, found->stall == STALL_PARTNER ? " --despite one_per" : " --despite down", arena);
 }
 
 void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,
@@ -76,10 +79,10 @@ void stall_add_remedies(struct view *view, const struct plan *plan, struct arena
     budget_visit_siblings(view_reader(view), plan, add_sibling, &group);
     const char *recover = arena_printf(arena, "recover %s rollback%s", plan->plan_id, group.with),
                *staged = arena_printf(arena, "%s --pace staged", recover);
-    if (plan_sum(plan, NODE_REVERT_FAILED) > 0)
+    if (plan_sum(plan, NODE_REVERT_FAILED) > 0 || found->stall == STALL_DESTINATION)
         add_remedy(found, "try again, once the cause is fixed", staged, "", arena);
-    if (found->stall != STALL_NONE)
-        add_override(found, staged, arena);
+    if (found->stall != STALL_NONE && found->stall != STALL_DESTINATION)
+        add_override(found, plan, staged, arena);
     if (found->stall != STALL_PARTNER)
         add_remedy(found, "go further back", arena_printf(arena, "undo %s --to VERSION", plan->artifact.name),
                    say_labels(&group), arena);
@@ -166,10 +169,21 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
     return found->stall != STALL_NONE;
 }
 
+static void add_ways_past_failures(const struct plan *plan, struct arena *arena, struct finding *found)
+{
+    const char *recover = arena_printf(arena, "recover %s", plan->plan_id);
+    add_remedy(found, "try again, once the cause is fixed", recover, " retry", arena);
+    add_remedy(found, "take it back", release_spell_undo(plan, arena), "", arena);
+    add_remedy(found, "continue without those hosts", recover, " skip_failed", arena);
+}
+
 void stall_explain_release(struct view *view, const struct plan *plan, struct attention_time *time,
                            struct arena *arena, struct finding *found)
 {
     const enum stall stall = find_stall(plan, time);
+    if (found->remedy_count == 0 && !plan_stages_flags(plan) &&
+        guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS)
+        add_ways_past_failures(plan, arena, found);
     if (stall == STALL_NONE || (plan->phase == PLAN_ACTIVE &&
                                 !(plan_blockers(plan, time->now_ms) &
                                   (BLOCKED_BY(BLOCKER_HOSTS_DOWN) | BLOCKED_BY(BLOCKER_PARTNER_DOWN)))))
@@ -179,7 +193,7 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
         found->condition = RELEASE_STUCK;
         found->why = words_line(budget_say_stall(view_reader(view), plan, stall, arena), arena);
     }
-    add_override(found, arena_printf(arena, "recover %s retry", plan->plan_id), arena);
+    add_override(found, plan, arena_printf(arena, "recover %s retry", plan->plan_id), arena);
 }
 
 /* --- after a rollback --- */

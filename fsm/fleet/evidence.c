@@ -10,6 +10,7 @@
 #define EXITS_MAX      3u
 #define OWN_TRIAL_MS   3600000u /* after which a worker that no plan has proven is no longer "being released" */
 #define RECENT_EXIT_MS 120000u /* a worker that has exited since then counts as failing */
+#define STEADY_MS      15000u  /* a crashing worker that runs for this long has recovered */
 #define RECYCLE_MS     60000u  /* in which a worker must be healthy again after a clean exit */
 
 static const struct field evidence_fields[] = {
@@ -34,6 +35,7 @@ static const struct field evidence_fields[] = {
     ROW(evidence, recent, FIELD_STRUCT, .schema = &baseline_schema, .level = LEVEL_5),
     ROW(evidence, expects_recycling, FIELD_BOOL, .level = LEVEL_5),
     ROW(evidence, paused_ms, FIELD_U64, .level = LEVEL_5),
+    ROW(evidence, down_ms, FIELD_U64, .level = LEVEL_6),
 };
 const struct schema evidence_schema = SCHEMA("host evidence", struct evidence, evidence_fields);
 
@@ -78,6 +80,19 @@ bool evidence_host_is_down(const struct host *host, const struct host_artifact *
     if (row == NULL || host_version_on(row) == NULL)
         return false;
     return host->silent_ms != 0 || !evidence_host_is_up(host, row);
+}
+
+bool evidence_is_down_since(const struct host *host, const struct host_artifact *row, uint64_t time_ms)
+{
+    return row != NULL && (row->evidence.down_ms != 0 || !host_row_has_nothing(row)) &&
+           !evidence_host_is_up(host, row) && row->evidence.down_ms <= time_ms;
+}
+
+bool evidence_is_overdue(const struct host *host, const struct host_artifact *row, uint64_t now_ms,
+                         uint64_t patience_ms)
+{
+    return host->silent_ms != 0 || (host->answers && row != NULL && row->evidence.asked != 0 &&
+                                    now_ms >= row->evidence.asked_ms + patience_ms);
 }
 
 bool evidence_is_shaky(const struct host_artifact *row, uint64_t now_ms, uint64_t steady_ms)
@@ -204,6 +219,18 @@ static void judge_version(const struct host *host, struct host_artifact *row, co
     self->healthy_ms = !is_healthy ? 0 : self->healthy_ms != 0 ? self->healthy_ms : now_ms;
 }
 
+/* @param was_healthy_ms  `healthy_ms` before this report */
+static void date_downtime(struct host_artifact *row, uint64_t was_healthy_ms, uint64_t now_ms)
+{
+    struct evidence *self = &row->evidence;
+    const bool is_healthy = self->healthy_ms != 0, is_unused = host_row_has_nothing(row) && !row->told.failed;
+    if ((is_healthy && row->told.restarts == 0) ||
+        (was_healthy_ms != 0 && now_ms >= was_healthy_ms + STEADY_MS) || is_unused)
+        self->down_ms = 0;
+    if (!is_healthy && self->down_ms == 0 && !is_unused)
+        self->down_ms = now_ms;
+}
+
 static bool has_dropped_change(const struct host_artifact *row)
 {
     return host_name_is_staged(row->told.name) && row->evidence.ran_count > 0 && !is_up(row);
@@ -238,6 +265,8 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         self->paused_ms = has_restarted ? 0 : self->paused_ms;
         self->exited_ms = was_rolled_back ? 0 : self->exited_ms;
         judge_version(host, &host->artifacts[i], exits, apply->time_ms);
+        if (apply->level >= LEVEL_6)
+            date_downtime(&host->artifacts[i], before.healthy_ms, apply->time_ms);
         if (self->asked != 0 && report->seen >= self->asked && may_answer[i]) {
             self->asked = 0;
             self->answered_ms = self->asked_ms;

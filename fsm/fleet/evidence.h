@@ -30,6 +30,11 @@ bool evidence_says_up(const struct host_told *told);
 bool evidence_host_is_up(const struct host *host, const struct host_artifact *row);
 /** Does it have the artifact, and is unhealthy or silent? */
 bool evidence_host_is_down(const struct host *host, const struct host_artifact *row);
+/** Has it been down, or failed to start its first version, ever since that time? Since level 6. @param row  may be NULL */
+bool evidence_is_down_since(const struct host *host, const struct host_artifact *row, uint64_t time_ms);
+/** Is it silent, or has it left a question open for so long? @param row  may be NULL */
+bool evidence_is_overdue(const struct host *host, const struct host_artifact *row, uint64_t now_ms,
+                         uint64_t patience_ms);
 /** Does its worker keep exiting, and has it been up for less than `steady_ms`? @param row  may be NULL */
 bool evidence_is_shaky(const struct host_artifact *row, uint64_t now_ms, uint64_t steady_ms);
 /** Is it changing its version, or restarting by order? That is neither silence nor health. */

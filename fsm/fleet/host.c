@@ -13,6 +13,7 @@
 #include "fsm/rollout/record/plan.h"
 
 const char *const host_action_names[HOST_ACTION_COUNT] = {"activate", "revert"};
+const char *const lease_state_names[LEASE_STATE_COUNT] = {"none", "asking", "held", "harmful"};
 const char *const host_health_names[HEALTH_COUNT] = {"well", "unwell", "silent"};
 
 #define HOST_ARENA_BYTES                 (16u * 1024u * 1024u)
@@ -56,6 +57,8 @@ static const struct field facts_fields[] = {
         .help = "its worker is up, but its `undrain` hook fails"),
     ROW(host_facts, wants_retry, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
         .help = "nothing serves, so the agent asks for the version that it gave up"),
+    ROW(host_facts, takes_leases, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
+        .help = "with `wants_retry`: the agent obeys `needs_lease`"),
 };
 static const struct schema facts_schema = SCHEMA("host facts", struct host_facts, facts_fields);
 
@@ -99,6 +102,8 @@ static const struct field told_fields[] = {
         .level = LEVEL_5, .help = "of a canary: what the `compare` command of `version` has found"),
     ROW(host_told, is_reversible, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
         .help = "of files: no hook or window speaks against a cross-check"),
+    ROW(host_told, lease, FIELD_U64, .omit_empty = true, .level = LEVEL_6,
+        .help = "a new number asks for a lease; the agent repeats the granted one until its turn ends"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -183,6 +188,9 @@ static const struct field artifact_fields[] = {
     ROW(host_artifact, holds_offer, FIELD_BOOL, .level = LEVEL_5),
     ROW(host_artifact, holds_restart, FIELD_BOOL, .level = LEVEL_5),
     ROW(host_artifact, adopted, FIELD_STRUCT, .schema = &adopted_schema, .level = LEVEL_5),
+    ROW(host_artifact, lease, FIELD_ENUM, .names = lease_state_names, .names_count = LEASE_STATE_COUNT,
+        .level = LEVEL_6),
+    ROW(host_artifact, lease_ms, FIELD_U64, .level = LEVEL_6),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);
@@ -231,7 +239,7 @@ bool host_row_is_empty(const struct host_artifact *row)
 void host_told_limit(struct host_told *told, uint32_t level)
 {
     if (level < LEVEL_6)
-        told->worker.recent.definitions = 0;
+        told->worker.recent.definitions = told->lease = 0;
     if (level >= LEVEL_5) {
         host_trim_facts(told);
         return;

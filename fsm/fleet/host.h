@@ -72,7 +72,7 @@ struct host_facts {
     const char *installed, *next;
     uint32_t health, activity, failure;
     bool borrowed_hook_failed, owes_undrain;
-    bool wants_retry; /* never in a record */
+    bool wants_retry, takes_leases; /* never in a record */
 };
 
 /** What a host says of one artifact. */
@@ -99,6 +99,7 @@ struct host_told {
     struct host_facts facts;   /* since level 5 */
     struct answer_comparison comparison;
     bool is_reversible; /* of files, as in a sample */
+    uint64_t lease;     /* names the request for a lease that it makes or holds; 0: none. Since level 6 */
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {
@@ -210,6 +211,7 @@ struct evidence {
     /* Since level 5: */
     bool expects_recycling; /* there were clean exits before the offer, too */
     uint64_t paused_ms;     /* `healthy_ms` while a worker restarts after one */
+    uint64_t down_ms; /* since when it is down, not counting short runs between crashes. Since level 6 */
 };
 
 /** What a host had of an artifact while it was ahead. */
@@ -220,6 +222,16 @@ struct host_adopted {
     size_t return_count;
     const char *sha256; /* of `version`; NULL or "": unknown */
 };
+
+/** See lease.h. */
+enum lease_state {
+    LEASE_NONE,
+    LEASE_ASKING,  /* the agent is ready to stop its worker, and hasn't touched it */
+    LEASE_HELD,    /* the agent may begin, has begun, or is probing its other workers */
+    LEASE_HARMFUL, /* the turn has ended, and another worker that served before it is down */
+    LEASE_STATE_COUNT
+};
+extern const char *const lease_state_names[LEASE_STATE_COUNT];
 
 struct host_artifact {
     struct host_told told;
@@ -238,6 +250,8 @@ struct host_artifact {
     /* The host has no slot for this order, so it gets the order only while it waits with it. Since level 5 */
     bool holds_offer, holds_restart;
     struct host_adopted adopted; /* since level 5 */
+    uint32_t lease;              /* enum lease_state. Since level 6 */
+    uint64_t lease_ms;           /* of its first request, and then of the grant */
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {

@@ -10,6 +10,7 @@
 #include "fsm/fleet/held_question.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_leave.h"
+#include "fsm/fleet/lease.h"
 #include "fsm/fleet/machine.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/commands/commands.h"
@@ -54,7 +55,9 @@ static struct news take_told(struct apply *apply, struct host_artifact *row, con
     if (host_told_same(&row->told, now))
         return (struct news){0};
     struct news news = {.free = now->name, .had = host_version_on(row)};
+    const uint64_t lease = row->told.lease; /* take_evidence() updates it */
     row->told = *now;
+    row->told.lease = lease;
     row->since_ms = apply->time_ms;
     if (apply->level >= LEVEL_3) {
         if (told == NULL || told->by_hand || (apply->level >= LEVEL_4 && text_given(told->on)))
@@ -295,6 +298,11 @@ static void take_evidence(struct apply *apply, struct host *host, const struct h
     for (size_t i = 0; i < host->artifact_count; i++)
         may_answer[i] = !is_ahead || held_question_find(apply_reader(apply), host, &host->artifacts[i]) != 0;
     evidence_take_report(apply, host, report, may_answer, changed);
+    for (size_t i = 0; apply->level >= LEVEL_6 && i < host->artifact_count; i++) {
+        const struct host_told *told = host_told_of(report, host->artifacts[i].told.name);
+        changed[i] |=
+            lease_take_report(host, &host->artifacts[i], told != NULL ? told->lease : 0, apply->time_ms);
+    }
 }
 
 static void take_report(struct apply *apply, const struct host_report *report, struct noted *noted)

@@ -30,7 +30,7 @@
 static bool row_differs(const struct host_artifact *row, const struct host_told *now)
 {
     return !host_told_same(&row->told, now) || !host_facts_same(&row->told.facts, &now->facts) ||
-           row->told.comparison.verdict != now->comparison.verdict ||
+           row->told.lease != now->lease || row->told.comparison.verdict != now->comparison.verdict ||
            !host_text_same(row->told.waiting_id, now->waiting_id) ||
            !host_text_same(row->told.waits, now->waits) || host_restart_has_ended(row, now);
 }
@@ -99,6 +99,16 @@ static bool waits_with(const struct host_told *now, const char *id)
     return now != NULL && text_given(now->waiting_id) && host_text_same(now->waiting_id, id);
 }
 
+/* A host that is ahead of the cluster can't have its requests answered. */
+static void require_lease(const struct host *host, const struct host_artifact *row, json_t *order)
+{
+    if (host->followed != NULL)
+        return;
+    json_object_set_new(order, "needs_lease", json_true());
+    if (row->lease == LEASE_HELD)
+        json_object_set_new(order, "lease", json_integer((json_int_t)row->told.lease));
+}
+
 enum offer_kind {
     OFFER_NONE,
     OFFER_UPDATE,
@@ -135,6 +145,12 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
     for (size_t i = 0; is_rollback && i < row->evidence.ran_count; i++)
         if (host_text_same(row->evidence.ran[i], row->version))
             json_object_set_new(offer, "has_run", json_true());
+    if (wish.needs_lease && host_row_has_offer(row))
+        require_lease(host, row, offer);
+    if (wish.despite_drain)
+        json_object_set_new(offer, "despite_drain", json_true());
+    if (wish.despite_window)
+        json_object_set_new(offer, "despite_window", json_true());
     if (wish.no_rollback)
         json_object_set_new(offer, "no_rollback", json_true());
     if (host_text_same(row->version, HOST_NO_VERSION))
@@ -185,22 +201,27 @@ static const char *add_retry(struct reader reader, const struct host *host, cons
     if (id == NULL)
         return NULL;
     plan_wanted_by_facts(reader, host, row->told.name, &now->facts, arena, &wish);
-    if (wish.retry == NULL)
+    if (wish.retry == NULL || (wish.retry_is_rescue && !now->facts.takes_leases))
         return NULL;
     struct host_artifact again = *row;
     again.version = wish.retry;
-    again.offer_id = now->facts.wants_retry && host_text_same(row->version, wish.retry) ? row->offer_id : id;
+    again.offer_id =
+        now->facts.wants_retry && !wish.retry_is_rescue && host_text_same(row->version, wish.retry)
+            ? row->offer_id
+            : id;
     json_t *offer = offer_json(reader, host, &again, HOST_ACTIVATE, arena);
     if (now->facts.wants_retry)
         json_object_set_new(offer, "retry", json_true());
+    if (wish.retry_is_rescue)
+        require_lease(host, row, offer);
     if (wish.retry_is_one_way)
         json_object_set_new(offer, "no_rollback", json_true());
     json_array_append_new(out->offers, offer);
     return again.offer_id;
 }
 
-static bool add_restart(struct reader reader, const struct host_artifact *row, const struct host_told *now,
-                        struct arena *arena, struct host_orders *out)
+static bool add_restart(struct reader reader, const struct host *host, const struct host_artifact *row,
+                        const struct host_told *now, struct arena *arena, struct host_orders *out)
 {
     /* Its turn was that of a host with nothing to lose. The budget decides again once this report is stored. */
     const bool has_recovered = restart_is_pending(row) && now != NULL && text_given(now->version) &&
@@ -211,6 +232,8 @@ static bool add_restart(struct reader reader, const struct host_artifact *row, c
         now == NULL || host_restart_has_ended(row, now) ? NULL : restart_order_json(reader, row, arena);
     if (order == NULL)
         return false;
+    if (reader_meta(reader)->level >= LEVEL_6)
+        require_lease(host, row, order);
     if (out->restarts == NULL)
         out->restarts = json_array();
     json_array_append_new(out->restarts, order);
@@ -226,7 +249,7 @@ static void add_order(struct reader reader, const struct host *host, const struc
     const enum offer_kind offer = add_offer(reader, host, row, now, arena, out);
     const bool at_once = offer == OFFER_AT_ONCE || offer == OFFER_ROLLBACK;
     const char *id = offer != OFFER_NONE ? row->offer_id : add_retry(reader, host, row, now, arena, out);
-    if (id == NULL && add_restart(reader, row, now, arena, out))
+    if (id == NULL && add_restart(reader, host, row, now, arena, out))
         id = row->restart_id;
     const char *waiting_id = now == NULL ? NULL : now->waiting_id;
     if (id != NULL && !at_once && host_text_same(id, waiting_id)) {
@@ -434,6 +457,11 @@ const struct schema host_page_shape = SHAPE("host page", page_fields);
 static const struct field heard_fields[] = {SHAPE_COUNT("heard")};
 const struct schema hosts_heard_shape = SHAPE("hosts that were heard", heard_fields);
 
+#define LEASE_SHAPES                                                                                         \
+    SHAPE_YES_NO("needs_lease", .help = "before it stops a serving worker, the agent must ask for a lease",  \
+                 OR_LEFT_OUT),                                                                               \
+        SHAPE_COUNT("lease", .help = "the request that was granted", OR_LEFT_OUT)
+
 static const struct field offer_fields[] = {
     SHAPE_TEXT("offer_id"),
     SHAPE_TEXT("name"),
@@ -460,6 +488,9 @@ static const struct field offer_fields[] = {
     SHAPE_YES_NO("at_once",
                  .help = "what the host runs was taken back: neither its window nor a hold applies",
                  OR_LEFT_OUT),
+    LEASE_SHAPES,
+    SHAPE_YES_NO("despite_drain", .help = "a `drain` that fails doesn't hold the switch up", OR_LEFT_OUT),
+    SHAPE_YES_NO("despite_window", .help = "a host that is down doesn't wait for its window", OR_LEFT_OUT),
 };
 static const struct schema offer_shape = SHAPE("host offer", offer_fields);
 static const char *const strategies[] = {"retry", "force", "purge"};
@@ -477,6 +508,7 @@ static const struct field restart_order_fields[] = {
     SHAPE_TEXT("restart_id"),
     SHAPE_TEXT("name"),
     SHAPE_COUNT("healthy_seconds", .help = "how long the new worker has to run well"),
+    LEASE_SHAPES,
 };
 static const struct schema restart_order_shape = SHAPE("host restart order", restart_order_fields);
 static const struct field orders_fields[] = {

@@ -11,7 +11,9 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/lease.h"
 #include "fsm/fleet/restart_budget.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/storage/storage.h"
@@ -192,6 +194,32 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
     restart_budget_done(&budget);
 }
 
+/* A host that can't have its lease soon gives up its slot, and a tick decides as for any host that waits. */
+static void judge_lease(struct apply *apply, struct host *host, struct host_artifact *row)
+{
+    struct restart_budget budget;
+    struct restart self;
+    if (row->lease != LEASE_ASKING || row->restart_id == NULL || row->holds_restart ||
+        (host_row_has_offer(row) && !row->holds_offer) ||
+        !restart_read(apply_reader(apply), row->told.name, apply->arena, &self) ||
+        self.phase != RESTART_RUNNING)
+        return;
+    drop_name(self.out, &self.out_count, host->host_id);
+    self.out = make_room(self.out, self.out_count, apply->arena);
+    restart_budget_init(&budget, apply, &self);
+    budget.fresh_ms = lease_fresh_ms(row, apply->time_ms);
+    const struct restart_verdict verdict = claim_slot(&budget, &self, host);
+    row->holds_restart =
+        !verdict.may_go && (verdict.culprit != NULL || apply->time_ms >= row->lease_ms + BUDGET_ANSWER_MS);
+    if (verdict.may_go)
+        lease_grant(row, apply->time_ms);
+    if (verdict.may_go || row->holds_restart) {
+        save(apply, &self);
+        restart_wake(apply, row->told.name);
+    }
+    restart_budget_done(&budget);
+}
+
 /* --- the end of a turn --- */
 
 /* An order may be on its way when the restart stops, so its host keeps the slot until it has answered. */
@@ -240,6 +268,8 @@ static void count_turn(struct apply *apply, struct restart *self, const char *ho
     else
         note_failure(apply, self, host_id, detail);
     save(apply, self);
+    if (apply->level >= LEVEL_6) /* it may wait for a witness although the artifact has no plan */
+        restart_wake(apply, self->request.artifact);
 }
 
 static void end_turn(struct apply *apply, const struct host *host, struct host_artifact *row,
@@ -272,6 +302,7 @@ void restart_hear(struct apply *apply, struct host *host, const struct host_repo
             end_turn(apply, host, row, HOST_RESTART_SKIPPED, restart_obstacle(host));
         else
             follow_turn(apply, host, row, was_pending[i]);
+        judge_lease(apply, host, row);
     }
 }
 
@@ -371,6 +402,15 @@ static void clear_way(struct restart_budget *budget, struct restart *self, struc
         self->early_count < RESTART_PARALLEL_MAX && self->turn_count < self->request.max_parallel &&
         meet_host(budget, self, verdict.culprit, true).has_turn) {
         self->early[self->early_count++] = verdict.culprit;
+        return;
+    }
+    if (verdict.is_last) {
+        self->despite_down_ms = budget->apply->time_ms;
+        stop_because(budget->apply, self,
+                     arena_printf(arena,
+                                  "%s is down, and the next host is the last one that serves; resuming "
+                                  "restarts it, so the service is down meanwhile",
+                                  verdict.culprit));
         return;
     }
     self->excused = verdict.label == NULL ? budget->down : self->excused;

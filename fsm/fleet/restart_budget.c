@@ -1,9 +1,12 @@
 #include "fsm/fleet/restart_budget.h"
 
+#include <string.h>
+
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/witness.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -80,12 +83,40 @@ static bool ask_partners(struct restart_budget *self, const struct host *host, c
     struct plan *plan = self->plans;
     while (!version_same(plan->one_per, label))
         plan++;
-    if (!slots_ask_partners(self->apply, plan, host))
+    if (!slots_ask_partners(self->apply, plan, host,
+                            self->fresh_ms != 0 ? self->fresh_ms : self->apply->time_ms - BUDGET_ANSWER_MS))
         return false;
     plan->budget.look_ms = self->apply->time_ms + BUDGET_ANSWER_MS;
     plan->due_ms = plan_earlier(plan->due_ms, plan->budget.look_ms);
     plan_write(self->apply, plan);
     return true;
+}
+
+static bool has_had_turn(const struct restart *restart, const char *host_id)
+{
+    for (size_t i = 0; i < restart->early_count; i++)
+        if (strcmp(restart->early[i], host_id) == 0)
+            return true;
+    return restart->after != NULL && strcmp(host_id, restart->after) <= 0;
+}
+
+static struct restart_verdict judge_witness(struct restart_budget *self, const struct restart *restart,
+                                            const struct host *host)
+{
+    const struct witness_search search = {.peers = {apply_reader(self->apply), host->host_id,
+                                                    self->count > 0 ? self->plans : NULL, &restart->request},
+                                          .fresh_ms = self->fresh_ms,
+                                          .limit = restart->request.max_parallel,
+                                          .despite_down_ms = restart->despite_down_ms};
+    const struct witness witness = witness_find(self->apply, &search, &self->arena);
+    if (witness.verdict != WITNESS_MISSING)
+        return (struct restart_verdict){.may_go = witness.verdict == WITNESS_FOUND || self->fresh_ms == 0};
+    uint32_t next = 0;
+    while (next + 1 < witness.down.count && has_had_turn(restart, witness.down.ids[next]))
+        next++;
+    return (struct restart_verdict){
+        .culprit = self->switching + restart->out_count == 0 ? witness.down.ids[next] : NULL,
+        .is_last = true};
 }
 
 struct restart_verdict restart_budget_judge(struct restart_budget *self, const struct restart *restart,
@@ -113,8 +144,10 @@ struct restart_verdict restart_budget_judge(struct restart_budget *self, const s
         group_find_busy(reader, artifact, group_of(host, label), host->host_id, &self->arena);
     if (partner == NULL && label != NULL && ask_partners(self, host, label))
         return (struct restart_verdict){.may_go = false};
-    return (struct restart_verdict){
-        partner == NULL, partner != NULL && stays_busy(self, artifact, partner) ? partner : NULL, label};
+    if (partner != NULL)
+        return (struct restart_verdict){.culprit = stays_busy(self, artifact, partner) ? partner : NULL,
+                                        .label = label};
+    return is_up ? judge_witness(self, restart, host) : (struct restart_verdict){.may_go = true};
 }
 
 void restart_budget_note(const struct restart_budget *self, const struct host *host)

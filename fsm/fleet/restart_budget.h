@@ -10,6 +10,7 @@ struct restart_budget {
     struct plan *plans; /* those that may have its hosts, the newest first */
     uint32_t count;
     uint64_t switching, down;
+    uint64_t fresh_ms; /* set it to judge a request for a lease: lease_fresh_ms() */
 };
 
 struct restart_verdict {
@@ -17,6 +18,7 @@ struct restart_verdict {
     /* a host that is down, so that waiting won't help; NULL: none. In the budget's arena */
     const char *culprit;
     const char *label; /* of one_per, if that is the reason */
+    bool is_last;      /* the reason is that no other host serves */
 };
 
 void restart_budget_init(struct restart_budget *self, struct apply *apply, const struct restart *restart);

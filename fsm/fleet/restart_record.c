@@ -56,6 +56,7 @@ static const struct field restart_fields[] = {
         .max = RESTART_PARALLEL_MAX, .level = LEVEL_5),
     ROW(restart, is_blocked, FIELD_BOOL, .level = LEVEL_5),
     ROW(restart, excused, FIELD_U64, .level = LEVEL_5),
+    ROW(restart, despite_down_ms, FIELD_U64, .level = LEVEL_6),
 };
 const struct schema restart_schema = SCHEMA("restart record", struct restart, restart_fields);
 

@@ -47,6 +47,8 @@ struct restart {
     size_t early_count;
     bool is_blocked;  /* by the budget, until restart_wake() */
     uint64_t excused; /* hosts that plans have taken down, and past which the operator has resumed it */
+    uint64_t
+        despite_down_ms; /* once resumed, it passes hosts that have been down since then. Since level 6 */
 };
 extern const struct schema restart_schema, restart_request_schema;
 

@@ -29,6 +29,7 @@ struct sim_host {
     uint32_t newest_tried; /* the highest version of PROGRAM_WEB that it has begun to switch to */
     bool is_outside_window, is_slow, gets_no_requests;
     bool is_disk_full, has_read_errors, has_stuck_worker;
+    uint32_t broken_below;  /* versions of PROGRAM_WEB with a lower number don't start here */
     bool has_jobs;          /* its `hold` says so */
     uint32_t crash_percent; /* of its agent, after each action */
     bool is_offline, gone;  /* gone: offline for good */
@@ -63,6 +64,7 @@ struct fleet {
     uint32_t count;
     uint64_t shipped;  /* plans of PROGRAM_WEB, called h1, h2, ... */
     bool starts_empty; /* new hosts run nothing */
+    bool has_only_current_agents;
     bool resets_switches;
     bool reports_usage;                 /* workers have a latency, so releases look for signs */
     uint64_t cold_ms;                   /* for which every worker is slow after its start */

@@ -65,10 +65,10 @@ WRAP(guard_watch_canary, void, struct apply *apply, struct plan *plan)
     REAL(guard_watch_canary)(apply, plan);
 }
 
-WRAP(guard_defer_host, void, struct apply *apply, struct seats *seats, struct seat *seat)
+WRAP(guard_defer_host, void, const struct slots *slots, struct seat *seat)
 {
     if (!mutant_is("window-awaited"))
-        REAL(guard_defer_host)(apply, seats, seat);
+        REAL(guard_defer_host)(slots, seat);
 }
 
 static bool is_wrongly_blamed(const struct seats *seats, const struct plan_node *node, uint64_t now_ms)

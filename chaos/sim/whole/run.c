@@ -48,6 +48,7 @@ static const struct scenario {
     {"blocked-port", play_blocked_port, 0},
     {"churn", play_churn, 0},
     {"wrong-silence", play_wrong_silence, 0},
+    {"sick-day", play_sick_day, 0},
     {"tight-spot", play_tight_spot, 0},
     {"cross-check", play_cross_check, 0},
 };

@@ -121,3 +121,8 @@ uint64_t plan_next_deadline_ms(struct view *view, uint64_t stuck_after_ms);
 
 /** May it start, or go on? @return false after a refusal that says who has frozen it, why and until when */
 bool plan_freeze_permit(struct apply *apply, struct reader reader, const struct plan *plan);
+
+/* --- plan_obstacles.c --- */
+
+/** @return false after a refusal */
+bool plan_creation_permit(struct apply *apply, struct reader reader, struct plan *plan, bool publishes);

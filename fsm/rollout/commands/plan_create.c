@@ -169,6 +169,5 @@ bool plan_make_over(struct apply *apply, struct reader reader, const struct plan
     if (out->monitor.settings.kill_switch == monitor.settings.kill_switch) /* not a policy's */
         monitor_limit_switch(apply, reader, out);
     plan_history_fill_url(reader, out);
-    return plan_history_permit(apply, reader, out) && policy_permit_start(apply, reader, out) &&
-           (!request->publish || plan_freeze_permit(apply, reader, out));
+    return plan_creation_permit(apply, reader, out, request->publish);
 }

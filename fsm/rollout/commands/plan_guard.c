@@ -23,7 +23,16 @@ static bool take_override(struct reader reader, struct plan *plan, const char *n
     for (size_t i = 0; i < FINDING_COUNT; i++)
         if (strcmp(name, plan_finding_names[i]) == 0)
             return i != FINDING_BYTES;
-    if (!name_valid(name) || !kill_switch_read(reader, name, plan->arena, &freeze))
+    const bool is_switch = name_valid(name) && kill_switch_read(reader, name, plan->arena, &freeze);
+    bool *on_hosts = strcmp(name, "drain") == 0    ? &plan->budget.despite_drain
+                     : strcmp(name, "window") == 0 ? &plan->budget.despite_window
+                                                   : NULL;
+    if (on_hosts != NULL && plan->level >= LEVEL_6 && !plan_stages_flags(plan) &&
+        !(is_switch && freeze.active)) {
+        *on_hosts = true;
+        return true;
+    }
+    if (!is_switch)
         return plan->level >= LEVEL_5 && !plan_stages_flags(plan) && strcmp(name, POLICY_DESPITE) == 0;
     plan->despite_ms = freeze.activated_ms > plan->despite_ms ? freeze.activated_ms : plan->despite_ms;
     return true;
@@ -84,7 +93,10 @@ static const char *find_fault(struct reader reader, const struct plan_guard_spec
         return "leave out previous_version; each host returns to what it ran";
     for (size_t i = 0; i < spec->despite_count; i++)
         if (!take_override(reader, plan, spec->despite[i]))
-            return "despite takes withdrawn, newer, failures, and the names of kill switches";
+            return plan->level < LEVEL_6
+                       ? "despite takes withdrawn, newer, failures, and the names of kill switches"
+                       : "despite takes withdrawn, newer, failures, policy, drain, window, and the names of "
+                         "kill switches";
     const char *fault = find_fault_in_counters(spec, plan->arena);
     if (fault != NULL)
         return fault;

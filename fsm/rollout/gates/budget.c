@@ -1,12 +1,12 @@
 #include "fsm/rollout/gates/budget.h"
 
+#include <string.h>
+
 #include "fsm/fleet/evidence.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
-
-#define FIRST_TRIES_MAX 3u /* hosts that try a destination on which none has arrived */
 
 static uint64_t excess(uint64_t a, uint64_t b)
 {
@@ -23,6 +23,17 @@ bool budget_applies(const struct plan *plan)
 static bool is_lifted(const struct plan *plan)
 {
     return plan_is_withdrawn(plan) && plan->revert.pace == REVERT_IMMEDIATE;
+}
+
+/* A host that was down before its try proves nothing about the destination. */
+static bool has_bad_destination(const struct plan_budget *budget)
+{
+    return budget->doubted_ms != 0 || (budget->failed != NULL && !budget->failed_was_down);
+}
+
+bool budget_has_failed_on_down_host(const struct plan *plan)
+{
+    return plan->budget.failed != NULL && plan->budget.failed_was_down;
 }
 
 uint64_t budget_limit(const struct plan *plan, uint64_t stage)
@@ -118,7 +129,8 @@ bool budget_meets_labels(const struct plan *plan, const struct field_pair *label
 /* The newest version is the one to get rid of, and one canary at a time is enough. */
 static bool goes_before(const struct plan *other, const struct plan *plan)
 {
-    return (plan->budget.arrived_ms == 0 && (other->budget.failed != NULL || other->budget.canary != NULL)) ||
+    return (plan->budget.arrived_ms == 0 &&
+            (has_bad_destination(&other->budget) || other->budget.canary != NULL)) ||
            (other < plan && count_waiting(other).for_slot > 0);
 }
 
@@ -171,10 +183,18 @@ static uint64_t count_free(const struct plan *plan, uint64_t stage, enum claim c
 static uint64_t count_first_tries(const struct plan *plan)
 {
     const uint64_t half = excess(plan->revert.nodes, plan->budget.slots[SLOT_AWAY]) / 2;
-    return excess(half == 0                ? 1
-                  : half < FIRST_TRIES_MAX ? half
-                                           : FIRST_TRIES_MAX,
+    return excess(half == 0                       ? 1
+                  : half < BUDGET_FIRST_TRIES_MAX ? half
+                                                  : BUDGET_FIRST_TRIES_MAX,
                   plan->budget.slots[SLOT_SWITCHING]);
+}
+
+static bool have_enough_tried(const struct plan *plan)
+{
+    const struct plan_budget *own = &plan->budget;
+    if (plan_is_withdrawn(plan))
+        return own->failed != NULL && count_first_tries(plan) <= own->slots[SLOT_EXCUSED];
+    return own->spared != NULL && plan->current == 0 && own->sick_tries >= BUDGET_FIRST_TRIES_MAX;
 }
 
 uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)
@@ -184,7 +204,8 @@ uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)
         return 0;
     if (!budget_applies(plan) || !budget_is_limited(plan, stage))
         return UINT64_MAX;
-    if (own->failed != NULL || (own->is_surveying && budget_one_per(plan) != NULL))
+    if (has_bad_destination(own) || (own->is_surveying && budget_one_per(plan) != NULL) ||
+        (claim == CLAIM_SERVING ? own->spared != NULL : have_enough_tried(plan)))
         return 0;
     const bool is_untried = plan_is_withdrawn(plan) && own->arrived_ms == 0;
     if (is_untried && count_first_tries(plan) == 0)
@@ -196,6 +217,18 @@ uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)
         return 0;
     const uint64_t room = count_free(plan, stage, claim, &others);
     return is_untried && room > 1 ? 1 : room;
+}
+
+bool budget_allows_stop(const struct plan *plan, uint64_t stage, const char *host_id)
+{
+    const struct plan_budget *own = &plan->budget;
+    const struct budget_others others = budget_count_others(plan);
+    if (own->is_paused || has_bad_destination(own) ||
+        (own->canary != NULL && strcmp(own->canary, host_id) != 0))
+        return false;
+    return budget_count_free(plan_earlier(budget_limit(plan, stage), others.limit),
+                             budget_count_switching(plan) - 1 + others.switching,
+                             own->slots[SLOT_DOWN] + own->slots[SLOT_LOST] + others.down, CLAIM_SERVING) > 0;
 }
 
 bool budget_find_ready_list(const struct plan *plan, uint64_t *stage, enum claim *list)
@@ -241,15 +274,21 @@ enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms)
         budget_count_switching(plan) > 0)
         return STALL_NONE;
     const uint64_t still_ms = excess(now_ms, own->changed_ms);
-    if (own->failed != NULL)
+    if (own->doubted_ms != 0)
+        return STALL_DESTINATION;
+    if (has_bad_destination(own))
         return own->has_given_up || still_ms >= BUDGET_ANSWER_MS ? STALL_FIRST_FAILED : STALL_NONE;
     const struct budget_others others = budget_count_others(plan);
     if (still_ms < BUDGET_ANSWER_MS || others.switching > 0)
         return STALL_NONE;
     if (count_waiting(plan).for_slot == 0)
         return others.is_moving ? STALL_NONE : STALL_PARTNER;
+    if (own->failed != NULL)
+        return STALL_FIRST_FAILED;
     /* A guarded plan may still roll back because of its own hosts. */
     const bool is_judged =
         goes_back || own->slots[SLOT_DOWN] == 0 || still_ms >= EVIDENCE_UNHEALTHY_MS + BUDGET_ANSWER_MS;
+    if (is_judged && own->spared != NULL)
+        return STALL_LAST_HOST;
     return is_judged && lacks_slots(plan, &others) ? STALL_HOSTS_DOWN : STALL_NONE;
 }

@@ -10,6 +10,8 @@
 #define BUDGET_ANSWER_MS                                                                                     \
     15000u /* in which a host that is there answers, begins a rollback, or passes its next probe */
 
+#define BUDGET_FIRST_TRIES_MAX 3u /* hosts that are down, and try a version on which none has arrived */
+
 /** The plans of one artifact, while a lineup has them in memory. */
 struct budget_pool {
     const struct plan *plans; /* the newest first */
@@ -31,6 +33,10 @@ bool budget_applies(const struct plan *plan);
 uint64_t budget_count_free(uint64_t limit, uint64_t switching, uint64_t down, enum claim claim);
 /** How many more hosts of the stage may switch now: forward, or back if the plan is withdrawn. */
 uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim);
+/** May a serving host that has a slot stop now? Others may have failed since it got the slot. */
+bool budget_allows_stop(const struct plan *plan, uint64_t stage, const char *host_id);
+/** Has its rollback's destination failed so far, but only on hosts that were down already? */
+bool budget_has_failed_on_down_host(const struct plan *plan);
 /** Hosts of the stage at a time, in the release or in a staged rollback of this plan alone; 0: all. */
 uint64_t budget_limit(const struct plan *plan, uint64_t stage);
 /** Can the budget make a host of this stage wait? */
@@ -58,6 +64,8 @@ enum stall {
     STALL_FIRST_FAILED, /* the first host of a rollback didn't come up; host_arrival() says how */
     STALL_HOSTS_DOWN,   /* hosts that are down or silent hold all slots */
     STALL_PARTNER,      /* every host that is left waits for a partner that is down or silent */
+    STALL_LAST_HOST,    /* its next host is the last one that serves */
+    STALL_DESTINATION,  /* the destination of a rollback serves nowhere, so hosts return (wanted/rescue.h) */
 };
 /** Why a release or a rollback can't continue until a host recovers or a person acts. A paused one isn't stalled.
  * @param now_ms  by the plan's clock; a stall counts only some seconds after `budget.changed_ms`. UINT64_MAX: at once */

@@ -3,6 +3,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/slot_store.h"
 
@@ -21,6 +22,14 @@ static bool may_be_restarting(const struct restart *restart, const struct host *
                                       : evidence_host_is_down(host, row);
 }
 
+/* Below level 6, it isn't known since when a host is down. */
+static bool is_left_down(const struct restart *restart, const struct host *host,
+                         const struct host_artifact *row)
+{
+    return evidence_host_is_down(host, row) &&
+           (row->evidence.down_ms == 0 || row->evidence.down_ms >= restart->started_ms);
+}
+
 /* A host that has failed its restart is out until it serves, a plan takes it over, or the operator resumes the restart. */
 static bool is_out(struct reader reader, const struct restart *restart, const char *host_id, bool has_turn)
 {
@@ -30,7 +39,7 @@ static bool is_out(struct reader reader, const struct restart *restart, const ch
     const struct host_artifact *row =
         host_read(reader, host_id, &one, &host) ? host_artifact(&host, restart->request.artifact) : NULL;
     const bool is = row != NULL && host.silent_ms == 0 && row->offered_ms <= restart->updated_ms &&
-                    (has_turn ? may_be_restarting(restart, &host, row) : evidence_host_is_down(&host, row));
+                    (has_turn ? may_be_restarting(restart, &host, row) : is_left_down(restart, &host, row));
     arena_done(&one);
     return is;
 }
@@ -80,12 +89,31 @@ static const char *find_down_host(struct reader reader, const struct plan *plan,
     return restart.down > 0 ? restart.hosts[restart.switching] : NULL;
 }
 
+struct down_peer {
+    struct arena *arena;
+    const char *host_id;
+};
+
+static bool find_down_peer(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct down_peer *self = context;
+    if (host->silent_ms == 0 && evidence_host_is_down(host, row))
+        self->host_id = arena_printf(self->arena, "%s", host->host_id);
+    return self->host_id == NULL;
+}
+
 struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,
                                     struct arena *arena)
 {
     struct plan_node node;
     if (stall == STALL_FIRST_FAILED)
         return (struct budget_wait){.host_id = plan->budget.failed};
+    if (stall == STALL_LAST_HOST) {
+        struct down_peer down = {.arena = arena};
+        peers_visit(&(struct peers){.reader = reader, .host_id = plan->budget.spared, .plan = plan},
+                    find_down_peer, &down);
+        return (struct budget_wait){.host_id = down.host_id};
+    }
     if (stall == STALL_HOSTS_DOWN)
         return (struct budget_wait){.host_id = find_down_host(reader, plan, arena)};
     const char *waiting = stall == STALL_PARTNER && plan->one_per != NULL

@@ -65,9 +65,12 @@ bool plan_wave_has_room(const struct plan *plan, uint64_t stage)
            plan->stages[stage].counts.reverting < plan->stages[stage].spec.max_parallel;
 }
 
-static bool has_hosts_to_offer(const struct plan_counts *counts)
+/* Hosts that are down may have used up their tries, and then don't hold up those that serve. */
+static bool has_hosts_to_offer(const struct plan *plan, const struct plan_counts *counts)
 {
-    return counts->exposed > counts->waiting[CLAIM_PARTNER];
+    const uint64_t down =
+        budget_has_failed_on_down_host(plan) ? counts->waiting[CLAIM_OUT] + counts->waiting[CLAIM_DEAD] : 0;
+    return counts->exposed > counts->waiting[CLAIM_PARTNER] + down;
 }
 
 /* Since level 5, only while a host is switching: those that are down count against the budget instead. */
@@ -88,7 +91,7 @@ bool plan_wave_has_come(const struct plan *plan, uint64_t stage)
     for (size_t i = 0; plan->revert.pace == REVERT_STAGED && plan_wave_stage_at(plan, i, &earlier, &counts) &&
                        earlier < stage;
          i++)
-        if (has_hosts_to_offer(counts) || awaits_answers(plan, i, counts))
+        if (has_hosts_to_offer(plan, counts) || awaits_answers(plan, i, counts))
             return false;
     return true;
 }
@@ -97,7 +100,7 @@ bool plan_wave_next_stage(const struct plan *plan, uint64_t *stage)
 {
     const struct plan_counts *counts;
     for (size_t i = 0; plan_wave_stage_at(plan, i, stage, &counts); i++) {
-        if (has_hosts_to_offer(counts))
+        if (has_hosts_to_offer(plan, counts))
             return plan_wave_has_room(plan, *stage);
         if (awaits_answers(plan, i, counts))
             return false;

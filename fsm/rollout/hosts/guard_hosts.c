@@ -63,16 +63,23 @@ static void count_requests(const struct seats *seats, const struct plan *plan, s
     (void)evidence_count_requests(&seats->host, find_judged(seats, plan, &change), sum);
 }
 
+static bool is_stranded(const struct seats *seats)
+{
+    return seats->is.on != NULL &&
+           wanted_find_barrier(seats->plans, seats->count, seats->is.on, HOST_NO_VERSION) != NULL &&
+           wanted_adrift(seats->plans, seats->count, &seats->is);
+}
+
 /* In which search for a canary the host is good enough. */
 static uint64_t rank_canary(const struct apply *apply, const struct seats *seats, const struct plan *plan)
 {
     struct monitor_counts counted = {0};
-    if (seats->is.on != NULL && !evidence_is_switching(seats->row) &&
-        wanted_find_barrier(seats->plans, seats->count, seats->is.on, HOST_NO_VERSION) != NULL &&
-        wanted_adrift(seats->plans, seats->count, &seats->is))
+    if (is_stranded(seats) && !evidence_is_switching(seats->row))
         return 0; /* it is stranded on a bad version, so a bad fix costs no second host */
     bool is_calm =
         !comes_and_goes(apply, &seats->host) && (!plan->guard.spec.has_compare || seats->is.on != NULL);
+    is_calm &=
+        evidence_of(seats)->down_ms == 0; /* also without a worker, as when its first version has failed */
     for (size_t i = 0; i < seats->host.artifact_count; i++)
         is_calm &= (!host_name_is_staged(seats->host.artifacts[i].told.name) ||
                     &seats->host.artifacts[i] == seats->row) &&
@@ -111,15 +118,18 @@ void guard_check_way_back(struct seats *seats, struct seat *seat)
     seat_look(seats, seat);
 }
 
-void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *seat)
+void guard_defer_host(const struct slots *slots, struct seat *seat)
 {
+    struct apply *apply = slots->apply;
+    struct seats *seats = slots->seats;
     if (seat->node.state != NODE_OFFERED || seat->node.ran || seats->row == NULL ||
-        host_waits(seats->row) == NULL)
+        (host_waits(seats->row) == NULL && slots->yielded != seat))
         return;
     set_called(apply, seat, false);
     if (seat->plan->guard.spec.skip_promote && !seat->plan->guard.has_started)
         seat->plan->guard.canary = NULL;
-    seat->node.deferred_ms = apply->time_ms + seat->plan->guard.spec.prove_seconds * 1000;
+    if (slots->yielded != seat)
+        seat->node.deferred_ms = apply->time_ms + seat->plan->guard.spec.prove_seconds * 1000;
     seat_look(seats, seat);
 }
 
@@ -326,6 +336,7 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
              guard->failures * 100 > (100 - GUARD_PROVEN_PERCENT) * guard_count_reached(plan))
         guard->harm = arena_printf(plan->arena, "it failed on %" PRIu64 " hosts, such as %s: %s",
                                    guard->failures, node->node_id, failure);
+    plan->budget.may_rescue = apply->level >= LEVEL_6 && guard->harm != NULL && budget_applies(plan);
 }
 
 /* Looks are counted rather than time, and a late look starts the count over: while the cluster is down, no host can answer.

@@ -15,7 +15,7 @@ struct slots;
 /* --- guard_hosts.c: for the seat of a running guarded plan, and a host in its scope --- */
 
 /** Takes the turn from a host that can't begin, so that the hosts of one window don't all switch when it opens. */
-void guard_defer_host(struct apply *apply, struct seats *seats, struct seat *seat);
+void guard_defer_host(const struct slots *slots, struct seat *seat);
 /** Ends a cross-check for which the canary can't run its old version. */
 void guard_check_way_back(struct seats *seats, struct seat *seat);
 /** Calls a waiting host if there is room. @return whether it has answered, and gets its offer now */
@@ -27,6 +27,12 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
 void guard_take_comparison(const struct seats *seats, struct plan *plan);
 /** Keeps asking the canary, and decides whether its silence rolls the plan back. */
 void guard_watch_canary(struct apply *apply, struct plan *plan);
+
+/* --- guard_sick.c: for any seat --- */
+
+/** Decides whether the host is left out of the plan's stages. */
+void guard_pass_over_host(const struct slots *slots, struct seat *seat);
+bool guard_has_passed_over(const struct seat *seat);
 
 /* --- plan_errand.c --- */
 

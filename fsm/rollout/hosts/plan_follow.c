@@ -204,7 +204,7 @@ static uint64_t stage_of(const struct party *self, const struct seat *seat)
     const struct plan_node *node = &seat->node;
     const struct candidate who = candidate_host(plan, &self->seats.host);
     const bool is_out =
-        self->seats.is.is_pinned ||
+        self->seats.is.is_pinned || guard_has_passed_over(seat) ||
         (plan_of(self, seat)->is_suspended && !version_same(self->seats.is.on, plan->artifact.version));
     const uint64_t stage = is_out ? PLAN_STAGE_NONE : plan_stage_of(plan, &who);
     const bool has_turn = node->called || node->ran ||
@@ -667,13 +667,16 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
     forget_adoption(&party);
     party.slots = slots_begin(apply, &party.seats, party.artifact);
     note_refusal(&party);
+    slots_judge_lease(&party.slots);
     date_failures(&party);
     stay(&party);
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
+        guard_pass_over_host(&party.slots, &party.seats.all[i]);
         if (is_guarded(&party.seats.all[i])) {
-            guard_defer_host(apply, &party.seats, &party.seats.all[i]);
+            guard_defer_host(&party.slots, &party.seats.all[i]);
             guard_check_way_back(&party.seats, &party.seats.all[i]);
         }
+    }
     decide(&party);
     give_turn(&party);
     offer(&party);

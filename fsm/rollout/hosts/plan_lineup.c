@@ -8,6 +8,7 @@
 #include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -82,7 +83,11 @@ static void close_budget(struct apply *apply, const struct lineup *self, struct 
     budget->others = budget_has_waiting(plan) ? budget_count_others(plan) : (struct budget_others){0};
     if (before.down != budget->others.down || before.is_moving != budget->others.is_moving)
         budget->changed_ms = apply->time_ms;
-    if (budget_count_switching(plan) + budget_count_unserved(plan) == 0 && plan->one_per == NULL)
+    slots_review_spared(apply, plan);
+    const bool seeks_canary = apply->level >= LEVEL_6 && plan_is_guarded(plan) &&
+                              plan->phase == PLAN_ACTIVE && plan->guard.canary == NULL;
+    if (budget_count_switching(plan) + budget_count_unserved(plan) == 0 && plan->one_per == NULL &&
+        budget->spared == NULL && !seeks_canary)
         budget->look_ms = 0;
     if (!budget->is_surveying || plan_round_waits(apply_reader(apply), self->roster.artifact))
         return;

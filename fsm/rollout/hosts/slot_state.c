@@ -12,7 +12,9 @@
 
 static bool is_switching(const struct seats *seats)
 {
-    return host_activity_is_switch(host_last_status(seats->row).activity);
+    const struct host_artifact *row = seats->row;
+    return host_activity_is_switch(host_last_status(row).activity) ||
+           (row != NULL && row->lease == LEASE_HELD && row->restart_id == NULL);
 }
 
 /* A host that waits with a restart may begin an offer at once. */
@@ -21,18 +23,23 @@ static bool waits_with_offer(const struct host_artifact *row)
     return host_waits(row) != NULL && version_same(row->told.waiting_id, row->offer_id);
 }
 
+/* Once a rollback has passed its first host, the other workers of a host don't hold it up. */
+static bool has_harmed_neighbour(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    return self->holder != NULL && seats->row != NULL && seats->row->lease == LEASE_HARMFUL &&
+           self->holder->plan->budget.arrived_ms == 0;
+}
+
 static bool is_down(const struct slots *self)
 {
     return evidence_host_is_down(&self->seats->host, self->seats->row) ||
-           budget_host_is_shaky(self->seats->row, self->apply->time_ms);
+           budget_host_is_shaky(self->seats->row, self->apply->time_ms) || has_harmed_neighbour(self);
 }
 
 static bool is_overdue(const struct slots *self, uint64_t patience_ms)
 {
-    const struct host_artifact *row = self->seats->row;
-    return self->seats->host.silent_ms != 0 ||
-           (self->seats->host.answers && row != NULL && row->evidence.asked != 0 &&
-            self->apply->time_ms >= row->evidence.asked_ms + patience_ms);
+    return evidence_is_overdue(&self->seats->host, self->seats->row, self->apply->time_ms, patience_ms);
 }
 
 bool slots_is_away(const struct slots *self)
@@ -73,6 +80,10 @@ static bool is_excused(const struct slots *self)
                               : own->slot != SLOT_NONE ? seats->row->offered_ms
                               : evidence->asked != 0   ? evidence->asked_ms
                                                        : UINT64_MAX;
+    const bool is_preparing =
+        host_row_has_offer(seats->row) && !is_switching(seats) && seats->row->lease != LEASE_ASKING;
+    if (self->apply->level >= LEVEL_6 && own->slot == SLOT_SWITCHING && !is_preparing && !slots_is_away(self))
+        return false;
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
         if (seat->plan->budget.excused_ms > since_ms && budget_is_shared(seat->plan, holder->plan))
             return true;
@@ -99,7 +110,8 @@ static void note_first_arrival(const struct slots *self, struct plan *plan)
     plan->budget.arrived_ms = plan_moment(self->apply);
     plan->budget.failed = NULL;
     set_canary(plan, NULL, 0);
-    if (self->seats->row->evidence.has_worker)
+    if (self->seats->row->evidence.has_worker ||
+        (self->apply->level >= LEVEL_6 && self->seats->row->told.files))
         set_canary(plan, self->seats->host.host_id,
                    self->apply->time_ms + (proof_ms < BUDGET_ANSWER_MS ? proof_ms : BUDGET_ANSWER_MS));
     if (plan_sum(plan, NODE_REVERT_FAILED) > 0) /* the round lets them try again */
@@ -126,6 +138,12 @@ static void follow_canary(const struct slots *self, enum slot from, enum slot to
     if (to == SLOT_NONE && end == HOST_DONE) {
         note_first_arrival(self, plan);
     } else if ((from == SLOT_SWITCHING || is_canary) && (end != HOST_UNDECIDED || to == SLOT_LOST)) {
+        /* A host that serves again on the version that it left does speak against the destination. */
+        const bool was_down =
+            self->apply->level >= LEVEL_6 && self->holder->node.budget.was_down && to != SLOT_NONE;
+        if (was_down && budget->failed != NULL)
+            return;
+        budget->failed_was_down = was_down;
         budget->arrived_ms = 0;
         budget->failed = arena_printf(plan->arena, "%s", self->seats->host.host_id);
         budget->has_given_up = end == HOST_GAVE_UP;
@@ -204,6 +222,8 @@ static enum slot find_next_slot(const struct slots *self)
         return SLOT_PARKED;
     if (slot == SLOT_EXCUSED || is_excused(self))
         return SLOT_EXCUSED;
+    if (self->apply->level >= LEVEL_6 && slot == SLOT_DOWN && !has_offer && !is_unreachable(self))
+        return SLOT_DOWN; /* its agent's own retries are no progress, and must not hide a stall */
     if (!is_unreachable(self))
         return !is_open || (!has_begun && waits_with_offer(row)) ? find_final_slot(self)
                : slot == SLOT_RECALLED                           ? slot
@@ -365,6 +385,12 @@ void slots_take(struct slots *self, struct seat *seat)
         plan->revert.offered_ms = self->apply->time_ms;
     if (has_canary(plan) && is_up && plan->budget.arrived_ms == 0 && plan->budget.canary == NULL)
         set_canary(plan, seats->host.host_id, self->apply->time_ms + BUDGET_ANSWER_MS);
+}
+
+void slots_yield(struct slots *self)
+{
+    self->yielded = self->holder;
+    give_up_slot(self, SLOT_PARKED);
 }
 
 void slots_recall(struct slots *self)

@@ -69,8 +69,11 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
         if (owes_answer ||
             group_find_busy(apply_reader(self->apply), self->artifact, group, host->host_id,
                             self->apply->arena) != NULL ||
-            (group != 0 && slots_ask_partners(self->apply, seat->plan, host)))
+            (group != 0 &&
+             slots_ask_partners(self->apply, seat->plan, host, self->apply->time_ms - BUDGET_ANSWER_MS)))
             return refuse_host(self, seat, CLAIM_PARTNER, group);
+        if (slots_spare_last_host(self, seat))
+            return refuse_host(self, seat, CLAIM_SERVING, 0);
     }
     self->admitted = seat;
     return true;
@@ -97,7 +100,8 @@ void slots_place(const struct slots *self, struct seat *seat)
     /* Hosts that are broken for reasons of their own must not fill a release's early stages. */
     const bool keeps_order =
         refusal.list == CLAIM_SERVING ||
-        (refusal.list == CLAIM_OUT && find_slot(self) != SLOT_DOWN && plan->pool->restart.down == 0);
+        (refusal.list == CLAIM_OUT && find_slot(self) != SLOT_DOWN && plan->pool->restart.down == 0 &&
+         plan->budget.spared == NULL && !budget_has_failed_on_down_host(plan));
     if (!is_refused || (keeps_order && is_queued))
         refusal = (struct refusal){.list = CLAIM_NONE};
     else if (refusal.list == CLAIM_PARTNER && !is_queued)
@@ -112,7 +116,8 @@ void slots_place(const struct slots *self, struct seat *seat)
 
 /* --- partners --- */
 
-static bool ask_partner(struct apply *apply, const struct plan *plan, const char *host_id, uint64_t group)
+static bool ask_partner(struct apply *apply, const struct plan *plan, const char *host_id, uint64_t group,
+                        uint64_t fresh_ms)
 {
     const char *artifact = plan->artifact.name;
     struct apply_part part;
@@ -120,8 +125,8 @@ static bool ask_partner(struct apply *apply, const struct plan *plan, const char
     apply_part_begin(apply, &part);
     const struct host_artifact *row =
         host_read(apply_reader(apply), host_id, apply->arena, &host) ? host_artifact(&host, artifact) : NULL;
-    const bool is_stale = row != NULL && group_of(&host, plan->one_per) == group &&
-                          apply->time_ms > row->evidence.asked_ms + BUDGET_ANSWER_MS;
+    const bool is_stale =
+        row != NULL && group_of(&host, plan->one_per) == group && row->evidence.asked_ms < fresh_ms;
     if (is_stale) {
         evidence_ask(apply, host_id, artifact);
         (void)group_set_busy(apply, artifact, plan->one_per, host_id, group);
@@ -130,15 +135,15 @@ static bool ask_partner(struct apply *apply, const struct plan *plan, const char
     return is_stale;
 }
 
-bool slots_ask_partners(struct apply *apply, struct plan *plan, const struct host *host)
+bool slots_ask_partners(struct apply *apply, struct plan *plan, const struct host *host, uint64_t fresh_ms)
 {
     const uint64_t group = group_of(host, plan->one_per);
     const struct slot_hosts members =
         group_find_members(apply_reader(apply), plan->artifact.name, group, apply->arena);
     bool has_asked = false;
     for (uint32_t i = 0; i < members.count; i++)
-        has_asked |=
-            !version_same(members.ids[i], host->host_id) && ask_partner(apply, plan, members.ids[i], group);
+        has_asked |= !version_same(members.ids[i], host->host_id) &&
+                     ask_partner(apply, plan, members.ids[i], group, fresh_ms);
     if (has_asked)
         plan->budget.changed_ms = apply->time_ms;
     return has_asked;

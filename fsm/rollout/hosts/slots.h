@@ -12,6 +12,7 @@ struct slots {
     bool applies;
     struct seat *holder;   /* that has the host's slot; NULL: none */
     struct seat *admitted; /* that has just given it a turn */
+    struct seat *yielded;  /* whose slot it has just given up for lack of a lease */
     bool holds_offer;      /* as its record has it now */
     struct refusal {
         const struct seat *seat;
@@ -28,11 +29,22 @@ struct slots slots_begin(struct apply *apply, struct seats *seats, const char *a
 void slots_take(struct slots *self, struct seat *seat);
 /** Its offer was withdrawn. */
 void slots_recall(struct slots *self);
+/** The host hasn't begun, and must be admitted again. */
+void slots_yield(struct slots *self);
 /** Does it have an offer that it would begin, and no slot for it? */
 bool slots_must_reenter(const struct slots *self);
 /** Has it let a question go unanswered, or is it silent? Then it takes no slot until it is back. */
 bool slots_is_away(const struct slots *self);
 void slots_ask_host(const struct slots *self);
+
+/* --- slot_lease.c --- */
+
+/** Answers the host's request for a lease, if it makes one: it gets the lease, has to ask again, or loses its slot. */
+void slots_judge_lease(struct slots *self);
+/** Is it the last host that serves? Then the plan gives turns only to hosts that are down. */
+bool slots_spare_last_host(const struct slots *self, const struct seat *seat);
+/** Ends that once the host has a witness, or is down itself. */
+void slots_review_spared(struct apply *apply, struct plan *plan);
 
 /* --- slot_turns.c --- */
 
@@ -40,9 +52,9 @@ enum claim slots_find_claim(const struct slots *self, const struct seat *seat);
 /** May the seat's plan switch the host now? If not, the host will wait in one of its lists.
  * @param has_place  by the stage's own rules */
 bool slots_admit(struct slots *self, struct seat *seat, bool has_place);
-/** Asks the host's partners whose last answer is too old to trust; they are busy until they answer.
+/** Asks the host's partners that weren't asked since `fresh_ms`; they are busy until they answer.
  * @return whether there were any. Then the plan has changed */
-bool slots_ask_partners(struct apply *apply, struct plan *plan, const struct host *host);
+bool slots_ask_partners(struct apply *apply, struct plan *plan, const struct host *host, uint64_t fresh_ms);
 /** Files the seat as waiting or not, once its state is final. */
 void slots_place(const struct slots *self, struct seat *seat);
 /** Holds back an offer that has no slot, and tells the host's partners. */

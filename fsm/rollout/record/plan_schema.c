@@ -103,7 +103,8 @@ static const struct field guard_spec_fields[] = {
         .help = "how long each stage must stay healthy"),
     ROW(plan_guard_spec, despite, FIELD_TEXTS, COUNT(plan_guard_spec, despite_count), .max = 8,
         .omit_empty = true,
-        .help = "findings to override: withdrawn, newer, failures; policy; or the name of a freeze"),
+        .help = "findings to override: withdrawn, newer, failures; policy, drain, window; or the name of a "
+                "freeze"),
     ROW(plan_guard_spec, scope_assumed, FIELD_BOOL, .omit_empty = true,
         .help = "refuse the plan if an earlier one has another scope"),
     ROW(plan_guard_spec, has_matchers, FIELD_BOOL, .omit_empty = true,

@@ -18,6 +18,7 @@ static const struct field node_fields[] = {
     FIELD(node_budget, list_stage, FIELD_U64, .max = PLAN_STAGE_NONE),
     FIELD(node_budget, group, FIELD_U64),
     FIELD(node_budget, since_ms, FIELD_U64),
+    ROW(node_budget, passed_over_ms, FIELD_U64, .level = LEVEL_6),
 };
 const struct schema node_budget_schema = SCHEMA("node budget", struct node_budget, node_fields);
 
@@ -49,5 +50,13 @@ static const struct field plan_fields[] = {
     FIELD(plan_budget, failed, FIELD_NAME),
     FIELD(plan_budget, has_given_up, FIELD_BOOL),
     FIELD(plan_budget, served, FIELD_NAME),
+    ROW(plan_budget, failed_was_down, FIELD_BOOL, .level = LEVEL_6),
+    ROW(plan_budget, spared, FIELD_NAME, .level = LEVEL_6),
+    ROW(plan_budget, despite_down_ms, FIELD_U64, .level = LEVEL_6),
+    ROW(plan_budget, sick_tries, FIELD_U64, .level = LEVEL_6),
+    ROW(plan_budget, despite_drain, FIELD_BOOL, .level = LEVEL_6),
+    ROW(plan_budget, despite_window, FIELD_BOOL, .level = LEVEL_6),
+    ROW(plan_budget, may_rescue, FIELD_BOOL, .level = LEVEL_6),
+    ROW(plan_budget, doubted_ms, FIELD_U64, .level = LEVEL_6),
 };
 const struct schema plan_budget_schema = SCHEMA("plan budget", struct plan_budget, plan_fields);

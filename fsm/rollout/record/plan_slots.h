@@ -40,6 +40,8 @@ struct node_budget {
     uint32_t list;              /* enum claim */
     uint64_t list_stage, group; /* where it waits */
     uint64_t since_ms;          /* the moment of its last change of slot, unless that began a switch */
+    uint64_t
+        passed_over_ms; /* the moment since which it is in no stage (hosts/guard_sick.c). Since level 6 */
 };
 
 /** What other plans and a restart take from one plan's budget. */
@@ -69,6 +71,14 @@ struct plan_budget {
     uint64_t canary_ms;  /* until then; 0: until its switch ends */
     const char *failed;  /* the first host, if it hasn't come up and no other has since */
     bool has_given_up;   /* its agent says so */
+    /* Since level 6: */
+    bool failed_was_down;     /* before its try, so a serving host may try next */
+    const char *spared;       /* the last host that serves; no serving host gets a turn meanwhile */
+    uint64_t despite_down_ms; /* hosts that have been down since this moment spare no other */
+    uint64_t sick_tries;      /* canaries that were passed over because they were sick before */
+    bool despite_drain, despite_window;
+    bool may_rescue;     /* workers that were down caused its rollback (wanted/rescue.h) */
+    uint64_t doubted_ms; /* since when stranded hosts return to its version; 0: they don't */
 };
 
 extern const struct schema node_budget_schema, plan_budget_schema;

@@ -42,6 +42,7 @@ void plan_revert_start(struct apply *apply, struct plan *plan, const struct plan
     if (plan_stages_flags(plan)) /* nothing has to be offered */
         return;
     plan->budget.is_paused = false;
+    plan->budget.doubted_ms = 0;
     if (policy == REVERT_KEEP || request->pace != REVERT_STAGED || !is_first_host_stranded(apply, plan) ||
         withdraws_more(apply, request))
         plan->budget.failed = NULL;

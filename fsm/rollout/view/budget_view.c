@@ -2,6 +2,7 @@
 
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/lease.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/storage/storage.h"
@@ -68,6 +69,10 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
                                       ? "no longer starts"
                                       : "doesn't start",
                                   host_id);
+    const char *harmed = row != NULL && row->lease == LEASE_HARMFUL ? lease_find_harmed(&host, row) : NULL;
+    if (harmed != NULL)
+        return arena_printf(arena, "%s went down on %s when %s switched", harmed, host_id,
+                            plan->artifact.name);
     if (status.owes_undrain)
         return arena_printf(arena, "undrain fails on %s", host_id);
     if (status.borrowed_hook_failed)
@@ -85,6 +90,12 @@ const char *budget_say_stall(struct reader reader, const struct plan *plan, enum
 {
     const struct budget_wait wait = budget_find_wait(reader, plan, stall, arena);
     const char *cause = budget_say_host(reader, plan, wait.host_id, arena);
+    if (stall == STALL_DESTINATION)
+        return arena_printf(arena,
+                            "the earlier version has started on no host, so hosts that are down return to %s",
+                            plan->artifact.version);
+    if (stall != STALL_PARTNER && plan->budget.spared != NULL)
+        return arena_printf(arena, "%s, and %s is the last host that serves", cause, plan->budget.spared);
     if (stall == STALL_PARTNER)
         return arena_printf(arena, "%s, and %s waits for it (one_per: %s)", cause,
                             wait.waiting != NULL ? wait.waiting : "another",

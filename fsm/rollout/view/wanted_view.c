@@ -7,6 +7,7 @@
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/view.h"
+#include "fsm/rollout/wanted/rescue.h"
 #include "fsm/rollout/wanted/seat.h"
 
 static const char *say_taken_back(const struct wanted_plan *plan, const struct seat *seat,
@@ -74,7 +75,8 @@ static bool must_abort(const struct seats *seats, const char *coming)
 {
     const struct wanted_plan *to = wanted_decider(seats->plans, seats->count, coming),
                              *from = wanted_decider(seats->plans, seats->count, seats->is.on);
-    return to != NULL && wanted_taken_back(to) && (from == NULL || !wanted_taken_back(from)) &&
+    return to != NULL && wanted_taken_back(to) && seat_of(seats, to)->plan->budget.doubted_ms == 0 &&
+           (from == NULL || !wanted_taken_back(from)) &&
            (!seats->is.has_nothing || (to->uninstalls && !to->may_be_innocent));
 }
 
@@ -90,6 +92,30 @@ static void add_retry(const struct seats *seats, const char *installed, struct a
     wish->retry = arena_printf(arena, "%s", plan->version);
     wish->retry_is_one_way =
         !is.has_nothing && wanted_find_barrier(seats->plans, seats->count, plan->version, installed) != NULL;
+}
+
+static void add_rescue(struct reader reader, const struct seats *seats, const struct host_facts *facts,
+                       struct arena *arena, struct plan_wish *wish)
+{
+    const struct plan *plan =
+        facts->wants_retry && wish->retry == NULL ? rescue_find_plan(seats, facts->installed) : NULL;
+    if (plan == NULL || rescue_judge(reader, plan, seats, reader_meta(reader)->time_ms) == RESCUE_NEVER)
+        return;
+    wish->retry = arena_printf(arena, "%s", plan->artifact.version);
+    wish->retry_is_rescue = true;
+}
+
+/* The terms of a turn come from the plan that has the host's slot. */
+static void add_terms(const struct seats *seats, struct plan_wish *wish)
+{
+    for (size_t i = 0; seats->level >= LEVEL_6 && i < seats->count; i++) {
+        const struct seat *seat = &seats->all[i];
+        if (!seat->there || seat->node.budget.slot == SLOT_NONE)
+            continue;
+        wish->needs_lease = budget_is_limited(seat->plan, seat->node.stage);
+        wish->despite_drain = seat->plan->budget.despite_drain;
+        wish->despite_window = seat->plan->budget.despite_window;
+    }
 }
 
 static void keep_from_dead_end(struct reader reader, const struct seats *seats, const struct plan *left,
@@ -212,6 +238,8 @@ void plan_wanted_by_facts(struct reader reader, const struct host *host, const c
         out->is_rollback |= leaves_unrecorded_bad(&seats, facts->installed, &wanted);
         keep_behind_barrier(&seats, facts->installed, out);
         add_retry(&seats, facts->installed, arena, out);
+        add_rescue(reader, &seats, facts, arena, out);
     }
+    add_terms(&seats, out);
     roster_close(&roster);
 }

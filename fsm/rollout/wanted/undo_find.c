@@ -113,7 +113,7 @@ uint64_t undo_hosts_on(const struct undo *self, const char *version)
     return hosts;
 }
 
-/* Whoever undoes a release that waits for a host may mean that release, although no host has its offer. */
+/* An undo may mean a release that is waiting for a host, even if no host has its offer yet. */
 static bool is_held_up(const struct undo_plan *plan)
 {
     return !plan->is_outside && plan->plan->phase == PLAN_ACTIVE &&

@@ -543,7 +543,8 @@ static const struct flag with_release[] = {
     {.name = "despite",
      .type = FLAG_WORD,
      .value = "FINDING,...",
-     .help = "override withdrawn, newer, failures, adopted, policy, or a freeze by name; needs --reason"},
+     .help = "override withdrawn, newer, failures, adopted, policy, drain, window, or a freeze by name; "
+             "needs --reason"},
     DRY_RUN_ROW,
     PREVIEW_TOKEN_ROW,
     {0}};

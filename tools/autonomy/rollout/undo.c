@@ -203,9 +203,9 @@ static enum cli_exit undo_newest(struct cli *cli, const char *artifact, const js
         else
             (void)cli_fail(cli, CLI_FAILED, "the newest plan of %s is of version %s, not %s", artifact,
                            version, meant);
-        hint_say(cli,
-                 "name the plan to roll back: autonomy rollout recover --strategy rollback --plan-id PLAN "
-                 "--reason REASON");
+        hint_say(cli, "name the plan to roll back: autonomy rollout recover --strategy rollback --pace "
+                      "staged --plan-id PLAN "
+                      "--reason REASON");
         return CLI_FAILED;
     }
     if (strcmp(member_text(cli, plan, "phase"), "rolled_back") != 0)

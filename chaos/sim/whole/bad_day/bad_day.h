@@ -1,4 +1,4 @@
-/* The scenario `bad-day`: a random operator meets random trouble, and the six promises are checked against what hosts really run.
+/* The scenario `bad-day`: a random operator meets random trouble, and the promises are checked against what hosts really run.
  * Plan hN ships web 1.N, so one number names both. */
 #pragma once
 
@@ -10,7 +10,10 @@ struct bad_day {
     struct sim_version versions[DAY_VERSIONS_MAX];
     uint32_t max_parallel; /* of every release and restart */
     bool has_one_per,
-        ignores_one_per;             /* every release has `one_per: site`; the operator has overridden that */
+        ignores_one_per; /* every release has `one_per: site`; the operator has overridden that */
+    bool is_sick;        /* hosts are down from the start, and for good; the level is the newest */
+    uint64_t released_ms[DAY_VERSIONS_MAX];
+    uint64_t despite_down_ms;        /* when the operator last gave that override */
     bool is_calm;                    /* nothing breaks */
     uint64_t overridden_ms;          /* when the operator last lifted the budget, or continued past hosts */
     uint64_t restarted_ms;           /* when the newest restart began */
@@ -31,6 +34,8 @@ void day_play_trouble(void);
 
 /* trouble.c */
 void trouble_begin(void);
+/** Some workers go down, and stay so until a restart, until a newer version, or for ever. */
+void trouble_sicken_hosts(void);
 /** Heals what passes by itself. Outdated versions and lost archives stay so. */
 void trouble_end(void);
 /** Often, something breaks soon after this moment. */
@@ -40,6 +45,8 @@ void trouble_invite(void);
 /** @return false: it was refused */
 bool people_release(struct sim_version version, bool is_guarded);
 void people_act(void);
+/** @return the reason of a refusal; NULL: it was done */
+const char *people_send(const char *path, const char *json);
 
 /* promises.c: 2 and 6 */
 void promises_watch_action(const struct sim_program *program);
@@ -73,6 +80,15 @@ void up_note_offers(void);
 void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, bool is_newest_release);
 /** The operator continues past the hosts that are out for this; MOVE_NONE: for anything. */
 void up_excuse_hosts(enum move move);
+
+/* promise_last_host.c: 2 */
+void last_host_note_service(void);
+/** The host begins a switch or a restart that the cluster has ordered. @param from  the version that a rollback leaves */
+void last_host_check_turn(const struct sim_host *host, enum move move, uint32_t from);
+
+/* promise_way_out.c: 7 */
+/** An operator releases a good version, and then runs only the commands that the cluster prints. */
+void way_out_check(void);
 
 /* promise_stop.c: 4 */
 void stop_watch_begin(void);

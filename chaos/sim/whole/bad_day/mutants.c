@@ -7,6 +7,8 @@
 #include "chaos/sim/whole/wrap.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/gates/witness.h"
+#include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/wanted/wanted.h"
@@ -95,13 +97,42 @@ WRAP(adoption_take_report, bool, struct apply *apply, struct host *host, const s
     return has_changed;
 }
 
+static bool ignores_budget(const struct plan *plan)
+{
+    return plan_is_withdrawn(plan) ? mutant_is("pace-forgotten") || mutant_is("rollback-unbudgeted")
+                                   : mutant_is("room-for-all") || mutant_is("budget-ignored") ||
+                                         mutant_is("quota-forgotten") || mutant_is("budget-unshared");
+}
+
 WRAP(budget_room, uint64_t, const struct plan *plan, uint64_t stage, enum claim claim)
 {
-    const bool is_ignored = plan_is_withdrawn(plan)
-                                ? mutant_is("pace-forgotten") || mutant_is("rollback-unbudgeted")
-                                : mutant_is("room-for-all") || mutant_is("budget-ignored") ||
-                                      mutant_is("quota-forgotten") || mutant_is("budget-unshared");
-    return is_ignored ? UINT64_MAX : REAL(budget_room)(plan, stage, claim);
+    return ignores_budget(plan) ? UINT64_MAX : REAL(budget_room)(plan, stage, claim);
+}
+
+WRAP(budget_allows_stop, bool, const struct plan *plan, uint64_t stage, const char *host_id)
+{
+    return ignores_budget(plan) || REAL(budget_allows_stop)(plan, stage, host_id);
+}
+
+WRAP(witness_judge, enum witness_verdict, struct apply *apply, const struct plan *plan, const char *host_id,
+     uint64_t limit, uint64_t fresh_ms)
+{
+    return ignores_budget(plan) || mutant_is("witness-unneeded")
+               ? WITNESS_FOUND
+               : REAL(witness_judge)(apply, plan, host_id, limit, fresh_ms);
+}
+
+WRAP(wishes_take_answer, void, struct unit_wishes *self, const struct offer *offer, bool is_held,
+     const char *dealt_id, uint64_t now_ms)
+{
+    REAL(wishes_take_answer)(self, offer, is_held, dealt_id, now_ms);
+    self->offer.lease.is_needed &= self->offer.is_retry || !mutant_is("lease-unasked");
+}
+
+WRAP(guard_pass_over_host, void, const struct slots *slots, struct seat *seat)
+{
+    if (!mutant_is("sick-host-counts"))
+        REAL(guard_pass_over_host)(slots, seat);
 }
 
 WRAP(group_find_busy, const char *, struct reader reader, const char *artifact, uint64_t group,

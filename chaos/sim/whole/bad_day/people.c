@@ -8,14 +8,16 @@
 
 static struct {
     const char *method;
-    char path[128], json[512];
+    char path[128], json[512], refusal[1024];
 } last;
 
 static void note_overrides(void)
 {
     day.ignores_one_per |= strstr(last.json, "despite_one_per") != NULL;
-    if (strstr(last.json, "despite_down") != NULL)
+    if (strstr(last.json, "despite_down") != NULL) {
         up_excuse_hosts(MOVE_NONE);
+        day.despite_down_ms = world.now_ms;
+    }
     if (strstr(last.json, "despite_down") != NULL || strstr(last.json, "immediate") != NULL)
         day.overridden_ms = world.now_ms;
 }
@@ -27,6 +29,7 @@ static bool repeat_command(void)
     note_overrides();
     const struct reply reply =
         world_insist((struct question){.method = last.method, .path = last.path, .json = last.json});
+    (void)text_print(last.refusal, sizeof last.refusal, "%s", member_text(reply.json, "detail"));
     if (world.options.trace)
         fprintf(stderr, "operator: %s %s %s: %u\n", last.method, last.path, last.json, reply.status);
     note_overrides();
@@ -44,6 +47,11 @@ static bool send_command(const char *method, const char *path, const char *json)
     (void)text_print(last.path, sizeof last.path, "%s", path);
     (void)text_print(last.json, sizeof last.json, "%s", json);
     return repeat_command();
+}
+
+const char *people_send(const char *path, const char *json)
+{
+    return send_command("POST", path, json) ? NULL : last.refusal;
 }
 
 /* --- releases --- */
@@ -75,6 +83,7 @@ bool people_release(struct sim_version version, bool is_guarded)
             : text_of("'stages': [{'max_parallel': %u, 'healthy_seconds': 3, 'gates': [{'kind': 'health'}]}]",
                       day.max_parallel);
     day.versions[number] = version;
+    day.released_ms[number] = world.now_ms;
     world_note("release", WORLD_OUTSIDE, number, version.flaw);
     return send_command("POST", "/v1/rollouts",
                         text_of("{'plan_id': 'h%u', 'artifact': {'name': 'web', 'version': '1.%u', "

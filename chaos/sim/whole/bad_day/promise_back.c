@@ -179,9 +179,10 @@ void back_watch_action(const struct sim_program *program)
 
 /* --- it comes back --- */
 
-static bool is_sound(uint32_t number)
+static bool is_sound(const struct sim_program *program, uint32_t number)
 {
-    return day.versions[number].flaw == FLAW_NONE && !day.versions[number].is_outdated;
+    return number >= program->host->broken_below && day.versions[number].flaw == FLAW_NONE &&
+           !day.versions[number].is_outdated;
 }
 
 /* Unless it depends on the broken `undrain` of another version, or has crossed no_rollback with its broken `apply`. */
@@ -194,7 +195,7 @@ static bool must_serve(const struct sim_program *program)
     if (journal->is_one_way && fleet_number(journal->next.version) < linked &&
         !day.versions[linked].has_apply && (left == FLAW_APPLY || left == FLAW_HOOK_HANGS))
         return false;
-    return program->link.version[0] != '\0' && is_sound(linked) &&
+    return program->link.version[0] != '\0' && is_sound(program, linked) && !program->is_unhealthy &&
            (day.versions[linked].has_drain || (flaw != FLAW_UNDRAIN && flaw != FLAW_HOOK_HANGS));
 }
 
@@ -221,8 +222,8 @@ static bool must_retry(const struct sim_program *program)
         if (day.versions[released--].no_rollback)
             return false;
     return released > fleet_number(program->link.version) && (program->gave_up >> released & 1) &&
-           is_sound(released) && !day.versions[released].is_lost && !read_standing(released).is_frozen &&
-           !is_pinned(program) &&
+           is_sound(program, released) && !day.versions[released].is_lost &&
+           !read_standing(released).is_frozen && !is_pinned(program) &&
            (is_empty ||
             (journey->to == released && !journey->has_restored && !agent_is_older(program->host)));
 }

@@ -61,6 +61,9 @@ static void note_switch(const struct sim_program *program)
     history->move = move;
     history->from = from;
     history->to = to;
+    if (move == MOVE_RELEASE ||
+        (move == MOVE_ROLLBACK && !read_order(from).is_immediate && !journal->is_immediate))
+        last_host_check_turn(program->host, move, from);
 }
 
 void promises_watch_action(const struct sim_program *program)
@@ -68,10 +71,13 @@ void promises_watch_action(const struct sim_program *program)
     const struct unit_core *core = &program->core;
     struct history *history = history_of(program->host);
     up_note_service();
+    last_host_note_service();
     if (core->state == STATE_FETCHING || core->state == STATE_INSPECTING)
         up_note_offers(); /* before the host reports that it switches */
     if (core->state == STATE_BEGINNING && core->journal.tries == 1)
         note_switch(program);
+    if (core->state == STATE_RESTART_BEGINNING)
+        last_host_check_turn(program->host, MOVE_RESTART, 0);
     if (core->state == STATE_DRAINING || core->state == STATE_STOPPING)
         check_budget(program, history->move);
     if ((core->state == STATE_RESTART_STOPPING || core->state == STATE_RESTART_DRAINING) &&
@@ -92,6 +98,7 @@ void promises_check_views(void)
 {
     static bool is_withdrawn[DAY_VERSIONS_MAX];
     up_note_service();
+    last_host_note_service();
     for (uint32_t number = 1; number <= fleet.shipped; number++) {
         const struct order withdrawn = {.is_withdrawn = true};
         const struct order order = is_withdrawn[number] ? withdrawn : read_order(number);

@@ -32,13 +32,16 @@ void day_form_cluster(uint32_t nodes)
 static void open_day(uint32_t nodes)
 {
     world.report.checks_promises = true;
-    world.first_level = world_chance(35) ? LEVEL_4 : world.options.seed % 4 == 0 ? LEVEL_5 : 0;
+    world.first_level = day.is_sick                   ? 0
+                        : world_chance(35)            ? LEVEL_4
+                        : world.options.seed % 4 == 0 ? LEVEL_5
+                                                      : 0;
     day_form_cluster(nodes != 0                 ? nodes
                      : world.options.nodes != 0 ? world.options.nodes
                      : world_chance(25)         ? 3
                                                 : 1);
     fleet.starts_empty = world_chance(50);
-    fleet_open(world_chance(70) ? world_draw(1, 3) : world_draw(4, 12));
+    fleet_open(world_chance(70) ? world_draw(1u + day.is_sick, 3) : world_draw(4, 12));
     day.max_parallel = world_draw(1, 1 + fleet.count / 4);
     day.has_one_per = world.first_level != LEVEL_4 && world_chance(35);
     day.max_parallel += day.has_one_per;
@@ -83,7 +86,7 @@ void day_play_trouble(void)
     trouble_end();
     await_comeback();
     stop_watch_end();
-    if (world_chance(20))
+    if (!day.is_sick && world_chance(20))
         fail_requests_at_rest();
     views_stop();
     waits_stop();
@@ -96,6 +99,17 @@ void play_bad_day(void)
     day_play_trouble();
     if (world_chance(25))
         recovery_check(RECOVERY_REVERT);
+}
+
+void play_sick_day(void)
+{
+    day.is_sick = fleet.has_only_current_agents = true;
+    open_day(0);
+    trouble_sicken_hosts();
+    for (uint32_t seconds = world_draw(0, 40); seconds > 0; seconds--)
+        day_pass_second();
+    day_play_trouble();
+    way_out_check();
 }
 
 static void let_people_act(uint32_t times)

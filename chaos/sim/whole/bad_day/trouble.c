@@ -111,6 +111,23 @@ static void trouble_hosts(void)
         }
 }
 
+void trouble_sicken_hosts(void)
+{
+    const uint32_t percent = world_chance(50) ? 100 : 30;
+    const struct sim_host *spared = &fleet.hosts[world_draw(0, fleet.count - 1)];
+    EACH_HOST (host) {
+        if (host == spared || !worker_serves(&host->programs[PROGRAM_WEB]) || !world_chance(percent))
+            continue;
+        const uint32_t kind = world_draw(0, 9);
+        world_note("host-sickens", WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts), kind);
+        host->broken_below = kind < 2 ? DAY_VERSIONS_MAX : kind < 7 ? (uint32_t)fleet.shipped + 1 : 0;
+        if (kind < 8)
+            worker_crash(&host->programs[PROGRAM_WEB]);
+        else
+            program_set_unhealthy(&host->programs[PROGRAM_WEB], true);
+    }
+}
+
 /* --- nodes --- */
 
 static void heal_node(void *context)
@@ -152,6 +169,8 @@ static void cause_trouble(void *context)
         begin_outage(context);
     else if (what < 18)
         spoil_old_version();
+    else if (what < 26 && day.is_sick)
+        trouble_sicken_hosts();
     else if (what < 70)
         trouble_hosts();
     else

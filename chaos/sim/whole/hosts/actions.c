@@ -22,9 +22,10 @@ static void fail_if(bool fails, enum error_code code, const char *why, struct un
 
 /* --- files --- */
 
-static struct version_traits read_traits(const struct sim_program *self, const struct release *release)
+static struct version_traits read_traits(const struct sim_program *self, const struct release *release,
+                                         bool is_in_memory)
 {
-    if (release->version[0] == '\0' || self->host->has_read_errors)
+    if (release->version[0] == '\0' || (self->host->has_read_errors && !is_in_memory))
         return (struct version_traits){.is_readable = release->version[0] == '\0'};
     const struct sim_version version = program_version(self, release->version);
     return (struct version_traits){.is_readable = true,
@@ -37,15 +38,25 @@ static struct version_traits read_traits(const struct sim_program *self, const s
                                    .has_undrain = version.has_drain,
                                    .stop_ms = 15 * SECOND_MS,
                                    .no_rollback = version.no_rollback,
+                                   .has_start_within = version.start_within_ms != 0,
                                    .start_ms = version.start_within_ms != 0
                                                    ? version.start_within_ms
                                                    : self->core.settings->limits.start_seconds * SECOND_MS};
 }
 
+static struct version_traits load_traits(struct sim_program *self, const struct release *release,
+                                         bool is_in_memory)
+{
+    const struct version_traits traits = read_traits(self, release, is_in_memory);
+    if (traits.is_readable)
+        (void)text_print(self->loaded, sizeof self->loaded, "%s", release->version);
+    return traits;
+}
+
 static void load_versions(struct sim_program *self, struct unit_event *result)
 {
-    result->loaded = read_traits(self, self->action.release);
-    result->other = read_traits(self, self->action.other);
+    result->loaded = load_traits(self, self->action.release, false);
+    result->other = read_traits(self, self->action.other, false);
     result->has_keeper = self->keeper.version[0] != '\0';
     result->loaded.is_kept =
         result->has_keeper && strcmp(self->keeper.version, self->action.release->version) == 0;
@@ -170,7 +181,7 @@ void actions_look(struct sim_program *self, struct unit_event *result)
 {
     const struct journal *journal = &self->core.journal;
     struct unit_look *look = &result->look;
-    result->loaded = read_traits(self, &journal->now);
+    result->loaded = load_traits(self, &journal->now, strcmp(self->loaded, journal->now.version) == 0);
     if (result->loaded.is_readable && journal->owes_apply)
         return;
     if (result->loaded.is_readable)

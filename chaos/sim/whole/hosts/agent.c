@@ -13,7 +13,7 @@ static void ask_node(void *context);
 
 bool agent_is_older(const struct sim_host *host)
 {
-    return (host - fleet.hosts) % 4 == 3;
+    return (host - fleet.hosts) % 4 == 3 && !fleet.has_only_current_agents;
 }
 
 static void take_offer(struct sim_program *program, const struct sync_answer *answer)
@@ -51,6 +51,14 @@ static void take_restart(struct sim_program *program, const struct sync_answer *
         program->wishes.is_canary |= strcmp(answer->canary_of[i], program->name) == 0;
 }
 
+static void forget_leases(struct sync_answer *answer)
+{
+    for (uint32_t i = 0; i < answer->offer_count; i++)
+        answer->offers[i].lease = (struct lease_terms){0};
+    for (uint32_t i = 0; i < answer->restart_count; i++)
+        answer->restarts[i].order.lease = (struct lease_terms){0};
+}
+
 static enum error_code take_answer(struct sim_host *host, struct span text)
 {
     struct error error = {0};
@@ -64,8 +72,10 @@ static enum error_code take_answer(struct sim_host *host, struct span text)
     }
     REQUIRE(code == ERROR_OK && host->answer.unread[0] == '\0', "http", "%s can't read its answer: %s%s",
             host->name, error.message, host->answer.unread);
-    if (agent_is_older(host))
+    if (agent_is_older(host)) {
         host->answer.order = (struct span){0};
+        forget_leases(&host->answer);
+    }
     const struct sync_verdict verdict =
         sync_note_answer(&host->sync, &host->answer, host->has_changed, world.now_ms);
     host->answered_ms = host->asked_ms;

@@ -54,8 +54,9 @@ static void end_startup(void *context)
     struct sim_program *self = context;
     struct sim_keeper *keeper = &self->keeper;
     const struct sim_version version = program_version(self, keeper->version);
-    if (version.flaw == FLAW_NO_START || version.is_outdated || fleet.outage == OUTAGE_NO_START ||
-        fleet.outage == OUTAGE_EXITS) {
+    if (version.flaw == FLAW_NO_START || version.is_outdated ||
+        (is_web(self) && fleet_number(keeper->version) < self->host->broken_below) ||
+        fleet.outage == OUTAGE_NO_START || fleet.outage == OUTAGE_EXITS) {
         exit_worker(self);
         return;
     }
@@ -85,6 +86,12 @@ void worker_meet_outage(struct sim_program *self)
     if (self->keeper.is_up && (fleet.outage == OUTAGE_EXITS || fleet.outage == OUTAGE_FLAPS))
         alarm_set(&self->keeper.next, world_draw(0, 1000), exit_worker, self);
     program_wake(self);
+}
+
+void worker_crash(struct sim_program *self)
+{
+    if (self->keeper.is_up)
+        alarm_set(&self->keeper.next, 0, exit_worker, self);
 }
 
 static uint64_t sum_failed_ms(const struct sim_program *self)

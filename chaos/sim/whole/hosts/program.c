@@ -141,6 +141,7 @@ void program_close(struct sim_program *self)
 {
     alarm_clear(&self->action_end);
     self->is_open = false;
+    self->loaded[0] = '\0';
     self->wishes = (struct unit_wishes){0};
     self->action = (struct unit_action){.kind = ACTION_REST};
 }

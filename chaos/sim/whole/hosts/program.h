@@ -68,7 +68,8 @@ struct sim_program {
     struct unit_wishes wishes;
     struct unit_action action;
     struct alarm action_end;
-    bool must_look; /* something has changed since the last rest */
+    char loaded[SIM_VERSION_BYTES]; /* the version whose manifest it has read last */
+    bool must_look;                 /* something has changed since the last rest */
 
     /* For checks. */
     char version[SIM_VERSION_BYTES]; /* where the link led when the last switch was over */
@@ -115,6 +116,8 @@ void worker_keep(struct sim_program *self, const char *version);
 uint64_t worker_stop(struct sim_program *self);
 /** Ends the worker and its keeper at once. */
 void worker_kill(struct sim_program *self);
+/** The worker exits, and its keeper starts it again. */
+void worker_crash(struct sim_program *self);
 void worker_meet_outage(struct sim_program *self);
 /** All requests fail on this host, whatever the version, although the probe passes. */
 void worker_fail_requests(struct sim_program *self, bool fails);

@@ -160,7 +160,14 @@ static void take_step(struct walk *self)
     if (unit_must_cancel(&self->core, &self->wishes) && chance(self, 80))
         event.error.code = ERROR_CLOSED;
     act_on_disk(self, &event);
+    const struct lease_terms terms = {chance(self, 80), chance(self, 30) ? self->core.report.lease : 0};
+    const bool must_wait = self->core.state == STATE_ASKING_LEASE && self->core.report.well &&
+                           terms.is_needed && terms.granted == 0;
+    self->wishes.offer.lease = self->wishes.restart.lease = terms;
+    event.awaits_neighbour = chance(self, 50);
     self->action = unit_step(&self->core, &event);
+    assert_false(must_wait &&
+                 (self->core.state == STATE_INSPECTING || self->core.state == STATE_RESTART_BEGINNING));
     self->visited |= UINT64_C(1) << self->core.state;
     if (self->action.dealt)
         wishes_drop(&self->wishes, self->action.dealt);
@@ -178,6 +185,7 @@ static void assert_comes_to_rest(struct walk *self)
     }
     assert_null(wishes_first(&self->wishes));
     assert_true(self->core.is_idle);
+    assert_int_equal(self->core.report.lease, 0);
     assert_false(self->core.journal.owes_apply);
     assert_false(journal_is_drained(&self->core.journal));
     assert_int_equal(report_activity(&self->core.report), ACTIVITY_IDLE);

@@ -86,6 +86,7 @@ static void say(struct world *self, const char *installed, enum artifact_health 
                                            self->told.facts.failure,
                                            false,
                                            false,
+                                           false,
                                            false};
     settle(self);
 }

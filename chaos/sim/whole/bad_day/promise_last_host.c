@@ -1,0 +1,65 @@
+/* It stays up: without an override, we never stop the last host that serves. At the newest level, with current agents. */
+#include "chaos/sim/whole/bad_day/truth.h"
+
+#define LEASE_MS  (10 * SECOND_MS) /* a host begins so long after its request at the latest */
+#define ANSWER_MS (15 * SECOND_MS) /* a host that doesn't answer for so long counts as tried */
+
+static struct service {
+    uint64_t served_ms; /* when it last served, outside a switch */
+    uint64_t steady_ms; /* when it had last done so for ANSWER_MS */
+    uint64_t down_ms;   /* when it last didn't */
+    uint64_t empty_ms;  /* when it last had no version */
+    uint64_t begun_ms;  /* when it last began a turn while it served */
+} services[FLEET_HOSTS_MAX];
+
+static bool serves(const struct sim_host *host)
+{
+    return worker_serves(&host->programs[PROGRAM_WEB]) && !host->programs[PROGRAM_WEB].is_drained;
+}
+
+void last_host_note_service(void)
+{
+    EACH_HOST (host) {
+        struct service *self = &services[host - fleet.hosts];
+        const struct unit_core *core = &host->programs[PROGRAM_WEB].core;
+        *(serves(host) && core->report.doing < UNIT_SWITCHING ? &self->served_ms : &self->down_ms) =
+            world.now_ms;
+        self->steady_ms =
+            self->served_ms > self->down_ms + ANSWER_MS + TRUTH_REPORT_MS ? self->served_ms : self->steady_ms;
+        self->empty_ms = core->journal.now.version[0] == '\0' ? world.now_ms : self->empty_ms;
+    }
+}
+
+static bool may_be_unheard(const struct sim_host *host)
+{
+    return host->answered_ms < host->absent_until_ms || world.now_ms < host->absent_until_ms + LEASE_MS ||
+           (day.sick_node != NULL && world.now_ms < day.sick_until_ms + LEASE_MS &&
+            world.now_ms > day.sick_ms + ANSWER_MS);
+}
+
+void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t from)
+{
+    const struct sim_host *awaited = NULL;
+    uint32_t installed = 0;
+    if (!day.is_sick || !serves(mine) || truth_has_held(mine, FACT_UNPROBED, world.now_ms - SECOND_MS))
+        return;
+    services[mine - fleet.hosts].begun_ms = world.now_ms;
+    EACH_HOST (host) {
+        const struct service *other = &services[host - fleet.hosts];
+        if (host == mine)
+            continue;
+        if (world.now_ms < other->served_ms + LEASE_MS && other->served_ms > other->begun_ms + SECOND_MS)
+            return;
+        if (serves(host) && other->served_ms == world.now_ms)
+            return;
+        if (world.now_ms < other->empty_ms + LEASE_MS)
+            continue;
+        installed++;
+        const bool is_excused =
+            other->steady_ms < day.despite_down_ms ||
+            (move == MOVE_ROLLBACK && other->steady_ms <= day.released_ms[from] + TRUTH_REPORT_MS);
+        awaited = is_excused || may_be_unheard(host) ? awaited : host;
+    }
+    PROMISE(awaited == NULL || installed < day.max_parallel, "stays-up/last-host",
+            "%s is the last host that serves, and is stopped beside %s", mine->name, truth_describe(awaited));
+}

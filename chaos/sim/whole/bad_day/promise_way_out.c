@@ -1,0 +1,124 @@
+/* There is a way out: the commands that the cluster prints bring a good version to every host that can run it. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "chaos/sim/whole/bad_day/truth.h"
+#include "chaos/sim/whole/releases.h"
+
+#define COMMANDS_MAX 5u
+#define LOOK_MS      (30 * SECOND_MS)
+#define PATIENCE_MS  (20 * MINUTE_MS)
+
+static struct {
+    uint32_t commands;
+    uint32_t despite; /* a bit for each of `overrides` */
+    char *advice;     /* the answer that was read last */
+} person;
+
+static const char *const overrides[] = {"withdrawn", "newer", "failures", "freeze", "drain", "window"};
+
+static void note_overrides(const char *text)
+{
+    for (const char *at = text; (at = strstr(at, "--despite ")) != NULL; at++) {
+        const char *list = at + strlen("--despite ");
+        const char *words = text_of("%.*s", (int)strspn(list, "abcdefghijklmnopqrstuvwxyz_,"), list);
+        for (uint32_t i = 0; i < sizeof overrides / sizeof overrides[0]; i++)
+            person.despite |= (uint32_t)(strstr(words, overrides[i]) != NULL) << i;
+    }
+}
+
+static const char *run_command(const char *path, const char *json)
+{
+    PROMISE(++person.commands <= COMMANDS_MAX, "way-out/commands",
+            "five commands weren't enough; the next would be %s %s", path, json);
+    return people_send(path, json);
+}
+
+static void release_good_version(void)
+{
+    const uint32_t number = (uint32_t)++fleet.shipped;
+    const char *refusal = "";
+    day.released_ms[number] = world.now_ms;
+    day.versions[number] = (struct sim_version){.has_drain = true};
+    while (refusal != NULL) {
+        const char *despite = "";
+        note_overrides(refusal);
+        for (uint32_t i = 0; person.despite >> i != 0; i++)
+            despite = (person.despite >> i & 1) != 0
+                          ? text_of("%s%s'%s'", despite, *despite ? "," : "", overrides[i])
+                          : despite;
+        refusal = run_command(
+            "/v1/rollouts",
+            text_of("{'plan_id': 'h%u', 'artifact': {'name': 'web', 'version': '1.%u'}, 'publish': true, "
+                    "'reason': 'r', "
+                    "'stages': [{}], 'guard': {'prove_seconds': 5, 'max_parallel': %u, 'despite': [%s]}%s}",
+                    number, number, day.max_parallel, despite, day.has_one_per ? ", 'one_per': 'site'" : ""));
+    }
+}
+
+static const struct sim_host *find_lacking_host(void)
+{
+    EACH_HOST (host) {
+        const struct sim_program *program = &host->programs[PROGRAM_WEB];
+        if (host->broken_below <= fleet.shipped && (!worker_serves(program) || program->is_drained ||
+                                                    fleet_number(program->keeper.version) != fleet.shipped))
+            return host;
+    }
+    return NULL;
+}
+
+static bool advises(const char *command)
+{
+    return strstr(person.advice, text_of("recover h%u %s", (uint32_t)fleet.shipped, command)) != NULL;
+}
+
+static void follow_advice(void)
+{
+    const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
+    const json_t *plan = world_do("GET", text_of("/v1/rollouts/h%u", number), NULL);
+    if (strcmp(member_text(plan, "phase"), "rolled_back") == 0) {
+        note_overrides(member_text(plan, "last_reason"));
+        PROMISE(person.despite != despite, "way-out/rolled-back",
+                "a good version is rolled back without advice: %s", member_text(plan, "last_reason"));
+        release_good_version();
+        return;
+    }
+    free(person.advice);
+    person.advice = json_dumps(json_object_get(world_do("GET", "/v1/attention", NULL), "items"), 0);
+    if (world.options.trace)
+        fprintf(stderr, "advice: %s\n", person.advice);
+    note_overrides(person.advice);
+    if (person.despite != despite) {
+        release_good_version();
+        return;
+    }
+    const char *way = advises("retry --despite down")      ? "'retry', 'despite_down': true"
+                      : advises("retry --despite one_per") ? "'retry', 'despite_one_per': true"
+                      : advises("skip_failed")             ? "'skip_failed'"
+                                                           : NULL;
+    if (way != NULL && strstr(way, "skip_failed") != NULL)
+        up_excuse_hosts(MOVE_NONE);
+    if (way != NULL)
+        (void)run_command(text_of("/v1/rollouts/h%u/recover", number),
+                          text_of("{'reason': 'r', 'strategy': %s}", way));
+}
+
+void way_out_check(void)
+{
+    if (fleet.shipped + COMMANDS_MAX >= DAY_VERSIONS_MAX)
+        return;
+    EACH_HOST (host)
+        (void)world_insist((struct question){.method = "DELETE",
+                                             .path = text_of("/v1/hosts/%s/pins/web", host->name),
+                                             .json = "{'reason': 'r'}"});
+    release_good_version();
+    for (const uint64_t end_ms = world.now_ms + PATIENCE_MS; find_lacking_host() != NULL;
+         world_run(LOOK_MS)) {
+        follow_advice();
+        PROMISE(world.now_ms < end_ms, "way-out/no-advice",
+                "%s doesn't serve the good version, and `status` has no command",
+                truth_describe(find_lacking_host()));
+    }
+    free(person.advice);
+}

@@ -1,0 +1,90 @@
+#include "fsm/rollout/gates/peers.h"
+
+#include <string.h>
+
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/storage/storage.h"
+
+#define RUN_HOSTS 32u /* of one range of keys */
+#define RUNS      3u
+
+struct sample {
+    const struct peers *peers;
+    peer_fn *visit;
+    void *context;
+    char names[RUNS * RUN_HOSTS][NAME_BYTES_MAX + 1];
+    uint32_t count, scanned;
+    size_t head;
+};
+
+const char *peers_artifact(const struct peers *self)
+{
+    return self->restart != NULL ? self->restart->artifact : self->plan->artifact.name;
+}
+
+static bool is_in_scope(const struct peers *self, const struct host *host)
+{
+    const struct candidate who = {
+        .node_id = host->host_id, .labels = host->labels, .label_count = host->label_count};
+    if (self->restart != NULL)
+        return candidate_has_labels(&who, self->restart->labels, self->restart->label_count);
+    for (size_t stage = 0; stage < self->plan->stage_count; stage++)
+        if (stage_may_have(self->plan, stage, &who))
+            return true;
+    return false;
+}
+
+static bool add_name(void *context, struct span key, struct span value)
+{
+    struct sample *self = context;
+    char *name = self->names[self->count];
+    (void)value;
+    (void)text_print(name, sizeof self->names[0], "%.*s", (int)(key.bytes - self->head),
+                     (const char *)key.data + self->head);
+    bool is_new = strcmp(name, self->peers->host_id) != 0;
+    for (uint32_t i = 0; is_new && i < self->count; i++)
+        is_new = strcmp(name, self->names[i]) != 0;
+    self->count += is_new;
+    return ++self->scanned < RUN_HOSTS;
+}
+
+static bool visit_host(const struct sample *self, const char *host_id)
+{
+    struct arena one;
+    struct host host;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row = host_read(self->peers->reader, host_id, &one, &host)
+                                          ? host_artifact(&host, peers_artifact(self->peers))
+                                          : NULL;
+    const bool is_peer = row != NULL && !host_row_has_nothing(row) && is_in_scope(self->peers, &host) &&
+                         strcmp(host_last_status(row).version, HOST_NO_VERSION) != 0;
+    const bool continues = !is_peer || self->visit(self->context, &host, row);
+    arena_done(&one);
+    return continues;
+}
+
+/* @return whether to continue */
+static bool visit_run(struct sample *self, struct store_key prefix, const char *first_name)
+{
+    const struct store_key limit = store_key_after(&prefix);
+    const uint32_t known = self->count;
+    self->head = prefix.length;
+    self->scanned = 0;
+    store_key_append(&prefix, span_text(first_name));
+    reader_scan_range(self->peers->reader, &prefix, &limit, add_name, self);
+    for (uint32_t i = known; i < self->count; i++)
+        if (!visit_host(self, self->names[i]))
+            return false;
+    return true;
+}
+
+/* A plan has no record yet of hosts in its later stages, so hosts with similar names follow. */
+void peers_visit(const struct peers *self, peer_fn *visit, void *context)
+{
+    struct sample sample = {.peers = self, .visit = visit, .context = context};
+    if (self->plan != NULL && !visit_run(&sample, plan_node_key(self->plan->plan_id, ""), ""))
+        return;
+    if (visit_run(&sample, host_key(""), self->host_id))
+        (void)visit_run(&sample, host_key(""), "");
+}

@@ -1,0 +1,21 @@
+/* A host's peers: the other hosts of its scope that have the artifact.
+ *
+ * A large scope is sampled, so the work doesn't grow with the fleet. The sample begins with the same hosts for all, which lets
+ * them share answers. */
+#pragma once
+
+#include "fsm/fleet/restart_record.h"
+#include "fsm/rollout/record/plan.h"
+
+struct peers {
+    struct reader reader;
+    const char *host_id;
+    const struct plan *plan;               /* whose hosts come first; NULL only for a restart */
+    const struct restart_request *restart; /* whose labels are the scope; NULL: the plan's stages are */
+};
+
+/** Both records are gone after the call. @return whether to continue */
+typedef bool peer_fn(void *context, const struct host *host, const struct host_artifact *row);
+
+void peers_visit(const struct peers *self, peer_fn *visit, void *context);
+const char *peers_artifact(const struct peers *self);

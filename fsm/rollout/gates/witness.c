@@ -1,0 +1,108 @@
+#include "fsm/rollout/gates/witness.h"
+
+#include <string.h>
+
+#include "fsm/apply.h"
+#include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_status.h"
+#include "fsm/fleet/lease.h"
+#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/record/record.h"
+
+struct census {
+    const struct witness_search *search;
+    const struct plan *plan; /* that moves the host; NULL: a restart does */
+    struct arena *arena;
+    uint64_t now_ms, peers;
+    uint32_t candidates, busy; /* peers that would do if they answered, and once their own turn ends */
+    bool is_found;
+    struct witness_names unasked, unasked_busy, down;
+};
+
+static void add_name(struct witness_names *names, const struct host *host, struct arena *arena)
+{
+    if (names->count < WITNESS_NAMES_MAX)
+        names->ids[names->count++] = arena_printf(arena, "%s", host->host_id);
+}
+
+/* An agent before 0.6.0 begins without asking, so an offer counts as a lease until its host asks for one. */
+static bool may_stop_unasked(const struct census *self, const struct host_artifact *row)
+{
+    return host_row_has_offer(row) && !row->holds_offer && row->lease != LEASE_ASKING &&
+           (self->plan == NULL || row->offered_ms > self->plan->budget.excused_ms);
+}
+
+/* A rollback doesn't wait for a host that was sick before its release, once that host has had its try. */
+static bool is_left_out(const struct census *self, const struct host *host, const struct host_artifact *row)
+{
+    const struct plan *plan = self->plan;
+    const uint64_t despite_ms = self->search->despite_down_ms;
+    if (despite_ms != 0 && evidence_is_down_since(host, row, despite_ms))
+        return true;
+    if (plan == NULL || !plan_is_withdrawn(plan) || host_row_is_changing(row) ||
+        !evidence_is_down_since(host, row, plan->stages[0].opened_ms))
+        return false;
+    return plan->budget.failed != NULL || strcmp(host_last_status(row).version, plan->artifact.version) != 0;
+}
+
+static bool count_peer(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct census *self = context;
+    const bool is_up = evidence_host_is_up(host, row),
+               is_fresh = !host->answers || row->evidence.answered_ms >= self->search->fresh_ms;
+    const bool is_busy = lease_is_any_held(host) ||
+                         (is_up && (may_stop_unasked(self, row) || budget_host_is_shaky(row, self->now_ms)));
+    self->peers++;
+    if (evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
+        return true;
+    if (!is_up && !is_busy) {
+        if (!is_left_out(self, host, row))
+            add_name(&self->down, host, self->arena);
+        return true;
+    }
+    if (!is_fresh && row->evidence.asked == 0)
+        add_name(is_busy ? &self->unasked_busy : &self->unasked, host, self->arena);
+    self->busy += is_busy;
+    self->candidates += !is_busy;
+    self->is_found = self->search->fresh_ms == 0 ? is_up : !is_busy && is_fresh;
+    return !self->is_found && self->candidates < WITNESS_NAMES_MAX;
+}
+
+static bool allows_all_at_once(const struct census *self)
+{
+    const uint64_t limit = self->search->limit;
+    return self->candidates < WITNESS_NAMES_MAX && limit > self->peers &&
+           (self->plan == NULL || limit >= self->plan->node_count);
+}
+
+struct witness witness_find(struct apply *apply, const struct witness_search *search, struct arena *arena)
+{
+    struct census census = {.search = search,
+                            .plan = search->peers.restart == NULL ? search->peers.plan : NULL,
+                            .arena = arena,
+                            .now_ms = apply->time_ms};
+    if (apply->level >= LEVEL_6 && search->limit != 0)
+        peers_visit(&search->peers, count_peer, &census);
+    if (census.is_found || allows_all_at_once(&census))
+        return (struct witness){.verdict = WITNESS_FOUND};
+    if (census.candidates + census.busy == 0)
+        return (struct witness){census.down.count > 0 ? WITNESS_MISSING : WITNESS_FOUND, census.down};
+    /* A busy peer is asked only to learn whether its machine is still there. */
+    const struct witness_names *asked = census.candidates > 0 ? &census.unasked : &census.unasked_busy;
+    for (uint32_t i = 0; i < asked->count; i++)
+        evidence_ask(apply, asked->ids[i], peers_artifact(&search->peers));
+    return (struct witness){.verdict = WITNESS_AWAITED};
+}
+
+enum witness_verdict witness_judge(struct apply *apply, const struct plan *plan, const char *host_id,
+                                   uint64_t limit, uint64_t fresh_ms)
+{
+    const struct witness_search search = {
+        .peers = {.reader = apply_reader(apply), .host_id = host_id, .plan = plan},
+        .fresh_ms = fresh_ms,
+        .limit = limit,
+        .despite_down_ms = plan->budget.despite_down_ms};
+    if (strcmp(plan->artifact.version, HOST_NO_VERSION) == 0) /* a removal is meant to stop the last host */
+        return WITNESS_FOUND;
+    return witness_find(apply, &search, apply->arena).verdict;
+}

@@ -1,0 +1,35 @@
+/* A serving host stops only if it has a witness: a peer that serves, and holds no lease for any artifact. Since level 6. */
+#pragma once
+
+#include "fsm/rollout/gates/peers.h"
+
+#define WITNESS_NAMES_MAX 3u
+
+struct witness_search {
+    struct peers peers;
+    uint64_t fresh_ms; /* a witness has answered a question from then or later; 0: its record is enough */
+    uint64_t limit;    /* of hosts at a time; 0: all */
+    uint64_t despite_down_ms; /* peers that have been down since then are left out; 0: none are */
+};
+
+enum witness_verdict {
+    WITNESS_FOUND,   /* or none is needed: the limit allows all at once, or no peer is left that answers */
+    WITNESS_AWAITED, /* a peer has yet to answer, or to end its own turn */
+    WITNESS_MISSING  /* the peers are down */
+};
+
+struct witness_names {
+    const char *ids[WITNESS_NAMES_MAX];
+    uint32_t count;
+};
+
+struct witness {
+    enum witness_verdict verdict;
+    struct witness_names down;
+};
+
+/** Asks peers if the search needs fresh answers. An open question is never replaced. @param arena  for the names */
+struct witness witness_find(struct apply *apply, const struct witness_search *search, struct arena *arena);
+/** The same for a host that a plan moves. */
+enum witness_verdict witness_judge(struct apply *apply, const struct plan *plan, const char *host_id,
+                                   uint64_t limit, uint64_t fresh_ms);

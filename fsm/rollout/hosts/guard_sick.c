@@ -1,0 +1,88 @@
+/* Hosts that prove nothing about a release: they were sick before it and still are, or they have never answered it.
+ * Such a host is in no stage until it recovers, so it neither fills a quota nor fails the release. Since level 6. */
+#include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_status.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/record.h"
+
+static bool has_answered(const struct seats *seats, const struct plan *plan)
+{
+    return seats->row->evidence.answered_ms >= plan->created_ms;
+}
+
+static bool has_other_hosts(const struct plan *plan)
+{
+    return plan->stages[plan->stage_count - 1].counts.queued > 0;
+}
+
+/* If no host serves, the last of the first tries decides. */
+static bool may_replace_canary(const struct seats *seats, const struct plan *plan)
+{
+    return host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP && has_other_hosts(plan) &&
+           (plan->budget.spared != NULL || plan->budget.sick_tries + 1 < BUDGET_FIRST_TRIES_MAX);
+}
+
+/* A host with nothing installed is sick only if a version has worked elsewhere. */
+static bool should_serve(const struct seats *seats)
+{
+    for (size_t i = 0; i < seats->count; i++)
+        if (seats->plans[i].has && seats->plans[i].phase == PLAN_COMPLETED)
+            return true;
+    return !host_row_has_nothing(seats->row);
+}
+
+static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)
+{
+    const struct host_artifact *row = seats->row;
+    const struct plan *plan = seat->plan;
+    const bool has_tried = seat->node.state == NODE_FAILED
+                               ? seat->node.failed_ms > plan->retried_ms
+                               : version_same(seats->is.on, plan->artifact.version);
+    return has_tried && should_serve(seats) &&
+           evidence_is_down_since(&seats->host, row, plan->stages[0].opened_ms) &&
+           (plan->current > 0 || may_replace_canary(seats, plan));
+}
+
+/* A host whose record has the version already takes the canary's place without being called. */
+static bool is_absent_canary(const struct slots *slots, const struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    struct plan *plan = seat->plan;
+    if (plan->current > 0 || !version_same(seats->is.on, plan->artifact.version) || has_answered(seats, plan))
+        return false;
+    if (slots_is_away(slots) && seat->there)
+        return has_other_hosts(plan);
+    if (seats->row->evidence.asked == 0)
+        slots_ask_host(slots);
+    plan->budget.look_ms = plan_earlier(plan->budget.look_ms, slots->apply->time_ms + BUDGET_ANSWER_MS);
+    return false;
+}
+
+bool guard_has_passed_over(const struct seat *seat)
+{
+    return seat->node.budget.passed_over_ms > seat->plan->retried_ms &&
+           !plan_phase_terminal(seat->plan->phase);
+}
+
+void guard_pass_over_host(const struct slots *slots, struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    struct plan *plan = seat->plan;
+    if (slots->apply->level < LEVEL_6 || !slots->applies || !plan_is_guarded(plan) ||
+        plan_phase_terminal(plan->phase) || plan->guard.spec.skip_promote || seats->row == NULL ||
+        !seats->host.answers || !seats->plans[seat - seats->all].may_have)
+        return;
+    if (guard_has_passed_over(seat)) {
+        const bool is_back =
+            has_answered(seats, plan) && evidence_host_is_up(&seats->host, seats->row) &&
+            (seat->node.state != NODE_FAILED || version_same(seats->is.on, plan->artifact.version));
+        seat->node.budget.passed_over_ms = is_back ? 0 : seat->node.budget.passed_over_ms;
+        seat->changed |= is_back;
+    } else if ((is_absent_canary(slots, seat) || has_stayed_sick(seats, seat)) && seat->there) {
+        seat->node.budget.passed_over_ms = host_moment(slots->apply);
+        seat->changed = true;
+        plan->budget.sick_tries += plan->current == 0 && !slots_is_away(slots);
+    }
+}

@@ -1,0 +1,62 @@
+#include "fsm/rollout/wanted/rescue.h"
+
+#include "fsm/fleet/evidence.h"
+#include "fsm/rollout/gates/peers.h"
+#include "fsm/rollout/record/record.h"
+
+#define PATIENCE_MS 60000u  /* for the destination, and again for the first host that has returned */
+#define TRY_MS      300000u /* after which a try no longer holds up the others */
+
+struct plan *rescue_find_plan(const struct seats *seats, const char *installed)
+{
+    const struct wanted_host *is = &seats->is;
+    if (is->ran_count == 0 || is->by_hand_ms != 0 || is->is_pinned || is->adopted.version != NULL ||
+        installed == NULL || version_same(installed, is->ran[0]))
+        return NULL;
+    const struct wanted_plan *left = wanted_decider(seats->plans, seats->count, is->ran[0]),
+                             *home = wanted_decider(seats->plans, seats->count, installed);
+    if (left == NULL || !wanted_taken_back(left) || !left->is_automatic || (home != NULL && home < left))
+        return NULL;
+    struct plan *plan = seat_of(seats, left)->plan;
+    return plan->budget.may_rescue && !plan->budget.is_paused ? plan : NULL;
+}
+
+bool rescue_is_arrival(const struct plan *plan, const struct host_artifact *row)
+{
+    const struct evidence *evidence = &row->evidence;
+    return evidence->healthy_ms != 0 && evidence->ran_count > 1 &&
+           version_same(evidence->ran[1], plan->artifact.version);
+}
+
+struct others {
+    const struct plan *plan;
+    uint64_t now_ms;
+    bool has_arrival, has_try;
+    uint64_t serving_ms; /* since when the plan's version has served the longest; 0: it serves nowhere */
+};
+
+static bool look_at_peer(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct others *self = context;
+    if (host->silent_ms != 0)
+        return true;
+    self->has_arrival = rescue_is_arrival(self->plan, row);
+    self->has_try |= row->lease == LEASE_HELD && self->now_ms < row->lease_ms + TRY_MS;
+    if (version_same(row->told.version, self->plan->artifact.version))
+        self->serving_ms = plan_earlier(self->serving_ms, row->evidence.healthy_ms);
+    return !self->has_arrival;
+}
+
+enum rescue_verdict rescue_judge(struct reader reader, const struct plan *plan, const struct seats *seats,
+                                 uint64_t now_ms)
+{
+    struct others others = {.plan = plan, .now_ms = now_ms};
+    peers_visit(&(struct peers){.reader = reader, .host_id = seats->host.host_id, .plan = plan}, look_at_peer,
+                &others);
+    if (others.has_arrival)
+        return RESCUE_NEVER;
+    const bool is_due = !others.has_try && now_ms >= others.serving_ms + PATIENCE_MS &&
+                        seats_moment(reader, now_ms) >= plan->ended_ms + PATIENCE_MS &&
+                        evidence_is_down_since(&seats->host, seats->row, now_ms - PATIENCE_MS);
+    return is_due ? RESCUE_NOW : RESCUE_LATER;
+}

@@ -1,0 +1,22 @@
+/* A host that an automatic rollback has left down tries the version that last served on it. Since level 6.
+ *
+ * The rollback is a diagnosis, and a destination that starts nowhere puts it in doubt. One host tries at a time, and the others keep
+ * starting the destination as a control. Never after a person's undo, or a verdict on errors or signs. An agent whose data was
+ * restored doesn't ask. */
+#pragma once
+
+#include "fsm/rollout/wanted/seat.h"
+
+enum rescue_verdict {
+    RESCUE_NEVER, /* the destination has come up on another host */
+    RESCUE_LATER,
+    RESCUE_NOW
+};
+
+/** The plan whose version the host may return to; NULL: none. */
+struct plan *rescue_find_plan(const struct seats *seats, const char *installed);
+/** @param now_ms  the state's time */
+enum rescue_verdict rescue_judge(struct reader reader, const struct plan *plan, const struct seats *seats,
+                                 uint64_t now_ms);
+/** Has the host left the plan's version for one that serves? */
+bool rescue_is_arrival(const struct plan *plan, const struct host_artifact *row);

@@ -1,0 +1,287 @@
+"""Changes to a fleet that is sick already. The workers themselves write down when they begin and cease to serve."""
+import contextlib
+import signal
+
+from edge import Archive, text_of
+from harness import cli, cli_env, main, wait_for
+from agent.test_edge_fleet import fleet
+from agent.test_edge_updates import set_window
+from rollout.test_release import describe, release, run, set_limits, versions
+
+# The file nostart-X keeps it from starting, crash-X also ends it, and slow-X holds the seconds that its start takes.
+# X is a host, a version or "all".
+SERVE = """host=$(cat "$EDGED_DATA/../../../name")
+has() { for x in "$host" "$EDGED_VERSION" all; do found=$WORK/$1-$x; [ ! -e "$found" ] || return 0; done; return 1; }
+trap 'rm -f "$EDGED_DATA/ready"; echo "$EDGED_DATA" >>"$WORK/events"' EXIT
+trap exit TERM
+if has nostart || has crash; then exit 1; fi
+if has slow; then sleep "$(cat "$found")" & wait; fi
+echo "$EDGED_DATA $EDGED_VERSION" >>"$WORK/events"
+touch "$EDGED_DATA/ready"
+until has crash; do sleep 0.5 & wait; done
+exit 1"""
+
+
+class Site:
+    def __init__(self, cluster, hosts):
+        self.cluster, self.hosts, self.work = cluster, hosts, cluster.folder / "work"
+        self.archives = {}
+        self.work.mkdir()
+        for i, host in enumerate(hosts):
+            (host.state / "name").write_text(f"web-{i}")
+
+    def release(self, version, *words, name="app", probe="true", code=0, **more):
+        worker = {"command": ["sh", "-c", SERVE], "environment": {"WORK": str(self.work)}, "stop_after": "2s",
+                  "probe": {"command": ["sh", "-c", f'test -e "$EDGED_DATA/ready" && {probe}'], "every": "1s"}}
+        if (name, version) not in self.archives:
+            self.archives[name, version] = Archive(self.cluster.folder, {"name": name, "version": version, "worker": worker, **more})
+        return release(self.cluster, self.archives[name, version], *words, code=code)
+
+    def start_release(self, version, *words, **more):
+        self.release(version, *words, "--wait", "1s", code=11, **more)
+
+    def set(self, *faults, text=""):
+        for fault in faults:
+            (self.work / fault).write_text(text)
+
+    def clear(self, *faults):
+        for fault in faults:
+            (self.work / fault).unlink()
+
+    def history(self, name="app"):
+        """What each host served after each event; "-" is nothing."""
+        now, states = {}, []
+        for line in text_of(self.work / "events").splitlines():
+            data, _, version = line.partition(" ")
+            now[data] = version
+            states.append("".join(now.get(str(host.artifact(name) / "data")) or "-" for host in self.hosts))
+        return states
+
+    def wait_serving(self, wanted, seconds=120):
+        wait_for(f"the hosts to serve {wanted}", lambda: self.history()[-1] == wanted, seconds)
+
+    @contextlib.contextmanager
+    def keeps_serving(self, fewest):
+        known = len(self.history())
+        yield
+        assert all(len(state) - state.count("-") >= fewest for state in self.history()[known - 1:]), self.history()
+
+    def crash(self, *numbers):
+        self.set(*(f"crash-web-{i}" for i in numbers))
+        for i in numbers:
+            wait_for("the crash on record", lambda i=i: self.ask(f"/v1/hosts/web-{i}")["artifacts"][0]["verdict"] == "down")
+
+    def ask(self, path):
+        return self.cluster.wait_leader().ask("GET", path).json()
+
+    def wait_status(self, words, seconds=120):
+        def read():
+            status = " ".join(cli(cli_env(self.cluster), "status", check=False).stdout.split())
+            return words in status and status
+        return wait_for(f"`status` to say {words!r}", read, seconds)
+
+    def follow_advice(self, ending):
+        command = self.wait_status(ending).split(ending)[0].rsplit("autonomy ", 1)[1] + ending
+        run(self.cluster, *command.split(), "--yes")
+
+    def undo(self, name="app", code=0):
+        return run(self.cluster, "rollout", "undo", name, "--yes", "--wait", "150s", code=code)
+
+
+@contextlib.contextmanager
+def open_site(hosts=3, releases="1", **more):
+    """The agents' own trial of a version is short, so that the hosts are past it as they would be after a real release."""
+    with fleet(hosts, nodes=1) as (cluster, made):
+        site = Site(cluster, made)
+        for host in made:
+            set_limits(host, free_bytes=1, crash_seconds=1, start_seconds=20)
+        for version in releases:
+            site.release(version, "--wait", **more)
+        yield site
+
+
+def crash_version_on_two_hosts(site, version):
+    site.crash(0, 1)
+    site.set(f"nostart-{version}")
+    site.clear("crash-web-0", "crash-web-1")
+
+
+def test_fix_and_undo_begin_on_a_host_that_is_down():
+    with open_site() as site, site.keeps_serving(1):
+        crash_version_on_two_hosts(site, "1")
+        site.release("2", "--wait")
+        site.clear("nostart-1")
+        crash_version_on_two_hosts(site, "2")
+        site.undo()
+        assert site.history()[-1] == "111"
+
+
+def test_restart_begins_on_a_host_that_is_down():
+    with open_site(hosts=2) as site:
+        (site.hosts[1].artifact("app") / "data/ready").unlink()
+        site.wait_status("web-1")
+        known = len(site.history())
+        run(site.cluster, "fleet", "restart", "app", "--healthy-for", "1s", "--yes", "--wait")
+        assert site.history()[known:] == ["1-", "11", "-1", "11"]
+
+
+def test_last_host_waits_for_a_person_once_the_others_have_tried():
+    with open_site() as site:
+        site.crash(0, 1)
+        with site.keeps_serving(1):
+            site.start_release("2")
+            site.wait_status("web-2 is the last host that serves")
+        site.follow_advice("retry --despite down")
+        wait_for("the release to complete", lambda: describe(site.cluster, "app-2")["phase"] == "completed", 120)
+        assert site.history()[-1] == "--2"
+
+
+def test_sick_host_stops_neither_an_undo_nor_the_fix():
+    with open_site(releases="12") as site, site.keeps_serving(1):
+        site.crash(0)
+        assert "web-0" in site.undo(code=9)
+        assert site.history()[-1] == "-11"
+        assert "web-0" in site.release("3", "--wait")
+        assert site.history()[-1] == "-33"
+
+
+def fail_peer_during_check(site, *words):
+    """The canary's `check` lasts until its peer is down."""
+    site.start_release("2", *words, check=["sh", "-c", f"touch {site.work}/checking; until [ -e {site.work}/checked ]; do sleep 0.3; done"])
+    wait_for("the canary's check", (site.work / "checking").exists)
+    site.crash(1)
+    site.set("checked")
+
+
+def test_host_asks_again_after_its_check():
+    with open_site(hosts=2) as site, site.keeps_serving(1):
+        fail_peer_during_check(site)
+        wait_for("web-1's try", lambda: "version=2" in site.hosts[1].log())
+
+
+def test_partner_that_fails_during_a_check_keeps_the_quorum():
+    with open_site() as site, site.keeps_serving(2):
+        fail_peer_during_check(site, "--one-per", "region")
+        wait_for("web-1's try", lambda: "version=2" in site.hosts[1].log(), 120)
+
+
+def check_undo_stops_at_the_first_host_that_it_breaks(site, name):
+    site.set("old-is-broken")
+    said, installed = site.undo(name, code=9), versions(site.hosts, name)
+    assert sorted(installed) == ["a", "b", "b"] and f"web-{installed.index('a')}" in said, (installed, said)
+
+
+def needs_new(name):
+    return f"""{{ [ ! -e "$WORK/old-is-broken" ] || grep -q '"b"' "$EDGED_DATA/../../{name}/current/artifact.yaml"; }}"""
+
+
+def test_undo_of_settings_waits_for_their_readers():
+    with open_site(probe=needs_new("settings")) as site:
+        for version in "ab":
+            release(site.cluster, Archive(site.cluster.folder, {"name": "settings", "version": version, "readers": ["app"]}), "--wait")
+        check_undo_stops_at_the_first_host_that_it_breaks(site, "settings")
+
+
+def test_undo_of_a_proxy_waits_for_its_neighbour():
+    with open_site(probe=needs_new("proxy")) as site:
+        for version in "ab":
+            site.release(version, "--wait", name="proxy")
+        check_undo_stops_at_the_first_host_that_it_breaks(site, "proxy")
+
+
+def test_two_releases_leave_one_host_whole():
+    with open_site(hosts=2) as site:
+        site.release("a", "--wait", name="proxy")
+        known = len(site.history())
+        site.set("slow-all", text="4")
+        site.start_release("2")
+        site.release("b", "--wait", name="proxy")
+        site.wait_serving("22")
+        for app, proxy in list(zip(site.history(), site.history("proxy"), strict=True))[known:]:
+            assert "-" not in app[0] + proxy[0] or "-" not in app[1] + proxy[1], (app, proxy)
+
+
+def test_skipping_stages_lifts_no_limit_and_completes_nothing():
+    with open_site() as site, site.keeps_serving(2):
+        site.set("slow-2", text="600")
+        site.start_release("2")
+        site.wait_serving("-11")
+        while describe(site.cluster, "app-2")["current_stage_id"] != "rest":
+            run(site.cluster, "rollout", "recover", "app-2", "skip_failed", "--yes")
+        assert "has started on no host" in run(site.cluster, "rollout", "recover", "app-2", "skip_failed", "--yes", code=1)
+        site.wait_serving("111")
+
+
+def test_broken_drain_names_its_override():
+    with open_site(hosts=2, drain=["false"]) as site:
+        assert "--despite drain" in site.release("2", "--wait", code=8)
+        site.release("3", "--despite", "drain", "--wait")
+        assert site.history()[-1] == "33"
+
+
+def test_fix_reaches_a_down_host_outside_its_window():
+    with open_site(hosts=2) as site:
+        for host in site.hosts:
+            set_window(host, is_open=False)
+        site.crash(0)
+        site.set("nostart-1")
+        site.clear("crash-web-0")
+        site.start_release("2", "--despite", "window")
+        site.hosts[1].wait_logged("outside the window")
+        site.wait_serving("21")
+
+
+def test_dead_canary_is_not_the_next_attempts_canary():
+    with open_site() as site:
+        plan = site.work / "plan.yaml"
+        plan.write_text("guard: {approve_after: [canary]}\n")
+        site.start_release("2", "-f", plan)
+        wait_for("the canary's proof", lambda: describe(site.cluster, "app-2")["condition"] == "approval")
+        site.hosts[0].kill(signal.SIGKILL)
+        run(site.cluster, "rollout", "recover", "app-2", "rollback", "--pace", "staged", "--yes")
+        site.start_release("2", "--despite", "withdrawn")
+        site.wait_serving("222", 240)
+
+
+def test_slow_start_gets_more_time_with_each_try():
+    with open_site(hosts=2) as site:
+        set_limits(site.hosts[1], free_bytes=1, start_seconds=2)
+        site.set("nostart-1")
+        site.set("slow-web-1", text="6")
+        site.start_release("2")
+        site.wait_serving("22")
+        assert "wasn't up within 4 s" in site.hosts[1].log()
+
+
+def test_stranded_hosts_return_to_the_version_that_served():
+    with open_site() as site:
+        plan = site.work / "plan.yaml"
+        plan.write_text("guard: {approve_after: [rest]}\n")
+        site.start_release("2", "-f", plan)
+        wait_for("the last stage", lambda: describe(site.cluster, "app-2")["condition"] == "approval")
+        site.set("nostart-1", "crash-all")
+        wait_for("a host on its way back", lambda: "1" in versions(site.hosts, "app"))
+        site.clear("crash-all")
+        site.wait_status("could not be rolled back")
+        site.wait_serving("222", 400)
+        site.clear("nostart-1")
+        site.follow_advice("rollback --pace staged")
+        with site.keeps_serving(2):
+            site.wait_serving("111")
+
+
+def test_refusal_lists_all_obstacles():
+    with open_site(hosts=1) as site:
+        for version in "234":
+            site.set(f"nostart-{version}")
+            site.release(version, "--wait", code=8)
+        (site.work / "policy.yaml").write_text("guard: {prove_seconds: 60}\n")
+        run(site.cluster, "artifact", "policy", "set", "app", "-f", site.work / "policy.yaml", "--require", "--yes")
+        run(site.cluster, "kill-switch", "define", "holiday", "--artifacts", "app")
+        run(site.cluster, "kill-switch", "activate", "holiday")
+        assert "--despite failures,policy,holiday" in site.release("5", code=1)
+        site.release("5", "--despite", "failures,policy,holiday", "--wait")
+
+
+if __name__ == "__main__":
+    main(globals())

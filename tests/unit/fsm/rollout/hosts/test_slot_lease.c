@@ -1,0 +1,146 @@
+/* Goal: a serving host gets its lease only while the budget, its partners and a witness allow the stop.
+ * Method: the hosts of agents.h fail or vanish between an offer and the request for its lease. */
+#include "unit/fsm/rollout/gates/agents.h"
+
+/* It asks three times, since its partners and its witness have to answer first. */
+static bool gets_lease(uint32_t i)
+{
+    static uint32_t request;
+    for (uint32_t tries = 0; tries < 3; tries++) {
+        agents[i].more = TEXT(", \"lease\": %u", ++request);
+        (void)find_turns();
+        if (read_row(i).lease == LEASE_HELD)
+            return true;
+    }
+    return false;
+}
+
+static void take_down(const char *numbers)
+{
+    for (; *numbers != '\0'; numbers++)
+        agents[*numbers - '0'].is_down = true;
+    (void)find_turns();
+}
+
+static void slot_is_kept_until_the_lease_is_given_back(void **state)
+{
+    (void)state;
+    release(2, 1, "");
+    assert_turns("0");
+    assert_true(gets_lease(0));
+    finish(0, ARRIVES);
+    assert_turns("");
+    agents[0].more = NULL;
+    assert_turns("1");
+}
+
+static void last_host_yields_to_one_that_is_down(void **state)
+{
+    (void)state;
+    release(2, 1, "");
+    assert_turns("0");
+    take_down("12345");
+    assert_false(gets_lease(0));
+    agents[0].more = NULL;
+    assert_turns("1");
+    assert_string_equal(finish_all(1), "222222");
+}
+
+static void two_hosts_are_not_each_others_witness(void **state)
+{
+    (void)state;
+    take_down("2345");
+    release(2, 2, "");
+    assert_turns("01");
+    assert_false(gets_lease(0));
+    assert_true(gets_lease(1));
+    assert_false(gets_lease(0));
+}
+
+static void peers_that_do_not_answer_count_as_tried(void **state)
+{
+    (void)state;
+    take_down("2345");
+    release(2, 1, "");
+    assert_turns("0");
+    agents[1].is_offline = true;
+    for (uint32_t i = 2; i < HOSTS; i++)
+        fall_silent(i);
+    assert_false(gets_lease(0));
+    wait_seconds(16);
+    assert_true(gets_lease(0));
+}
+
+static void dead_machine_is_no_witness_beside_hosts_that_are_down(void **state)
+{
+    (void)state;
+    take_down("2345");
+    release(2, 1, "");
+    assert_turns("0");
+    agents[1].is_offline = true;
+    assert_false(gets_lease(0));
+    wait_seconds(16);
+    assert_false(gets_lease(0));
+    assert_turns("2");
+}
+
+static void host_that_fails_meanwhile_uses_up_the_budget(void **state)
+{
+    (void)state;
+    release(2, 1, "");
+    assert_turns("0");
+    finish(0, ARRIVES);
+    assert_turns("1");
+    take_down("0");
+    assert_false(gets_lease(1));
+    assert_stall(STALL_HOSTS_DOWN, "h0");
+}
+
+static void partner_that_has_just_died_is_noticed(void **state)
+{
+    (void)state;
+    release(2, 1, PAIRS);
+    const uint32_t first = (uint32_t)(*find_turns() - '0');
+    wait_seconds(2);
+    agents[first ^ 1].is_offline = true;
+    assert_false(gets_lease(first));
+    wait_seconds(16);
+    assert_false(gets_lease(first));
+}
+
+static void override_excuses_only_hosts_that_were_down_then(void **state)
+{
+    (void)state;
+    take_down("2345");
+    release(2, 1, "");
+    steer(", \"strategy\": \"retry\", \"despite_down\": true");
+    wait_seconds(1);
+    take_down("1");
+    assert_false(gets_lease(0));
+}
+
+static void restart_yields_like_a_plan(void **state)
+{
+    (void)state;
+    restart();
+    assert_turns("0");
+    take_down("12345");
+    assert_false(gets_lease(0));
+    assert_turns("");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(slot_is_kept_until_the_lease_is_given_back),
+        TEST(last_host_yields_to_one_that_is_down),
+        TEST(two_hosts_are_not_each_others_witness),
+        TEST(peers_that_do_not_answer_count_as_tried),
+        TEST(dead_machine_is_no_witness_beside_hosts_that_are_down),
+        TEST(host_that_fails_meanwhile_uses_up_the_budget),
+        TEST(partner_that_has_just_died_is_noticed),
+        TEST(override_excuses_only_hosts_that_were_down_then),
+        TEST(restart_yields_like_a_plan),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

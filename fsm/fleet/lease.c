@@ -1,5 +1,6 @@
 #include "fsm/fleet/lease.h"
 
+#include "base/semver.h"
 #include "fsm/fleet/evidence.h"
 
 #define SHARED_MS 1000u  /* requests this close to a question share its answer */
@@ -58,6 +59,12 @@ bool lease_take_report(const struct host *host, struct host_artifact *row, uint6
 void lease_grant(struct host_artifact *row, uint64_t now_ms)
 {
     take_event(row, GRANTED, now_ms);
+}
+
+bool lease_holds_back(const struct host *host, const struct host_artifact *row)
+{
+    return evidence_host_is_up(host, row) && row->lease != LEASE_HELD && host->followed == NULL &&
+           semver_meets(host->agent_version, ">=0.6.0");
 }
 
 bool lease_is_any_held(const struct host *host)

@@ -11,6 +11,8 @@
 bool lease_take_report(const struct host *host, struct host_artifact *row, uint64_t request, uint64_t now_ms);
 /** The caller writes the host. */
 void lease_grant(struct host_artifact *row, uint64_t now_ms);
+/** Is the host sure not to have begun its offer, since it serves, and its agent would ask first? */
+bool lease_holds_back(const struct host *host, const struct host_artifact *row);
 /** Does the host hold a lease for any artifact? */
 bool lease_is_any_held(const struct host *host);
 /** Other hosts' answers count for this request if their question is from this time or later. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 

@@ -4,8 +4,10 @@
  * them share answers. */
 #pragma once
 
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
+
+struct restart_request;
 
 struct peers {
     struct reader reader;

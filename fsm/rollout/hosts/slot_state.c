@@ -1,12 +1,14 @@
 /* Follows a host's slot through its switch, and a rollback's canary with it. */
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/lease.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
 
-#define RECALL_MS 60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
+#define RECALL_MS            60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
+#define QUICK_LOOK_HOSTS_MAX 1000u /* each look takes a round through all hosts */
 
 /* --- the host --- */
 
@@ -54,17 +56,23 @@ void slots_ask_host(const struct slots *self)
     self->seats->row->evidence.asked_ms = self->apply->time_ms;
 }
 
-/* A host is asked halfway through the wave timeout, so that a slow download isn't taken for absence. */
-static uint64_t find_patience_ms(const struct seat *seat)
+/* A host is asked halfway through the wave timeout, so that a slow download isn't taken for absence. A rollback needn't wait so
+ * long for one that can't have begun. */
+static uint64_t find_patience_ms(const struct slots *self)
 {
+    const struct seat *seat = self->holder;
     const uint64_t half_ms = plan_wave_ms(seat->plan) / 2;
+    if (self->apply->level >= LEVEL_6 && plan_is_withdrawn(seat->plan) &&
+        budget_is_limited(seat->plan, seat->node.stage) && seat->plan->node_count <= QUICK_LOOK_HOSTS_MAX &&
+        lease_holds_back(&self->seats->host, self->seats->row))
+        return plan_earlier(half_ms, BUDGET_ANSWER_MS);
     return seat->node.budget.slot == SLOT_RECALLED && half_ms > RECALL_MS ? RECALL_MS : half_ms;
 }
 
 static bool is_unreachable(const struct slots *self)
 {
     const struct seat *seat = self->holder;
-    return is_overdue(self, find_patience_ms(seat)) ||
+    return is_overdue(self, find_patience_ms(self)) ||
            (!self->seats->host.answers && host_row_has_offer(self->seats->row) &&
             self->apply->time_ms >= seat->node.updated_ms + plan_wave_ms(seat->plan));
 }
@@ -275,7 +283,7 @@ static void watch_holder(const struct slots *self)
         (seat->node.budget.slot == SLOT_SWITCHING && !budget_is_limited(seat->plan, seat->node.stage)))
         return;
     const struct evidence *evidence = &self->seats->row->evidence;
-    const uint64_t patience_ms = find_patience_ms(seat), now_ms = self->apply->time_ms;
+    const uint64_t patience_ms = find_patience_ms(self), now_ms = self->apply->time_ms;
     uint64_t look_ms = patience_ms + (evidence->asked != 0 || evidence->asked_ms > seat->node.updated_ms
                                           ? evidence->asked_ms
                                           : seat->node.updated_ms);
@@ -380,7 +388,7 @@ void slots_take(struct slots *self, struct seat *seat)
         return;
     if (plan->budget.look_ms == 0 || plan->budget.look_ms > self->apply->time_ms + BUDGET_ANSWER_MS)
         plan->budget.look_ms =
-            self->apply->time_ms + (seats->host.answers ? find_patience_ms(seat) : plan_wave_ms(plan));
+            self->apply->time_ms + (seats->host.answers ? find_patience_ms(self) : plan_wave_ms(plan));
     if (has_canary(plan))
         plan->revert.offered_ms = self->apply->time_ms;
     if (has_canary(plan) && is_up && plan->budget.arrived_ms == 0 && plan->budget.canary == NULL)

@@ -276,7 +276,7 @@ def test_refusal_lists_all_obstacles():
             site.set(f"nostart-{version}")
             site.release(version, "--wait", code=8)
         (site.work / "policy.yaml").write_text("guard: {prove_seconds: 60}\n")
-        run(site.cluster, "artifact", "policy", "set", "app", "-f", site.work / "policy.yaml", "--require", "--yes")
+        run(site.cluster, "artifact", "policy", "set", "app", "-f", site.work / "policy.yaml", "--required", "--yes")
         run(site.cluster, "kill-switch", "define", "holiday", "--artifacts", "app")
         run(site.cluster, "kill-switch", "activate", "holiday")
         assert "--despite failures,policy,holiday" in site.release("5", code=1)

@@ -160,6 +160,8 @@ static bool has_completed(struct cli *cli, const json_t *plan)
 static bool is_to_be_repeated(struct cli *cli, const json_t *plan)
 {
     const char *outcome = member_text(cli, plan, "outcome");
+    if (cli_typed(cli, "despite") && member_is(cli, plan, "phase", "rolled_back"))
+        return true; /* its rollback may wait for a dead machine */
     if (*outcome == '\0' || has_completed(cli, plan))
         return false;
     return cli_typed(cli, "despite") || release_is_rehearsal(plan) ||

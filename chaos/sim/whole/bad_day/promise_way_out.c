@@ -40,7 +40,7 @@ static void release_good_version(void)
     const uint32_t number = (uint32_t)++fleet.shipped;
     const char *refusal = "";
     day.released_ms[number] = world.now_ms;
-    day.versions[number] = (struct sim_version){.has_drain = true};
+    day.versions[number] = (struct sim_version){.has_drain = true, .has_apply = true};
     while (refusal != NULL) {
         const char *despite = "";
         note_overrides(refusal);

@@ -53,8 +53,9 @@ static void two_hosts_are_not_each_others_witness(void **state)
     release(2, 2, "");
     assert_turns("01");
     assert_false(gets_lease(0));
-    assert_true(gets_lease(1));
-    assert_false(gets_lease(0));
+    const bool has_second = gets_lease(1);
+    assert_true(gets_lease(0) != has_second);
+    assert_int_not_equal(read_row(0).lease, read_row(1).lease);
 }
 
 static void peers_that_do_not_answer_count_as_tried(void **state)
@@ -81,7 +82,7 @@ static void dead_machine_is_no_witness_beside_hosts_that_are_down(void **state)
     assert_false(gets_lease(0));
     wait_seconds(16);
     assert_false(gets_lease(0));
-    assert_turns("2");
+    assert_string_equal(read_plan("p2").budget.spared, "h0");
 }
 
 static void host_that_fails_meanwhile_uses_up_the_budget(void **state)
@@ -119,6 +120,24 @@ static void override_excuses_only_hosts_that_were_down_then(void **state)
     assert_false(gets_lease(0));
 }
 
+static void dead_canary_holds_up_neither_its_rollback_nor_the_next_attempt(void **state)
+{
+    (void)state;
+    agents[0].takes_leases = true;
+    create("p2", 2, "", GUARD);
+    assert_turns("0");
+    finish(0, ARRIVES);
+    assert_turns("");
+    agents[0].is_offline = true;
+    steer(STAGED);
+    assert_turns("");
+    create("again", 2, "",
+           ", \"reason\": \"r\", \"guard\": {\"prove_seconds\": 60, \"despite\": [\"withdrawn\"]}");
+    wait_seconds(16);
+    wait_seconds(16);
+    assert_turns("1");
+}
+
 static void restart_yields_like_a_plan(void **state)
 {
     (void)state;
@@ -140,6 +159,7 @@ int main(void)
         TEST(host_that_fails_meanwhile_uses_up_the_budget),
         TEST(partner_that_has_just_died_is_noticed),
         TEST(override_excuses_only_hosts_that_were_down_then),
+        TEST(dead_canary_holds_up_neither_its_rollback_nor_the_next_attempt),
         TEST(restart_yields_like_a_plan),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -55,7 +55,7 @@ static bool check_right(struct apply *apply, struct reader reader, const struct 
     return false;
 }
 
-static void record_override(struct apply *apply, const struct override *self)
+static void record_override(struct apply *apply, const struct override *self, const char *actor)
 {
     struct field_pair fields[] = {
         {"overridden", arena_text(apply->arena, self->what, utf8_fit(self->what, AUDIT_VALUE_BYTES_MAX))},
@@ -64,6 +64,7 @@ static void record_override(struct apply *apply, const struct override *self)
     apply_record(apply, &(struct audit_record){.category = AUDIT_ROLLOUT,
                                                .event_name = EVENT_POLICY_OVERRIDDEN,
                                                .action = "override",
+                                               .actor = actor,
                                                .reason = self->reason,
                                                .resource_type = self->resource_type,
                                                .resource = self->resource,
@@ -77,7 +78,7 @@ static bool permit_override(struct apply *apply, const struct override *self)
     if (!check_right(apply, apply_reader(apply), self))
         return false;
     if (self->policy != NULL)
-        record_override(apply, self);
+        record_override(apply, self, apply->principal);
     return true;
 }
 
@@ -130,7 +131,7 @@ void policy_record_start(struct apply *apply, const struct plan *plan)
     const struct override despite =
         describe_despite(plan, plan->policy.may_override ? find_required(apply, plan) : NULL);
     if (despite.policy != NULL)
-        record_override(apply, &despite);
+        record_override(apply, &despite, apply->principal);
 }
 
 bool policy_permit_report(struct apply *apply, const struct plan *plan)
@@ -299,7 +300,7 @@ bool policy_permit_removal(struct apply *apply, const struct host *host, const c
             (apply->level < LEVEL_6 && !permit_override(apply, &trial)))
             return false;
         if (apply->level >= LEVEL_6 && trial.policy != NULL && is_early)
-            record_override(apply, &trial);
+            record_override(apply, &trial, apply->principal);
     }
     return true;
 }
@@ -402,6 +403,6 @@ bool policy_permit_reset(struct apply *apply, const struct kill_switch *freeze, 
                                   "kill_switch", freeze->name, reason};
     if (self.policy == NULL || !may_override(reader, apply->arena, asker, ""))
         return permit_override(apply, &self);
-    record_override(apply, &self);
+    record_override(apply, &self, asker);
     return true;
 }

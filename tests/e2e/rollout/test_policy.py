@@ -21,7 +21,7 @@ create_backup activate_copy verify_backup restore_backup begin_download end_down
 start_drill stop_drill start_probe count_probe activate_test_switch end_probe
 raise_level begin_migration rehearse_migration trigger_failover join_member change_member remove_member recover_split_brain
 forward_change forward_changes confirm_leadership offer_authority exchange_scrub_reports make_checkpoint rejoin_node
-tell_local_switches forward_hosts exchange_pulses ask_hosts forward_samples find_file
+tell_local_switches forward_hosts exchange_pulses ask_hosts forward_samples find_file echo
 define_alert_target remove_alert_target test_alert_target define_alert_rule remove_alert_rule
 sync_host await_stops report_sample report_node approve_gates acknowledge_monitor set_policy remove_policy
 invite_hosts revoke_host_invitation set_retention
@@ -383,6 +383,7 @@ def test_restarts_and_freezes_keep_to_the_policy() -> None:
         run_as(cluster, CI, "kill-switch", "activate", "sale")
         assert reset(CI, other) == 200
         assert list_overrides(cluster) == ["max_parallel 1", *["the freeze by oncall@example.com"] * 2]
+        assert CI not in {record["actor"] for record in read_trail(cluster, "policy.overridden")}
 
 
 def test_a_termination_hook_removes_a_canary() -> None:

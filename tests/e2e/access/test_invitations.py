@@ -92,7 +92,9 @@ def interrupted_join_is_repeated(cluster: Cluster) -> None:
 
 def all_are_ended(cluster: Cluster) -> None:
     words = invite(cluster.nodes[0], "--nodes", "3", "--for", "1d")
-    autonomyd("invite", "--dir", cluster.nodes[2].folder, "--end-all", "--reason", "pasted into a chat")
+    said = autonomyd("invite", "--dir", cluster.nodes[2].folder, "--end-all", "--reason", "pasted into a chat").stdout
+    query = said.splitlines()[0].split(": autonomy ")[1]
+    assert "auth.host.joined" in query and "auth.invitation.used" in cli(cli_env(cluster), *query.split()).stdout, said
     assert "was ended" in try_join(cluster, "late", words, 1).stderr
     try_join(cluster, "late", invite(cluster.nodes[2]))
     trail = cli(cli_env(cluster), "audit", "query", "--event-type", "auth.invitations.ended", "--output", "json").stdout

@@ -402,7 +402,7 @@ def test_each_role_may_do_what_its_permissions_say():
                 wanted, name = operation.get("x-permission"), operation["operationId"]
                 status, body = ask_over(connection, own, re.sub(r"{\w+}", "x", path), method, {"Content-Type": "application/json"})
                 forbidden = status == 403 and '"code":"forbidden"' in body
-                no_person = role in ("agent", "client", "alertmanager", "scraper", "backup") and name == "begin_break_glass"
+                no_person = role in ("agent", "client", "alertmanager", "scraper", "backup", "limited") and name == "begin_break_glass"
                 barred = no_person or (role == "blocked" and name not in OPEN) or (role == "limited" and status == 403 and "a only, and" in body)
                 assert role != "limited" or status >= 400 or method == "GET" or wanted in ("flags:read", "audit:read"), (method, path, body)
                 assert forbidden == (barred or (wanted is not None and wanted not in may)), (role, method, path, wanted, status, body)

@@ -1,8 +1,9 @@
 """`autonomy release` with real agents and workers: every exit code, and what the hosts run then."""
 import json
+import subprocess
 
 from edge import Archive, add_file, edgectl, manifest, text_of
-from harness import cli, cli_env, main, wait_for
+from harness import BIN, cli, cli_env, main, wait_for
 from network import free_port
 from agent.test_edge_fleet import fleet
 from agent.test_edge_updates import set_window
@@ -63,6 +64,15 @@ def test_repeated_jobs_get_the_true_result():
         release(cluster, two, code=8)
         release(cluster, two, "--despite", "withdrawn")
         assert versions(hosts) == ["2", "2"]
+
+
+def test_a_suggested_command_survives_the_shell() -> None:
+    with fleet(1, nodes=1) as (cluster, hosts):
+        for version in "1", "2;rc'$1":
+            release(cluster, pack_rules(hosts[0], version))
+        command = run(cluster, "rollout", "undo", "rules", "--version", "1", code=1).split("`")[1]
+        subprocess.run(["bash", "-c", f"{BIN}/{command} --reason test --wait"], env=cli_env(cluster, AUTONOMY_TIMEOUT="30s"), check=True)
+        assert versions(hosts) == ["1"]
 
 
 def test_file_that_crashes_its_reader_stops_at_the_canary():

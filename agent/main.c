@@ -18,6 +18,7 @@
 #include "agent/join/join.h"
 #include "agent/relay/relay.h"
 #include "agent/sync/sync.h"
+#include "agent/sync/sync_request.h"
 #include "agent/worker/group_limits.h"
 #include "agent/worker/keeper.h"
 #include "agent/worker/keeper_log.h"
@@ -175,9 +176,34 @@ static void log_exposed(void *context, const char *warning)
     log_warn("agent", "a secret isn't private", "why=\"%s\"", warning);
 }
 
+/** @return false: the cluster takes all labels */
+static bool describe_extra_labels(const struct edge_settings *settings, char out[ERROR_MESSAGE_BYTES])
+{
+    if (settings->label_count <= LABELS_MAX)
+        return false;
+    size_t used =
+        text_print(out, ERROR_MESSAGE_BYTES,
+                   "the cluster takes %u of these %zu labels, so no release or policy sees:", LABELS_MAX,
+                   settings->label_count);
+    for (size_t i = LABELS_MAX; i < settings->label_count; i++)
+        used += text_print(out + used, ERROR_MESSAGE_BYTES - used, " %s", settings->labels[i].key);
+    return true;
+}
+
+static int print_check(const char *config, const struct edge_settings *settings)
+{
+    char warning[ERROR_MESSAGE_BYTES];
+    if (describe_extra_labels(settings, warning))
+        fprintf(stderr, "edged: warning: %s\n", warning);
+    return printf("%s is valid: host %s, %zu URLs, state in %s\n", config, settings->name,
+                  settings->url_count, settings->state_dir) > 0
+               ? EXIT_CLEAN
+               : EXIT_ENVIRONMENT;
+}
+
 static int run(const struct edge_settings *settings, struct error *error)
 {
-    char pid[PATH_TEXT_BYTES];
+    char pid[PATH_TEXT_BYTES], warning[ERROR_MESSAGE_BYTES];
     struct control *control = NULL;
     struct control_relay relay = {0};
     struct serve *metrics = NULL, *flags = NULL;
@@ -196,6 +222,8 @@ static int run(const struct edge_settings *settings, struct error *error)
     edge_settings_exposed(settings, log_exposed, NULL);
     if (prepare_run_dir(settings, error) == ERROR_OK)
         open_relay(settings, &relay);
+    if (describe_extra_labels(settings, warning))
+        log_warn("agent", "too many labels", "why=\"%s\"", warning);
     agent_set_relay(running, relay.relay);
     if (error->code == ERROR_OK &&
         open_port("metrics", settings->metrics, (struct serve_table){metrics_routes, running}, &metrics,
@@ -250,10 +278,7 @@ int main(int argc, char **argv)
     if (edge_settings_load(config, &arena, &settings, &error) != ERROR_OK)
         code = exit_code_of(error.code);
     else if (check)
-        code = printf("%s is valid: host %s, %zu URLs, state in %s\n", config, settings.name,
-                      settings.url_count, settings.state_dir) > 0
-                   ? EXIT_CLEAN
-                   : EXIT_ENVIRONMENT;
+        code = print_check(config, &settings);
     else
         code = run(&settings, &error);
     if (error.code != ERROR_OK)

@@ -1,4 +1,5 @@
 /* Conditions of the cluster, its nodes and its kill switches. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "fsm/access/issuer.h"
@@ -10,6 +11,7 @@
 #include "fsm/drill/drill.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/adoption.h"
+#include "fsm/rollout/view/policy_coverage.h"
 
 #define SCRATCH_BYTES   (4u * 1024u * 1024u)
 #define RESET_WAITS_MS  (30u * 60u * 1000u) /* for its approval; fsm/flags/switch_reset.c refuses it later */
@@ -138,6 +140,21 @@ static void find_failing_issuers(struct reader reader, struct arena *arena, find
     }
 }
 
+/* --- policies --- */
+
+static void report_policy_gap(void *context, const char *name, const char *gap)
+{
+    const struct finding_walk *walk = context;
+    struct arena one;
+    arena_init(&one, SCRATCH_BYTES);
+    walk->found(walk->context,
+                &(struct finding){.condition = POLICY_COVERS_NOTHING,
+                                  .id = arena_printf(&one, "policy/%016" PRIx64, span_hash(span_text(name))),
+                                  .subject = arena_printf(&one, "Policy %s", name),
+                                  .why = words_sentence(gap, &one)});
+    arena_done(&one);
+}
+
 /* --- the cluster, as the state has it --- */
 
 static struct finding node_finding(enum condition condition, const char *name, struct arena *arena)
@@ -198,6 +215,7 @@ void cluster_find_recorded(struct view *view, struct attention_time *time, findi
                                          .subject = "Break-glass access",
                                          .count = break_glass});
     find_failing_issuers(view_reader(view), &arena, found, context);
+    policy_each_gap(view, report_policy_gap, &walk);
     arena_done(&arena);
 }
 

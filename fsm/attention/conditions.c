@@ -129,6 +129,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "was used by {count} {person|people}, and waits for review", "Someone else has to look at what was done with it."},
     [ISSUER_FAILS]          = {"issuer_fails", RANK_WAITS, false,
         "doesn't give its keys to {names}: logins may fail", "{why}"},
+    [POLICY_COVERS_NOTHING] = {"policy_covers_nothing", RANK_WAITS, false,
+        "is required, but covers nothing", "{why} Check its labels and its pattern."},
     [RELEASE_NO_START]      = {"does_not_start", RANK_WAITS, false,
         "doesn't start on {of}", "{kept} {why}"},
     [RELEASE_MISSING]       = {"missing", RANK_WAITS, false,

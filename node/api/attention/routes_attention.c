@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "fsm/access/audience.h"
 #include "fsm/attention/attention.h"
 #include "fsm/attention/charts.h"
 #include "fsm/attention/pulses.h"
@@ -40,12 +41,10 @@ struct kept_page {
     struct stamp stamp;
     char *question;
     json_t *json;
+    struct attention_survey *survey; /* with one, `json` has the archives that the same walk found needed */
 };
 
 struct surveys {
-    struct stamp stamp;
-    struct attention_survey *survey;
-    json_t *needed_archives; /* of the same walk */
     struct kept_page pages[PAGES_KEPT];
     uint32_t next_page;
 };
@@ -64,14 +63,13 @@ static void forget_page(struct kept_page *page)
 {
     free(page->question);
     json_decref(page->json);
+    attention_survey_free(page->survey);
 }
 
 void surveys_free(struct surveys *self)
 {
     if (self == NULL)
         return;
-    attention_survey_free(self->survey);
-    json_decref(self->needed_archives);
     for (size_t i = 0; i < PAGES_KEPT; i++)
         forget_page(&self->pages[i]);
     free(self);
@@ -101,6 +99,20 @@ static bool stamp_serves(const struct stamp *kept, const struct stamp *now, cons
     if (kept->index >= now->index)
         return memcmp(kept->digest, now->digest, DIGEST_BYTES) == 0;
     return kept->index >= question->index && kept->index >= request->outcome.index;
+}
+
+/* Where the answer to this question is kept, or will be. Only callers who may see the same output share it. */
+static struct kept_page *page_of(struct request *request, struct view *view, const char *question)
+{
+    struct surveys *self = server_surveys(request->server);
+    question = arena_printf(&request->arena, "%s for %s", question, audience_describe(view, &request->arena));
+    for (size_t i = 0; i < PAGES_KEPT; i++)
+        if (self->pages[i].question != NULL && strcmp(self->pages[i].question, question) == 0)
+            return &self->pages[i];
+    struct kept_page *page = &self->pages[self->next_page++ % PAGES_KEPT];
+    forget_page(page);
+    *page = (struct kept_page){.question = text_copy(question)};
+    return page;
 }
 
 static struct question *note_question(struct request *request)
@@ -190,10 +202,9 @@ struct attention_cluster attention_see_cluster(struct service *service, struct a
     return cluster;
 }
 
-static void see_archives(struct request *request, struct attention_cluster *out)
+static void see_archives(struct request *request, json_t *needed, struct attention_cluster *out)
 {
-    json_t *missing = archives_find_missing(server_files(request->server),
-                                            server_surveys(request->server)->needed_archives);
+    json_t *missing = archives_find_missing(server_files(request->server), needed);
     const size_t count = json_array_size(missing);
     const char *names = "";
     for (size_t i = 0; i < count && i < ARCHIVES_NAMED; i++)
@@ -231,7 +242,7 @@ static enum error_code attention_check(struct request *request, struct error *er
 
 enum error_code attention_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
-    struct surveys *self = server_surveys(request->server);
+    struct kept_page *self = page_of(request, view, "attention");
     struct stamp now = stamp_now(request, view);
     struct arena arena;
     if (!stamp_serves(&self->stamp, &now, request)) {
@@ -241,13 +252,13 @@ enum error_code attention_get(struct request *request, struct view *view, json_t
             return code;
         attention_survey_free(self->survey);
         self->survey = survey;
-        json_decref(self->needed_archives);
-        self->needed_archives = view_needed_archives(view);
+        json_decref(self->json);
+        self->json = view_needed_archives(view);
         self->stamp = now;
     }
     arena_init(&arena, SWITCHES_BYTES);
     struct attention_cluster cluster = attention_see_node(request, view, &arena);
-    see_archives(request, &cluster);
+    see_archives(request, self->json, &cluster);
     request->answer.index = self->stamp.index;
     *out = attention_json(self->survey, &cluster, now.time.now_ms);
     arena_done(&arena);
@@ -264,18 +275,6 @@ static enum error_code list_check(struct request *request, struct error *error)
         return error_set(error, ERROR_INVALID, "find: longer than %u bytes", NAME_BYTES_MAX);
     note_question(request)->page = page;
     return ERROR_OK;
-}
-
-/* Where the answer to this question is kept, or will be. */
-static struct kept_page *page_of(struct surveys *self, const char *question)
-{
-    for (size_t i = 0; i < PAGES_KEPT; i++)
-        if (self->pages[i].question != NULL && strcmp(self->pages[i].question, question) == 0)
-            return &self->pages[i];
-    struct kept_page *page = &self->pages[self->next_page++ % PAGES_KEPT];
-    forget_page(page);
-    *page = (struct kept_page){.question = text_copy(question)};
-    return page;
 }
 
 /* The path and the route's own arguments, as one text. */
@@ -299,7 +298,7 @@ typedef enum error_code walk_fn(struct request *request, struct view *view, stru
 static enum error_code answer_kept(struct request *request, struct view *view, walk_fn *walk, json_t **out,
                                    struct error *error)
 {
-    struct kept_page *kept = page_of(server_surveys(request->server), spell_question(request));
+    struct kept_page *kept = page_of(request, view, spell_question(request));
     struct stamp now = stamp_now(request, view);
     if (!stamp_serves(&kept->stamp, &now, request)) {
         json_t *json = NULL;

@@ -3,6 +3,7 @@
 #include "support/attention_fixture.h"
 #include "support/judging_cases.h"
 #include "support/node_cases.h"
+#include "support/policy_cases.h"
 #include "support/recovery_cases.h"
 #include "support/stall_cases.h"
 
@@ -598,23 +599,6 @@ static void drills_that_are_due_or_running_are_rows(void **state)
                                 "acknowledged. Fix the cause, and run it again.");
 }
 
-static void issuer_without_keys_is_a_row(void **state)
-{
-    struct fixture *self = *state;
-    fixture_raise(self, FSM_LEVEL);
-    const struct result added = run(self, "issuer.set",
-                                    "{\"name\": \"ci\", \"url\": \"https://ci\", \"audience\": \"a\", "
-                                    "\"jobs\": true, \"reason\": \"r\"}");
-    assert_done(fixture_run_as(
-        self, "issuer.report", "system", "",
-        arena_printf(
-            &self->arena,
-            "{\"issuer\": \"ci\", \"version\": %u, \"node_id\": 1, \"error\": \"discovery: HTTP 404\"}",
-            (unsigned)added.index)));
-    assert_row("issuer/ci",
-               "waits: Issuer ci doesn't give its keys to n1: logins may fail | discovery: HTTP 404.");
-}
-
 static void verdict_is_not_calm_while_silence_is_unknown(void **state)
 {
     struct fixture *self = *state;
@@ -786,6 +770,7 @@ int main(void)
         attention_test(cluster_says_what_stops_it),
         attention_test(split_brain_and_break_glass_are_rows),
         attention_test(issuer_without_keys_is_a_row),
+        attention_test(required_policy_that_covers_nothing_is_a_row),
         attention_test(verdict_is_not_calm_while_silence_is_unknown),
         attention_test(sick_nodes_are_named),
         cmocka_unit_test_setup_teardown(repeated_repair_is_a_row_for_a_day, fixture_set_up,

@@ -1,0 +1,37 @@
+/* The cases of test_attention.c that are about policies and issuers. */
+#pragma once
+
+#include "support/attention_fixture.h"
+
+static void issuer_without_keys_is_a_row(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    const struct result added = run(self, "issuer.set",
+                                    "{\"name\": \"ci\", \"url\": \"https://ci\", \"audience\": \"a\", "
+                                    "\"jobs\": true, \"reason\": \"r\"}");
+    assert_done(fixture_run_as(
+        self, "issuer.report", "system", "",
+        arena_printf(
+            &self->arena,
+            "{\"issuer\": \"ci\", \"version\": %u, \"node_id\": 1, \"error\": \"discovery: HTTP 404\"}",
+            (unsigned)added.index)));
+    assert_row("issuer/ci",
+               "waits: Issuer ci doesn't give its keys to n1: logins may fail | discovery: HTTP 404.");
+}
+
+static void required_policy_that_covers_nothing_is_a_row(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    host_says(
+        self, "a",
+        "\"labels\": {\"env\": \"production\"}, \"artifacts\": [{\"name\": \"web\", \"version\": \"1\"}]");
+    assert_done(run(
+        self, "policy.set",
+        "{\"pattern\": \"web\", \"labels\": {\"env\": \"prod\"}, \"required\": true, \"reason\": \"r\"}"));
+    assert_row(arena_printf(&self->arena, "policy/%016llx",
+                            (unsigned long long)span_hash(span_text("web@env=prod"))),
+               "waits: Policy web@env=prod is required, but covers nothing | No host has env=prod; web is on "
+               "a host with env=production. Check its labels and its pattern.");
+}

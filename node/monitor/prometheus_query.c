@@ -96,18 +96,21 @@ static void write_parts(const char *const parts[][2], size_t count, const char *
     }
 }
 
-static const char *say_newest(const char *series, struct arena *arena)
+/* Comparing each host costs less than comparing each series. */
+static const char *say_newest(const char *series, const char *label, struct arena *arena)
 {
-    return arena_printf(arena, "timestamp(%s) > time() - %u", series, PROMETHEUS_FRESH_MS / 1000);
+    return arena_printf(arena, "max by (%s) (timestamp(%s)) > time() - %u", label, series,
+                        PROMETHEUS_FRESH_MS / 1000);
 }
 
 void prometheus_newest_write(const struct plan_prometheus *counters, struct bytes *out)
 {
     struct arena arena;
     arena_init(&arena, QUERY_ARENA_BYTES);
-    const char *const parts[][2] = {{TIME "errors", arena_printf(&arena, "timestamp(%s)", counters->errors)},
-                                    {TIME "requests", say_newest(counters->requests, &arena)},
-                                    {TIME "query", "vector(time())"}};
+    const char *const parts[][2] = {
+        {TIME "errors", arena_printf(&arena, "timestamp(%s)", counters->errors)},
+        {TIME "requests", say_newest(counters->requests, counters->host_label, &arena)},
+        {TIME "query", "vector(time())"}};
     write_parts(parts, sizeof parts / sizeof parts[0], counters->host_label, &arena, out);
     arena_done(&arena);
 }
@@ -208,7 +211,7 @@ void prometheus_query_write(const struct plan_prometheus *counters, struct prome
         {"fewest", times.has_signs && past.requests != NULL
                        ? say_fewest(past.requests, counters->host_label, times, &arena)
                        : NULL},
-        {TIME "end", times.has_signs ? say_newest(now.requests, &arena) : NULL},
+        {TIME "end", times.has_signs ? say_newest(now.requests, counters->host_label, &arena) : NULL},
         {"falls", times.canary != NULL ? say_falls(counters, times, &arena) : NULL},
         {"series", arena_printf(&arena, "count(%s)", now.requests)},
         {"known", say_known(counters, times.hosts, &arena)}};

@@ -189,12 +189,17 @@ static uint64_t count_first_tries(const struct plan *plan)
                   plan->budget.slots[SLOT_SWITCHING]);
 }
 
+/* One host stays behind in case an outage is the cause, and half of them if workers that went down have caused the rollback. */
 static bool have_enough_tried(const struct plan *plan)
 {
     const struct plan_budget *own = &plan->budget;
-    if (plan_is_withdrawn(plan))
-        return own->failed != NULL && count_first_tries(plan) <= own->slots[SLOT_EXCUSED];
-    return own->spared != NULL && plan->current == 0 && own->sick_tries >= BUDGET_FIRST_TRIES_MAX;
+    const uint64_t tried = own->slots[SLOT_EXCUSED] + own->slots[SLOT_SWITCHING];
+    if (!plan_is_withdrawn(plan))
+        return own->spared != NULL && plan->current == 0 && own->sick_tries >= BUDGET_FIRST_TRIES_MAX;
+    if (own->failed == NULL)
+        return false;
+    return own->may_rescue ? count_first_tries(plan) <= own->slots[SLOT_EXCUSED]
+                           : tried >= BUDGET_FIRST_TRIES_MAX || tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes;
 }
 
 uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)

@@ -17,10 +17,10 @@ static bool has_other_hosts(const struct plan *plan)
     return plan->stages[plan->stage_count - 1].counts.queued > 0;
 }
 
-/* If no host serves, the last of the first tries decides. */
+/* If no host serves, the last of the first tries decides. A version that can't be undone gets only one. */
 static bool may_replace_canary(const struct seats *seats, const struct plan *plan)
 {
-    return host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP && has_other_hosts(plan) &&
+    return host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP && !plan->artifact.no_rollback && has_other_hosts(plan) &&
            (plan->budget.spared != NULL || plan->budget.sick_tries + 1 < BUDGET_FIRST_TRIES_MAX);
 }
 

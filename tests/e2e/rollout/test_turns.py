@@ -145,6 +145,15 @@ def test_sick_host_stops_neither_an_undo_nor_the_fix():
         assert site.history()[-1] == "-33"
 
 
+def test_undo_in_an_outage_gets_past_a_broken_host():
+    with open_site(releases="12") as site:
+        site.crash(0, 1, 2)
+        site.set("nostart-2")
+        site.clear("crash-web-1", "crash-web-2")
+        site.undo(code=9)
+        assert site.history()[-1] == "-11"
+
+
 def fail_peer_during_check(site, *words):
     """The canary's `check` lasts until its peer is down."""
     site.start_release("2", *words, check=["sh", "-c", f"touch {site.work}/checking; until [ -e {site.work}/checked ]; do sleep 0.3; done"])
@@ -275,8 +284,7 @@ def test_refusal_lists_all_obstacles():
         for version in "234":
             site.set(f"nostart-{version}")
             site.release(version, "--wait", code=8)
-        (site.work / "policy.yaml").write_text("guard: {prove_seconds: 60}\n")
-        run(site.cluster, "artifact", "policy", "set", "app", "-f", site.work / "policy.yaml", "--required", "--yes")
+        run(site.cluster, "artifact", "policy", "set", "app", "--after", "env=staging", "--required", "--yes")
         run(site.cluster, "kill-switch", "define", "holiday", "--artifacts", "app")
         run(site.cluster, "kill-switch", "activate", "holiday")
         assert "--despite failures,policy,holiday" in site.release("5", code=1)

@@ -226,7 +226,8 @@ enum unit_state restart_watch(struct unit_core *self, const struct unit_event *e
         restart->well_ms != 0 || event->now_ms > restart->watched_ms + self->loaded.start_ms;
     if (report->worker.exits > 0 || (must_be_well && !report->well))
         return fail_order(self, event);
-    if (restart->well_ms != 0 && event->now_ms >= restart->well_ms + record->order.healthy_seconds * 1000)
+    if (restart->well_ms != 0 && report->lease == 0 &&
+        event->now_ms >= restart->well_ms + record->order.healthy_seconds * 1000)
         return end_order(self, RESTART_DONE, "");
     return STATE_RESTING;
 }

@@ -198,7 +198,7 @@ static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CUR
 
 struct waiting {
     const struct sync_answer *answer;
-    uint32_t count;
+    uint32_t count, healthy;
     struct sync_switch unoffered;
 };
 
@@ -206,6 +206,7 @@ static void count_waiting(void *context, const struct unit_report *report)
 {
     struct waiting *waiting = context;
     sync_find_unoffered(waiting->answer, report, &waiting->unoffered);
+    waiting->healthy += report->well;
     waiting->count += sync_count_waiting(waiting->answer, report);
 }
 
@@ -214,6 +215,7 @@ static struct sync_timing begin_request(struct sync *self)
     struct waiting waiting = {.answer = &self->answer};
     (void)agent_each(self->agent, count_waiting, &waiting);
     self->state.unoffered = waiting.unoffered;
+    sync_note_health(&self->state, waiting.healthy);
     return sync_begin_request(&self->state, &self->answer, waiting.count, clock_monotonic_ms());
 }
 

@@ -125,13 +125,19 @@ void sync_find_unoffered(const struct sync_answer *last, const struct unit_repor
     (void)text_print(out->version, sizeof out->version, "%s", report->next_version);
 }
 
+void sync_note_health(struct sync_state *self, uint32_t healthy)
+{
+    self->needs_receipt |= healthy != self->healthy && self->nodes.member_count > 1;
+    self->healthy = healthy;
+}
+
 /** Only orders end a wait: one that follows an offer is short, so that this host hears in time if that is withdrawn. */
 static uint32_t wait_s(const struct sync_state *self, bool is_at_work, uint64_t now_ms)
 {
     if (!self->in_touch || node_choice_is_visit(&self->choice))
         return 0;
     const uint32_t left_s = (uint32_t)((patience_left_ms(&self->patience, WAIT_MS, now_ms) + 999) / 1000);
-    return left_s > OFFERED_WAIT_S && is_at_work ? OFFERED_WAIT_S : left_s;
+    return left_s > OFFERED_WAIT_S && (is_at_work || self->needs_receipt) ? OFFERED_WAIT_S : left_s;
 }
 
 /** Only one request carries the pause, so whatever makes the agent ask again also ends it. */
@@ -240,6 +246,7 @@ struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_
         self->route = ++self->routes;
     (void)text_print(self->zone, sizeof self->zone, "%s", answer->zone);
     self->in_touch = true;
+    self->needs_receipt = false;
     self->pause_ms = answer->sync_after_ms > AFTER_MIN_MS ? answer->sync_after_ms : AFTER_MIN_MS;
     return (struct sync_verdict){
         .is_foreign = is_foreign,

@@ -177,6 +177,15 @@ static void add_ways_past_failures(const struct plan *plan, struct arena *arena,
     add_remedy(found, "continue without those hosts", recover, " skip_failed", arena);
 }
 
+static bool awaits_window(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    const char *host_id = budget_find_wait(reader, plan, STALL_LAST_HOST, arena).host_id;
+    struct plan_node node;
+    return host_id != NULL && !plan->budget.despite_window &&
+           plan_node_read(reader, plan, host_id, arena, &node) &&
+           ((node.state == NODE_PENDING && node.deferred_ms != 0) || node.parked);
+}
+
 void stall_explain_release(struct view *view, const struct plan *plan, struct attention_time *time,
                            struct arena *arena, struct finding *found)
 {
@@ -193,7 +202,15 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
         found->condition = RELEASE_STUCK;
         found->why = words_line(budget_say_stall(view_reader(view), plan, stall, arena), arena);
     }
-    add_override(found, plan, arena_printf(arena, "recover %s retry", plan->plan_id), arena);
+    const char *retry = arena_printf(arena, "recover %s retry", plan->plan_id);
+    if (stall == STALL_LAST_HOST && found->remedy_count == 0 && awaits_window(view_reader(view), plan, arena))
+        add_remedy(found, "let the host that is down switch outside its window", retry, " --despite window",
+                   arena);
+    if (found->remedy_count == 0 && plan->phase == PLAN_ACTIVE && plan->current == 0 &&
+        plan->budget.sick_tries > 0)
+        add_remedy(found, "take it back, since it has worked on no host", release_spell_undo(plan, arena), "",
+                   arena);
+    add_override(found, plan, retry, arena);
 }
 
 /* --- after a rollback --- */

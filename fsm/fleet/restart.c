@@ -296,6 +296,11 @@ void restart_hear(struct apply *apply, struct host *host, const struct host_repo
         const struct host_told *told = host_told_of(report, row->told.name);
         if (told == NULL)
             end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it no longer has the artifact");
+        else if (host_restart_has_ended(row, told) && told->restart.outcome == HOST_RESTARTED &&
+                 row->lease == LEASE_HARMFUL)
+            end_turn(
+                apply, host, row, HOST_RESTART_FAILED,
+                arena_printf(apply->arena, "%s has gone down there since", lease_find_harmed(host, row)));
         else if (host_restart_has_ended(row, told))
             end_turn(apply, host, row, told->restart.outcome, told->restart.detail);
         else if (restart_obstacle(host) != NULL)

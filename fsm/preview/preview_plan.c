@@ -333,6 +333,8 @@ static void say_choices(struct telling *self, const struct plan *before, const c
         preview_say(self, "Hosts that have failed or are down no longer count, so further hosts will stop.");
     if (request->despite_one_per)
         preview_say(self, "A host will stop while another of its group is down, which can cost a quorum.");
+    if (request->despite_window)
+        preview_say(self, "Hosts that are down will switch outside their window.");
     if (request->with_plan_count > 0)
         preview_say(self, "This also applies to plan %s%s, whose hosts aren't counted here.",
                     request->with_plans[0], request->with_plan_count > 1 ? " and others" : "");

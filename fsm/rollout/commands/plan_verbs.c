@@ -363,6 +363,7 @@ static bool policy_permits_recovery(struct apply *apply, const struct plan *plan
     if (request->strategy == RECOVER_ROLLBACK)
         return true;
     if ((request->despite_one_per && !policy_permit_override(apply, plan, "one_per", request->reason)) ||
+        (request->despite_window && !policy_permit_override(apply, plan, "the window", request->reason)) ||
         (request->despite_down &&
          !policy_permit_override(apply, plan, "the wait for hosts that are down", request->reason)))
         return false;
@@ -382,6 +383,7 @@ static void take_overrides(struct apply *apply, struct plan *plan, const struct 
     }
     if (apply->level >= LEVEL_6 && request->strategy == RECOVER_RETRY && budget->sick_tries > 0)
         budget->sick_tries = plan->guard.searches = 0;
+    budget->despite_window |= request->despite_window;
     budget->despite_one_per |= request->despite_one_per;
     budget->changed_ms = apply->time_ms;
     if (request->with_plan_count > 0)

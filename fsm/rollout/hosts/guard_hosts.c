@@ -17,6 +17,7 @@
 #define CALL_MS      15000u  /* for an answer to a call */
 #define LOOK_MS      10000u  /* between two looks at the canary */
 #define JUST_BACK_MS 120000u /* in which a restarted worker makes a poor baseline */
+#define DEFER_MIN_MS 300000u /* while the plan waits for that host, so that its stall shows */
 #define DAY_MS       86400000u
 #define DETAIL_BYTES 512u /* of a host's own words, in the reason for a rollback */
 
@@ -122,14 +123,22 @@ void guard_defer_host(const struct slots *slots, struct seat *seat)
 {
     struct apply *apply = slots->apply;
     struct seats *seats = slots->seats;
+    if (seat->plan->budget.despite_window && seat->node.deferred_ms != 0 && seats->row != NULL &&
+        seats->row->offered_ms < seat->plan->retried_ms) {
+        seat->node.deferred_ms = 0;
+        seat->changed = true;
+    }
     if (seat->node.state != NODE_OFFERED || seat->node.ran || seats->row == NULL ||
         (host_waits(seats->row) == NULL && slots->yielded != seat))
         return;
     set_called(apply, seat, false);
     if (seat->plan->guard.spec.skip_promote && !seat->plan->guard.has_started)
         seat->plan->guard.canary = NULL;
+    const uint64_t prove_ms = seat->plan->guard.spec.prove_seconds * 1000;
     if (slots->yielded != seat)
-        seat->node.deferred_ms = apply->time_ms + seat->plan->guard.spec.prove_seconds * 1000;
+        seat->node.deferred_ms =
+            apply->time_ms +
+            (seat->plan->budget.spared != NULL && prove_ms < DEFER_MIN_MS ? DEFER_MIN_MS : prove_ms);
     seat_look(seats, seat);
 }
 
@@ -325,7 +334,7 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     plan->stages[node->stage].counts.harmed += (uint64_t)harmed - node->harmed;
     seat->changed |= node->harmed != harmed;
     node->harmed = harmed;
-    if (failure == NULL || node->has_failed || guard->harm != NULL)
+    if (failure == NULL || node->has_failed || guard->harm != NULL || guard_was_sick_before(seats, seat))
         return;
     node->has_failed = seat->changed = true;
     guard->failures++;

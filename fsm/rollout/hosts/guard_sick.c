@@ -7,6 +7,13 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
+static bool applies(const struct seats *seats, const struct plan *plan)
+{
+    return seats->level >= LEVEL_6 && budget_applies(plan) && plan_is_guarded(plan) &&
+           !plan_phase_terminal(plan->phase) && !plan->guard.spec.skip_promote && seats->row != NULL &&
+           seats->host.answers;
+}
+
 static bool has_answered(const struct seats *seats, const struct plan *plan)
 {
     return seats->row->evidence.answered_ms >= plan->created_ms;
@@ -17,10 +24,19 @@ static bool has_other_hosts(const struct plan *plan)
     return plan->stages[plan->stage_count - 1].counts.queued > 0;
 }
 
-/* If no host serves, the last of the first tries decides. A version that can't be undone gets only one. */
+/* Such a worker is up in some reports, but can never prove a version. */
+static bool still_crashes(const struct seats *seats, const struct plan *plan)
+{
+    const struct host_artifact *row = seats->row;
+    return version_same(row->plan_id, plan->plan_id) && evidence_was_failing(row, row->told.name) &&
+           (row->told.restarts > 0 || host_last_status(row).failure == FAILURE_CRASH);
+}
+
+/* If no host serves, the last of the first tries stays the canary. */
 static bool may_replace_canary(const struct seats *seats, const struct plan *plan)
 {
-    return host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP && !plan->artifact.no_rollback && has_other_hosts(plan) &&
+    return (host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP || still_crashes(seats, plan)) &&
+           has_other_hosts(plan) &&
            (plan->budget.spared != NULL || plan->budget.sick_tries + 1 < BUDGET_FIRST_TRIES_MAX);
 }
 
@@ -33,15 +49,23 @@ static bool should_serve(const struct seats *seats)
     return !host_row_has_nothing(seats->row);
 }
 
+/* A version that can't be undone is judged by its first canary, whatever that is. */
+bool guard_was_sick_before(const struct seats *seats, const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) &&
+           should_serve(seats) &&
+           (evidence_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
+            still_crashes(seats, plan));
+}
+
 static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)
 {
-    const struct host_artifact *row = seats->row;
     const struct plan *plan = seat->plan;
     const bool has_tried = seat->node.state == NODE_FAILED
                                ? seat->node.failed_ms > plan->retried_ms
                                : version_same(seats->is.on, plan->artifact.version);
-    return has_tried && should_serve(seats) &&
-           evidence_is_down_since(&seats->host, row, plan->stages[0].opened_ms) &&
+    return has_tried && guard_was_sick_before(seats, seat) &&
            (plan->current > 0 || may_replace_canary(seats, plan));
 }
 
@@ -70,13 +94,12 @@ void guard_pass_over_host(const struct slots *slots, struct seat *seat)
 {
     const struct seats *seats = slots->seats;
     struct plan *plan = seat->plan;
-    if (slots->apply->level < LEVEL_6 || !slots->applies || !plan_is_guarded(plan) ||
-        plan_phase_terminal(plan->phase) || plan->guard.spec.skip_promote || seats->row == NULL ||
-        !seats->host.answers || !seats->plans[seat - seats->all].may_have)
+    if (!applies(seats, plan) || !seats->plans[seat - seats->all].may_have)
         return;
     if (guard_has_passed_over(seat)) {
         const bool is_back =
-            has_answered(seats, plan) && evidence_host_is_up(&seats->host, seats->row) &&
+            has_answered(seats, plan) && !still_crashes(seats, plan) &&
+            evidence_host_is_up(&seats->host, seats->row) &&
             (seat->node.state != NODE_FAILED || version_same(seats->is.on, plan->artifact.version));
         seat->node.budget.passed_over_ms = is_back ? 0 : seat->node.budget.passed_over_ms;
         seat->changed |= is_back;

@@ -212,7 +212,8 @@ struct plan_recover { /* rollout.recover */
     /* Since level 5: */
     bool despite_way_back;
     bool despite_down, despite_one_per; /* in a rollback that is under way, these change nothing else */
-    const char **with_plans;            /* older plans of the same undo */
+    bool despite_window;
+    const char **with_plans; /* older plans of the same undo */
     size_t with_plan_count;
 };
 struct plan_approve { /* rollout.gate.approve */

@@ -183,6 +183,8 @@ static const struct field recover_fields[] = {
     ROW(plan_recover, with_plans, FIELD_TEXTS, COUNT(plan_recover, with_plan_count),
         .max = 2 * PLAN_SIBLINGS_MAX, .omit_empty = true, .level = LEVEL_5,
         .help = "other plans of the artifact to roll back in the same step, within one budget"),
+    ROW(plan_recover, despite_window, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
+        .help = "hosts that are down no longer wait for their window"),
 };
 const struct schema plan_recover_schema = SCHEMA("recover", struct plan_recover, recover_fields);
 

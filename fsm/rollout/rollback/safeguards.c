@@ -183,6 +183,7 @@ const char *safeguards_list_overrides(const struct command *command, struct aren
     const char *list = body->despite_no_rollback ? "no_rollback" : NULL;
     list = body->despite_down ? add_name(arena, list, "down") : list;
     list = body->despite_one_per ? add_name(arena, list, "one_per") : list;
+    list = body->despite_window ? add_name(arena, list, "window") : list;
     return body->despite_way_back ? add_name(arena, list, "way_back") : list;
 }
 

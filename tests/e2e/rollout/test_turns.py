@@ -198,6 +198,13 @@ def test_undo_of_a_proxy_waits_for_its_neighbour():
         check_undo_stops_at_the_first_host_that_it_breaks(site, "proxy")
 
 
+def test_restart_stops_when_it_takes_a_neighbour_down():
+    with open_site(hosts=2, probe='! grep -qx "$(cd $EDGED_DATA/../.. && pwd)/proxy/data" "$WORK/events"') as site:
+        site.release("a", "--wait", name="proxy")
+        said = run(site.cluster, "fleet", "restart", "proxy", "--healthy-for", "1s", "--yes", "--wait", code=9)
+        assert "app has gone down" in said and site.history("proxy")[-3:] == ["aa", "-a", "aa"], said
+
+
 def test_two_releases_leave_one_host_whole():
     with open_site(hosts=2) as site:
         site.release("a", "--wait", name="proxy")
@@ -238,6 +245,27 @@ def test_fix_reaches_a_down_host_outside_its_window():
         site.start_release("2", "--despite", "window")
         site.hosts[1].wait_logged("outside the window")
         site.wait_serving("21")
+
+
+def test_release_that_waits_for_a_down_hosts_window_names_the_override():
+    with open_site(hosts=2) as site, site.keeps_serving(1):
+        set_window(site.hosts[0], is_open=False)
+        site.crash(0)
+        site.set("nostart-1")
+        site.clear("crash-web-0")
+        site.start_release("2")
+        site.follow_advice("retry --despite window")
+        site.wait_serving("22")
+
+
+def test_fix_outlasts_the_outage_in_which_it_was_released():
+    with open_site(hosts=2) as site:
+        site.crash(0, 1)
+        site.set("nostart-1")
+        assert "recover app-2 retry" in site.release("2", code=11)
+        site.clear("crash-web-0", "crash-web-1")
+        site.wait_serving("22")
+        wait_for("the release to complete", lambda: describe(site.cluster, "app-2")["phase"] == "completed")
 
 
 def test_dead_canary_is_not_the_next_attempts_canary():

@@ -281,7 +281,9 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                      member_text(cli, restart, "artifact"), member_text(cli, restart, "phase"),
                      member_text(cli, restart, "restarted"), member_text(cli, restart, "failed"),
                      member_text(cli, restart, "skipped"));
-    if (json_array_size(json_object_get(restart, "failed_hosts")) == 0)
+    const json_t *failed = json_array_get(json_object_get(restart, "failed_hosts"), 0);
+    if (failed == NULL ||
+        strstr(member_text(cli, restart, "why_stopped"), member_text(cli, failed, "detail")) == NULL)
         text = arena_printf(&cli->arena, "%s%s", text,
                             voice_fill(cli, "[ The reason: {why_stopped}.]", restart));
     bool is_complete = member_is(cli, restart, "phase", "completed");
@@ -294,6 +296,9 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                             lists[i][1], *detail ? ": " : "", detail);
         is_complete = false;
     }
+    if (member_is(cli, restart, "phase", "stopped"))
+        text = arena_printf(&cli->arena, "%s To continue: autonomy fleet restarts resume %s --reason REASON",
+                            text, member_text(cli, restart, "artifact"));
     const char *outage = is_complete ? say_outage(cli, member_text(cli, restart, "artifact")) : NULL;
     if (outage != NULL)
         return note_state(cli, CLI_HOSTS_FAILED, arena_printf(&cli->arena, "%s %s", text, outage));

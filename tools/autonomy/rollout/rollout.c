@@ -498,7 +498,8 @@ void put_wave_seconds(struct cli *cli, json_t *body)
 
 static bool is_budget_override(const char *despite)
 {
-    return despite != NULL && (strcmp(despite, "down") == 0 || strcmp(despite, "one_per") == 0);
+    return despite != NULL && (strcmp(despite, "down") == 0 || strcmp(despite, "one_per") == 0 ||
+                               strcmp(despite, "window") == 0);
 }
 
 /* An override of the budget keeps a rollback's pace. The immediate pace lifts the whole budget, and so needs none. */
@@ -585,9 +586,10 @@ static const struct flag with_recover[] = {
     {.name = "despite",
      .type = FLAG_CHOICE,
      .value = "MARK",
-     .choices = "no_rollback|way_back|down|one_per",
+     .choices = "no_rollback|way_back|down|one_per|window",
      .help = "no_rollback: go back even across a version that has changed data for good; way_back: withdraw "
-             "a version that hosts need for their own rollback; down, one_per: continue a rollback or a "
+             "a version that hosts need for their own rollback; window: retry on hosts that are down outside "
+             "their window; down, one_per: continue a rollback or a "
              "retry past hosts that are down, or without one_per"},
     {.name = "with",
      .type = FLAG_WORD,

@@ -492,6 +492,7 @@ static const struct field break_glass_begun_fields[] = {
     SHAPE_TEXT("principal"),
     SHAPE_WORD("role", role_names),
     SHAPE_TIME("until"),
+    SHAPE_TEXT("warning", OR_LEFT_OUT),
 };
 const struct schema break_glass_begun_shape = SHAPE("break-glass begun", break_glass_begun_fields);
 

@@ -213,11 +213,18 @@ static void begin_break_glass(struct apply *apply, const void *data)
     time_format(store_wall_ms(meta, self.until_ms), until);
     struct field_pair fields[] = {{"role", "operator"}, {"until", until}};
     apply_record_attempt(apply, fields, 2);
+    struct rights rights;
+    const bool stays_limited =
+        apply->level >= LEVEL_6 &&
+        rights_read(apply_reader(apply), apply->arena, apply->principal, apply->credential, &rights) &&
+        break_glass_would_widen(apply_reader(apply), &rights);
     struct bytes *answer = apply_created(apply);
-    value_map(answer, 3);
+    value_map(answer, stays_limited ? 4 : 3);
     value_text(answer, "principal", apply->principal);
     value_text(answer, "role", "operator");
     value_text(answer, "until", until);
+    if (stays_limited)
+        value_text(answer, "warning", "the limits of your role still apply");
 }
 
 const struct command_type break_glass_begin_command = {

@@ -561,12 +561,12 @@ static bool explain_kept(void *context, const struct plan_node *node)
 static void explain_staying(struct release *self, bool sends)
 {
     const struct plan *plan = self->plan;
-    const char *why =
-        plan->artifact.no_rollback
-            ? "It has no_rollback, which `rollout recover --pace staged --despite no_rollback` overrides."
-        : plan_is_guarded(plan) ? "No earlier version can be used there; `fleet describe` says why."
-        : sends                 ? "It was put there by hand, or no other version is known for them."
-                                : "Its plan names no previous version.";
+    const char *why = plan->artifact.no_rollback ? "It has no_rollback, which `rollout recover PLAN rollback "
+                                                   "--pace staged --despite no_rollback` overrides."
+                      : plan_is_guarded(plan)
+                          ? "No earlier version can be used there; `fleet describe` says why."
+                      : sends ? "It was put there by hand, or no other version is known for them."
+                              : "Its plan names no previous version.";
     self->found.why = arena_printf(self->arena, "%s Publish a version that works.", why);
     release_hosts(self->view, plan, NODE_ACTIVATED, explain_kept, &(struct stranded){.release = self});
 }

@@ -59,12 +59,13 @@ static void add_remedy(struct finding *found, const char *purpose, const char *c
         arena_printf(arena, "%s: autonomy rollout %s%s --reason REASON", purpose, command, more);
 }
 
-static void add_override(struct finding *found, const struct plan *plan, const char *command,
-                         struct arena *arena)
+static void add_override(struct view *view, struct finding *found, const struct plan *plan,
+                         const char *command, struct arena *arena)
 {
     add_remedy(found,
-               plan->budget.spared != NULL ? "continue, though no host serves meanwhile"
-                                           : "continue, though another host stops",
+               budget_has_one_host_left(view_reader(view), plan)
+                   ? "continue, though the last serving host may stop"
+                   : "continue, though another host stops",
                command, found->stall == STALL_PARTNER ? " --despite one_per" : " --despite down", arena);
 }
 
@@ -82,7 +83,7 @@ void stall_add_remedies(struct view *view, const struct plan *plan, struct arena
     if (plan_sum(plan, NODE_REVERT_FAILED) > 0 || found->stall == STALL_DESTINATION)
         add_remedy(found, "try again, once the cause is fixed", staged, "", arena);
     if (found->stall != STALL_NONE && found->stall != STALL_DESTINATION)
-        add_override(found, plan, staged, arena);
+        add_override(view, found, plan, staged, arena);
     if (found->stall != STALL_PARTNER)
         add_remedy(found, "go further back", arena_printf(arena, "undo %s --to VERSION", plan->artifact.name),
                    say_labels(&group), arena);
@@ -210,7 +211,7 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
         plan->budget.sick_tries > 0)
         add_remedy(found, "take it back, since it has worked on no host", release_spell_undo(plan, arena), "",
                    arena);
-    add_override(found, plan, retry, arena);
+    add_override(view, found, plan, retry, arena);
 }
 
 /* --- after a rollback --- */

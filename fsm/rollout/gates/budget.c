@@ -198,8 +198,9 @@ static bool have_enough_tried(const struct plan *plan)
         return own->spared != NULL && plan->current == 0 && own->sick_tries >= BUDGET_FIRST_TRIES_MAX;
     if (own->failed == NULL)
         return false;
-    return own->may_rescue ? count_first_tries(plan) <= own->slots[SLOT_EXCUSED]
-                           : tried >= BUDGET_FIRST_TRIES_MAX || tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes;
+    return own->may_rescue
+               ? count_first_tries(plan) <= own->slots[SLOT_EXCUSED]
+               : tried >= BUDGET_FIRST_TRIES_MAX || tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes;
 }
 
 uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)

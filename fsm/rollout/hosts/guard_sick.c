@@ -32,10 +32,11 @@ static bool still_crashes(const struct seats *seats, const struct plan *plan)
            (row->told.restarts > 0 || host_last_status(row).failure == FAILURE_CRASH);
 }
 
-/* If no host serves, the last of the first tries stays the canary. */
-static bool may_replace_canary(const struct seats *seats, const struct plan *plan)
+/* A canary that couldn't leave the version isn't replaced. If no host serves, neither is the last of the first tries. */
+static bool may_replace_canary(const struct seats *seats, const struct seat *seat)
 {
-    return (host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP || still_crashes(seats, plan)) &&
+    const struct plan *plan = seat->plan;
+    return (seat->node.state == NODE_FAILED || (still_crashes(seats, plan) && !seats->row->told.failed)) &&
            has_other_hosts(plan) &&
            (plan->budget.spared != NULL || plan->budget.sick_tries + 1 < BUDGET_FIRST_TRIES_MAX);
 }
@@ -66,7 +67,7 @@ static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)
                                ? seat->node.failed_ms > plan->retried_ms
                                : version_same(seats->is.on, plan->artifact.version);
     return has_tried && guard_was_sick_before(seats, seat) &&
-           (plan->current > 0 || may_replace_canary(seats, plan));
+           (plan->current > 0 || may_replace_canary(seats, seat));
 }
 
 /* A host whose record has the version already takes the canary's place without being called. */

@@ -3,6 +3,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
@@ -230,6 +231,16 @@ void slots_end(const struct slots *self)
     tell_partners(self->apply, self->seats->all->plan->pool, self->seats->host.host_id, self);
 }
 
+/* A canary that still runs enrols again at once. Replacing it would take a second host past a required policy. */
+static void await_removed_canary(const struct apply *apply, struct plan *plan, const char *host_id)
+{
+    if (apply->level < LEVEL_6 || !plan->policy.keeps_to_scope || plan_phase_terminal(plan->phase) ||
+        plan->current > 0 || !version_same(plan->guard.canary, host_id))
+        return;
+    plan->budget.canary = plan->guard.canary;
+    plan->budget.canary_ms = apply->time_ms + BUDGET_ANSWER_MS;
+}
+
 void slots_release(struct apply *apply, struct plan *plans, uint32_t count, const char *host_id)
 {
     struct plan_node node;
@@ -245,6 +256,7 @@ void slots_release(struct apply *apply, struct plan *plans, uint32_t count, cons
         plan_node_save(apply, plan, &node);
         plan->budget.canary = version_same(plan->budget.canary, host_id) ? NULL : plan->budget.canary;
         plan->budget.failed = version_same(plan->budget.failed, host_id) ? NULL : plan->budget.failed;
+        await_removed_canary(apply, plan, host_id);
     }
     tell_partners(apply, plans->pool, host_id, NULL);
 }

@@ -253,7 +253,8 @@ static bool read_trial(struct reader reader, const struct host *host, const stru
     const char *plan_id =
         version != NULL ? plan_of_version_for(reader, &who, row->told.name, version, arena) : NULL;
     return plan_id != NULL && plan_read_alone(reader, plan_id, arena, out) &&
-           policy_is_stranded(reader, out, host);
+           (policy_is_stranded(reader, out, host) ||
+            (out->level >= LEVEL_6 && !plan_phase_terminal(out->phase)));
 }
 
 /* @param is_early  the host is a canary, or stays on a withdrawn one's version */

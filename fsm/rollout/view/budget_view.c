@@ -3,6 +3,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
+#include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/storage/storage.h"
@@ -83,6 +84,20 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
                         host_activity_is_switch(status.activity) ? "is switching"
                         : evidence_host_is_down(&host, row)      ? "is down"
                                                                  : "hasn't answered");
+}
+
+static bool count_serving(void *context, const struct host *host, const struct host_artifact *row)
+{
+    uint32_t *count = context;
+    *count += !evidence_host_is_down(host, row);
+    return *count < 2;
+}
+
+bool budget_has_one_host_left(struct reader reader, const struct plan *plan)
+{
+    uint32_t count = 0;
+    peers_visit(&(struct peers){.reader = reader, .host_id = "", .plan = plan}, count_serving, &count);
+    return count == 1 || plan->budget.spared != NULL;
 }
 
 const char *budget_say_stall(struct reader reader, const struct plan *plan, enum stall stall,

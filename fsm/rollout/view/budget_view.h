@@ -19,3 +19,5 @@ typedef void undo_sibling_fn(void *context, const struct plan *sibling);
 /** Visits those whose rollback is under way or has failed, the newest first. */
 void budget_visit_siblings(struct reader reader, const struct plan *plan, undo_sibling_fn *visit,
                            void *context);
+/** Does just one host of the plan's scope serve? */
+bool budget_has_one_host_left(struct reader reader, const struct plan *plan);

@@ -397,6 +397,10 @@ def test_a_termination_hook_removes_a_canary() -> None:
         assert "may not override the pin" in run_as(cluster, hook, "fleet", "remove", "web-3", code=4)
         run_as(cluster, CI, "release", pack_rules(hosts[0], "2").path, code=11)
         first = describe(cluster, "rules-2")["guard"]["canary"]
+        run_as(cluster, hook, "fleet", "remove", first)
+        wait_for("the live canary's return", lambda: cluster.wait_leader().ask("GET", f"/v1/hosts/{first}").status == 200)
+        wait_for("its new proof", lambda: describe(cluster, "rules-2")["condition"] == "approval")
+        assert versions(hosts).count("2") == 1
         hosts.pop(versions(hosts).index("2")).stop()
         removed_s = time.monotonic()
         run_as(cluster, hook, "fleet", "remove", first)
@@ -406,7 +410,7 @@ def test_a_termination_hook_removes_a_canary() -> None:
         run(cluster, "rollout", "approve", "rules", "canary")
         wait_for("the next host", lambda: versions(hosts) == ["2", "2", "1"])
         assert time.monotonic() - removed_s >= 5, "the new canary has inherited the old one's proof"
-        assert list_overrides(cluster) == [f"the trial on {first}"]
+        assert list_overrides(cluster) == [f"the trial on {first}"] * 2
 
 
 if __name__ == "__main__":

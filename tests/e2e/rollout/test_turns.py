@@ -9,7 +9,7 @@ from agent.test_edge_updates import set_window
 from rollout.test_release import describe, release, run, set_limits, versions
 
 # The file nostart-X keeps it from starting, crash-X also ends it, and slow-X holds the seconds that its start takes.
-# X is a host, a version or "all".
+# With frail-X it exits soon after each start. X is a host, a version or "all".
 SERVE = """host=$(cat "$EDGED_DATA/../../../name")
 has() { for x in "$host" "$EDGED_VERSION" all; do found=$WORK/$1-$x; [ ! -e "$found" ] || return 0; done; return 1; }
 trap 'rm -f "$EDGED_DATA/ready"; echo "$EDGED_DATA" >>"$WORK/events"' EXIT
@@ -18,6 +18,7 @@ if has nostart || has crash; then exit 1; fi
 if has slow; then sleep "$(cat "$found")" & wait; fi
 echo "$EDGED_DATA $EDGED_VERSION" >>"$WORK/events"
 touch "$EDGED_DATA/ready"
+if has frail; then sleep 4; exit 1; fi
 until has crash; do sleep 0.5 & wait; done
 exit 1"""
 
@@ -30,12 +31,12 @@ class Site:
         for i, host in enumerate(hosts):
             (host.state / "name").write_text(f"web-{i}")
 
-    def release(self, version, *words, name="app", probe="true", code=0, **more):
+    def release(self, version, *words, name="app", probe="true", code=0, prove="1s", **more):
         worker = {"command": ["sh", "-c", SERVE], "environment": {"WORK": str(self.work)}, "stop_after": "2s",
                   "probe": {"command": ["sh", "-c", f'test -e "$EDGED_DATA/ready" && {probe}'], "every": "1s"}}
         if (name, version) not in self.archives:
             self.archives[name, version] = Archive(self.cluster.folder, {"name": name, "version": version, "worker": worker, **more})
-        return release(self.cluster, self.archives[name, version], *words, code=code)
+        return release(self.cluster, self.archives[name, version], *words, code=code, prove=prove)
 
     def start_release(self, version, *words, **more):
         self.release(version, *words, "--wait", "1s", code=11, **more)
@@ -266,6 +267,27 @@ def test_fix_outlasts_the_outage_in_which_it_was_released():
         site.clear("crash-web-0", "crash-web-1")
         site.wait_serving("22")
         wait_for("the release to complete", lambda: describe(site.cluster, "app-2")["phase"] == "completed")
+
+
+def test_bad_version_without_a_way_back_strands_only_one_host():
+    with open_site() as site:
+        site.crash(0, 1, 2)
+        site.set("nostart-2")
+        site.release("2", "--wait", no_rollback=True, code=9)
+        site.clear("crash-web-0", "crash-web-1", "crash-web-2")
+        site.wait_serving("-11")
+
+
+def test_host_that_kept_crashing_before_fails_no_release():
+    with open_site(hosts=2) as site:
+        set_limits(site.hosts[0], free_bytes=1)
+        site.set("frail-web-0")
+        site.crash(0)
+        site.clear("crash-web-0")
+        site.wait_status("keeps crashing")
+        site.start_release("2", prove="20s")
+        site.wait_status("web-1 is the last host that serves", 240)
+        assert describe(site.cluster, "app-2")["phase"] == "active"
 
 
 def test_dead_canary_is_not_the_next_attempts_canary():

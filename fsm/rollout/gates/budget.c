@@ -28,7 +28,7 @@ static bool is_lifted(const struct plan *plan)
 /* A host that was down before its try proves nothing about the destination. */
 static bool has_bad_destination(const struct plan_budget *budget)
 {
-    return budget->doubted_ms != 0 || (budget->failed != NULL && !budget->failed_was_down);
+    return budget->failed != NULL && !budget->failed_was_down;
 }
 
 bool budget_has_failed_on_down_host(const struct plan *plan)
@@ -130,7 +130,8 @@ bool budget_meets_labels(const struct plan *plan, const struct field_pair *label
 static bool goes_before(const struct plan *other, const struct plan *plan)
 {
     return (plan->budget.arrived_ms == 0 &&
-            (has_bad_destination(&other->budget) || other->budget.canary != NULL)) ||
+            (has_bad_destination(&other->budget) || other->budget.doubted_ms != 0 ||
+             other->budget.canary != NULL)) ||
            (other < plan && count_waiting(other).for_slot > 0);
 }
 
@@ -189,7 +190,8 @@ static uint64_t count_first_tries(const struct plan *plan)
                   plan->budget.slots[SLOT_SWITCHING]);
 }
 
-/* One host stays behind in case an outage is the cause, and half of them if workers that went down have caused the rollback. */
+/* One host stays behind in case an outage is the cause. If workers that went down have caused the rollback, half of them do,
+ * until it is known that stranded hosts can return. */
 static bool have_enough_tried(const struct plan *plan)
 {
     const struct plan_budget *own = &plan->budget;
@@ -198,7 +200,7 @@ static bool have_enough_tried(const struct plan *plan)
         return own->spared != NULL && plan->current == 0 && own->sick_tries >= BUDGET_FIRST_TRIES_MAX;
     if (own->failed == NULL)
         return false;
-    return own->may_rescue
+    return own->may_rescue && own->doubted_ms == 0
                ? count_first_tries(plan) <= own->slots[SLOT_EXCUSED]
                : tried >= BUDGET_FIRST_TRIES_MAX || tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes;
 }
@@ -211,7 +213,7 @@ uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)
     if (!budget_applies(plan) || !budget_is_limited(plan, stage))
         return UINT64_MAX;
     if (has_bad_destination(own) || (own->is_surveying && budget_one_per(plan) != NULL) ||
-        (claim == CLAIM_SERVING ? own->spared != NULL : have_enough_tried(plan)))
+        (claim == CLAIM_SERVING ? own->spared != NULL || own->doubted_ms != 0 : have_enough_tried(plan)))
         return 0;
     const bool is_untried = plan_is_withdrawn(plan) && own->arrived_ms == 0;
     if (is_untried && count_first_tries(plan) == 0)
@@ -229,7 +231,7 @@ bool budget_allows_stop(const struct plan *plan, uint64_t stage, const char *hos
 {
     const struct plan_budget *own = &plan->budget;
     const struct budget_others others = budget_count_others(plan);
-    if (own->is_paused || has_bad_destination(own) ||
+    if (own->is_paused || has_bad_destination(own) || own->doubted_ms != 0 ||
         (own->canary != NULL && strcmp(own->canary, host_id) != 0))
         return false;
     return budget_count_free(plan_earlier(budget_limit(plan, stage), others.limit),

@@ -171,10 +171,12 @@ static void take_sample(struct unit *self, const struct keeper_status *status)
         return;
     sample_take(self->keepers.worker, status, metrics, &self->falls, &self->sample);
     self->sample.definitions = definitions_make_part(DEFINES_PROCESS, self->artifact.is_external) |
-                               (counters_keep_falling(&self->falls) ? 0 : counters_hash_definitions(metrics));
+                               (counters_hash_definitions(metrics) &
+                                (counters_keep_falling(&self->falls) ? DEFINES_ERROR_RATE : DEFINITIONS_MAX));
     self->sample.is_reversible = self->artifact.apply_count == 0 && !self->artifact.is_external &&
                                  self->core.settings->window_count == 0;
-    if (!self->sample.unmeasured[0]) /* else the warm-up's last counts are unknown */
+    /* Without counts, the warm-up's last ones are unknown. */
+    if (!self->sample.unmeasured[0] || self->sample.counted.requests > 0)
         counters_warm(&self->warm_up, metrics, status->began_ms, clock_monotonic_ms(), &self->sample.counted);
     self->sample_at_ms = clock_monotonic_ms() + self->artifact.worker.probe.every_ms;
 }

@@ -279,11 +279,54 @@ static enum error_code read_page(const struct artifact_metrics *metrics, struct 
 #define SUSPECT_SAMPLES 2u
 #define READINGS_MAX    12u /* in a suspect sample */
 #define SPOT_READINGS   5u
+#define REACH_MIN       50u
 #define READINGS_MS     250u
 
 bool counters_keep_falling(const struct counter_falls *self)
 {
     return self->count >= FALLS_MAX;
+}
+
+static uint64_t since(uint64_t now, uint64_t before)
+{
+    return now > before ? now - before : 0;
+}
+
+/* A page doesn't say which process has answered, so a reading continues the nearest earlier one. One with the same errors comes
+ * first, or an outage that is over would count again. @return NULL: none is within reach */
+static struct process_counts *find_predecessor(struct counter_falls *self,
+                                               const struct worker_counts *reading, uint64_t reach)
+{
+    struct process_counts *best = NULL;
+    uint64_t least = UINT64_MAX;
+    for (struct process_counts *each = self->kept; each < self->kept + COUNTERS_KEPT_READINGS; each++) {
+        if (each->requests == 0 || each->requests > reading->requests || each->errors > reading->errors)
+            continue;
+        const uint64_t requests = reading->requests - each->requests, errors = reading->errors - each->errors;
+        const uint64_t distance = requests + (errors > 0 ? reach : 0);
+        if (errors <= requests && requests <= reach && distance < least) {
+            best = each;
+            least = distance;
+        }
+    }
+    return best;
+}
+
+static void add_to_total(struct counter_falls *self, const struct worker_counts *reading)
+{
+    const uint64_t reach = self->reach + REACH_MIN;
+    struct process_counts *before = find_predecessor(self, reading, reach);
+    const uint64_t step = reading->requests - (before != NULL ? before->requests : 0);
+    self->reach = self->reach - self->reach / 32 + (step < reach ? step : reach) / 4;
+    if (before != NULL) {
+        self->total.requests += step;
+        self->total.errors += reading->errors - before->errors;
+        self->total.refused += since(reading->refused, before->refused);
+        *before = (struct process_counts){0};
+    }
+    self->kept[self->next_kept] =
+        (struct process_counts){reading->requests, reading->errors, reading->refused};
+    self->next_kept = (self->next_kept + 1) % COUNTERS_KEPT_READINGS;
 }
 
 void counters_note_falls(struct counter_falls *self, uint64_t began_ms, const struct worker_counts *readings,
@@ -300,6 +343,7 @@ void counters_note_falls(struct counter_falls *self, uint64_t began_ms, const st
         has_fallen |= readings[i].requests < self->requests || readings[i].errors < self->errors;
         self->requests = readings[i].requests;
         self->errors = readings[i].errors;
+        add_to_total(self, &readings[i]);
     }
     self->suspect -= self->suspect > 0;
     self->calm = has_fallen ? 0 : self->calm + 1;
@@ -307,6 +351,8 @@ void counters_note_falls(struct counter_falls *self, uint64_t began_ms, const st
         self->suspect = ++self->count < FALLS_MAX ? self->suspect + SUSPECT_SAMPLES : 0;
     if (self->calm >= (counters_keep_falling(self) ? CALM_SAMPLES : CLOSE_SAMPLES))
         self->count = 0;
+    if (!counters_keep_falling(self))
+        self->total = readings[count - 1];
 }
 
 enum error_code counters_read(const struct artifact_metrics *metrics, struct counter_falls *falls,
@@ -324,11 +370,11 @@ enum error_code counters_read(const struct artifact_metrics *metrics, struct cou
             return error->code;
     } while (count < wanted && clock_monotonic_ms() < until_ms);
     counters_note_falls(falls, began_ms, readings, count);
+    *out = falls->total;
     if (counters_keep_falling(falls))
         return error_set(error, ERROR_INVALID,
                          "its counters keep falling, as if each process counted alone; export their sum "
                          "(multiprocess mode, AggregatorRegistry)");
-    *out = readings[count - 1];
     return ERROR_OK;
 }
 
@@ -362,11 +408,6 @@ uint64_t counters_hash_definitions(const struct artifact_metrics *metrics)
 }
 
 /* --- the warm-up --- */
-
-static uint64_t since(uint64_t now, uint64_t before)
-{
-    return now > before ? now - before : 0;
-}
 
 void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics, uint64_t began_ms,
                    uint64_t now_ms, struct worker_counts *counts)

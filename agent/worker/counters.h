@@ -10,6 +10,7 @@
 #include "base/archive/artifact.h"
 
 #define COUNTERS_MATCHED_BYTES 1024u
+#define COUNTERS_KEPT_READINGS 256u
 
 struct worker_counts { /* since the worker started */
     uint64_t errors, requests, slow;
@@ -25,6 +26,10 @@ struct warm_up {
     struct worker_counts before;
 };
 
+struct process_counts {
+    uint64_t requests, errors, refused;
+};
+
 /** Tells a page that several processes answer, each with its own counts, from a service that has restarted. Zeros at first. */
 struct counter_falls {
     uint64_t began_ms;         /* which worker */
@@ -34,6 +39,12 @@ struct counter_falls {
     uint32_t calm;             /* samples since then */
     uint32_t suspect;          /* samples for which the page is still read several times */
     bool owes_spot_check;
+    struct worker_counts
+        total; /* the last reading; while the counters keep falling, an estimate that only rises */
+    struct process_counts
+        kept[COUNTERS_KEPT_READINGS]; /* a ring; zeros once a later reading has continued one */
+    uint32_t next_kept;
+    uint64_t reach; /* about eight times the usual number of requests between two readings of a process */
 };
 
 /** The series behind each count, in words for `edgectl doctor`; "" for a counter that wasn't read. */
@@ -50,7 +61,8 @@ struct matched_series {
 enum error_code counters_parse(const struct artifact_metrics *metrics, struct bytes *page,
                                struct worker_counts *out, struct matched_series *matched,
                                struct error *error) MUST_USE;
-/** Fetches the worker's page, for about two seconds at most, and parses it. Counters that keep falling are an error.
+/** Fetches the worker's page, for about two seconds at most, and parses it. Counters that keep falling are an error,
+ * and the only one that writes `out`: an estimate, which can show harm but proves nothing.
  * @param began_ms  of the worker */
 enum error_code counters_read(const struct artifact_metrics *metrics, struct counter_falls *falls,
                               uint64_t began_ms, struct worker_counts *out, struct matched_series *matched,

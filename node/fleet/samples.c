@@ -63,6 +63,8 @@ void sample_add_reader(struct monitor_reading *sum, const struct monitor_reading
     /* The youngest reader's time, which stands still while it warms up. */
     sum->counted_ms =
         sum->counts && sum->counted_ms < reader->counted_ms ? sum->counted_ms : reader->counted_ms;
+    if (monitor_reading_is_blank(reader)) /* then so is the sum */
+        sum->counted_ms = 0;
     sum->process = arena_printf(arena, "%" PRIx64,
                                 span_hash(span_text(reader->process)) +
                                     (sum->counts ? span_hash(span_text(sum->process)) : 0));

@@ -73,7 +73,7 @@ static bool add_host(void *context, const char *host)
         const struct kept_reading *kept = readings_find(self->readings, host, self->artifacts[i]);
         is_affected |= kept != NULL;
         if (kept == NULL || plan->guard.spec.prometheus.errors != NULL ||
-            self->now_ms >= kept->heard_ms + SILENCE_MS || kept->unmeasured[0] != '\0' ||
+            self->now_ms >= kept->heard_ms + SILENCE_MS || monitor_reading_is_blank(&kept->reading) ||
             !counts_version(plan, kept->version))
             continue;
         const struct usage lately = past_sum(&kept->past, self->window_ms);

@@ -23,7 +23,7 @@ void past_add(struct past *self, const struct monitor_reading *reading, uint64_t
     struct past_slice *newest = self->slices;
     if (version != self->version)
         self->count = 0;
-    if (text_given(reading->unmeasured))
+    if (monitor_reading_is_blank(reading))
         return;
     if (self->count == 0)
         *self = (struct past){version, process, total, {{.from_ms = now_ms, .to_ms = now_ms}}, 1};

@@ -89,6 +89,11 @@ void monitor_reading_limit(struct monitor_reading *self, uint32_t level)
     self->slow = 0;
 }
 
+bool monitor_reading_is_blank(const struct monitor_reading *self)
+{
+    return text_given(self->unmeasured) && (self->requests == 0 || self->counted_ms == 0);
+}
+
 struct monitor_counts monitor_reading_counts(const struct monitor_reading *self)
 {
     return (struct monitor_counts){self->slow > self->errors ? self->slow : self->errors, self->requests};
@@ -110,7 +115,7 @@ struct usage monitor_reading_usage(const struct monitor_reading *self)
 
 void monitor_base_take(struct monitor_base *self, const struct monitor_reading *reading)
 {
-    const bool keeps = text_given(reading->unmeasured) && strcmp(self->process, reading->process) == 0;
+    const bool keeps = monitor_reading_is_blank(reading) && strcmp(self->process, reading->process) == 0;
     self->seq = reading->seq;
     self->exits = reading->exits;
     if (keeps)

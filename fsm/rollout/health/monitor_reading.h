@@ -49,6 +49,8 @@ void monitor_reading_limit(struct monitor_reading *self, uint32_t level);
 struct monitor_counts monitor_reading_counts(const struct monitor_reading *self);
 
 struct usage monitor_reading_usage(const struct monitor_reading *self);
+/** Is it unmeasured, without even an agent's estimate? An estimate counts as harm, but lets no stage pass. */
+bool monitor_reading_is_blank(const struct monitor_reading *self);
 
 /** What a reading counts from. */
 struct monitor_base {

@@ -1,6 +1,7 @@
 """Counters as services have them: in several processes of real gunicorn and Node, and defined differently by the next version."""
 import concurrent.futures
 import contextlib
+import json
 import random
 import re
 import shutil
@@ -14,16 +15,21 @@ from harness import ROOT, Cluster, Skip, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from rollout.test_release import describe, release, run, versions
 from rollout.test_signs import give_port, read_status
+from trail.test_pagerduty import add_pager, wait_open
 
 ADVICE = "its counters keep falling, as if each process counted alone; export their sum"
 RECIPE = re.findall(r"`shop/counted.py`:\n```python\n(.*?)```", (ROOT / "docs/recipes.md").read_text(), re.S)[0]
 # Each process of a bad version fails a tenth of its requests. In all versions, as many are slow, and as many get a 404.
-APP = """import itertools, os, prometheus_client
+# Nine tenths fail while the file $BROKEN exists. /grow asks gunicorn for another process.
+APP = """import itertools, os, prometheus_client, signal
 numbers, seconds = itertools.count(1), prometheus_client.Histogram("seconds", "of a request")
 def application(request, respond):
-    turn = 1 if request["PATH_INFO"] == "/health" else next(numbers) % 10
+    if request["PATH_INFO"] == "/grow":
+        os.kill(os.getppid(), signal.SIGTTIN)
+    turn = 1 if request["PATH_INFO"] != "/" else next(numbers) % 10
     seconds.observe(0.7 if turn == 7 else 0.01)
-    respond("500 Error" if turn == 3 and "bad" in os.environ["EDGED_VERSION"] else "404 Gone" if turn == 5 else "200 OK", [])
+    fails = turn != 1 if os.path.exists(os.environ.get("BROKEN", "")) else turn == 3 and "bad" in os.environ["EDGED_VERSION"]
+    respond("500 Error" if fails else "404 Gone" if turn == 5 else "200 OK", [])
     return [b"shop"]
 """
 NODE = r"""const cluster = require("cluster"), codes = {200: 0, 500: 0};
@@ -107,6 +113,37 @@ def test_gunicorn_whose_workers_count_alone_never_passes() -> None:
 
 def test_node_whose_workers_count_alone_never_passes() -> None:
     check_none_passes({"command": ["node", "shop.js", "${PORT}"]}, 1)
+
+
+@contextlib.contextmanager
+def unmeasured_hosts() -> Iterator[tuple[Cluster, list[Host]]]:
+    """The service passes with one process, and then grows to three."""
+    with visited_hosts() as (cluster, hosts):
+        worker = {"command": [*GUNICORN, "--workers", "1", "alone:application"], "environment": {"BROKEN": str(cluster.folder / "broken")}}
+        release(cluster, pack(cluster, "first", worker), prove="5s")
+        for host in hosts * 2:
+            assert get(int(json.loads(host.config.read_text())["values"]["PORT"]), "/grow")
+        wait_for("falling counters", lambda: all(ADVICE in edgectl(host, "status") for host in hosts), 300)
+        yield cluster, hosts
+
+
+def test_outage_of_an_unmeasured_service_pages_and_ends() -> None:
+    with unmeasured_hosts() as (cluster, _):
+        alerts = add_pager(cluster, "outage,problem,quorum")
+        (cluster.folder / "broken").touch()
+        wait_open(alerts, "shop")
+        assert "requests" in read_status(cluster)
+        (cluster.folder / "broken").unlink()
+        wait_open(alerts)
+        assert "No problems" in read_status(cluster)
+
+
+def test_unmeasured_canary_that_fails_is_rolled_back_and_a_fix_passes() -> None:
+    with unmeasured_hosts() as (cluster, hosts):
+        awful = pack(cluster, "awful", {"command": [*GUNICORN, "alone:application"], "environment": {"BROKEN": "/"}})
+        assert "the old version failed 0.0%" in release(cluster, awful, "--wait", prove="2m", code=8)
+        assert versions(hosts, "shop") == ["first"] * 2
+        release(cluster, pack(cluster, "fixed", SHARED), prove="15s")
 
 
 def test_only_a_redefined_signal_loses_its_baseline() -> None:

@@ -61,7 +61,7 @@ void release_warn_of_counters(struct cli *cli, const char *artifact, json_t *war
     {
         if (json_is_true(json_object_get(version, "unreadable")))
             json_array_append_new(warnings,
-                                  json_sprintf("version %s is unmeasured, so it gives no baseline: %s",
+                                  json_sprintf("version %s is unmeasured, so it gives no exact baseline: %s",
                                                member_text(cli, version, "version"),
                                                member_text(cli, version, "unmeasured")));
     }

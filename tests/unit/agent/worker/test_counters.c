@@ -186,6 +186,41 @@ static void restarts_are_measured_and_several_processes_are_not(void **state)
         assert_int_equal(falls_after(&falls, 9, 100 + i), i < 150);
 }
 
+/* Five processes share 100 requests in each sample, which has five readings. */
+static struct worker_counts serve(struct counter_falls *falls, struct worker_counts processes[5],
+                                  uint32_t samples, uint32_t failing)
+{
+    const struct worker_counts before = falls->total;
+    uint64_t random = samples;
+    for (uint32_t i = 0; i < 100 * samples; i++) {
+        random = random * 48271 % INT32_MAX;
+        struct worker_counts *process = &processes[random % 5];
+        process->requests++;
+        process->errors += i % 100 < failing;
+        for (uint64_t j = 0, draw = random; i % 100 == 99 && j < 5; j++, draw /= 5)
+            counters_note_falls(falls, 1, &processes[draw % 5], 1);
+    }
+    return (struct worker_counts){.errors = falls->total.errors - before.errors,
+                                  .requests = falls->total.requests - before.requests};
+}
+
+static void estimate_follows_a_late_outage_and_its_end(void **state)
+{
+    (void)state;
+    struct counter_falls falls = {0};
+    struct worker_counts processes[5] = {0};
+    assert_int_equal(serve(&falls, processes, 5000, 0).errors, 0);
+    assert_true(counters_keep_falling(&falls));
+    const struct worker_counts outage = serve(&falls, processes, 60, 90);
+    assert_in_range(100 * outage.errors / outage.requests, 70, 95);
+    (void)serve(&falls, processes, 30, 0);
+    const struct worker_counts after = serve(&falls, processes, 1000, 0);
+    assert_int_equal(after.errors, 0);
+    assert_in_range(after.requests, 90000, 110000);
+    const struct worker_counts steady = serve(&falls, processes, 2000, 5);
+    assert_in_range(1000 * steady.errors / steady.requests, 40, 60);
+}
+
 static void definitions_differ_by_meaning_and_not_by_spelling(void **state)
 {
     (void)state;
@@ -207,6 +242,7 @@ int main(void)
                                        cmocka_unit_test(unusual_pages_are_read_or_unmeasured),
                                        cmocka_unit_test(matched_series_are_listed_as_far_as_they_fit),
                                        cmocka_unit_test(restarts_are_measured_and_several_processes_are_not),
+                                       cmocka_unit_test(estimate_follows_a_late_outage_and_its_end),
                                        cmocka_unit_test(definitions_differ_by_meaning_and_not_by_spelling),
                                        cmocka_unit_test(cold_worker_counts_for_nobody)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -219,6 +219,7 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
                                 .output = find_output(self, record),
                                 .link = event_link(view, record, arena),
                                 .drill = find_drill(view, record, arena),
+                                .lost_at = audit_field(record, "lost_at"),
                                 .time_ms = record->timestamp,
                                 .record = record};
     bytes_init(&body, 0);

@@ -207,16 +207,18 @@ static json_t *pagerduty_payload(const struct event *event, const char *cluster)
                      printable_sentence(event->text));
 }
 
-/* The key has a hash of the subject, since it may be only 255 characters long. */
+/* The key has a hash of the subject, since it may be only 255 characters long. Each loss of the quorum has its own key:
+ * one whose node never returns stays open, and would swallow the next. */
 static json_t *pagerduty_event(const struct event *event, const char *routing_key, const char *cluster,
                                const char *cluster_id)
 {
     const struct pair *pair = find_pair(event->type);
     const bool resolves = pair != NULL && strcmp(event->type, pair->end) == 0;
-    json_t *key = pair != NULL && event->subject != NULL
-                      ? json_sprintf("%s/%s/%" PRIx64, cluster_id, pair->beginning,
-                                     span_hash(span_text(event->subject)))
-                      : json_sprintf("%s/%s", cluster_id, event->id);
+    const char *subject = event->lost_at != NULL ? event->lost_at : event->subject;
+    json_t *key =
+        pair != NULL && subject != NULL
+            ? json_sprintf("%s/%s/%" PRIx64, cluster_id, pair->beginning, span_hash(span_text(subject)))
+            : json_sprintf("%s/%s", cluster_id, event->id);
     json_t *json = json_pack("{s:s, s:s, s:o, s:o}", "routing_key", routing_key, "event_action",
                              resolves ? "resolve" : "trigger", "dedup_key", key, "payload",
                              pagerduty_payload(event, cluster));

@@ -12,9 +12,10 @@
 
 struct event {
     const char *id, *type, *severity, *subject, *text;
-    const char *now;    /* what is so at present of its plan or kill switch; NULL: it is about neither */
-    const char *output; /* the last lines of an outage's sickest worker; NULL: none */
-    const char *link;   /* NULL: it has none */
+    const char *now;     /* what is so at present of its plan or kill switch; NULL: it is about neither */
+    const char *output;  /* the last lines of an outage's sickest worker; NULL: none */
+    const char *link;    /* NULL: it has none */
+    const char *lost_at; /* when its reporter lost the quorum; NULL: it is about something else */
     uint64_t time_ms;
     uint64_t drill;                    /* that has caused it; 0: none */
     const struct audit_record *record; /* NULL: it isn't about one */

@@ -7,6 +7,7 @@
 
 #include "base/backoff.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/logger.h"
 #include "fsm/drill/drill.h"
 #include "fsm/trail/alert.h"
@@ -27,14 +28,16 @@ struct told {
     uint32_t tries;
     uint64_t next_ms;
     bool under_way, done;
-    uint64_t loss; /* that is under way */
+    uint64_t round; /* that is under way */
 };
 
 struct lost {
     struct service *service;
     struct outside *outside;
-    uint64_t losses; /* as the service has counted them */
-    bool telling;
+    uint64_t losses;      /* as the service has counted them */
+    uint64_t restored_ms; /* the last end that it has seen */
+    uint64_t round;       /* rises with each loss and each end */
+    bool telling, is_over;
     char term[24], text[ERROR_MESSAGE_BYTES];
     struct told told[ALERT_TARGETS_MAX];
 };
@@ -43,42 +46,46 @@ static void on_answer(void *context, const struct outside_answer *answer)
 {
     struct told *told = context;
     told->under_way = false;
-    told->done = told->loss == told->owner->losses && answer->status >= 200 && answer->status < 300;
-    if (told->done)
+    told->done = told->round == told->owner->round && answer->status >= 200 && answer->status < 300;
+    if (told->done && !told->owner->is_over)
         log_info("alerts", "the loss of the quorum was told", "target=%s", told->name);
 }
 
 static void tell(struct lost *self, struct told *told, const struct alert_target *target, struct view *view,
                  struct arena *arena)
 {
-    char id[EVENT_ID_BYTES];
+    char id[EVENT_ID_BYTES], lost_at[TIME_TEXT_BYTES];
     struct field_pair fields[] = {{"reported_by", self->service->config->name}, {"term", self->term}};
-    const struct audit_record seen = {.event_name = EVENT_HA_QUORUM_LOST,
+    const struct audit_record seen = {.event_name =
+                                          self->is_over ? EVENT_HA_QUORUM_RESTORED : EVENT_HA_QUORUM_LOST,
                                       .reason = self->text,
                                       .resource = "cluster",
                                       .fields = fields,
                                       .field_count = 2};
     const struct alert_kind *kind = alert_kind_of(&seen);
-    CHECK(kind != NULL, "%s is an alert", EVENT_HA_QUORUM_LOST);
-    event_id(&seen, id);
+    CHECK(kind != NULL, "%s is an alert", seen.event_name);
+    event_lost_id(self->term, id);
+    time_format(self->service->quorum.last_lost_ms, lost_at);
     const struct event event = {
         .id = id,
         .type = kind->type,
         .severity = kind->severity,
         .subject = seen.resource,
-        .text = arena_printf(
-            arena,
-            "%s. Without a majority, no outage can alert: check services with `autonomy status ARTIFACT`.",
-            record_text(&seen, arena)),
+        .text = self->is_over ? "The node reaches a majority again"
+                              : arena_printf(arena,
+                                             "%s. Without a majority, no outage can alert: check services "
+                                             "with `autonomy status ARTIFACT`.",
+                                             record_text(&seen, arena)),
         .link = event_link(view, &seen, arena),
-        .drill = drill_find_cause(view_reader(view), &seen, arena),
-        .time_ms = self->service->quorum.last_lost_ms};
+        .lost_at = lost_at,
+        .drill = self->is_over ? 0 : drill_find_cause(view_reader(view), &seen, arena),
+        .time_ms = self->is_over ? self->restored_ms : self->service->quorum.last_lost_ms};
     struct bytes body;
     bytes_init(&body, 0);
     event_write(&event, target, view, self->service->now.cluster_id, &body);
     told->under_way = event_post(self->outside, target, id, bytes_span(&body),
                                  &(struct event_wait){TIMEOUT_MS, on_answer, told}) != NULL;
-    told->loss = self->losses;
+    told->round = self->round;
     told->tries++;
     bytes_done(&body);
 }
@@ -94,10 +101,14 @@ static void tell_all(struct lost *self, uint64_t now_ms)
     const struct audit_record seen = {.event_name = EVENT_HA_QUORUM_LOST};
     const struct alert_kind *kind = alert_kind_of(&seen);
     const uint32_t count = alert_targets(view_reader(view), &arena, targets);
+    self->telling = !self->is_over;
     for (uint32_t i = 0; i < count; i++) {
         struct told *told = &self->told[i];
-        if (targets[i].off || !alert_wants(&targets[i], kind, &seen) || told->under_way || told->done ||
-            told->tries >= TRIES_MAX || now_ms < told->next_ms)
+        if (targets[i].off || !alert_wants(&targets[i], kind, &seen) || told->done ||
+            told->tries >= TRIES_MAX || (self->is_over && targets[i].form != ALERT_PAGERDUTY))
+            continue;
+        self->telling = true;
+        if (told->under_way || now_ms < told->next_ms)
             continue;
         told->next_ms = now_ms + backoff_ms(FIRST_MS, DELIVERY_LAST_MS, told->tries);
         snprintf(told->name, sizeof told->name, "%s", targets[i].name);
@@ -107,20 +118,30 @@ static void tell_all(struct lost *self, uint64_t now_ms)
     arena_done(&arena);
 }
 
+static void begin_round(struct lost *self, bool is_over)
+{
+    self->round++;
+    self->telling = true;
+    self->is_over = is_over;
+    self->restored_ms = self->service->quorum.last_restored_ms;
+    for (uint32_t i = 0; i < ALERT_TARGETS_MAX; i++)
+        self->told[i] =
+            (struct told){.owner = self, .under_way = self->told[i].under_way, .round = self->told[i].round};
+}
+
 void lost_turn(struct lost *self)
 {
     const struct service *service = self->service;
     const bool out = service->quorum.out && !service->now.removed;
     if (service->quorum.losses != self->losses && out) {
         self->losses = service->quorum.losses;
-        self->telling = true;
         snprintf(self->term, sizeof self->term, "%" PRIu64, service->epoch.term);
         snprintf(self->text, sizeof self->text, "%s", service->quorum.missing);
-        for (uint32_t i = 0; i < ALERT_TARGETS_MAX; i++)
-            self->told[i] = (struct told){
-                .owner = self, .under_way = self->told[i].under_way, .loss = self->told[i].loss};
+        begin_round(self, false);
+    } else if (service->quorum.last_restored_ms != self->restored_ms) {
+        begin_round(self, true);
     }
-    self->telling = self->telling && out;
+    self->telling = self->telling && (out || self->is_over);
     if (self->telling)
         tell_all(self, clock_now_ms(&service->clock));
 }

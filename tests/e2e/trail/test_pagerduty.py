@@ -66,6 +66,42 @@ def test_each_end_resolves_its_own_alert_and_the_key_stays_secret() -> None:
                                [node.log() for node in cluster.nodes]])
 
 
+def test_lost_quorum_that_stays_open_does_not_swallow_the_next() -> None:
+    with Cluster(3) as cluster:
+        cluster.make_people_admins()
+        alerts = add_pager(cluster, "quorum")
+        first = cluster.wait_leader()
+        others = [node for node in cluster.nodes if node is not first]
+        for node in others:
+            node.kill()
+        wait_open(alerts, "cluster")
+        first.kill()
+        for node in others:
+            node.start()
+        second = cluster.wait_leader()
+        alerts.run("cluster", "set", "--url", CONSOLE, "--reason", "both have a quorum")
+        third = next(node for node in others if node is not second)
+        third.kill()
+        wait_open(alerts, "cluster", "cluster")
+        third.start()
+        wait_open(alerts, "cluster")
+        first.start()
+        wait_open(alerts)
+
+
+def test_each_node_resolves_its_own_lost_quorum() -> None:
+    with Cluster(5) as cluster:
+        cluster.make_people_admins()
+        alerts = add_pager(cluster, "quorum")
+        wait_for("the target", lambda: all("pager" in str(node.ask("GET", "/v1/alerts/targets?consistency=stale").json())
+                                           for node in cluster.nodes))
+        for node in cluster.nodes[2:]:
+            node.kill()
+        wait_for("both survivors' alerts", lambda: len(alerts.receiver.events("/pager")) >= 2)
+        cluster.nodes[2].start()
+        wait_open(alerts)
+
+
 def test_outage_is_one_alert_without_the_workers_output() -> None:
     with outages.shop() as shop:
         alerts = add_pager(shop.cluster, "outage,problem,quorum")

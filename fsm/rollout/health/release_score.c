@@ -274,6 +274,16 @@ static bool is_hopeless(const struct release_score *self, const struct monitor_w
            (!watch->rated || watch->error_rate_bps > HOPELESS_BPS);
 }
 
+/* The new definition may explain the errors, or merely be spelled differently. Only a person can tell. */
+static bool exceeds_old_limit(const struct release_score *self)
+{
+    return release_score_is_redefined(self, DEFINES_ERROR_RATE) &&
+           self->before.requests + self->detail.beside.requests > 0 &&
+           release_is_excess(self->seen,
+                             larger(derive_limit_bps(find_own_bps(self, self->detail.recent.errors)),
+                                    release_limit_bps(self->detail.beside)));
+}
+
 /* --- in words --- */
 
 static const char *say_rate(uint64_t bps, struct arena *arena)
@@ -478,7 +488,8 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
     const bool is_over = now_ms >= end_ms && signs_judge(&self->detail.signs) == SIGNS_CLEAR &&
                          (is_unmeasured || !awaits_first_step(self));
     self->doubt = is_harmful ? DOUBT_NONE : find_doubt(self, is_unmeasured, is_over, now_ms);
-    if (self->doubt == DOUBT_NONE && is_over && !is_harmful && is_hopeless(self, watch))
+    if (self->doubt == DOUBT_NONE && is_over && !is_harmful &&
+        (is_hopeless(self, watch) || exceeds_old_limit(self)))
         self->doubt = DOUBT_UNDECIDED;
     if (!is_harmful && is_unmeasured && now_ms >= end_ms && is_sign_unmeasured(self, check))
         self->doubt = DOUBT_UNMEASURED;

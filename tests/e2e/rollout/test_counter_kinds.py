@@ -147,12 +147,16 @@ def test_unmeasured_canary_that_fails_is_rolled_back_and_a_fix_passes() -> None:
 
 
 def test_only_a_redefined_signal_loses_its_baseline() -> None:
-    with visited_hosts() as (cluster, _):
+    with visited_hosts() as (cluster, hosts):
         slow = {"duration": "seconds", "slow_after": "500ms"}
         release(cluster, pack(cluster, "first", SHARED), prove="5s")
         assert "the old version failed 0.0%" in release(cluster, pack(cluster, "bad", SHARED, **slow), prove="15s", code=8)
         release(cluster, pack(cluster, "timed", SHARED, **slow), prove="15s")
-        assert "with no baseline" in release(cluster, pack(cluster, "strict", SHARED, errors='requests_total{code!="200"}', **slow), prove="15s")
+        respelled = pack(cluster, "respelled", SHARED, errors='requests_total{code="500"}', **slow)
+        assert "with no baseline" in release(cluster, respelled, prove="15s")
+        release(cluster, pack(cluster, "bad2", SHARED, **slow), "--wait", "1s", prove="15s", code=11)
+        wait_for("a person's turn", lambda: "too many errors to pass" in str(describe(cluster, "shop-bad2")), 180)
+        assert sorted(versions(hosts, "shop")) == ["bad2", "respelled"]
 
 
 if __name__ == "__main__":

@@ -396,7 +396,8 @@ static void each_signal_loses_its_baseline_only_with_its_own_definition(void **s
             struct stage *self = *state;
             redefine(self, parts[i]);
             play(self, rows[row].harm, USUAL);
-            if (self->watch.phase != (rows[row].excused_by & parts[i] ? MONITOR_PASSED : MONITOR_ROLLED_BACK))
+            const uint32_t excused = rows[row].harm.errors > 0 ? MONITOR_WATCHING : MONITOR_PASSED;
+            if (self->watch.phase != (rows[row].excused_by & parts[i] ? excused : MONITOR_ROLLED_BACK))
                 fail_msg("row %zu, part %zu: %s", row, i, self->watch.reason);
             tear_down(state);
             set_up(state);

@@ -42,6 +42,9 @@ struct unit_report {
     uint64_t activated_ms;
     uint64_t unlocked_ms; /* until when its files may be changed by hand */
     bool repairing;       /* unit_repair() was called, and its files haven't been gone through since */
+    uint64_t lease;       /* the request that it makes or holds; 0: none */
+    uint64_t passed_ms,
+        failed_ms; /* when its probe last passed, and when a look last found it newly unhealthy */
     struct keeper_status worker;
     struct worker_sample sample;
     bool is_external;                                    /* its worker is only a stand-in */
@@ -53,9 +56,6 @@ struct unit_report {
     bool files;                                          /* the version in use has no worker */
     char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
     struct hold_report hold;
-    uint64_t lease; /* the request that it makes or holds; 0: none */
-    uint64_t passed_ms,
-        failed_ms; /* when its probe last passed, and when a look last found it newly unhealthy */
     char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
     struct restart_record restart;                        /* the newest that the control plane has ordered */
     struct release kept[JOURNAL_KEPT_MAX];

@@ -84,7 +84,7 @@ void up_excuse_hosts(enum move move);
 /* promise_last_host.c: 2 */
 void last_host_note_service(void);
 /** The host begins a switch or a restart that the cluster has ordered. @param from  the version that a rollback leaves */
-void last_host_check_turn(const struct sim_host *host, enum move move, uint32_t from);
+void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t from);
 
 /* promise_way_out.c: 7 */
 /** An operator releases a good version, and then runs only the commands that the cluster prints. */

@@ -73,7 +73,7 @@ static const struct schema echo_schema = SCHEMA("echo", struct echo, echo_fields
 /* For node/membership/paths.c. It doesn't wait for the loop, so that it tests only the path. */
 static void internal_echo(struct request *request)
 {
-    if (body_read(request) && body_take(request, &echo_schema) != NULL)
+    if (body_take(request, &echo_schema) != NULL)
         answer_json(request, 200, json_incref(request->json));
 }
 

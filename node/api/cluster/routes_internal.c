@@ -77,13 +77,15 @@ static void internal_echo(struct request *request)
         answer_json(request, 200, json_incref(request->json));
 }
 
+/* An operator chooses among disputed states by making one node the leader. A node that has just started may not know which that is. */
 static void internal_checkpoint(struct request *request)
 {
     struct error error = {0};
     bool is_ordered = false;
     if (query_bool(request, "despite_dispute", &is_ordered, &error) != ERROR_OK)
         problem_error(request, &error);
-    else if (status_take(request)->scrub.own.kind == TROUBLE_DISPUTED && !is_ordered)
+    else if (status_take(request)->scrub.own.kind == TROUBLE_DISPUTED &&
+             !(is_ordered && status_take(request)->consensus.role == CONSENSUS_LEADER))
         problem_answer(request, 409, "conflict",
                        "this node's state is disputed, so an operator must choose the state to keep; see the "
                        "runbook damage.md");

@@ -90,7 +90,7 @@ def shows_something(env: dict[str, str], words: list[str]) -> bool:
 
 def test_every_hint_of_the_table_runs() -> None:
     """A stand-in refuses with each code; what the program says then is typed at a real cluster."""
-    hints = sorted(hints_of_the_table(), key=lambda words: ("assign" in words, words[-1] == "rollback"))  # these lock out, and end the plan
+    hints = sorted(hints_of_the_table(), key=lambda words: ("assign" in words, words[-1] == "staged"))  # these lock out, and end the plan
     assert len(hints) > 30, hints
     with Cluster(1) as cluster, contextlib.chdir(cluster.folder):
         env = cli_env(cluster, AUTONOMY_TIMEOUT="30s")

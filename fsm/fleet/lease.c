@@ -32,15 +32,19 @@ static void take_event(struct host_artifact *row, enum lease_event event, uint64
     row->lease = next;
 }
 
+bool lease_has_harmed(const struct host *host, const struct host_artifact *row,
+                      const struct host_artifact *other)
+{
+    return other != row && other->evidence.has_worker && !evidence_host_is_up(host, other) &&
+           other->evidence.down_ms >= row->lease_ms && other->offered_ms < row->lease_ms &&
+           !evidence_is_switching(other);
+}
+
 const char *lease_find_harmed(const struct host *host, const struct host_artifact *row)
 {
-    for (size_t i = 0; i < host->artifact_count; i++) {
-        const struct host_artifact *other = &host->artifacts[i];
-        if (other != row && other->evidence.has_worker && !evidence_host_is_up(host, other) &&
-            other->evidence.down_ms >= row->lease_ms && other->offered_ms < row->lease_ms &&
-            !evidence_is_switching(other))
-            return other->told.name;
-    }
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (lease_has_harmed(host, row, &host->artifacts[i]))
+            return host->artifacts[i].told.name;
     return NULL;
 }
 

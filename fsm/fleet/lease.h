@@ -19,3 +19,6 @@ bool lease_is_any_held(const struct host *host);
 uint64_t lease_fresh_ms(const struct host_artifact *row, uint64_t now_ms);
 /** Another artifact whose worker has gone down since the grant; NULL: none. */
 const char *lease_find_harmed(const struct host *host, const struct host_artifact *row);
+/** Whether `other` is such a worker. */
+bool lease_has_harmed(const struct host *host, const struct host_artifact *row,
+                      const struct host_artifact *other);

@@ -2,6 +2,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
+#include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -25,12 +26,46 @@ static bool waits_with_offer(const struct host_artifact *row)
     return host_waits(row) != NULL && version_same(row->told.waiting_id, row->offer_id);
 }
 
+struct neighbour_search {
+    const char *name;
+    bool is_down; /* on every peer so far that has it, and there was one */
+};
+
+static bool check_neighbour(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct neighbour_search *search = context;
+    const struct host_artifact *neighbour = host_artifact(host, search->name);
+    (void)row;
+    if (neighbour == NULL)
+        return true;
+    search->is_down = evidence_host_is_down(host, neighbour);
+    return search->is_down;
+}
+
+/* A worker that is down on all the other hosts too has nothing to lose from their turns. */
+static bool is_down_everywhere(const struct slots *self, const char *name)
+{
+    const struct peers peers = {.reader = apply_reader(self->apply),
+                                .host_id = self->seats->host.host_id,
+                                .plan = self->holder->plan};
+    struct neighbour_search search = {.name = name};
+    peers_visit(&peers, check_neighbour, &search);
+    return search.is_down;
+}
+
 /* Once a rollback has passed its first host, the other workers of a host don't hold it up. */
 static bool has_harmed_neighbour(const struct slots *self)
 {
     const struct seats *seats = self->seats;
-    return self->holder != NULL && seats->row != NULL && seats->row->lease == LEASE_HARMFUL &&
-           self->holder->plan->budget.arrived_ms == 0;
+    if (self->holder == NULL || seats->row == NULL || seats->row->lease != LEASE_HARMFUL ||
+        self->holder->plan->budget.arrived_ms != 0)
+        return false;
+    for (size_t i = 0; i < seats->host.artifact_count; i++) {
+        const struct host_artifact *other = &seats->host.artifacts[i];
+        if (lease_has_harmed(&seats->host, seats->row, other) && !is_down_everywhere(self, other->told.name))
+            return true;
+    }
+    return false;
 }
 
 static bool is_down(const struct slots *self)

@@ -38,11 +38,12 @@ static bool check_neighbour(void *context, const struct host *host, const struct
     (void)row;
     if (neighbour == NULL)
         return true;
-    search->is_down = evidence_host_is_down(host, neighbour);
+    search->is_down = host->silent_ms == 0 && evidence_host_is_down(host, neighbour);
     return search->is_down;
 }
 
-/* A worker that is down on all the other hosts too has nothing to lose from their turns. */
+/* A worker that is down on all the other hosts too has nothing to lose from their turns.
+ * On a silent host, it may still serve. */
 static bool is_down_everywhere(const struct slots *self, const char *name)
 {
     const struct peers peers = {.reader = apply_reader(self->apply),

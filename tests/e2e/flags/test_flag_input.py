@@ -97,7 +97,7 @@ def test_files_mean_what_they_say() -> None:
     with Cluster(1) as cluster:
         env, node = cli_env(cluster), cluster.nodes[0]
         assert load(env, cli(env, "flags", "export").stdout)["flags"] == []
-        assert node.ask("POST", "/v1/flag-definitions", {"flags": {}}).json()["flags"] == []
+        assert node.ask("POST", "/v1/flag-definitions", {"flags": {}}).json() == {"flags": [], "room": 4096}
         assert cli(env, "flags", "import", "-", stdin="flags:\n", check=False).returncode == 2
         load(env, YAML)
         assert [evaluate(node, key)["value"] for key in ("caps", "half", "hex", "named")] == [False, 0.5, 31, "b"]

@@ -17,6 +17,7 @@ BLOCK = re.compile(r"^```sh\n(.*?)^```$", re.M | re.S)
 WRITE_READY = "autonomy ha status --output json | jq -e .quorum.write_ready"
 THREE_VOTERS = "autonomy ha members list --output json | jq -e 'map(select(.role == \"voter\" and .reachable)) | length == 3'"
 HEALTHY = "autonomy ha quorum status --output json | jq -e '.quorum_health == \"healthy\"'"
+A_FOLLOWER = "autonomy ha status --output json | jq -r '[.members[] | select(.leader | not)][0].name'"
 Hosts = dict[str, Machine]
 
 
@@ -65,11 +66,11 @@ class Shell:
 
 
 class Page:
-    """A runbook's blocks, by the first word of their heading. Leaving the `with` checks that all were run, except in the `others` sections."""
+    """A runbook's blocks, by their heading, or its number. Leaving the `with` checks that all were run, except in the `others` sections."""
 
     def __init__(self, name: str, others: tuple[str, ...] = ()) -> None:
         self.name, self.text = name, (ROOT / f"docs/runbooks/{name}.md").read_text()
-        self.sections = {text.split()[0].rstrip("."): BLOCK.findall(text) for text in re.split(r"^## ", self.text, flags=re.M)[1:]}
+        self.sections = {re.split(r"[.\n]", text)[0]: BLOCK.findall(text) for text in re.split(r"^## ", self.text, flags=re.M)[1:]}
         self.left = {block for key, blocks in self.sections.items() if key not in others for block in blocks}
         assert self.left, name
 
@@ -134,7 +135,9 @@ def routine_pages(hosts: Hosts) -> None:
         make_n1_lead(hosts)
         page.run(shell, "Detect")
         page.set(shell, "AUTONOMY_ASSUME_YES", "1")  # there is no terminal
-        page.run(shell, "Recover")
+        page.run(shell, "Recover", 0, 1)
+        page.set(shell, "NODE", shell.run(A_FOLLOWER).strip())
+        page.run(shell, "Recover", 2)
 
 
 def emergency_rollback(hosts: Hosts) -> None:
@@ -144,32 +147,35 @@ def emergency_rollback(hosts: Hosts) -> None:
         colleague.run(f"autonomy rollout plan create --plan-id {artifact}-{version} --artifact {artifact} --artifact-version {version} "
                       f"--previous-version 1 --stage canary:5%:manual --stage all:100% {options}")
 
-    with Page("emergency-rollback", others=("6",)) as page, Page("translation") as older:  # the relay is the agent's
-        page.set(shell, "AUTONOMY_ASSUME_YES", "1")  # there is no terminal
+    with Page("emergency-rollback") as page, Page("translation") as older:
+        procedure = "The emergency rollback procedure"
+        older.set(shell, "AUTONOMY_ASSUME_YES", "1")  # there is no terminal
         create_plan("checkout", "2.4.1")
-        page.run(shell, "0")
-        assert "configuration/1-autonomyd.yaml" in shell.run("tar -tf /tmp/incident-*.tar.gz")
+        page.run(shell, "You don't know the cause")
         create_plan("cart", "7")
-        page.run(shell, "1")
-        older.run(shell, "The", 0)  # sets PLAN_ID
+        page.run(shell, "A release is bad")
+        older.run(shell, procedure, 0)
+        shell.run("autonomy rollout describe checkout-2.4.1 --output json | jq -e '.phase == \"rolled_back\"'")
         create_plan("checkout", "2.4.2")
-        older.run(shell, "The", 1)
+        older.run(shell, procedure, 1)
         create_plan("checkout", "2.4.3")
-        page.run(shell, "2", 0)
+        page.run(shell, "A release looks suspicious", 0)
         create_plan("checkout", "2.4.4")
         only_curl = shell_with_curl(hosts["n1"])
         older.set(only_curl, "AUTONOMY_ORCHESTRATOR_URL", "https://n1.example.net:7101")
-        older.run(only_curl, "The", 2)
+        assert json.loads(older.run(only_curl, procedure, 2))["stage_phase"] == "halted"
         create_plan("checkout", "2.4.5", "")
-        page.run(shell, "3")
-        page.run(shell, "4", 0)
-        page.run(shell, "4", 1, code=1)
+        page.run(shell, "A release looks suspicious", 1)
+        page.run(shell, "A flag is bad", 0)
+        page.run(shell, "A flag is bad", 1, code=1)
         colleague.run("export AUTONOMY_TOKEN=$(autonomy rbac token issue lead@example.com --reason test)")
         shell.run("autonomy rbac assign lead@example.com --role approver --reason test")
         colleague.run("export AUTONOMY_CA_FILE=~/.config/autonomy/authority.pem")
         colleague.run(re.findall(r"`(autonomy kill-switch approve .*?)`", page.text)[0])
-        for section in "578":
-            page.run(shell, section)
+        page.run(shell, "The leader is overloaded")
+        page.run(shell, "The outage is over")
+        assert "configuration/1-autonomyd.yaml" in shell.run("tar -tf /tmp/incident-*.tar.gz")
+        shell.run("sudo autonomy audit verify --audit-dir /var/lib/autonomy/audit")
 
 
 def skip_entry(hosts: Hosts) -> None:

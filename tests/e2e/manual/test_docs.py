@@ -30,7 +30,7 @@ COMMAND = re.compile(r"^\s*(\$ )?(autonomy|autonomyd|curl|jq|tools/\w+|docs/exam
 
 
 # With encryption a node is invited instead (test_security.py), and a host needs a token of its own (test_hosts.py).
-PLAIN = {"docs/edge.md", "docs/staged-flags.md", "docs/runbooks/replace-node.md", "docs/runbooks/host.md"}
+PLAIN = {"docs/edge.md", "docs/runbooks/replace-node.md", "docs/runbooks/host.md"}
 
 # For pages whose reader already has a running agent.
 GIVEN_AGENT = """given_agent() {

@@ -239,7 +239,7 @@ def test_the_page_about_full_disks_on_a_full_disk():
         run(sections[1])
         filler.unlink()
         wait_for("space to be noticed", lambda: "autonomy_disk_full 1" not in run(sections[0]))
-        run(sections[2])
+        run(sections[2].rstrip() + " --output json | jq -e .write_ready")
         cluster.wait_equal()
 
 

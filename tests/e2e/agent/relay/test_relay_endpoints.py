@@ -8,10 +8,7 @@ import hmac
 import http.server
 import json
 import os
-import pathlib
-import re
 import subprocess
-import tempfile
 import threading
 import time
 import urllib.parse
@@ -20,7 +17,7 @@ from typing import Any
 
 from edge import edgectl, steady
 from examples import check_output, shown_examples
-from harness import BIN, ROOT, main, wait_for
+from harness import BIN, main, wait_for
 from relay import Json, Site
 
 SECRET = "s3cr3t-word"
@@ -312,21 +309,12 @@ def test_settings_that_cannot_work_are_refused_without_their_secret() -> None:
 
 
 def test_first_example_of_the_manual() -> None:
-    command, shown = shown_examples("relay-peers.md")[0]
+    command, shown = shown_examples("relay.md")[0]
     with Server() as server, sending_to(f"{server.url}/in") as site:
         site.drop("monday.csv", b"orders,17\n", "reports")
         site.wait_delivered(1)
         assert [put.path for put in server.puts] == ["/in/reports/monday.csv"]
         check_output(shown, edgectl(site, *command.split()[1:]))
-
-
-def test_settings_of_the_manual_are_taken() -> None:
-    blocks = re.findall(r"^```yaml\n(.*?)^```", (ROOT / "docs/relay-peers.md").read_text(), re.M | re.S)
-    assert len(blocks) == 3
-    with tempfile.NamedTemporaryFile("w") as config:
-        for block in blocks:
-            pathlib.Path(config.name).write_text(f"name: web-1\n{block}", encoding="utf-8")
-            subprocess.run([str(BIN / "edged"), "--check-config", "--config", config.name], check=True, capture_output=True)
 
 
 if __name__ == "__main__":

@@ -67,7 +67,7 @@ def test_manual_holds() -> None:
     """docs/relay.md: its settings are taken, and its commands run on a hub."""
     text = (ROOT / "docs/relay.md").read_text()
     blocks = re.findall(r"^```(yaml|sh)\n(.*?)^```", text, re.M | re.S)
-    assert [kind for kind, _ in blocks] == ["yaml", "yaml", "yaml", "sh"], blocks
+    assert [kind for kind, _ in blocks] == ["yaml", "yaml", "yaml", "sh", "yaml", "yaml", "sh"], blocks
     with with_endpoint() as (site, _):
         for kind, block in blocks:
             if kind == "yaml":

@@ -117,13 +117,17 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     const char *obstacle = find_obstacle(self, event);
     const bool owes_undrain = look->is_healthy && self->undrain_has_failed;
     const bool well = look->is_healthy && self->journal.now.version[0] && !obstacle;
-    self->has_news |= report->well != well || report->worker.exits < look->worker.exits ||
-                      !report->was_looked_at || report->owes_undrain != owes_undrain;
+    const bool is_unprobed = look->worker.worker > 0 && !event->loaded.is_external &&
+                             (!event->loaded.is_readable || self->journal.owes_apply);
+    self->has_news |= report->well != well || report->is_unprobed != is_unprobed ||
+                      report->worker.exits < look->worker.exits || !report->was_looked_at ||
+                      report->owes_undrain != owes_undrain;
     self->loaded = event->loaded;
     report->was_looked_at = true;
     report->failed_ms = report->well && !well ? event->now_ms : report->failed_ms;
     report->passed_ms = look->passed_ms;
     report->well = well;
+    report->is_unprobed = is_unprobed;
     report->owes_undrain = owes_undrain;
     report->wants_retry &= !well;
     report->is_external = self->loaded.is_external;

@@ -30,6 +30,7 @@ struct unit_report {
     char why[KEEPER_REASON_BYTES];                     /* why it isn't well */
     char output[256]; /* the last lines of a worker that is unhealthy or keeps exiting */
     bool unreadable;  /* its artifact.yaml is, so its worker is left as it is */
+    bool is_unprobed; /* its worker ran at the last look, but it is unreadable or owes its `apply` */
     char offer_id[OFFER_ID_BYTES];
     bool failed;
     enum artifact_failure failure;

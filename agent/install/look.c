@@ -226,12 +226,13 @@ static uint64_t date_probe(const struct unit *self)
 void look_at_version(struct unit *self, struct unit_event *result)
 {
     struct unit_look *look = &result->look;
-    if (learn(self, look->why)) {
+    const bool is_readable = learn(self, look->why);
+    if (is_readable)
         result->loaded = activate_traits(self, &self->artifact);
-        look->is_healthy = !self->core.journal.owes_apply && look_after_worker(self, look);
-    } else { /* whatever runs continues */
+    if (is_readable && !self->core.journal.owes_apply)
+        look->is_healthy = look_after_worker(self, look);
+    else /* whatever runs continues */
         (void)keepers_look(&self->keepers, self->core.journal.now.sha256, &look->worker);
-    }
     look->passed_ms = date_probe(self);
     take_sample(self, &look->worker);
     look->sample = self->sample;

@@ -127,6 +127,9 @@ static json_t *facts_json(const struct unit_report *report, uint64_t node_level,
         put(facts, "borrowed_hook_failed", json_true());
     if (report->owes_undrain)
         put(facts, "owes_undrain", json_true());
+    const bool awaits_look = !report->was_looked_at && report->now.version[0] && !report->is_switching;
+    if ((report->is_unprobed || awaits_look) && node_level >= LEVEL_6)
+        put(facts, "is_unprobed", json_true());
     if (report->wants_retry)
         put(facts, "wants_retry", json_true());
     if (report->wants_retry && node_level >= LEVEL_6)

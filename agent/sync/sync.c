@@ -198,7 +198,8 @@ static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CUR
 
 struct waiting {
     const struct sync_answer *answer;
-    uint32_t count, healthy;
+    uint32_t count;
+    uint64_t health_hash;
     struct sync_switch unoffered;
 };
 
@@ -206,7 +207,7 @@ static void count_waiting(void *context, const struct unit_report *report)
 {
     struct waiting *waiting = context;
     sync_find_unoffered(waiting->answer, report, &waiting->unoffered);
-    waiting->healthy += report->well;
+    waiting->health_hash += sync_hash_health(report);
     waiting->count += sync_count_waiting(waiting->answer, report);
 }
 
@@ -215,7 +216,7 @@ static struct sync_timing begin_request(struct sync *self)
     struct waiting waiting = {.answer = &self->answer};
     (void)agent_each(self->agent, count_waiting, &waiting);
     self->state.unoffered = waiting.unoffered;
-    sync_note_health(&self->state, waiting.healthy);
+    sync_note_health(&self->state, waiting.health_hash, clock_monotonic_ms());
     return sync_begin_request(&self->state, &self->answer, waiting.count, clock_monotonic_ms());
 }
 

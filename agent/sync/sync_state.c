@@ -125,19 +125,32 @@ void sync_find_unoffered(const struct sync_answer *last, const struct unit_repor
     (void)text_print(out->version, sizeof out->version, "%s", report->next_version);
 }
 
-void sync_note_health(struct sync_state *self, uint32_t healthy)
+uint64_t sync_hash_health(const struct unit_report *report)
 {
-    self->needs_receipt |= healthy != self->healthy && self->nodes.member_count > 1;
-    self->healthy = healthy;
+    const uint64_t facts[] = {span_hash(span_text(report->name)), report->well,   report->is_unprobed,
+                              report->doing >= UNIT_SWITCHING,    report->failed, report->worker.exits};
+    return span_hash(span_of(facts, sizeof facts));
+}
+
+void sync_note_health(struct sync_state *self, uint64_t health_hash, uint64_t now_ms)
+{
+    if (health_hash != self->health_hash && self->nodes.member_count > 1 && self->receipt_ms == 0)
+        self->receipt_ms = now_ms + OFFERED_WAIT_S * 1000ull;
+    self->health_hash = health_hash;
+}
+
+static bool is_receipt_late(const struct sync_state *self, uint64_t now_ms)
+{
+    return self->receipt_ms != 0 && now_ms >= self->receipt_ms;
 }
 
 /** Only orders end a wait: one that follows an offer is short, so that this host hears in time if that is withdrawn. */
 static uint32_t wait_s(const struct sync_state *self, bool is_at_work, uint64_t now_ms)
 {
-    if (!self->in_touch || node_choice_is_visit(&self->choice))
+    if (!self->in_touch || node_choice_is_visit(&self->choice) || is_receipt_late(self, now_ms))
         return 0;
     const uint32_t left_s = (uint32_t)((patience_left_ms(&self->patience, WAIT_MS, now_ms) + 999) / 1000);
-    return left_s > OFFERED_WAIT_S && (is_at_work || self->needs_receipt) ? OFFERED_WAIT_S : left_s;
+    return left_s > OFFERED_WAIT_S && (is_at_work || self->receipt_ms != 0) ? OFFERED_WAIT_S : left_s;
 }
 
 /** Only one request carries the pause, so whatever makes the agent ask again also ends it. */
@@ -165,7 +178,8 @@ struct sync_timing sync_begin_request(struct sync_state *self, const struct sync
     const uint64_t wait_ms = timing.wait_s * 1000ull;
     self->seq++;
     self->quiet_until_ms = timing.pause_ms > 0 ? now_ms + timing.pause_ms : 0;
-    self->due_ms = now_ms + (wait_ms > timing.pause_ms ? wait_ms : timing.pause_ms);
+    if (self->due_ms == 0 || !is_receipt_late(self, now_ms)) /* further changes give the node no more time */
+        self->due_ms = now_ms + (wait_ms > timing.pause_ms ? wait_ms : timing.pause_ms);
     return timing;
 }
 
@@ -246,7 +260,7 @@ struct sync_verdict sync_note_answer(struct sync_state *self, const struct sync_
         self->route = ++self->routes;
     (void)text_print(self->zone, sizeof self->zone, "%s", answer->zone);
     self->in_touch = true;
-    self->needs_receipt = false;
+    self->receipt_ms = 0;
     self->pause_ms = answer->sync_after_ms > AFTER_MIN_MS ? answer->sync_after_ms : AFTER_MIN_MS;
     return (struct sync_verdict){
         .is_foreign = is_foreign,

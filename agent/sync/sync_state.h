@@ -38,8 +38,8 @@ struct sync_state {
     bool is_history_unsaved; /* the driver must store that */
     bool omits_history;      /* a node of 0.4.0 would refuse it */
     bool in_touch;           /* the last request was answered: the next one may wait */
-    uint32_t healthy;        /* artifacts, in the last request */
-    bool needs_receipt;      /* that number has changed, and no node has answered since */
+    uint64_t health_hash;    /* of the last request */
+    uint64_t receipt_ms;     /* when the answer to a change of health is due; 0: none is */
     uint64_t failures;       /* in a row, visits aside */
     uint64_t lost_ms;        /* since when no current node answers; 0: one does */
     uint64_t pause_ms;       /* that the home node asked for last */
@@ -100,8 +100,11 @@ uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_re
 /** Fills `out` if this artifact has such a switch. */
 void sync_find_unoffered(const struct sync_answer *last, const struct unit_report *report,
                          struct sync_switch *out);
-/** Call it before each request. A change of health asks for a prompt answer, so that it isn't stuck at a faulty node for long. */
-void sync_note_health(struct sync_state *self, uint32_t healthy);
+/** What the verdict on this artifact depends on. */
+uint64_t sync_hash_health(const struct unit_report *report);
+/** Call it before each request, with the sum over all artifacts. A change of health asks for a prompt answer, so that it isn't
+ * stuck at a faulty node for long. */
+void sync_note_health(struct sync_state *self, uint64_t health_hash, uint64_t now_ms);
 /** @param waiting  the sum of sync_count_waiting() over all artifacts */
 struct sync_timing sync_begin_request(struct sync_state *self, const struct sync_answer *last,
                                       uint32_t waiting, uint64_t now_ms);

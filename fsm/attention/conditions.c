@@ -79,6 +79,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "{has|have} a worker that is not healthy: {names}", "{why}"},
     [HOSTS_FAILING]         = {"failing", RANK_HARM, false,
         "{has|have} a worker that fails too many requests: {names}", "{why}"},
+    [HOSTS_UNPROBED]        = {"unprobed", RANK_HARM, false,
+        "{has|have} a worker that can't be probed: {names}", "{why} It may still serve. Run `edgectl doctor` there."},
     [HOSTS_DRAINED]         = {"drained", RANK_HARM, false,
         "{is|are} still drained, because undrain fails: {names}", "{why} The agent keeps trying."},
     [HOSTS_LACKING]         = {"not_running", RANK_HARM, false,

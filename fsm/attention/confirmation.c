@@ -65,6 +65,7 @@ static const char *say_trouble(const struct search *search, const struct plan_no
     static const char *const remarks[SERVING_COUNT] = {[SERVING_DOWN] = "not serving",
                                                        [SERVING_CRASHING] = "keeps crashing",
                                                        [SERVING_ERRORS] = "fails requests",
+                                                       [SERVING_UNKNOWN] = "can't be probed",
                                                        [SERVING_CHANGING] = "not serving"};
     const struct plan *plan = search->plan;
     if (state != SERVING_ABSENT)

@@ -78,7 +78,7 @@ struct fleet_survey {
     struct arena arena; /* a few names and one reason for each trouble */
     struct trouble silent, crashing, unwell, drained, lacking, changed, foreign, relay, twins, pinned,
         too_old;
-    struct trouble one_node, flags_unwritten, ahead, adopted, failing, flaky;
+    struct trouble one_node, flags_unwritten, ahead, adopted, failing, flaky, unprobed;
     struct name_table artifacts;
     struct service {
         struct serving_counts counts;
@@ -119,6 +119,8 @@ static struct trouble *choose_trouble(struct fleet_survey *self, const struct ve
 {
     if (verdict->state == SERVING_ERRORS)
         return verdict->is_minor ? &self->flaky : &self->failing;
+    if (verdict->state == SERVING_UNKNOWN)
+        return &self->unprobed;
     if (verdict->keeps_exiting)
         return &self->crashing;
     return host_last_status(verdict->row).owes_undrain ? &self->drained : &self->unwell;
@@ -372,6 +374,7 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.unwell, HOSTS_UNWELL, found, context);
     report_trouble(&self, &self.failing, HOSTS_FAILING, found, context);
     report_trouble(&self, &self.flaky, HOSTS_FLAKY, found, context);
+    report_trouble(&self, &self.unprobed, HOSTS_UNPROBED, found, context);
     report_trouble(&self, &self.drained, HOSTS_DRAINED, found, context);
     report_trouble(&self, &self.lacking, HOSTS_LACKING, found, context);
     report_trouble(&self, &self.flags_unwritten, HOSTS_FLAGS_UNWRITTEN, found, context);

@@ -26,6 +26,7 @@ struct outage {
 
     /* only in the leader's memory */
     bool is_worse, is_delayed;
+    bool awaits_rate;          /* its calm looks count, but only a known error rate ends it */
     bool has_spread;           /* to another host, though outage_is_worse() wouldn't say so */
     uint32_t looks, looks_min; /* in a row that have found this change, and that must */
 };

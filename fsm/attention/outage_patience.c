@@ -42,6 +42,13 @@ struct outage_changes outages_select(struct outage_changes before, struct outage
         change->looks = last == NULL ? 1 : last->looks + 1;
         if (last == NULL || change->looks < change->looks_min)
             continue;
+        if (change->awaits_rate) {
+            struct outage improved = *change;
+            improved.hosts = 1;
+            if (change->looks == change->looks_min)
+                add_due(&due, &improved);
+            continue;
+        }
         change->is_delayed = change->is_worse && !change->is_total && change->hosts > last->hosts &&
                              change->looks < OUTAGE_GROWTH_LOOKS;
         if (!change->is_delayed)

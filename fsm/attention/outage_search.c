@@ -233,11 +233,11 @@ static void describe_outage(const struct outage_search *self, const struct artif
 
 /* --- differences --- */
 
-/* Silence, a start that hasn't ended and an unknown error rate are no recovery. */
+/* Silence and a start that hasn't ended are no recovery. */
 static bool is_recovery_known(const struct artifact_state *state)
 {
-    return !state->awaits_rate && !state->is_unsettled && !state->is_named_host_changing &&
-           state->counts.interrupted == 0 && state->counts.lost <= state->counts.up;
+    return !state->is_unsettled && !state->is_named_host_changing && state->counts.interrupted == 0 &&
+           state->counts.lost <= state->counts.up;
 }
 
 /* If the named host has recovered and as many are sick as before, another has taken its place. */
@@ -273,6 +273,7 @@ static bool find_change(const struct artifact_state *state, const char *artifact
         return false;
     if (out->hosts == 0 && !is_recovery_known(state))
         out->hosts = 1;
+    out->awaits_rate = out->hosts == 0 && state->awaits_rate;
     return out->hosts < before->hosts || (before->is_total && !out->is_total);
 }
 
@@ -291,7 +292,7 @@ struct outage_changes outage_search_finish(struct outage_search *self,
             continue;
         const struct service_question question = {
             .artifact = artifact, .now_ms = self->time->now_ms, .cluster = cluster};
-        if (change.is_worse || change.hosts == 0)
+        if (change.is_worse || (change.hosts == 0 && !change.awaits_rate))
             describe_outage(self, state, &question, &change);
         changes.items[changes.count++] = change;
     }

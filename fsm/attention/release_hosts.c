@@ -54,7 +54,7 @@ static void match_sick(struct host_sample *self, const struct host *host, const 
 {
     const struct verdict verdict = serving_judge(self->search.view, host, row, self->time);
     if (version_same(verdict.version, self->search.plan->artifact.version) && verdict_is_sick(&verdict) &&
-        !verdict_is_usable(&verdict))
+        !verdict_is_usable(&verdict) && verdict.state != SERVING_UNKNOWN)
         add_match(self, host->host_id);
 }
 

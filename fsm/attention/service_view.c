@@ -82,8 +82,9 @@ static enum service_health judge_health(const struct service_survey *self)
         return SERVICE_DEGRADED;
     if (self->counts.total == 0)
         return SERVICE_ABSENT;
-    return hosts[SERVING_SILENT] > 0 || self->counts.up == 0 || say_doubt(self) != NULL ||
-                   self->counts.late > 0 || lacks_rate(self) || is_recovery_unconfirmed(self)
+    return hosts[SERVING_UNKNOWN] + hosts[SERVING_SILENT] > 0 || self->counts.up == 0 ||
+                   say_doubt(self) != NULL || self->counts.late > 0 || lacks_rate(self) ||
+                   is_recovery_unconfirmed(self)
                ? SERVICE_UNKNOWN
                : SERVICE_HEALTHY;
 }
@@ -93,6 +94,7 @@ const char *service_say_health(const struct service_survey *self)
     static const char *const clauses[SERVING_YES][2] = {{"is down", "are down"},
                                                         {"has crashed lately", "have crashed lately"},
                                                         {"answers with errors", "answer with errors"},
+                                                        {"can't be probed", "can't be probed"},
                                                         {"is silent", "are silent"},
                                                         {"is switching", "are switching"}};
     const struct service_version *failing = find_failing_version(self);
@@ -233,6 +235,7 @@ static const struct field hosts_fields[] = {
     SHAPE_COUNT("down"),
     SHAPE_COUNT("crashing", .help = "up at this moment, but not for long yet"),
     SHAPE_COUNT("errors", .help = "up, with more errors than their version's limit; at most 200 are found"),
+    SHAPE_COUNT("unknown", .help = "their agents can't probe them"),
     SHAPE_COUNT("silent"),
     SHAPE_COUNT("changing"),
     SHAPE_COUNT("healthy"),

@@ -8,7 +8,7 @@
 
 #define ERRORS_MAX_BPS 2000u /* whatever the baseline, which may date from an outage */
 
-const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors",
+const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors", "unknown",
                                                   "silent", "changing", "healthy"};
 
 static uint64_t to_wall_ms(struct view *view, uint64_t state_ms)
@@ -108,6 +108,9 @@ static struct verdict judge_record(struct view *view, const struct host_artifact
         self.state = SERVING_YES;
         if (is_crashing)
             judge_recovery(view, &self, time);
+    } else if (row->told.facts.is_unprobed && row->told.facts.activity < ACTIVITY_SWITCHING) {
+        self.state = SERVING_UNKNOWN;
+        return self;
     } else if (is_crashing || status.health == ARTIFACT_UNHEALTHY ||
                row->told.facts.health == ARTIFACT_UNHEALTHY) {
         self.state = SERVING_DOWN;
@@ -135,6 +138,8 @@ static bool add_reading(struct verdict *self, const struct pulses *pulses, uint6
 {
     const struct pulse_worker *worker = self->worker;
     const enum serving recorded = self->state;
+    if (worker->is_down && self->row->told.facts.is_unprobed)
+        return false; /* no probe has failed */
     const bool is_newer = pulses->records_are_behind && pulses->wall_ms - worker->heard_ago_ms > recorded_ms;
     if (is_newer) {
         const bool was_down = worker->down_ago_ms != 0 && worker->down_ago_ms < SERVING_RECOVERY_MS;
@@ -206,7 +211,7 @@ struct verdict serving_judge(struct view *view, const struct host *host, const s
 
 bool verdict_is_sick(const struct verdict *self)
 {
-    return self->state <= SERVING_ERRORS;
+    return self->state <= SERVING_UNKNOWN;
 }
 
 bool verdict_is_up(const struct verdict *self)
@@ -222,7 +227,7 @@ bool verdict_is_usable(const struct verdict *self)
 
 bool verdict_is_harm(const struct verdict *self)
 {
-    return verdict_is_sick(self) && !self->is_minor && !self->is_secondary;
+    return self->state <= SERVING_ERRORS && !self->is_minor && !self->is_secondary;
 }
 
 bool verdict_is_undated(const struct verdict *self)
@@ -235,7 +240,7 @@ enum artifact_health verdict_health(const struct verdict *self)
 {
     if (self->keeps_exiting)
         return ARTIFACT_CRASHING;
-    if (verdict_is_sick(self) && !(self->is_secondary && host_row_has_nothing(self->row)))
+    if (self->state <= SERVING_ERRORS && !(self->is_secondary && host_row_has_nothing(self->row)))
         return ARTIFACT_UNHEALTHY;
     return self->state == SERVING_YES ? ARTIFACT_HEALTHY : ARTIFACT_HEALTH_UNKNOWN;
 }
@@ -268,6 +273,8 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
         return "its worker is up again, but not for long yet";
     if (text_given(worker.reason))
         return self->hides_output ? output_remove(worker.reason, arena) : worker.reason;
+    if (self->state == SERVING_UNKNOWN)
+        return "its agent can't probe it";
     if (text_given(self->row->told.detail) && !has_left_its_failure(self))
         return words_failure(self->row->told.detail, arena, output);
     if (host_last_status(self->row).owes_undrain)
@@ -287,7 +294,7 @@ void serving_count(struct serving_counts *self, const struct verdict *verdict)
     self->late += verdict->is_late;
     self->interrupted += verdict->is_late && !verdict->is_secondary;
     self->harmed += verdict_is_harm(verdict);
-    self->lost += verdict->was_sick;
+    self->lost += verdict->was_sick || verdict->state == SERVING_UNKNOWN;
 }
 
 bool serving_is_stalled(const struct serving_counts *self)

@@ -30,6 +30,7 @@ enum serving {
     SERVING_DOWN,
     SERVING_CRASHING, /* it is up, and hasn't recovered yet */
     SERVING_ERRORS,   /* it passes its probe, and fails too many requests */
+    SERVING_UNKNOWN,  /* it may be up, but its agent can't probe it */
     SERVING_SILENT,   /* nothing is known */
     SERVING_CHANGING, /* it is starting, by order */
     SERVING_YES,
@@ -68,6 +69,7 @@ bool serving_was_left_down(const struct host_artifact *row);
 /** Is no host sick or silent, as the tallies show without a walk? */
 bool serving_is_calm(struct view *view);
 
+/** Does its agent report trouble? */
 bool verdict_is_sick(const struct verdict *self);
 /** Does it pass its probe at this moment? */
 bool verdict_is_up(const struct verdict *self);
@@ -88,7 +90,7 @@ struct serving_counts {
     uint64_t hosts[SERVING_COUNT];
     uint64_t total, up, late, harmed;
     uint64_t interrupted; /* late, and served before */
-    uint64_t lost;        /* silent, and sick before */
+    uint64_t lost;        /* unknown; or silent, and sick before */
 };
 void serving_count(struct serving_counts *self, const struct verdict *verdict);
 /** A switch excuses a host, but not for long while no other one is up. */

@@ -59,6 +59,8 @@ static const struct field facts_fields[] = {
         .help = "nothing serves, so the agent asks for the version that it gave up"),
     ROW(host_facts, takes_leases, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
         .help = "with `wants_retry`: the agent obeys `needs_lease`"),
+    ROW(host_facts, is_unprobed, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
+        .help = "its worker may serve, but the agent can't probe it"),
 };
 static const struct schema facts_schema = SCHEMA("host facts", struct host_facts, facts_fields);
 
@@ -238,8 +240,10 @@ bool host_row_is_empty(const struct host_artifact *row)
 
 void host_told_limit(struct host_told *told, uint32_t level)
 {
-    if (level < LEVEL_6)
+    if (level < LEVEL_6) {
         told->worker.recent.definitions = told->lease = 0;
+        told->facts.is_unprobed = false;
+    }
     if (level >= LEVEL_5) {
         host_trim_facts(told);
         return;

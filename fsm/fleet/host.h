@@ -71,7 +71,7 @@ struct host_worker {
 struct host_facts {
     const char *installed, *next;
     uint32_t health, activity, failure;
-    bool borrowed_hook_failed, owes_undrain;
+    bool borrowed_hook_failed, owes_undrain, is_unprobed;
     bool wants_retry, takes_leases; /* never in a record */
 };
 

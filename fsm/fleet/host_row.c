@@ -110,5 +110,6 @@ bool host_facts_same(const struct host_facts *a, const struct host_facts *b)
                                                               host_text_same(a->next, b->installed)));
     return same_versions && a->activity == b->activity && a->failure == b->failure &&
            a->borrowed_hook_failed == b->borrowed_hook_failed && a->owes_undrain == b->owes_undrain &&
+           a->is_unprobed == b->is_unprobed &&
            (a->health == ARTIFACT_CRASHING) == (b->health == ARTIFACT_CRASHING);
 }

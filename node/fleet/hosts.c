@@ -545,6 +545,11 @@ void hosts_each(struct hosts *self, hosts_visit_fn *visit, void *context)
         }
 }
 
+void hosts_each_stream(struct hosts *self, hosts_stream_fn *visit, void *context)
+{
+    streams_each(self->streams, visit, context);
+}
+
 void hosts_note(struct hosts *self, const char *host_id, uint64_t heard_ms)
 {
     struct heard *host = meet(self, host_id);

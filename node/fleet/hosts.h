@@ -47,6 +47,9 @@ struct host_heard {
 typedef bool hosts_visit_fn(void *context, const struct host_heard *host);
 /** Visits all of them; stops when `visit` returns false. */
 void hosts_each(struct hosts *self, hosts_visit_fn *visit, void *context);
+typedef void hosts_stream_fn(void *context, const char *host_id, uint64_t asked_ms);
+/** Visits the second streams that wait here. */
+void hosts_each_stream(struct hosts *self, hosts_stream_fn *visit, void *context);
 /** Somebody else has heard it. */
 void hosts_note(struct hosts *self, const char *host_id, uint64_t heard_ms);
 /** It has sent a request to another node then. */

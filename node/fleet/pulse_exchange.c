@@ -29,6 +29,7 @@ struct pulse_exchange {
     struct readings *readings;
     uint64_t term, round_ms, listening_ms; /* of the last round; since when there was no gap between them */
     uint64_t stalled_ms, thawed_ms;        /* the last such gap */
+    uint64_t streams_told_ms;              /* earlier requests of second streams are counted */
     bool is_behind;
     struct pulses *received; /* the last from a leader, or NULL; a reference */
     uint64_t received_ms;
@@ -41,6 +42,48 @@ struct pulse_exchange {
     json_t *untold;   /* contacts that the messages of this round have yet to tell */
     uint64_t told_ms; /* earlier ones are told */
 };
+
+/* --- contacts --- */
+
+/* A request that is read just after a stall may have waited since its beginning. */
+static bool was_queued(const struct pulse_exchange *self, uint64_t asked_ms)
+{
+    return asked_ms > self->stalled_ms && asked_ms < self->thawed_ms + ROUND_MS;
+}
+
+static void queue_contact(const struct pulse_exchange *self, const char *host_id, uint64_t contact_ms)
+{
+    json_array_append_new(self->untold,
+                          json_pack("{s:s, s:I}", "host", host_id, "ago_ms",
+                                    (json_int_t)(clock_now_ms(&self->service->clock) - contact_ms)));
+}
+
+static void add_stream(void *context, const char *host_id, uint64_t asked_ms)
+{
+    const struct pulse_exchange *self = context;
+    if (asked_ms + ROUND_MS < self->streams_told_ms || was_queued(self, asked_ms))
+        return;
+    if (leads(self->service))
+        hosts_note_contact(self->hosts, host_id, asked_ms);
+    else
+        queue_contact(self, host_id, asked_ms);
+}
+
+/* A node that freezes takes its last contacts with it, and its idle hosts notice only after a whole poll. Until then, their second
+ * streams show that they live. */
+static void add_streams_after_failure(struct pulse_exchange *self, uint64_t now_ms)
+{
+    const struct consensus_status *now = &self->service->now;
+    bool has_failure = false;
+    for (const struct consensus_member *member = now->members; member < now->members + now->member_count;
+         member++)
+        has_failure |= member->node_id != now->node_id && member->heard_ms > ANSWER_MS &&
+                       member->heard_ms < SERVING_CONTACT_MS;
+    if (!has_failure)
+        return;
+    hosts_each_stream(self->hosts, add_stream, self);
+    self->streams_told_ms = now_ms;
+}
 
 /* --- this node's own pulses --- */
 
@@ -101,8 +144,10 @@ static void post_own_pulses(struct pulse_exchange *self, struct view *view, bool
     if (has_hosts)
         pulse_collect(self->readings, view, find_inherited(self, now_ms), now_ms,
                       bulletin_pulses_arena(pulses), pulses);
-    if (has_hosts && pulses->is_from_leader)
+    if (has_hosts && pulses->is_from_leader) {
+        add_streams_after_failure(self, now_ms);
         list_unheard(self, now_ms, pulses);
+    }
     pulses_finish(pulses);
     bulletin_post_pulses(service, pulses);
     bulletin_drop_pulses(pulses);
@@ -145,7 +190,7 @@ static const char *find_leader_url(const struct service *service)
 
 static void tell_all_again(struct pulse_exchange *self)
 {
-    self->told_ms = 0;
+    self->told_ms = self->streams_told_ms = 0;
     json_array_clear(self->untold);
 }
 
@@ -173,19 +218,15 @@ static void on_answer(void *context, const struct client_answer *answer)
     json_decref(json);
 }
 
-/* A request that is read just after a stall may have waited since its beginning. */
 static bool add_contact(void *context, const struct host_heard *host)
 {
     const struct pulse_exchange *self = context;
-    const bool was_queued =
-        host->own_contact_ms > self->stalled_ms && host->own_contact_ms < self->thawed_ms + ROUND_MS;
-    const uint64_t contact_ms = was_queued ? self->stalled_ms : host->own_contact_ms;
-    if (was_queued && host->own_contact_ms >= self->told_ms)
+    if (host->own_contact_ms == 0 || host->own_contact_ms < self->told_ms)
+        return true;
+    const bool is_old = was_queued(self, host->own_contact_ms);
+    if (is_old)
         (void)hosts_ask(self->hosts, host->host_id, 0); /* a host that lives asks again */
-    if (host->own_contact_ms != 0 && host->own_contact_ms >= self->told_ms)
-        json_array_append_new(self->untold,
-                              json_pack("{s:s, s:I}", "host", host->host_id, "ago_ms",
-                                        (json_int_t)(clock_now_ms(&self->service->clock) - contact_ms)));
+    queue_contact(self, host->host_id, is_old ? self->stalled_ms : host->own_contact_ms);
     return true;
 }
 
@@ -195,6 +236,7 @@ static void send_contacts(struct pulse_exchange *self, const char *url, uint64_t
     json_t *contacts = json_array();
     if (json_array_size(self->untold) == 0) {
         hosts_each(self->hosts, add_contact, self);
+        add_streams_after_failure(self, now_ms);
         self->told_ms = now_ms;
     }
     for (size_t left = json_array_size(self->untold);

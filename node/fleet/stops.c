@@ -77,6 +77,7 @@ struct stops_news {
     json_t *rollbacks, *withdrawn;
     size_t staged_count;
     bool is_stale, is_ahead;
+    bool is_on_record; /* this very agent is, and not as silent */
     uint64_t since_ms; /* for evaluator_killed_since() */
     uint64_t switches_version;
     char switch_tag[BEARINGS_TAG_BYTES], notice_tag[BEARINGS_TAG_BYTES];
@@ -155,6 +156,8 @@ static void read_notice(const struct host_stops *self, struct view *view, struct
     struct host host;
     arena_init(&arena, ARENA_BYTES);
     const bool is_known = host_read(view_reader(view), host_id, &arena, &host);
+    news->is_on_record = is_known && host.silent_ms == 0 && host.incarnation != NULL &&
+                         is_same_tag(self->incarnation, host.incarnation);
     for (size_t i = 0; is_known && i < host.artifact_count; i++) {
         struct host_artifact *row = &host.artifacts[i];
         if (is_same_tag(self->switching, row->told.name)) {
@@ -203,6 +206,7 @@ static struct service_call plan_wait(const struct host_stops *self, const struct
                                 .is_stream = true,
                                 .index = index,
                                 .number = self->number,
+                                .asked_ms = news->is_on_record ? self->began_ms : 0,
                                 .switches = news->switches_version};
     if (news->file == NULL || !is_same_tag(self->notice_tag, news->notice_tag))
         return call;

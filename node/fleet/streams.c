@@ -58,6 +58,14 @@ const struct service_call *streams_find(struct streams *self, const char *host_i
     return stream != NULL ? &stream->call : NULL;
 }
 
+void streams_each(struct streams *self, hosts_stream_fn *visit, void *context)
+{
+    for (uint32_t i = 0; i < BUCKETS; i++)
+        for (const struct held_stream *stream = self->buckets[i]; stream != NULL; stream = stream->next)
+            if (stream->call.asked_ms != 0)
+                visit(context, stream->host_id, stream->call.asked_ms);
+}
+
 void streams_hold(struct streams *self, const struct host_report *agent, const struct service_call *call)
 {
     struct held_stream *older = find_stream(self, agent->host_id, agent->incarnation);

@@ -1,13 +1,15 @@
 /* The second streams that wait at this node. stops.c decides what they are answered.
  *
- * A stream is known only while it waits. It doesn't keep its host from counting as silent, because it carries no report. Two agents
- * under one name have a stream each.
+ * A stream is known only while it waits. It carries no report, so it keeps its host from counting as silent only just after a node has
+ * failed (pulse_exchange.c). Two agents under one name have a stream each.
  *
  * Threads: the loop thread. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "node/fleet/hosts.h"
 
 struct fsm_records;
 struct host_report;
@@ -23,6 +25,7 @@ void streams_hold(struct streams *self, const struct host_report *agent, const s
 void streams_send_away(struct streams *self, const struct host_report *agent, uint64_t number);
 /** Wakes the streams that these changes concern. @param records  NULL: all */
 void streams_touch(struct streams *self, uint64_t index, const struct fsm_records *records);
+void streams_each(struct streams *self, hosts_stream_fn *visit, void *context);
 void streams_wake_all(struct streams *self);
 void streams_expire(struct streams *self, uint64_t now_ms);
 /** @return the call of a stream of this host; NULL: none waits here */

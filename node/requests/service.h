@@ -52,7 +52,9 @@ struct service_call {
     bool is_repeat;          /* likewise: this request has been heard before */
     bool shares_token;       /* likewise: the agent's token isn't that of a host */
     bool is_paused;          /* likewise: a kill switch ends its wait, but a changed flag doesn't */
-    uint64_t number;   /* likewise: of the agent's request, counted since its start; 0: it doesn't count */
+    uint64_t number; /* likewise: of the agent's request, counted since its start; 0: it doesn't count */
+    uint64_t
+        asked_ms; /* likewise: when a second stream's request came; 0: it isn't from a live host on record */
     uint32_t flags;    /* likewise: enum sync_flags of fleet/sync.h, as of `index` ... */
     uint64_t switches; /* ... and of this version of the switches that hold here alone */
     uint64_t

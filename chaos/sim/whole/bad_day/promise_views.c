@@ -15,13 +15,15 @@
 #define OUTAGE_BEGIN_MS  (30 * SECOND_MS)
 #define OUTAGE_ERRORS_MS (45 * SECOND_MS) /* after they show */
 #define OUTAGE_END_MS    (45 * SECOND_MS) /* 35 s, and the gap between two rounds */
+#define OUTAGE_RATED_MS  (15 * SECOND_MS) /* after the first error rate: one look, and that gap */
 #define SICK_LISTED_MAX  10u
 
 enum answer { HOSTS, SERVICE, STATUS, HOSTS_AGAIN, ANSWERS };
 static const char *const paths[ANSWERS] = {"/v1/hosts", "/v1/services/web", "/v1/attention", "/v1/hosts"};
 
-enum word { DOWN, CRASHING, ERRORS, SILENT, CHANGING, HEALTHY, ABSENT };
-static const char *const words[] = {"down", "crashing", "errors", "silent", "changing", "healthy", "absent"};
+enum word { DOWN, CRASHING, ERRORS, UNKNOWN, SILENT, CHANGING, HEALTHY, ABSENT };
+static const char *const words[] = {"down",   "crashing", "errors",  "unknown",
+                                    "silent", "changing", "healthy", "absent"};
 
 static struct {
     struct client_call *call; /* NULL: no round is open */
@@ -29,11 +31,13 @@ static struct {
     json_t *answers[ANSWERS];
     uint32_t count, rounds;
     uint64_t began_ms, index, elections;
-    uint64_t elected_ms;  /* when the leader last changed */
-    uint64_t level_4_ms;  /* when the cluster was last below level 5 */
-    uint64_t unpaged_ms;  /* when outages last couldn't be recorded */
-    uint64_t unrated_ms;  /* when the service's health was last unknown */
-    uint64_t troubled_ms; /* when a view last gave a reason for an outage */
+    uint64_t elected_ms;                  /* when the leader last changed */
+    uint64_t level_4_ms;                  /* when the cluster was last below level 5 */
+    uint64_t level_5_ms;                  /* likewise, below level 6 */
+    uint64_t unpaged_ms;                  /* when outages last couldn't be recorded */
+    uint64_t unrated_ms;                  /* when the service's health was last unknown */
+    uint64_t troubled_ms;                 /* when a view last gave a reason for an outage */
+    uint64_t unknown_ms[FLEET_HOSTS_MAX]; /* when each last had that verdict, which alerts as a problem */
 } views;
 
 static bool has_text(const json_t *object, const char *name, const char *text)
@@ -83,7 +87,8 @@ static void compare_host(const struct sim_host *host, enum word word)
                 : word >= CHANGING || json_array_size(json_object_get(service, "sick")) == SICK_LISTED_MAX,
             "agree/service", "%s is %s in the fleet, and \"%s\" in its service", host->name, words[word],
             member_text(sick, "state"));
-    const bool is_named = word == SILENT ? status_names(host, "silent")
+    const bool is_named = word == SILENT    ? status_names(host, "silent")
+                          : word == UNKNOWN ? status_names(host, "unprobed")
                           : word == ERRORS
                               ? status_names(host, "failing") || status_names(host, "flaky")
                               : word >= CHANGING || status_names(host, "crashing") ||
@@ -91,8 +96,8 @@ static void compare_host(const struct sim_host *host, enum word word)
                                     status_names(host, "not_running");
     PROMISE(is_named, "agree/status", "%s is %s in the fleet, and `status` doesn't name it", host->name,
             words[word]);
-    static const char *const rows[] = {"hosts/silent",  "hosts/crashing", "hosts/unwell",
-                                       "hosts/failing", "hosts/flaky",    "hosts/drained"};
+    static const char *const rows[] = {"hosts/silent", "hosts/crashing", "hosts/unwell",  "hosts/failing",
+                                       "hosts/flaky",  "hosts/drained",  "hosts/unprobed"};
     for (size_t i = 0; word == HEALTHY && i < sizeof rows / sizeof rows[0]; i++)
         PROMISE(!truth_is_named(
                     host, member_text(find_item(views.answers[STATUS], "items", "id", rows[i]), "text")),
@@ -130,7 +135,9 @@ static bool is_word_true(const struct sim_host *host, enum word word, uint64_t g
         return true;
     switch (word) {
     case DOWN:
-        return truth_has_held(host, FACT_UNPROBED, since_ms);
+        return truth_has_held(host, FACT_UNPROBED, since_ms) || truth_has_held(host, FACT_OWING, since_ms);
+    case UNKNOWN:
+        return truth_has_held(host, FACT_BLIND, since_ms);
     case CRASHING:
         return truth_has_held(host, FACT_UP, since_ms) && truth_has_held(host, FACT_SHAKY, since_ms);
     case ERRORS:
@@ -151,12 +158,12 @@ static bool is_word_true(const struct sim_host *host, enum word word, uint64_t g
     }
 }
 
-/* May a report of this age have been stuck at a faulty node? An agent that returns tries that node again. */
+/* May a report of this age have been stuck at a faulty node? An old agent stays there, and tries it again when it returns. */
 static bool is_past_fault(const struct sim_host *host, uint64_t age_ms)
 {
     const uint64_t back_ms = truth_of(host)->ended_ms[FACT_AWAY];
     const uint64_t met_ms = back_ms > day.sick_ms && back_ms < day.sick_until_ms ? back_ms : day.sick_ms;
-    return world.now_ms < met_ms + PATIENCE_MS + age_ms;
+    return agent_is_older(host) && world.now_ms < met_ms + PATIENCE_MS + age_ms;
 }
 
 bool views_guess_absence(const struct sim_host *host)
@@ -168,10 +175,10 @@ bool views_guess_absence(const struct sim_host *host)
 static const char *name_wrong_word(const struct sim_host *host, enum word word)
 {
     const uint64_t reported_ms = truth_of(host)->reported_ms;
+    if (!agent_is_older(host) && (views.level_5_ms == 0 || reported_ms > views.level_5_ms + TRUTH_SILENCE_MS))
+        return "green/verdict";
     if (word == DOWN && truth_has_held(host, FACT_BLIND, reported_ms))
-        return "green/unreadable";
-    if (word == DOWN && truth_has_held(host, FACT_OWING, reported_ms))
-        return "green/failed-hook";
+        return "green/unprobed";
     if (is_guessed(host) && (word == DOWN || word == CHANGING || word == ABSENT) &&
         (truth_has_held(host, FACT_DOWN, reported_ms) || truth_has_held(host, FACT_SWITCHING, reported_ms) ||
          truth_has_held(host, FACT_BLIND, reported_ms)))
@@ -193,8 +200,10 @@ static void check_word(const struct sim_host *host, enum word word)
 {
     PROMISE(is_word_true(host, word, 0), name_wrong_word(host, word), "%s calls %s %s", views.node->name,
             truth_describe(host), words[word]);
-    if (word < ABSENT)
-        world.report.compared[COMPARED_DOWN + word]++;
+    if (word == UNKNOWN)
+        views.unknown_ms[host - fleet.hosts] = world.now_ms + IDLE_ROUND_MS;
+    if (word < ABSENT && word != UNKNOWN) /* which is too rare to be required of every sweep */
+        world.report.compared[COMPARED_DOWN + word - (word > UNKNOWN)]++;
 }
 
 static void check_ticks(const struct sim_host *host, enum word word)
@@ -253,10 +262,12 @@ static bool needs_outage(const struct sim_host *host, uint64_t until_ms)
 {
     const uint64_t down_ms = until_ms - OUTAGE_BEGIN_MS,
                    failing_ms = until_ms - TRUTH_ERRORS_MS - OUTAGE_ERRORS_MS;
-    if (views.unpaged_ms < failing_ms && !truth_has_held(host, FACT_BEARABLE, failing_ms))
+    if (views.unpaged_ms < failing_ms && views.unknown_ms[host - fleet.hosts] < failing_ms &&
+        !truth_has_held(host, FACT_BEARABLE, failing_ms))
         return true;
     return views.unpaged_ms < down_ms && !truth_has_held(host, FACT_UP, down_ms) &&
-           !truth_has_held(host, FACT_SWITCHING, down_ms) && !truth_has_held(host, FACT_AWAY, down_ms);
+           !truth_has_held(host, FACT_SWITCHING, down_ms) && !truth_has_held(host, FACT_AWAY, down_ms) &&
+           views.unknown_ms[host - fleet.hosts] < down_ms;
 }
 
 static void check_outage(void)
@@ -275,11 +286,11 @@ static void check_outage(void)
         views.unrated_ms = world.now_ms;
     if (has_reason_for_outage())
         views.troubled_ms = world.now_ms;
-    if (world.now_ms < views.troubled_ms + OUTAGE_END_MS || world.now_ms < views.unpaged_ms + OUTAGE_END_MS)
+    if (world.now_ms < views.troubled_ms + OUTAGE_END_MS || world.now_ms < views.unpaged_ms + OUTAGE_END_MS ||
+        world.now_ms < views.unrated_ms + OUTAGE_RATED_MS)
         return;
-    PROMISE(!is_open,
-            world.now_ms < views.unrated_ms + OUTAGE_END_MS ? "outage/awaits-rate" : "outage/endless",
-            "an outage is open, and web %s", member_text(views.answers[SERVICE], "text"));
+    PROMISE(!is_open, "outage/endless", "an outage is open, and web %s",
+            member_text(views.answers[SERVICE], "text"));
     world.report.compared[COMPARED_NO_OUTAGE]++;
 }
 
@@ -350,6 +361,8 @@ void views_check(void)
     views.elections = world.report.elections;
     if (reader_meta(view_reader(reference_view()))->level < LEVEL_5)
         views.level_4_ms = views.unpaged_ms = world.now_ms;
+    if (reader_meta(view_reader(reference_view()))->level < LEVEL_6)
+        views.level_5_ms = world.now_ms;
     if (!day.has_pager)
         views.unpaged_ms = world.now_ms;
     const bool is_busy = views.began_ms <= day.changed_ms + TRUTH_REPORT_MS;

@@ -64,8 +64,11 @@ static uint32_t read_facts(const struct sim_host *host)
         [FACT_SWITCHING] = is_switching || is_empty || !program->core.report.was_looked_at ||
                            (program->restart.step == RESTART_BEGUN && program->restart.order.id[0] != '\0'),
         [FACT_RESTING] = !is_switching || is_up,
-        [FACT_OWING] = program->core.journal.owes_apply || program->core.undrain_has_failed,
-        [FACT_BLIND] = host->has_read_errors,
+        [FACT_OWING] = program->core.undrain_has_failed,
+        [FACT_BLIND] = host->has_read_errors || program->core.journal.owes_apply ||
+                       !program->core.report.was_looked_at ||
+                       (truth_has_held(host, FACT_BLIND, world.now_ms) &&
+                        program->core.state != STATE_RESTING && !program->action.keeps_watch),
         [FACT_EMPTY] = is_empty,
         [FACT_ERRORS] = host->failing_ms != 0 || program->keeper.has_errors,
         [FACT_BEARABLE] = host->failing_ms == 0 || !is_steady || is_switching || !is_present,

@@ -20,13 +20,13 @@ enum fact {
     FACT_SHAKY,     /* its worker has exited lately */
     FACT_SWITCHING, /* or restarting, or empty, or its new agent has yet to probe */
     FACT_RESTING,   /* it is up, or in no switch */
-    FACT_BLIND,     /* its agent can't read the manifest */
-    FACT_EMPTY,     /* no version is installed */
-    FACT_ERRORS,    /* some requests fail */
-    FACT_BEARABLE,  /* anything but a present, steady worker that fails all requests */
-    FACT_USEFUL,    /* present and up, and bearable within TRUTH_ERRORS_MS */
-    FACT_UNPROBED,  /* it has been down, and its agent has been busy with a switch or an `apply` ever since */
-    FACT_OWING,     /* its `apply` or `undrain` has failed */
+    FACT_BLIND, /* its agent is new, can't read the manifest or owes an `apply`, or has been busy ever since */
+    FACT_EMPTY,    /* no version is installed */
+    FACT_ERRORS,   /* some requests fail */
+    FACT_BEARABLE, /* anything but a present, steady worker that fails all requests */
+    FACT_USEFUL,   /* present and up, and bearable within TRUTH_ERRORS_MS */
+    FACT_UNPROBED, /* it has been down, and its agent has been busy with a switch or an `apply` ever since */
+    FACT_OWING,    /* its `undrain` has failed, so nothing shows whether it is still drained */
     FACT_COUNT
 };
 

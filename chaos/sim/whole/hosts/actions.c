@@ -182,12 +182,11 @@ void actions_look(struct sim_program *self, struct unit_event *result)
     const struct journal *journal = &self->core.journal;
     struct unit_look *look = &result->look;
     result->loaded = load_traits(self, &journal->now, strcmp(self->loaded, journal->now.version) == 0);
-    if (result->loaded.is_readable && journal->owes_apply)
-        return;
-    if (result->loaded.is_readable)
+    const bool may_probe = result->loaded.is_readable && !journal->owes_apply;
+    if (may_probe)
         worker_keep(self, journal->now.version);
     look->worker = worker_status(self);
-    look->is_healthy = result->loaded.is_readable && (!result->loaded.has_worker || worker_serves(self));
+    look->is_healthy = may_probe && (!result->loaded.has_worker || worker_serves(self));
     if (!look->is_healthy)
         (void)text_print(look->why, sizeof look->why, "its probe gets no answer");
 }

@@ -178,7 +178,8 @@ static void ask_node(void *context)
 {
     struct sim_host *host = context;
     char path[96];
-    uint32_t waiting = 0, healthy = 0;
+    uint32_t waiting = 0;
+    uint64_t health_hash = 0;
     host->sync.unoffered = (struct sync_switch){0};
     host->is_offline = false;
     if (host->is_down)
@@ -191,11 +192,11 @@ static void ask_node(void *context)
             return;
         }
         sync_find_unoffered(&host->answer, &program->core.report, &host->sync.unoffered);
-        healthy += program->core.report.well;
+        health_hash += sync_hash_health(&program->core.report);
         waiting += sync_count_waiting(&host->answer, &program->core.report);
     }
     if (!agent_is_older(host))
-        sync_note_health(&host->sync, healthy);
+        sync_note_health(&host->sync, health_hash, world.now_ms);
     const struct sync_timing timing = sync_begin_request(&host->sync, &host->answer, waiting, world.now_ms);
     json_t *body = describe_host(host);
     snprintf(path, sizeof path, "/v1/hosts/%s/sync?wait=%us&pause=%ums", host->name, timing.wait_s,

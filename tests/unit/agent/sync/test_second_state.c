@@ -286,6 +286,20 @@ static void stream_leaves_a_listed_node_that_was_removed(void **state)
     assert_int_equal(host.second.place, 2);
 }
 
+static void host_whose_health_keeps_changing_leaves_a_frozen_home(void **state)
+{
+    (void)state;
+    start_host(3, 200, 200);
+    run_for(100);
+    for (uint64_t change = 1; change <= 3; change++) {
+        assert_int_equal(host.moves, 0);
+        sync_note_health(&host.sync, change, host.now_ms);
+        assert_int_equal(sync_begin_request(&host.sync, &host.last, 0, host.now_ms).wait_s, change == 1);
+        run_for(1500);
+    }
+    assert_int_equal(host.moves, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -303,6 +317,7 @@ int main(void)
         cmocka_unit_test(slow_home_is_not_left_for_a_node_that_has_died_silently),
         cmocka_unit_test(long_answer_is_given_up_only_when_it_stalls),
         cmocka_unit_test(node_without_a_leader_is_no_contact),
+        cmocka_unit_test(host_whose_health_keeps_changing_leaves_a_frozen_home),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -524,6 +524,16 @@ static void kill_switch_is_held_until_its_reset_is_approved(void **state)
     seen[SWITCH_OFF] = true;
 }
 
+static void unprobed_worker_has_a_row(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    host_says(
+        self, "h1",
+        "\"artifacts\": [{\"name\": \"web\", \"facts\": {\"installed\": \"1\", \"is_unprobed\": true}}]");
+    assert_non_null(strstr(row_says(self, "hosts/unprobed"), "has a worker that can't be probed: h1"));
+}
+
 static void cluster_says_what_stops_it(void **state)
 {
     struct fixture *self = *state;
@@ -767,6 +777,7 @@ int main(void)
         attention_test(twins_pins_freezes_and_old_agents_have_rows),
         attention_test(change_is_a_suspect_only_if_enough_hosts_fail_soon_after),
         attention_test(kill_switch_is_held_until_its_reset_is_approved),
+        attention_test(unprobed_worker_has_a_row),
         attention_test(cluster_says_what_stops_it),
         attention_test(split_brain_and_break_glass_are_rows),
         attention_test(issuer_without_keys_is_a_row),

@@ -261,6 +261,19 @@ static void level_4_alerts_as_released(void **state)
     assert_string_equal(alerts_after(self, 2), "host.worker_ending h0;problem.began hosts/crashing;");
 }
 
+static void calm_outage_ends_with_the_first_good_rate(void **state)
+{
+    struct fixture *self = begin(state, FSM_LEVEL);
+    rate_errors(ERRORS_ACCEPTABLE);
+    heard.has_rate = false;
+    crash(self, 8, 0);
+    assert_string_equal(alerts_after(self, 2), WEB_BEGAN);
+    crash(self, 0, 0);
+    assert_string_equal(alerts_after(self, 2 * OUTAGE_CALM_LOOKS), "");
+    heard.has_rate = true;
+    assert_string_equal(alerts_after(self, 1), WEB_ENDED);
+}
+
 #define outage_test(name) cmocka_unit_test_setup_teardown(name, fixture_set_up, fixture_tear_down)
 
 int main(void)
@@ -278,6 +291,7 @@ int main(void)
         outage_test(silence_of_most_sick_hosts_is_no_recovery),
         outage_test(stalled_rollback_and_other_release_alert_by_themselves),
         outage_test(level_4_alerts_as_released),
+        outage_test(calm_outage_ends_with_the_first_good_rate),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

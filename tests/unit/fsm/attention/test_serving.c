@@ -240,6 +240,18 @@ static void version_that_ran_long_before_is_no_suspect(void **state)
     assert_service("next.action", "see_host");
 }
 
+static void worker_that_cannot_be_probed_is_unknown(void **state)
+{
+    struct fixture *self = begin(state);
+    report_both(self, DOWN("1"));
+    report_both(self, "\"facts\": {\"installed\": \"1\", \"health\": \"unhealthy\", \"is_unprobed\": true}");
+    assert_service("text", "serves on 0 of 2 hosts; 2 can't be probed");
+    assert_string_equal(answer_at(self, "items.0.condition"), "unprobed");
+    pass_time(self, MINUTE_MS);
+    assert_wait("p", "ab", 0, "failed: a (can't be probed), b (can't be probed)");
+    assert_service("health", "unknown");
+}
+
 #define serving_test(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
 
 int main(void)
@@ -256,6 +268,7 @@ int main(void)
         serving_test(wait_needs_an_answer_and_names_who_gave_none),
         serving_test(wait_fails_once_nothing_has_served_for_a_while),
         serving_test(version_that_ran_long_before_is_no_suspect),
+        serving_test(worker_that_cannot_be_probed_is_unknown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

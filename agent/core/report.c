@@ -71,8 +71,10 @@ void unit_note_journal(struct unit_core *self, enum unit_doing doing)
                       report->changed_ms != journal->changed_ms || report->by_hand != journal->by_hand ||
                       report->borrowed_hook_failed != journal->borrowed_hook_failed;
     report->well &= !is_other && !is_switching;
-    if (is_other)
+    if (is_other) {
         report->comparison.verdict = COMPARISON_PENDING;
+        report->worker = (struct keeper_status){0}; /* an owed `apply` may come before the next look */
+    }
     report->doing = doing;
     report->now = journal->now;
     report->is_switching = is_switching;

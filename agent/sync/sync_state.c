@@ -178,7 +178,7 @@ struct sync_timing sync_begin_request(struct sync_state *self, const struct sync
     const uint64_t wait_ms = timing.wait_s * 1000ull;
     self->seq++;
     self->quiet_until_ms = timing.pause_ms > 0 ? now_ms + timing.pause_ms : 0;
-    if (self->due_ms == 0 || !is_receipt_late(self, now_ms)) /* further changes give the node no more time */
+    if (self->due_ms == 0 || timing.wait_s > 0) /* further changes give the node no more time */
         self->due_ms = now_ms + (wait_ms > timing.pause_ms ? wait_ms : timing.pause_ms);
     return timing;
 }

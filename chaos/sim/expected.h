@@ -18,5 +18,6 @@ extern const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX];
 /** NULL: this check must hold. */
 const struct expected_failure *expected_find(const char *check);
 /** @param failures  seeds, for each row  @param seeds  that ran the checks
+ * @param must_fail  the seeds have the mix of levels, agents and nodes that the rows need
  * @return false: one has passed unexpectedly */
-bool expected_print(const uint32_t failures[SIM_EXPECTED_MAX], uint32_t seeds);
+bool expected_print(const uint32_t failures[SIM_EXPECTED_MAX], uint32_t seeds, bool must_fail);

@@ -12,6 +12,7 @@
 #include "fsm/attention/settled.h"
 #include "fsm/drill/drill.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/wanted/wanted.h"
 #include "fsm/trail/audit.h"
 
@@ -35,6 +36,7 @@ struct attention_survey {
     struct group groups[RANK_COUNT];
     struct fleet_counts hosts;
     uint64_t under_way, drill_passed_ms;
+    const char *lacks; /* static, or NULL */
     bool is_pending, knows_hosts;
     uint64_t known_ms;   /* when it will know which hosts answer, at the latest */
     json_t *releases;    /* under way without a row; shared like the rows */
@@ -85,8 +87,8 @@ static void name_release(struct attention_survey *self, const struct finding *fi
     struct arena arena;
     arena_init(&arena, SCRATCH_BYTES);
     const struct attention_row row = finding_row(finding, &arena);
-    json_array_append_new(
-        self->releases, json_pack("{s:s, s:s, s:s}", "id", row.id, "subject", row.subject, "text", row.text));
+    json_array_append_new(self->releases, json_pack("{s:s, s:s, s:s, s:s*}", "id", row.id, "subject",
+                                                    row.subject, "text", row.text, "waits", finding->turn));
     arena_done(&arena);
 }
 
@@ -141,6 +143,8 @@ enum error_code attention_survey_new(struct view *view, struct attention_time *t
         self->hosts.total == 0 || (pulses_cover_all_hosts(pulses) && self->hosts.unconfirmed == 0);
     self->known_ms = self->hosts.unconfirmed > 0 ? pulses->known_ms : 0;
     cluster_find_recorded(view, time, keep_finding, self);
+    restarts_find(view, time, keep_finding, self);
+    self->lacks = budget_say_lacking(view_reader(view));
     self->drill_passed_ms = drill_summary_read(view_reader(view)).passed_ms;
     const enum error_code code = view_result(view, error);
     if (code == ERROR_OK)
@@ -274,6 +278,8 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
         knows.is_sure, "silent_known_at", json_of_time(knows.known_ms));
     json_object_set_new(json, "releases", json_deep_copy(self->releases));
     json_object_set_new(json, "recovery_unconfirmed", json_boolean(self->unconfirmed != NULL));
+    if (self->lacks != NULL)
+        json_object_set_new(json, "lacks", json_string(self->lacks));
     json_object_set_new(json, "pending", json_boolean(self->is_pending));
     arena_done(&arena);
     attention_survey_free(self);
@@ -326,8 +332,9 @@ const char *attention_sentence(struct view *view, const struct audit_record *rec
 /* --- what the answer is made of --- */
 
 static const struct field row_fields[] = {
-    SHAPE_TEXT("id", .help = "rollout/PLAN_ID, switch/NAME, node/NAME, hosts/CONDITION, cluster, "
-                             "cluster/split-brain or break-glass"),
+    SHAPE_TEXT("id",
+               .help = "rollout/PLAN_ID, restart/ARTIFACT, switch/NAME, node/NAME, hosts/CONDITION, cluster, "
+                       "cluster/split-brain or break-glass"),
     SHAPE_TEXT("condition", .help = "its name in the table of docs/reference/status.md"),
     SHAPE_WORD("rank", attention_rank_names,
                .help = "harm: users may be hurt, or nobody knows; waits: for a decision; held: on purpose"),
@@ -342,7 +349,9 @@ static const struct field row_fields[] = {
     SHAPE_TEXT("undo_flag", .help = "whose undo would take that one back", OR_LEFT_OUT),
 };
 static const struct schema row_shape = SHAPE("attention row", row_fields);
-static const struct field release_fields[] = {SHAPE_TEXT("id"), SHAPE_TEXT("subject"), SHAPE_TEXT("text")};
+static const struct field release_fields[] = {
+    SHAPE_TEXT("id"), SHAPE_TEXT("subject"), SHAPE_TEXT("text"),
+    SHAPE_TEXT("waits", .help = "how another artifact holds its next turn", OR_LEFT_OUT)};
 static const struct schema release_shape = SHAPE("attention release", release_fields);
 static const struct field counts_fields[] = {SHAPE_COUNT("harm"), SHAPE_COUNT("waits"), SHAPE_COUNT("held")};
 static const struct schema counts_shape = SHAPE("attention counts", counts_fields);
@@ -367,6 +376,7 @@ static const struct field attention_fields[] = {
     SHAPE_YES_NO("pending",
                  .help = "hosts are changing or restarting, or the cluster is working out which will"),
     SHAPE_YES_NO("recovery_unconfirmed", .help = "it isn't known yet whether requests fail after a rollback"),
+    BUDGET_LACKS_ROW,
     SHAPE_STRUCT("nodes", nodes_shape),
     SHAPE_STRUCT("hosts", hosts_shape),
 };

@@ -155,6 +155,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "waits for approval of stage {stage}, on {hosts} so far", "{why}"},
     [RELEASE_STUCK]         = {"stuck", RANK_WAITS, false,
         "is stuck in stage {stage}, on {hosts} so far", "{why}"},
+    [RESTART_IS_STOPPED]    = {"restart_stopped", RANK_WAITS, false,
+        "has stopped after {hosts}", "{why}"},
     [DRILL_HAS_FAILED]      = {"drill_failed", RANK_WAITS, false,
         "has failed: {names}", "{why} Fix the cause, and run it again."},
     [DRILL_IS_DUE]          = {"drill_due", RANK_WAITS, false,

@@ -79,6 +79,7 @@ enum condition {
     RELEASE_UNMEASURED,
     RELEASE_APPROVAL,
     RELEASE_STUCK,
+    RESTART_IS_STOPPED,
 
     DRILL_HAS_FAILED,
     DRILL_IS_DUE,
@@ -123,6 +124,7 @@ struct finding {
     uint64_t stranded;    /* hosts that a plan counts as going back, and that won't move */
     uint64_t unconfirmed; /* hosts that it no longer counts, and that may still run its version */
     const char *names, *version, *stage, *rate, *by, *time;
+    const char *turn;       /* what holds its next turn, as a clause; NULL: no other artifact does */
     const char *kept, *why; /* whole sentences; NULL: none */
     struct suspicion suspicion;
     const char *remedies[4]; /* "continue: autonomy rollout resume web-2 --reason REASON", the safest first */
@@ -259,6 +261,10 @@ typedef void fleet_host_fn(void *context, const struct host *host, struct arena 
 void fleet_each(struct view *view, fleet_host_fn *visit, void *context);
 /** The same with the rows of staged flag changes. */
 void fleet_each_with_flags(struct view *view, fleet_host_fn *visit, void *context);
+
+/* --- restart_conditions.c --- */
+
+void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 
 /* --- cluster_conditions.c --- */
 

@@ -134,7 +134,7 @@ static void count_sick_worker(struct fleet_survey *self, const struct host *host
     struct finding *finding = &trouble->finding;
     const char *output;
     if (trouble->suspects != NULL && trouble->last_host != self->total && !verdict_is_undated(verdict))
-        suspects_add_host(trouble->suspects, host, row, verdict->since_ms);
+        suspects_add_host(trouble->suspects, host, row, verdict->began_ms);
     if (!count_host(self, trouble, host, verdict->since_ms))
         return;
     finding->artifact = arena_printf(&self->arena, "%s", row->told.name);

@@ -38,7 +38,7 @@ static void finish_pulse(struct pulse *pulse, uint64_t *hash)
         add_to_hash(hash, pulse->artifact, worker->is_down);
         add_to_hash(hash, worker->host, worker->rating);
         add_to_hash(hash, worker->version, worker->errors);
-        add_to_hash(hash, worker->reason, 0);
+        add_to_hash(hash, worker->reason, worker->loop_ago_ms != 0);
     }
     for (size_t i = 0; i < pulse->version_count; i++)
         if (pulse_awaits_rate(&pulse->versions[i]))
@@ -74,7 +74,11 @@ const struct pulse_worker *pulses_find_worker(const struct pulses *self, const c
     const struct pulse pulse = pulses_find(self, artifact);
     const struct pulse_worker *worker =
         find_by_name(host_id, pulse.workers, pulse.worker_count, sizeof *worker);
-    return worker != NULL && version_same(worker->version, version) ? worker : NULL;
+    return worker != NULL &&
+                   (version_same(worker->version, version) ||
+                    (text_given(worker->other_version) && version_same(worker->other_version, version)))
+               ? worker
+               : NULL;
 }
 
 const struct pulse_host *pulses_find_unheard(const struct pulses *self, const char *host_id)
@@ -122,6 +126,8 @@ static const char *const rating_names[ERROR_RATING_COUNT] = {"acceptable", "mino
 /* Not fuzzed as "rated worker": only the leader sends it */
 static const struct field worker_fields[] = {
     WORKER_ROWS,
+    ROW(pulse_worker, loop_ago_ms, FIELD_U64),
+    ROW(pulse_worker, other_version, FIELD_TEXT),
     ROW(pulse_worker, is_excused, FIELD_BOOL),
     ROW(pulse_worker, rating, FIELD_ENUM, .names = rating_names, .names_count = ERROR_RATING_COUNT),
 };

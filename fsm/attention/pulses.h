@@ -31,6 +31,8 @@ struct pulse_worker {
     uint64_t errors, requests;
     uint64_t began_ago_ms, down_ago_ms; /* of this trouble; since it was last down, or 0 if it never was */
     uint64_t heard_ago_ms;
+    uint64_t loop_ago_ms;      /* since its first exit, also across switches; 0: it is in no crash loop */
+    const char *other_version; /* that has exited in that loop too; NULL: none */
 };
 
 struct pulse {

@@ -175,7 +175,7 @@ void service_count_host(void *context, const struct host *host, struct arena *ar
         version->serving += verdict_is_up(&verdict);
     }
     if (self->suspects != NULL && verdict_is_sick(&verdict) && !verdict_is_undated(&verdict))
-        suspects_add_host(self->suspects, host, row, verdict.since_ms);
+        suspects_add_host(self->suspects, host, row, verdict.began_ms);
     const char *only = self->question->host_id;
     if ((verdict.state >= SERVING_CHANGING && !verdict.is_late) ||
         (only != NULL && strcmp(only, host->host_id) != 0))

@@ -6,7 +6,8 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/record/record.h"
 
-#define ERRORS_MAX_BPS 2000u /* whatever the baseline, which may date from an outage */
+#define LOOP_MAX_MS    60000u /* after so long a run, the record wins over a reading of a crash loop */
+#define ERRORS_MAX_BPS 2000u  /* whatever the baseline, which may date from an outage */
 
 const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors", "unknown",
                                                   "silent", "changing", "healthy"};
@@ -133,6 +134,31 @@ static struct verdict judge_record(struct view *view, const struct host_artifact
 
 /* --- its reading --- */
 
+/* A host that alternates between two crashing versions reports few exits of each. */
+static void add_loop(struct verdict *self, struct view *view, struct attention_time *time)
+{
+    const struct pulse_worker *worker = self->worker;
+    if (worker == NULL || worker->loop_ago_ms == 0 ||
+        !(text_given(worker->other_version) || self->row->told.failed))
+        return;
+    self->began_ms = view_pulses(view)->wall_ms - worker->loop_ago_ms;
+    const uint64_t up_ms =
+        to_wall_ms(view, plan_earlier(self->row->since_ms, self->row->evidence.healthy_ms));
+    if (self->state == SERVING_YES && time_is_before(time, up_ms + LOOP_MAX_MS)) {
+        self->state = SERVING_CRASHING;
+        self->is_just_up = time_is_before(time, up_ms + SERVING_RECOVERY_MS);
+    }
+    self->keeps_exiting |= self->state <= SERVING_CRASHING;
+}
+
+static void date_trouble(struct verdict *self, struct view *view)
+{
+    const uint64_t down_ms = self->row->evidence.down_ms;
+    self->began_ms = plan_earlier(self->began_ms, self->since_ms);
+    if (self->state <= SERVING_CRASHING && down_ms != 0)
+        self->began_ms = plan_earlier(self->began_ms, to_wall_ms(view, down_ms));
+}
+
 /* @return whether the reading is newer than the record */
 static bool add_reading(struct verdict *self, const struct pulses *pulses, uint64_t recorded_ms)
 {
@@ -178,7 +204,11 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
     self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
     self.hides_output = self.worker != NULL && !audience_sees_output(view, row->told.name);
     const uint64_t recorded_ms = host->silent_ms != 0 ? host->silent_ms : row->since_ms;
-    if (self.worker != NULL && add_reading(&self, view_pulses(view), to_wall_ms(view, recorded_ms)))
+    add_loop(&self, view, time);
+    const bool is_newer =
+        self.worker != NULL && add_reading(&self, view_pulses(view), to_wall_ms(view, recorded_ms));
+    date_trouble(&self, view);
+    if (is_newer)
         return self;
     const uint64_t silent_ms = serving_silent_ms(view, host);
     return silent_ms == 0 ? self

@@ -43,6 +43,7 @@ extern const char *const serving_names[SERVING_COUNT];
 struct verdict {
     enum serving state;
     uint64_t since_ms;                 /* by the wall clock */
+    uint64_t began_ms;                 /* likewise, of trouble that may have lasted through switches */
     const char *version;               /* installed; see struct host_status */
     const struct host_artifact *row;   /* that has decided: its own, or that of a reader */
     const struct pulse_worker *worker; /* that row's reading; NULL: none is listed */

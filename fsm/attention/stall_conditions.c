@@ -191,6 +191,10 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
                            struct arena *arena, struct finding *found)
 {
     const enum stall stall = find_stall(plan, time);
+    if (found->condition == RELEASE_UNDER_WAY || found->condition == RELEASE_STUCK)
+        found->turn = budget_say_turn(view_reader(view), plan, arena);
+    if (found->turn != NULL && guard_find_blocker(plan) == BLOCKER_NONE)
+        found->why = arena_printf(arena, "Stage %s waits: %s.", found->stage, found->turn);
     if (found->remedy_count == 0 && !plan_stages_flags(plan) &&
         guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS)
         add_ways_past_failures(plan, arena, found);

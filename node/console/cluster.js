@@ -110,7 +110,7 @@ export function clusterCard({ error, ha, backups }) {
 /** @param withHosts  older alerts about hosts link to this screen, too */
 export async function cluster({ drill }, _, withHosts) {
   const [{ ha, backups }, attention, epochs, drills] = await Promise.all([readCluster(28), read("/v1/attention"), optional(ask("GET", "/v1/ha/epochs?limit=50")), optional(readDrills(drill))]);
-  const items = attention.items.filter(({ id }) => !/^(rollout|switch)\//.test(id) && (withHosts || !id.startsWith("hosts/"))), worst = items[0]?.rank === "harm" && items.shift();
+  const items = attention.items.filter(({ id }) => !/^(rollout|restart|switch)\//.test(id) && (withHosts || !id.startsWith("hosts/"))), worst = items[0]?.rank === "harm" && items.shift();
   const isSure = ha.quorum.write_ready && ha.can_lose.voters !== null, ends = ha.certificate_ends_at;
   const services = lacksQuorum(attention) || withHosts ? (await readServices(attention)).items : [], quorum = lacksQuorum(attention) && await quorumCards(services);
   return [

@@ -582,7 +582,8 @@ static const struct metric table[] = {
           BY(write_agents)),
 
     GAUGE("service_hosts", "", "artifact state",
-          "On the leader: an artifact's hosts that are healthy, down, crashing, silent or changing, or "
+          "On the leader: an artifact's hosts that are healthy, down, crashing, unknown, silent or changing, "
+          "or "
           "answer with errors.",
           CENSUS(CENSUS_HOSTS)),
     GAUGE("service_serving_hosts", "", "artifact version",

@@ -86,7 +86,8 @@ static size_t add_usage(struct collector *self, struct pulse *pulse, const struc
 
 static bool has_news(const struct collector *self, const struct kept_reading *kept)
 {
-    return self->out->records_are_behind || kept->trouble.down_ms != 0 || kept->output[0] != '\0';
+    return self->out->records_are_behind || kept->trouble.down_ms != 0 || kept->output[0] != '\0' ||
+           readings_is_looping(kept, self->now_ms);
 }
 
 static bool add_reading(void *context, struct kept_reading *kept)
@@ -171,6 +172,12 @@ static void add_worker(struct collector *self, const struct candidate_worker *ca
     worker.output = copy_text(self, kept->output);
     worker.is_down = !kept->reading.probe_ok;
     worker.down_ago_ms = kept->trouble.down_ms != 0 ? self->now_ms - kept->trouble.down_ms + 1 : 0;
+    const struct crash_loop *loop = &kept->loop;
+    worker.loop_ago_ms = readings_is_looping(kept, self->now_ms) ? self->now_ms - loop->began_ms + 1 : 0;
+    worker.other_version =
+        worker.loop_ago_ms == 0
+            ? NULL
+            : copy_text(self, loop->versions[strcmp(loop->versions[0], kept->version) == 0]);
     worker.heard_ago_ms = self->now_ms - kept->heard_ms;
     bytes_append(&candidate->collection->workers, &worker, sizeof worker);
     (*listed)++;

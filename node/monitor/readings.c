@@ -5,12 +5,14 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "fsm/attention/serving.h"
 #include "fsm/rollout/health/release_score.h"
 
 #define BUCKETS       16384u /* a power of 2 */
 #define LATELY_MS     2000u
 #define LONGER_MS     20000u
 #define MANY_REQUESTS 1000u
+#define LOOP_EXITS    3u
 #define QUIET_MS      60000u
 
 struct readings {
@@ -133,9 +135,47 @@ static void note_trouble(struct kept_reading *kept, uint64_t errors_ms, uint64_t
     trouble->down_ms = is_down ? now_ms : trouble->down_ms;
 }
 
+/* Call it before the reading is kept. */
+static void note_loop(struct kept_reading *kept, const struct monitor_reading *reading, uint64_t now_ms)
+{
+    struct crash_loop *loop = &kept->loop;
+    /* A thawed node passes on old readings, and a host may have reported elsewhere meanwhile. */
+    const bool has_gap = reading->seq < kept->reading.seq || now_ms >= kept->heard_ms + QUIET_MS;
+    if (has_gap || (loop->up_ms != 0 && now_ms >= loop->up_ms + QUIET_MS))
+        *loop = (struct crash_loop){0};
+    if (has_gap || reading->version == NULL || kept->version[0] == '\0')
+        return;
+    const bool is_recounted =
+        strcmp(kept->version, reading->version) != 0 || reading->exits < kept->reading.exits;
+    const uint64_t exits =
+        reading->has_recycled ? 0 : reading->exits - (is_recounted ? 0 : kept->reading.exits);
+    if (exits > 0 && strcmp(loop->versions[0], reading->version) != 0) {
+        (void)copy(loop->versions[1], loop->versions[0]);
+        (void)copy(loop->versions[0], reading->version);
+    }
+    if (exits > 0) {
+        loop->began_ms = loop->exits == 0 ? now_ms : loop->began_ms;
+        loop->ran_ms = loop->up_ms != 0 ? now_ms - loop->up_ms : 0;
+        loop->exits += exits;
+    }
+    if (exits > 0 || is_recounted || loop->up_ms == 0)
+        loop->up_ms = reading->probe_ok ? now_ms : 0;
+}
+
+bool readings_is_looping(const struct kept_reading *kept, uint64_t now_ms)
+{
+    const struct crash_loop *loop = &kept->loop;
+    const uint64_t run_ms = loop->up_ms != 0 ? now_ms - loop->up_ms : 0;
+    return loop->exits >= LOOP_EXITS && loop->exits > kept->reading.exits &&
+           now_ms < kept->heard_ms + QUIET_MS && run_ms < QUIET_MS &&
+           (run_ms < SERVING_RECOVERY_MS || run_ms < 2 * loop->ran_ms) &&
+           (strcmp(kept->version, loop->versions[0]) == 0 || strcmp(kept->version, loop->versions[1]) == 0);
+}
+
 static void keep(struct kept_reading *kept, const struct monitor_reading *reading, uint64_t now_ms)
 {
     const uint64_t errors_ms = date_errors(kept, reading, now_ms);
+    note_loop(kept, reading, now_ms);
     if (reading->version != NULL && strcmp(kept->version, reading->version) != 0)
         kept->trouble = (struct worker_trouble){0};
     if (strcmp(kept->process, reading->process) != 0)

@@ -31,6 +31,12 @@ struct kept_reading {
         bool is_severe;
         bool is_undated; /* it may have begun before this node met the worker */
     } trouble;
+    struct
+        crash_loop { /* exits across switches, at which an agent's count begins again; zeros after a minute's run */
+        char versions[2][NAME_BYTES_MAX + 1]; /* that have exited, the latest first */
+        uint64_t exits, began_ms;
+        uint64_t up_ms, ran_ms; /* since when it is up, or 0; for how long it was before its last exit */
+    } loop;
     bool was_measured; /* so this node would see errors begin */
     uint64_t heard_ms;
     uint64_t former_process; /* the hash of the one before */
@@ -54,6 +60,8 @@ bool readings_hear(struct readings *self, const struct monitor_reading *reading,
                    uint64_t now_ms);
 /** Since about its previous report. While its counters can't be read, only a bad rate remains: that is no recovery. */
 struct usage readings_sum_lately(const struct kept_reading *kept);
+/** Has it exited three times across switches, and yet to run for 20 s and twice as long as the last time? */
+bool readings_is_looping(const struct kept_reading *kept, uint64_t now_ms);
 /** Was there no room for a host that is watched, lately? Then nobody knows who is silent. */
 bool readings_overflow(const struct readings *self, uint64_t now_ms);
 /** NULL: nothing was heard. */

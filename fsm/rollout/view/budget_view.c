@@ -1,11 +1,13 @@
 #include "fsm/rollout/view/budget_view.h"
 
+#include "fsm/fleet/agents.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
 #include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/roster.h"
+#include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -118,6 +120,56 @@ const char *budget_say_stall(struct reader reader, const struct plan *plan, enum
     return stall == STALL_HOSTS_DOWN
                ? arena_printf(arena, "%s, and max_parallel allows no further host to be out", cause)
                : cause;
+}
+
+struct lease_search {
+    struct arena *arena;
+    const char *holder; /* in words */
+    bool has_witness;
+};
+
+static bool find_other_lease(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct lease_search *self = context;
+    for (const struct host_artifact *other = host->artifacts; other < host->artifacts + host->artifact_count;
+         other++)
+        if (other != row && other->lease == LEASE_HELD && self->holder == NULL && !host_row_has_offer(row))
+            self->holder = arena_printf(self->arena, "%s must finish its turn on %s first", other->told.name,
+                                        host->host_id);
+    self->has_witness = row->lease == LEASE_HELD || (!evidence_host_is_down(host, row) &&
+                                                     !lease_is_any_held(host) && !host_row_has_offer(row));
+    return !self->has_witness;
+}
+
+const char *budget_say_turn(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    struct lease_search search = {.arena = arena};
+    if (reader_meta(reader)->level < LEVEL_6)
+        return NULL;
+    const char *host_id =
+        plan->budget.slots[SLOT_DOWN] > 0 ? slot_find_hosts(reader, plan, SLOT_DOWN, arena).ids[0] : NULL;
+    const struct host_artifact *row =
+        host_id != NULL ? host_read_artifact(reader, host_id, plan->artifact.name, arena) : NULL;
+    if (row != NULL && row->lease == LEASE_HARMFUL)
+        return budget_say_host(reader, plan, host_id, arena);
+    if (budget_count_switching(plan) > 0 && budget_is_limited(plan, plan->current))
+        peers_visit(&(struct peers){.reader = reader, .host_id = "", .plan = plan}, find_other_lease,
+                    &search);
+    return search.has_witness ? NULL : search.holder;
+}
+
+#define LACKING "a change may stop the last host that serves, and a failed rollback may leave hosts down."
+
+const char *budget_say_lacking(struct reader reader)
+{
+    const struct store_meta *meta = reader_meta(reader);
+    const uint64_t *versions = &meta->tally[TALLY_AGENT_VERSIONS];
+    if (meta->level < LEVEL_6)
+        return host_any(reader) ? "Until the cluster is at level 6, " LACKING : NULL;
+    for (uint32_t i = 0; i < TALLY_AGENT_VERSIONS_MAX && versions[i] != 0; i++)
+        if (versions[i] < agents_pack_version("0.6.0"))
+            return "Where agents are older than 0.6.0, " LACKING;
+    return NULL;
 }
 
 void budget_visit_siblings(struct reader reader, const struct plan *plan, undo_sibling_fn *visit,

@@ -49,6 +49,12 @@ static const char *say_wait(struct reader reader, const struct plan *plan, struc
     return wait == BLOCKER_NONE ? NULL : blocker_rule(wait)->text;
 }
 
+/* A host that has left the scope may still run the version. */
+static uint64_t count_hosts(const struct plan *plan)
+{
+    return guard_count_scope(plan) + plan->outside.exposed;
+}
+
 static const char *say_progress(struct reader reader, const struct plan *plan, struct arena *arena)
 {
     const struct plan_stage *stage = &plan->stages[plan->current];
@@ -56,6 +62,8 @@ static const char *say_progress(struct reader reader, const struct plan *plan, s
     if (stage->phase != STAGE_OPEN || guard_stage_is_empty(plan))
         return NULL;
     const char *hold = release_score_say_hold(&plan->guard.score, arena);
+    if (hold == NULL)
+        hold = budget_say_turn(reader, plan, arena);
     if (hold != NULL)
         return arena_printf(arena, "%s: %s", stage->spec.stage_id, hold);
     const char *canary =
@@ -65,13 +73,13 @@ static const char *say_progress(struct reader reader, const struct plan *plan, s
                             : NULL;
     if (retry != NULL)
         return arena_printf(arena, "canary %s is %s", canary, retry);
-    return arena_printf(
-        arena,
-        "%s%s%s: %" PRIu64 " switching, %" PRIu64 " on trial, %" PRIu64 " proven, %" PRIu64
-        " failed; on %" PRIu64 " of %" PRIu64 " hosts",
-        stage->spec.stage_id, canary ? " " : "", canary ? canary : "", state[NODE_OFFERED],
-        stage->counts.unproven - stage->counts.harmed, state[NODE_ACTIVATED] - stage->counts.unproven,
-        state[NODE_FAILED] + stage->counts.harmed, plan_exposed(plan), guard_count_scope(plan));
+    return arena_printf(arena,
+                        "%s%s%s: %" PRIu64 " switching, %" PRIu64 " on trial, %" PRIu64 " proven, %" PRIu64
+                        " failed; on %" PRIu64 " of %" PRIu64 " hosts",
+                        stage->spec.stage_id, canary ? " " : "", canary ? canary : "", state[NODE_OFFERED],
+                        stage->counts.unproven - stage->counts.harmed,
+                        state[NODE_ACTIVATED] - stage->counts.unproven,
+                        state[NODE_FAILED] + stage->counts.harmed, plan_exposed(plan), count_hosts(plan));
 }
 
 /* The watch knows whether counters can't be read, and why. The score alone would call that low traffic. */
@@ -118,13 +126,12 @@ static json_t *quotas_json(const struct plan *plan)
 json_t *guard_json(struct reader reader, const struct plan *plan, uint64_t now_ms, struct arena *arena)
 {
     const struct plan_guard *guard = &plan->guard;
-    json_t *json =
-        json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b, s:o}", "prove_seconds",
-                  (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)guard_count_scope(plan),
-                  "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
-                  say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena), "waits",
-                  say_wait(reader, plan, (struct wall_time){now_ms}, arena), "harm", guard->harm,
-                  "has_started", guard->has_started, "quotas", quotas_json(plan));
+    json_t *json = json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b, s:o}", "prove_seconds",
+                             (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)count_hosts(plan),
+                             "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
+                             say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena),
+                             "waits", say_wait(reader, plan, (struct wall_time){now_ms}, arena), "harm",
+                             guard->harm, "has_started", guard->has_started, "quotas", quotas_json(plan));
     if (guard->is_cause_uncertain)
         json_object_set_new(json, "is_cause_uncertain", json_true());
     if (guard->spec.has_compare)

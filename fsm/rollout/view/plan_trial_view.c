@@ -21,6 +21,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/cautions_view.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/policy_view.h"
@@ -73,6 +74,7 @@ static const struct field trial_fields[] = {
     SHAPE_TEXT("created_by"),
     SHAPE_TEXT("reason", OR_NULL),
     SHAPE_STRUCT("policy", policy_trial_shape, .help = "only if one applies", OR_LEFT_OUT),
+    BUDGET_LACKS_ROW,
     SHAPE_TEXTS("warnings", .help = "what is allowed, but probably a mistake"),
     SHAPE_LIST("cautions", caution_shape,
                .help = "of a guarded plan: where it is less careful than its history or the fleet suggests",
@@ -474,6 +476,7 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
                   schema_to_json(&plan_artifact_schema, &plan->artifact), "stages", stages, "start_at",
                   start[0] != '\0' ? start : NULL, "created_by", plan->created_by, "reason",
                   text_given(plan->reason) ? plan->reason : NULL, "warnings", trial->warnings);
+    json_object_update_new(json, json_pack("{s:s*}", "lacks", budget_say_lacking(view_reader(trial->view))));
     json_object_set_new(json, "policy", policy_trial_json(plan));
     if (plan_is_guarded(plan))
         json_object_set_new(

@@ -347,6 +347,9 @@ struct stuck_walk {
 static json_t *stuck_row(struct stuck_walk *walk, const struct plan *plan, struct arena *arena)
 {
     const char *waits = destinations_stuck_reason(view_reader(walk->view), plan, walk->now_ms, arena);
+    const char *turn = budget_say_turn(view_reader(walk->view), plan, arena);
+    if (turn != NULL)
+        waits = arena_printf(arena, "%s; %s", waits, turn);
     const char *reason = waits, *names = plan_awaited_names(walk->view, plan, &walk->looks, arena);
     if (names != NULL)
         reason = arena_printf(arena, "%s; no answer yet from %s", waits, names);

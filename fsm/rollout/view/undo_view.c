@@ -10,6 +10,7 @@
 #include "fsm/answers.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -115,6 +116,7 @@ static json_t *undo_json(struct undo *self, const struct undo_request *request)
                                            undo_say_misreading(self, asked), "missing_archives",
                                            missing_archives_json(self, request), "together",
                                            reader_meta(self->reader)->level >= LEVEL_5));
+    json_object_update_new(json, json_pack("{s:s*}", "lacks", budget_say_lacking(self->reader)));
     self->despite_one_per = true;
     json_object_set_new(json, "if_despite_one_per", json_of_text(undo_say_pace(self, REVERT_STAGED)));
     if (undo_default_pace(self) == REVERT_STAGED)
@@ -211,6 +213,7 @@ static const struct field undo_fields[] = {
     SHAPE_TEXT("if_immediate", .help = "likewise", OR_NULL),
     SHAPE_TEXT("old_agents", .help = "hosts whose agent is too old for the rules of rollbacks, in words",
                OR_NULL),
+    BUDGET_LACKS_ROW,
     SHAPE_TEXT("misreading", .help = "why `version` is probably the one to return to", OR_NULL),
     SHAPE_LIST("missing_archives", archive_shape,
                .help = "uploads that hosts need, and that this node lacks"),

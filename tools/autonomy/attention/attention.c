@@ -107,6 +107,7 @@ static const char *command_for(struct cli *cli, const json_t *row)
         const char *id, *command;
         bool takes_rest;
     } commands[] = {{"rollout/", "rollout plan describe ", true},
+                    {"restart/", "fleet restarts describe ", true},
                     {"switch/", "kill-switch status ", true},
                     {"hosts/relay", "relay status", false},
                     {"hosts/pinned", "fleet describe HOST", false},
@@ -176,9 +177,15 @@ static void print_overview(struct cli *cli, const json_t *answer)
     print_verdict(cli, answer);
     for (size_t group = 0; group < GROUP_COUNT; group++)
         print_group(cli, answer, group);
-    for (size_t i = 0; i < json_array_size(releases) && may_say_more(cli); i++)
+    for (size_t i = 0; i < json_array_size(releases) && may_say_more(cli); i++) {
+        const char *waits = shown(cli, json_array_get(releases, i), "waits");
         fprintf(cli->out, "%s  %s\n", i == 0 ? "\nUnder way\n" : "",
                 sentence_of(cli, json_array_get(releases, i)));
+        if (*waits)
+            fprintf(cli->out, "    It waits: %s.\n", waits);
+    }
+    if (*shown(cli, answer, "lacks") && may_say_more(cli))
+        fprintf(cli->out, "\n%s\n", shown(cli, answer, "lacks"));
 }
 
 /* @return what is wrong with the answering node, if another one may know better; else NULL */

@@ -315,6 +315,8 @@ static void print_stages(struct cli *cli, const struct release *self, const json
         fprintf(cli->out, "%s\n", printable(cli, json_string_value(item)));
     json_array_foreach(json_object_get(trial, "warnings"), i, item)
         fprintf(cli->out, "warning: %s\n", printable(cli, json_string_value(item)));
+    if (*member_text(cli, trial, "lacks"))
+        fprintf(cli->out, "%s\n", printable(cli, member_text(cli, trial, "lacks")));
     release_print_prometheus(cli, json_object_get(trial, "prometheus"));
     release_print_signals(cli, json_object_get(trial, "signals"));
     if (cli_on(cli, "dry-run"))

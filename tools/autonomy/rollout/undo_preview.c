@@ -42,6 +42,8 @@ void undo_print_outlook(struct cli *cli, const json_t *undo, FILE *out)
         fprintf(out, "%s\n", printable(cli, says));
     if (*old_agents)
         fprintf(out, "%s\n", printable(cli, old_agents));
+    if (*member_text(cli, undo, "lacks"))
+        fprintf(out, "%s\n", printable(cli, member_text(cli, undo, "lacks")));
 }
 
 /* --- archives --- */

@@ -12,6 +12,8 @@
 #define IDLE_ROUND_MS    (7 * SECOND_MS)
 #define SWITCH_MS        MINUTE_MS
 #define PATIENCE_MS      (55 * SECOND_MS) /* after which every agent has left a faulty node */
+#define MOVE_MS          (5 * SECOND_MS)  /* the manual's extra delay when a node fails, */
+#define LOST_POLL_MS     (35 * SECOND_MS) /* and that of error rates */
 #define OUTAGE_BEGIN_MS  (30 * SECOND_MS)
 #define OUTAGE_ERRORS_MS (45 * SECOND_MS) /* after they show */
 #define OUTAGE_END_MS    (45 * SECOND_MS) /* 35 s, and the gap between two rounds */
@@ -124,13 +126,33 @@ static void compare_views(void)
 
 /* --- views against the truth --- */
 
+/* Has the host met a faulty node within that time? An agent that returns tries that node again. */
+static bool has_met_fault(const struct sim_host *host, uint64_t within_ms)
+{
+    const uint64_t back_ms = truth_of(host)->ended_ms[FACT_AWAY];
+    const uint64_t met_ms = back_ms > day.sick_ms && back_ms < day.sick_until_ms ? back_ms : day.sick_ms;
+    return world.now_ms < met_ms + within_ms;
+}
+
+/* The time of a recovery also passes for a host that has gone, and while the report of an exit is on its way. */
+static bool may_seem_recovered(const struct sim_host *host, uint64_t since_ms)
+{
+    return truth_has_held(host, FACT_AWAY, since_ms) ||
+           (truth_has_held(host, FACT_DOWN, world.now_ms) &&
+            world.now_ms >= truth_of(host)->ended_ms[FACT_DOWN] + TRUTH_RECOVERY_MS);
+}
+
 /* @param grace_ms  beyond the manual's delays */
 static bool is_word_true(const struct sim_host *host, enum word word, uint64_t grace_ms)
 {
     const uint64_t reported_ms = truth_of(host)->reported_ms,
                    lag_ms = grace_ms + world.now_ms - views.began_ms;
-    const uint64_t since_ms = reported_ms - lag_ms,
-                   rated_ms = truth_of(host)->rated_ms > lag_ms ? truth_of(host)->rated_ms - lag_ms : 0;
+    const uint64_t move_ms = has_met_fault(host, world.now_ms - reported_ms + LOST_POLL_MS) ? MOVE_MS : 0,
+                   rate_lag_ms =
+                       lag_ms + (has_met_fault(host, TRUTH_ERRORS_MS + TRUTH_CLEAR_MS) ? LOST_POLL_MS : 0);
+    const uint64_t since_ms = reported_ms - lag_ms - move_ms,
+                   rated_ms =
+                       truth_of(host)->rated_ms > rate_lag_ms ? truth_of(host)->rated_ms - rate_lag_ms : 0;
     if (reported_ms == 0)
         return true;
     switch (word) {
@@ -147,9 +169,8 @@ static bool is_word_true(const struct sim_host *host, enum word word, uint64_t g
         return truth_has_held(host, FACT_AWAY, since_ms);
     case CHANGING:
         return truth_has_held(host, FACT_SWITCHING, since_ms);
-    case HEALTHY: /* the time of a recovery also passes for a host that has gone, until it is silent */
-        return truth_has_held(host, truth_has_held(host, FACT_AWAY, since_ms) ? FACT_UP : FACT_STEADY,
-                              since_ms) &&
+    case HEALTHY:
+        return truth_has_held(host, may_seem_recovered(host, since_ms) ? FACT_UP : FACT_STEADY, since_ms) &&
                truth_has_held(host, FACT_BEARABLE, rated_ms);
     default: /* churn.c checks which hosts may be forgotten */
         return truth_has_held(host, FACT_EMPTY, since_ms) ||
@@ -158,12 +179,10 @@ static bool is_word_true(const struct sim_host *host, enum word word, uint64_t g
     }
 }
 
-/* May a report of this age have been stuck at a faulty node? An old agent stays there, and tries it again when it returns. */
+/* May a report of this age have been stuck at a faulty node? An old agent stays there. */
 static bool is_past_fault(const struct sim_host *host, uint64_t age_ms)
 {
-    const uint64_t back_ms = truth_of(host)->ended_ms[FACT_AWAY];
-    const uint64_t met_ms = back_ms > day.sick_ms && back_ms < day.sick_until_ms ? back_ms : day.sick_ms;
-    return agent_is_older(host) && world.now_ms < met_ms + PATIENCE_MS + age_ms;
+    return agent_is_older(host) && has_met_fault(host, PATIENCE_MS + age_ms);
 }
 
 bool views_guess_absence(const struct sim_host *host)

@@ -27,12 +27,39 @@ static uint64_t later_ms(uint64_t one, uint64_t other)
 }
 
 /* A recovery counts from when the agent could report it. */
+static uint64_t find_up_ms(const struct sim_host *host)
+{
+    const uint64_t *ended_ms = truth_of(host)->ended_ms;
+    return TRUTH_REPORT_MS + later_ms(later_ms(ended_ms[FACT_DOWN], ended_ms[FACT_SWITCHING]),
+                                      later_ms(ended_ms[FACT_AWAY], ended_ms[FACT_BLIND]));
+}
+
+static uint64_t version_bit(const struct sim_host *host)
+{
+    return 1ull << fleet_number(host->programs[PROGRAM_WEB].keeper.version) % 64;
+}
+
+static void count_exits(struct truth *self, const struct sim_host *host)
+{
+    const uint32_t exits = host->programs[PROGRAM_WEB].keeper.status.exits;
+    const uint32_t unseen = 1u << FACT_DOWN | 1u << FACT_SWITCHING | 1u << FACT_AWAY | 1u << FACT_BLIND;
+    if ((self->facts & unseen) == 0 && world.now_ms > find_up_ms(host) + MINUTE_MS)
+        self->exited_versions = self->exits = 0;
+    if (exits > self->counted_exits) {
+        self->exits += exits - self->counted_exits;
+        self->exited_versions |= version_bit(host);
+    }
+    self->counted_exits = exits;
+}
+
 static bool is_shaky(const struct sim_host *host)
 {
+    const struct truth *self = truth_of(host);
     const struct keeper_status *worker = &host->programs[PROGRAM_WEB].keeper.status;
-    const uint64_t *ended_ms = truth_of(host)->ended_ms;
-    const uint64_t up_ms = TRUTH_REPORT_MS + later_ms(later_ms(ended_ms[FACT_DOWN], ended_ms[FACT_SWITCHING]),
-                                                      later_ms(ended_ms[FACT_AWAY], ended_ms[FACT_BLIND]));
+    const uint64_t up_ms = find_up_ms(host);
+    if (self->exits >= KEEPER_RESTARTS_MIN && self->exits > worker->exits &&
+        (self->exited_versions & version_bit(host)) != 0)
+        return true; /* its crash loop has lasted through a switch */
     if (worker->restarts < 2 || truth_has_held(host, FACT_SWITCHING, world.now_ms) ||
         WORLD_WALL_MS + up_ms < worker->restarts_since_ms)
         return worker->restarts >= 2;
@@ -84,6 +111,7 @@ void truth_update(void)
 {
     EACH_HOST (host) {
         struct truth *self = &truths[host - fleet.hosts];
+        count_exits(self, host);
         const uint32_t facts = read_facts(host), ended = self->facts & ~facts;
         for (enum fact fact = 0; ended >> fact != 0; fact++)
             if ((ended >> fact & 1) != 0)

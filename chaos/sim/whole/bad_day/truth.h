@@ -33,6 +33,8 @@ enum fact {
 struct truth {
     uint32_t facts;                /* that hold now, as bits */
     uint64_t ended_ms[FACT_COUNT]; /* 0: it has never held */
+    uint64_t exited_versions; /* a bit for each that has exited since a worker last ran for over a minute */
+    uint32_t exits, counted_exits; /* in that time; by its present keeper */
     uint64_t reported_ms;          /* the agent has had the time to report everything before this */
     uint64_t rated_ms;             /* likewise for error rates, which take two reports */
 };

@@ -534,6 +534,27 @@ static void unprobed_worker_has_a_row(void **state)
     assert_non_null(strstr(row_says(self, "hosts/unprobed"), "has a worker that can't be probed: h1"));
 }
 
+static void stopped_restart_says_how_to_continue(void **state)
+{
+    static const char body[] = "{\"artifact\": \"web\", \"reason\": \"r\"}";
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    host_says(self, "h1",
+              "\"agent_version\": \"0.6.0\", \"artifacts\": [{\"name\": \"web\", \"version\": \"1\"}]");
+    assert_done(run(self, "fleet.restart", "%s", body));
+    tick(self);
+    assert_row("restart/web", "no row");
+    assert_done(run(self, "fleet.restart.stop", "%s", body));
+    assert_string_equal(answer_at(self, "items.0.remedies.0"),
+                        "continue: autonomy fleet restarts resume web --reason REASON");
+    pass_time(self, 25 * HOUR_MS);
+    assert_row("restart/web", "no row");
+    assert_done(run(self, "fleet.restart.resume", "%s", body));
+    assert_done(run(self, "host.silent", "{\"hosts\": [\"h1\"]}"));
+    pass_time(self, 25 * HOUR_MS);
+    assert_non_null(strstr(row_says(self, "restart/web"), "it failed on h1"));
+}
+
 static void cluster_says_what_stops_it(void **state)
 {
     struct fixture *self = *state;
@@ -778,6 +799,7 @@ int main(void)
         attention_test(change_is_a_suspect_only_if_enough_hosts_fail_soon_after),
         attention_test(kill_switch_is_held_until_its_reset_is_approved),
         attention_test(unprobed_worker_has_a_row),
+        attention_test(stopped_restart_says_how_to_continue),
         attention_test(cluster_says_what_stops_it),
         attention_test(split_brain_and_break_glass_are_rows),
         attention_test(issuer_without_keys_is_a_row),

@@ -252,6 +252,32 @@ static void worker_that_cannot_be_probed_is_unknown(void **state)
     assert_service("health", "unknown");
 }
 
+static void crash_loop_lasts_through_a_switch(void **state)
+{
+    struct fixture *self = begin(state);
+    pass_time(self, HOUR_MS);
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, UP("2"));
+    (void)hear_worker(
+        (struct pulse_worker){.host = "a", .version = "1", .other_version = "2", .loop_ago_ms = MINUTE_MS});
+    assert_service("text", "serves on 2 of 2 hosts; 1 has crashed lately");
+    assert_service("suspect", "null");
+    assert_string_equal(answer_at(self, "items.0.condition"), "crashing");
+}
+
+static void release_that_came_after_the_trouble_is_no_suspect(void **state)
+{
+    struct fixture *self = begin(state);
+    report_both(self, DOWN("1"));
+    pass_time(self, MINUTE_MS);
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, SWITCHING);
+    pass_time(self, 1000);
+    report_both(self, DOWN("2"));
+    assert_service("health", "down");
+    assert_service("suspect", "null");
+}
+
 #define serving_test(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
 
 int main(void)
@@ -269,6 +295,8 @@ int main(void)
         serving_test(wait_fails_once_nothing_has_served_for_a_while),
         serving_test(version_that_ran_long_before_is_no_suspect),
         serving_test(worker_that_cannot_be_probed_is_unknown),
+        serving_test(crash_loop_lasts_through_a_switch),
+        serving_test(release_that_came_after_the_trouble_is_no_suspect),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -41,6 +41,34 @@ static void the_newest_reading_stays(void **state)
     readings_close(readings);
 }
 
+static void exits_add_up_across_versions(void **state)
+{
+    static const struct {
+        uint64_t seconds;
+        const char *version;
+        uint64_t exits;
+        bool is_up, is_looping;
+    } steps[] = {{1, "2", 0, true, false},  {3, "2", 2, false, false}, {4, "1", 0, true, false},
+                 {6, "1", 1, false, true},  {7, "1", 1, true, true},   {9, "2", 0, true, true},
+                 {29, "2", 0, true, false}, {30, "3", 0, true, false}, {90, "3", 1, false, false}};
+    (void)state;
+    struct readings *readings = readings_open();
+    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
+        const uint64_t now_ms = steps[i].seconds * 1000;
+        const struct monitor_reading reading = {.host = "e1",
+                                                .artifact = "app",
+                                                .process = "a",
+                                                .seq = now_ms,
+                                                .version = steps[i].version,
+                                                .exits = steps[i].exits,
+                                                .probe_ok = steps[i].is_up};
+        assert_true(readings_hear(readings, &reading, false, false, now_ms));
+        assert_int_equal(readings_is_looping(readings_find(readings, "e1", "app"), now_ms),
+                         steps[i].is_looping);
+    }
+    readings_close(readings);
+}
+
 static void late_reading_of_an_earlier_process_is_dropped(void **state)
 {
     (void)state;
@@ -115,6 +143,7 @@ static void old_ones_go_and_room_has_a_bound(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_newest_reading_stays),
+                                       cmocka_unit_test(exits_add_up_across_versions),
                                        cmocka_unit_test(late_reading_of_an_earlier_process_is_dropped),
                                        cmocka_unit_test(few_requests_that_all_fail_add_up),
                                        cmocka_unit_test(frequent_reports_do_not_shrink_the_window),

@@ -1,0 +1,81 @@
+/* Restarts that have stopped, and the commands that continue them. */
+#include <string.h>
+
+#include "base/output.h"
+#include "fsm/attention/conditions.h"
+#include "fsm/fleet/restart_record.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/wanted.h"
+
+/* `stop` is also the only way to cancel a restart. */
+#define STOP_STAYS_MS (24u * 3600u * 1000u)
+#define PLANS_MAX     8u
+
+struct restart_walk {
+    struct view *view;
+    struct attention_time *time;
+    finding_fn *found;
+    void *context;
+};
+
+/* A release starts new workers too. */
+static bool is_overtaken(struct reader reader, const struct restart *restart, struct arena *arena)
+{
+    const char *plan_ids[PLANS_MAX];
+    const uint32_t count = plan_started(reader, restart->request.artifact, arena, PLANS_MAX, plan_ids);
+    for (uint32_t i = 0; i < count; i++) {
+        struct plan plan;
+        if (plan_read_alone(reader, plan_ids[i], arena, &plan) && plan.phase == PLAN_COMPLETED &&
+            plan.stages[0].opened_ms > store_wall_ms(reader_meta(reader), restart->started_ms))
+            return true;
+    }
+    return false;
+}
+
+/* The record has the kind of its stop only in words, which digests bind. */
+static void report_restart(const struct restart_walk *walk, const struct restart *restart,
+                           struct arena *arena)
+{
+    const char *artifact = restart->request.artifact, *why = output_remove(restart->why_stopped, arena);
+    const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(walk->view)), restart->updated_ms);
+    if (strstr(why, " stopped it: ") != NULL && !time_is_before(walk->time, since_ms + STOP_STAYS_MS))
+        return;
+    const char *purpose = strstr(why, "one_per allows") != NULL ? "continue, once that host is back"
+                          : restart->despite_down_ms != 0 ? "continue, though the last serving host may stop"
+                          : restart->failed.count + restart->excused > 0
+                              ? "continue, though another host stops"
+                              : "continue";
+    const char *remedy =
+        arena_printf(arena, "%s: autonomy fleet restarts resume %s --reason REASON", purpose, artifact);
+    walk->found(walk->context,
+                &(struct finding){.condition = RESTART_IS_STOPPED,
+                                  .id = arena_printf(arena, "restart/%s", artifact),
+                                  .subject = arena_printf(arena, "The restart of %s", artifact),
+                                  .artifact = artifact,
+                                  .since_ms = since_ms,
+                                  .count = restart->restarted + restart->failed.count,
+                                  .why = words_line(arena_printf(arena, "The reason: %s", why), arena),
+                                  .remedies = {remedy},
+                                  .remedy_count = 1});
+}
+
+static bool visit_restart(void *context, struct span key, struct span value)
+{
+    const struct restart_walk *walk = context;
+    struct restart restart;
+    struct arena arena;
+    (void)key;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    const bool is_read = view_unpack(walk->view, &restart_schema, value, &arena, &restart);
+    if (is_read && restart.phase == RESTART_STOPPED && restart.why_stopped != NULL &&
+        !is_overtaken(view_reader(walk->view), &restart, &arena))
+        report_restart(walk, &restart, &arena);
+    arena_done(&arena);
+    return is_read;
+}
+
+void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context)
+{
+    const struct store_key all = restart_key("");
+    view_scan(view, &all, false, visit_restart, &(struct restart_walk){view, time, found, context});
+}

@@ -1,9 +1,10 @@
-"""The six promises about hosts, the cases in which they don't hold yet, and what a run has seen of each."""
+"""The seven promises about hosts, the cases in which they don't hold yet, and what a run has seen of each."""
 from collections.abc import Callable
 from typing import NamedTuple
 
 PROMISES = {"comes-back": "It comes back", "stays-up": "It stays up", "goes-where-said": "It goes where it said",
-            "stop-arrives": "The stop arrives", "recovery-moves-nothing": "Recovery moves nothing", "green-is-true": "Green is true"}
+            "stop-arrives": "The stop arrives", "recovery-moves-nothing": "Recovery moves nothing", "green-is-true": "Green is true",
+            "way-out": "There is a way out"}
 
 # A trial provokes each of these. Remove its row together with the fix: a case that passes here fails the run.
 EXPECTED_FAILURES: dict[tuple[str, str], str] = {}

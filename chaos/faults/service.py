@@ -93,7 +93,8 @@ class Service:
 
     @contextmanager
     def trouble(self, *names: str) -> Iterator[None]:
-        """With `outage`, every version exits. With `dead-VERSION`, that one keeps running, but hangs when it starts."""
+        """With `outage`, every version exits; `outage-HOST` and `outage-HOST-VERSION` narrow that.
+        With `dead-VERSION`, that one keeps running, but hangs when it starts."""
         for name in names:
             (self.folder / name).touch()
         try:
@@ -169,6 +170,9 @@ class Service:
         """By default, a fleet of this size switches one host at a time."""
         down = self.most_down if most_down is None else most_down
         return [f"{' and '.join(down)} were down together"] if len(down) > 1 else []
+
+    def check_one_served(self) -> list[str]:
+        return ["the last host that served was stopped"] if len(self.most_down) == len(self.hosts) else []
 
     def check_destination(self, left: str, destination: str) -> list[str]:
         return sorted({f"{host} started {version} on its way from {left} to {destination}"

@@ -21,8 +21,10 @@ def serve_request(listener: socket.socket, version: str) -> None:
 
 
 def main(folder: str, host: str, address: str, port: str) -> str:
+    def is_cut_off() -> bool:
+        return any(os.path.exists(f"{folder}/{name}") for name in ("outage", f"outage-{host}", f"outage-{host}-{version}"))
     version = os.environ["EDGED_VERSION"]
-    fails = os.path.exists(f"{folder}/outage") or os.path.exists(f"{folder}/broken-{version}")
+    fails = is_cut_off() or os.path.exists(f"{folder}/broken-{version}")
     with open(f"{folder}/starts", "a", encoding="ascii") as starts:
         starts.write(f"{host} {version}\n")
     if fails:
@@ -32,7 +34,7 @@ def main(folder: str, host: str, address: str, port: str) -> str:
         time.sleep(0.2)
     with socket.create_server((address, int(port))) as listener:
         listener.settimeout(0.2)
-        while not os.path.exists(f"{folder}/outage"):
+        while not is_cut_off():
             serve_request(listener, version)
     return "the database is down"
 

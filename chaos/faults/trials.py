@@ -1,10 +1,13 @@
 """Each trial provokes a case that random faults would seldom hit, or that would destroy the history of the run's own cluster."""
 import json
+import re
+import shlex
 import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 from common import comes_true
 from fleet import SERVICE, Host
@@ -133,6 +136,56 @@ def play_broken_apply(trial: Trial) -> None:
     trial.judge("comes-back", "broken-apply", service.check_comes_back())
     trial.judge("goes-where-said", "broken-apply", service.check_destination(old, old))
 
+# --- fleets that are sick already ---
+
+
+@contextmanager
+def one_host_left(trial: Trial, suffix: str = "") -> Iterator[None]:
+    """The first host would be the canary. The cluster may not know yet that the others are down."""
+    service, others = trial.service, trial.hosts[1:]
+    with service.trouble(*(f"outage-{host.name}{suffix}" for host in others)):
+        trial.wait_for("the others to be down", lambda: all(service.ask_version(host) == DOWN for host in others))
+        yield
+
+
+def play_sick_fleet(trial: Trial) -> None:
+    """a fix and an undo, each when the running version has crashed on two of three hosts"""
+    service = trial.service
+    trial.start_hosts()
+    old = trial.install()
+    with one_host_left(trial, f"-{old}"), service.operation():
+        said = expect_exit(service.release(new := service.build()), DONE)
+        trial.judge("green-is-true", "sick-fix", service.check_green(said, new))
+        trial.wait_for("all hosts to serve the fix", lambda: service.all_serve(new))
+    trial.judge("stays-up", "sick-fix", service.check_one_served())
+    with one_host_left(trial, f"-{new}"), service.operation():
+        trial.judge("green-is-true", "sick-undo", service.check_green(expect_exit(service.undo(new), DONE), old))
+    trial.judge("stays-up", "sick-undo", service.check_one_served())
+    trial.judge("goes-where-said", "sick-undo", service.check_destination(new, old))
+
+
+def play_last_host(trial: Trial) -> None:
+    """a release while two of three hosts can't run any version, and then the command that status prints"""
+    def find_advice() -> list[str]:
+        time.sleep(1)
+        return re.findall(r"autonomy (rollout recover .*)", trial.command("status"))
+    service = trial.service
+    trial.start_hosts()
+    trial.install()
+    with one_host_left(trial):
+        trial.wait_for("both crashes on record", lambda: all(
+            trial.cluster.change("GET", f"/v1/hosts/{host.name}", None)[1]["artifacts"][0]["verdict"] == "down" for host in trial.hosts[1:]))
+        with service.operation():
+            expect_exit(service.release(version := service.build(), wait_s=1), UNDER_WAY)
+            comes_true(find_advice, 2 * PATIENCE_S)
+        trial.judge("stays-up", "last-host", service.check_one_served())
+        for advice in find_advice()[:1]:
+            trial.command(*shlex.split(advice))
+        is_out = comes_true(lambda: service.read_plan(version)["phase"] == "completed" and service.ask_version(trial.hosts[0]) == version,
+                            PATIENCE_S)
+        trial.judge("way-out", "last-host", [] if is_out else ["no advice of status has completed the release"])
+    trial.judge("comes-back", "last-host", service.check_comes_back())
+
 # --- kill switches ---
 
 
@@ -250,6 +303,8 @@ TRIALS = {
     "new-host": Script(play_new_host, hosts=2),
     "dead-destination": Script(play_dead_destination, hosts=2),
     "broken-apply": Script(play_broken_apply, hosts=1),
+    "sick-fleet": Script(play_sick_fleet, hosts=3, limits={"crash_seconds": 1}),
+    "last-host": Script(play_last_host, hosts=3, limits={"crash_seconds": 1}),
     "lost-node": Script(play_lost_node, hosts=1, nodes=3),
     "restore": Script(play_restore, hosts=1),
     "reverted-disks": Script(play_reverted_disks, hosts=1),

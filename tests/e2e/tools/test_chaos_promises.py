@@ -1,4 +1,4 @@
-"""tools/chaos checks the six promises about hosts with real agents, and keeps its list of expected failures true."""
+"""tools/chaos checks the seven promises about hosts with real agents, and keeps its list of expected failures true."""
 import subprocess
 import sys
 import tempfile

@@ -30,7 +30,6 @@ struct query {
     struct bytes answer;
     struct error error;
     uint64_t began_ms; /* by the wall clock */
-    /* From the first answer: */
     struct prometheus_newest newest;
     struct prometheus_times times;
     json_t *chosen,
@@ -45,7 +44,7 @@ struct prometheus {
     struct prometheus_memory *memories;
 };
 
-/* @param times  NULL: asks for the newest samples */
+/* @param times  without a window: asks for the newest samples */
 static enum error_code send_query(const struct prometheus *self, const struct plan_prometheus *counters,
                                   const struct prometheus_times *times, struct outside_request request,
                                   struct error *error)
@@ -60,8 +59,8 @@ static enum error_code send_query(const struct prometheus *self, const struct pl
     (void)text_print(url, sizeof url, "%.*s/api/v1/query",
                      (int)length - (config->prometheus_url[length - 1] == '/'), config->prometheus_url);
     bytes_init(&body, 0);
-    if (times == NULL)
-        prometheus_newest_write(counters, &body);
+    if (times->window_ms == 0)
+        prometheus_newest_write(counters, times->hosts, &body);
     else
         prometheus_query_write(counters, *times, &body);
     request.url = url;
@@ -338,13 +337,29 @@ static uint64_t find_end_ms(const struct query *query, struct view *view, const 
     return end_ms;
 }
 
+static bool has_too_many_hosts(const struct prometheus_memory *memory)
+{
+    return json_object_size(memory->labels) > prometheus_count_affordable(memory->series);
+}
+
+/* Listing a large fleet costs more than the rest of a check. So the list is kept until half of a sample of it has gone. */
+static enum error_code read_newest(struct prometheus_memory *memory, struct query *query,
+                                   const char *host_label)
+{
+    const enum error_code code =
+        prometheus_newest_read(bytes_span(&query->answer), host_label, &query->newest, &query->error);
+    const bool is_whole = query->times.hosts == NULL;
+    if (is_whole || json_object_size(query->newest.by_label) < json_object_size(query->times.hosts) / 2) {
+        json_decref(memory->labels);
+        memory->labels = is_whole ? json_incref(query->newest.by_label) : NULL;
+    }
+    return code;
+}
+
 /* A plan's first window at this leader, or after a long pause, is one interval long. */
 static enum error_code choose_window(uint64_t counted_ms, struct query *query, struct view *view,
                                      const struct monitor_task *task)
 {
-    if (prometheus_newest_read(bytes_span(&query->answer), task->prometheus.host_label, &query->newest,
-                               &query->error) != ERROR_OK)
-        return query->error.code;
     const uint64_t end_ms = find_end_ms(query, view, task), interval_ms = task->settings.interval_ms;
     const uint64_t plan_ms = to_sample_time(query, task->plan_began_ms);
     if (end_ms <= counted_ms)
@@ -352,6 +367,7 @@ static enum error_code choose_window(uint64_t counted_ms, struct query *query, s
                          end_ms == 0 ? "fresh series" : "new sample");
     const bool continues = end_ms - counted_ms <= 2 * (interval_ms + PROMETHEUS_FRESH_MS);
     query->times = (struct prometheus_times){.end_ms = end_ms,
+                                             .hosts = query->times.hosts,
                                              .has_signs = task->canary != NULL,
                                              .window_ms = continues ? end_ms - counted_ms : interval_ms,
                                              .plan_age_ms = end_ms > plan_ms ? end_ms - plan_ms : 0};
@@ -366,12 +382,12 @@ static bool add_to_set(void *hosts, const char *host)
     return json_object_size(hosts) < MONITOR_GUARDED_HOSTS_MAX;
 }
 
-static json_t *find_old_hosts(const struct query *query, struct view *view)
+static json_t *find_old_hosts(json_t *labels, const struct query *query, struct view *view)
 {
     char host[NAME_BYTES_MAX + 1];
     const char *label;
     json_t *hosts = json_object(), *unused;
-    json_object_foreach(query->newest.by_label, label, unused)
+    json_object_foreach(labels, label, unused)
     {
         if (find_host(view, label, host) && view_monitor_has_host(view, query->plan_id, host) &&
             view_monitor_host_since(view, query->plan_id, host) == 0)
@@ -385,8 +401,8 @@ static void choose_hosts(const struct prometheus_memory *memory, struct query *q
                          const struct monitor_task *task)
 {
     const size_t affordable = prometheus_count_affordable(memory->series);
-    const bool are_too_many = json_object_size(query->newest.by_label) > affordable;
-    json_t *old = find_old_hosts(query, view);
+    const bool are_too_many = has_too_many_hosts(memory);
+    json_t *old = find_old_hosts(memory->labels, query, view);
     query->chosen = json_object();
     view_monitor_hosts(view, task, add_to_set, query->chosen);
     if (are_too_many) {
@@ -467,14 +483,12 @@ static void query_done(struct query *query)
     json_decref(query->lacking);
 }
 
-static void begin_query(const struct prometheus *self, struct query *query, const char *plan_id,
-                        const struct plan_prometheus *counters, const struct prometheus_times *times)
+static void reset_query(const struct prometheus *self, struct query *query, const char *plan_id)
 {
     query_done(query);
     *query = (struct query){.began_ms = service_wall_ms(self->service)};
     bytes_init(&query->answer, 0);
     (void)text_print(query->plan_id, sizeof query->plan_id, "%s", plan_id);
-    ask(self, query, counters, times);
 }
 
 bool prometheus_gather(struct prometheus *self, struct view *view, const struct monitor_task *task,
@@ -487,14 +501,20 @@ bool prometheus_gather(struct prometheus *self, struct view *view, const struct 
             unused = query;
         else if (strcmp(query->plan_id, task->plan_id) == 0)
             own = query;
-    if (own == NULL && unused != NULL)
-        begin_query(self, unused, task->plan_id, &task->prometheus, NULL);
+    struct prometheus_memory *memory = prometheus_memory_find(&self->memories, task->plan_id, now_ms);
+    if (own == NULL && unused != NULL) {
+        reset_query(self, unused, task->plan_id);
+        if (has_too_many_hosts(memory))
+            choose_hosts(memory, unused, view, task);
+        ask(self, unused, &task->prometheus, &unused->times);
+    }
     if (own == NULL || own->is_under_way)
         return false;
-    struct prometheus_memory *memory = prometheus_memory_find(&self->memories, task->plan_id, now_ms);
     if (own->error.code == ERROR_OK && own->times.end_ms == 0 &&
+        read_newest(memory, own, task->prometheus.host_label) == ERROR_OK &&
         choose_window(memory->counted_ms, own, view, task) == ERROR_OK) {
-        choose_hosts(memory, own, view, task);
+        if (own->chosen == NULL)
+            choose_hosts(memory, own, view, task);
         choose_baselines(memory, own, task);
         const struct prometheus_times times = add_canary_time(own, view, task);
         ask(self, own, &task->prometheus, &times);
@@ -545,6 +565,12 @@ static uint64_t find_survey_end_ms(const struct query *query)
     return end_ms;
 }
 
+static void narrow_survey(const struct prometheus_memory *memory, struct query *query, json_t *hosts)
+{
+    if (query->chosen == NULL && has_too_many_hosts(memory))
+        query->times.hosts = query->chosen = json_copy(hosts);
+}
+
 enum prometheus_progress prometheus_survey(struct prometheus *self, struct view *view,
                                            const struct plan *plan, uint64_t window_ms, json_t *hosts,
                                            prometheus_host_fn *visit, void *context)
@@ -557,15 +583,18 @@ enum prometheus_progress prometheus_survey(struct prometheus *self, struct view 
     prometheus_memory_forget_baselines(memory);
     prometheus_keep_sample(hosts, affordable);
     if (!query->is_under_way &&
-        (query->until_ms <= service_now_ms(self->service) || strcmp(query->plan_id, plan->plan_id) != 0))
-        begin_query(self, query, plan->plan_id, counters, NULL);
+        (query->until_ms <= service_now_ms(self->service) || strcmp(query->plan_id, plan->plan_id) != 0)) {
+        reset_query(self, query, plan->plan_id);
+        narrow_survey(memory, query, hosts);
+        ask(self, query, counters, &query->times);
+    }
     if (!query->is_under_way && query->error.code == ERROR_OK && !query->times.is_survey &&
-        prometheus_newest_read(bytes_span(&query->answer), counters->host_label, &query->newest,
-                               &query->error) == ERROR_OK) {
-        query->times = (struct prometheus_times){
-            .end_ms = find_survey_end_ms(query), .window_ms = window_ms, .is_survey = true};
-        if (json_object_size(query->newest.by_label) > affordable)
-            query->times.hosts = query->chosen = json_copy(hosts);
+        read_newest(memory, query, counters->host_label) == ERROR_OK) {
+        query->times = (struct prometheus_times){.end_ms = find_survey_end_ms(query),
+                                                 .window_ms = window_ms,
+                                                 .is_survey = true,
+                                                 .hosts = query->chosen};
+        narrow_survey(memory, query, hosts);
         ask(self, query, counters, &query->times);
     }
     if (query->is_under_way)
@@ -729,7 +758,8 @@ void prometheus_try_run(struct operation *operation)
     *trial = (struct trial){.operation = operation, .until_ms = service_now_ms(operation->service) + TRY_MS};
     operation_hold(operation);
     if (plan_prometheus_check(&counters, &error) != ERROR_OK ||
-        send_query(operation_room(operation), &counters, NULL, request, &error) != ERROR_OK)
+        send_query(operation_room(operation), &counters, &(struct prometheus_times){0}, request, &error) !=
+            ERROR_OK)
         end_trial(trial, (struct span){0}, &error);
 }
 

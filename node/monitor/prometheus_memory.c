@@ -17,6 +17,7 @@
 static struct prometheus_memory *free_first(struct prometheus_memory *list)
 {
     struct prometheus_memory *rest = list->next;
+    json_decref(list->labels);
     json_decref(list->baselines);
     json_decref(list->fetched);
     free(list);

@@ -17,6 +17,7 @@ struct prometheus_memory {
     uint64_t used_ms;
     uint64_t counted_ms;      /* the end of the last window */
     uint64_t series;          /* of the average host; 0: unknown */
+    struct json_t *labels;    /* the set of host labels that the selectors match; NULL: unknown */
     struct json_t *baselines; /* for prometheus_query_read(), */
     struct json_t *fetched;   /* and the set of hosts that they cover */
     uint64_t plan_began_ms;   /* up to which they count */

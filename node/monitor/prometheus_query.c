@@ -103,15 +103,17 @@ static const char *say_newest(const char *series, const char *label, struct aren
                         PROMETHEUS_FRESH_MS / 1000);
 }
 
-void prometheus_newest_write(const struct plan_prometheus *counters, struct bytes *out)
+void prometheus_newest_write(const struct plan_prometheus *counters, json_t *hosts, struct bytes *out)
 {
+    const char *label = counters->host_label;
     struct arena arena;
     arena_init(&arena, QUERY_ARENA_BYTES);
     const char *const parts[][2] = {
-        {TIME "errors", arena_printf(&arena, "timestamp(%s)", counters->errors)},
-        {TIME "requests", say_newest(counters->requests, counters->host_label, &arena)},
+        {TIME "errors",
+         arena_printf(&arena, "timestamp(%s)", narrow(counters->errors, label, hosts, &arena))},
+        {TIME "requests", say_newest(narrow(counters->requests, label, hosts, &arena), label, &arena)},
         {TIME "query", "vector(time())"}};
-    write_parts(parts, sizeof parts / sizeof parts[0], counters->host_label, &arena, out);
+    write_parts(parts, sizeof parts / sizeof parts[0], label, &arena, out);
     arena_done(&arena);
 }
 

@@ -43,8 +43,8 @@ struct prometheus_newest {
     uint64_t now_ms; /* by Prometheus' clock */
 };
 
-/** Like prometheus_query_write(), for the first query. */
-void prometheus_newest_write(const struct plan_prometheus *counters, struct bytes *out);
+/** Like prometheus_query_write(), for the first query. @param hosts  as in `struct prometheus_times` */
+void prometheus_newest_write(const struct plan_prometheus *counters, struct json_t *hosts, struct bytes *out);
 /** @param out  the caller releases `by_label` */
 enum error_code prometheus_newest_read(struct span answer, const char *host_label,
                                        struct prometheus_newest *out, struct error *error) MUST_USE;

@@ -60,15 +60,18 @@ def prometheus(folder: pathlib.Path, port: int, fleet: Waiting) -> Iterator[None
 
 
 def check_costs(log: pathlib.Path) -> None:
-    """A check is a query for the newest samples, and one for its window. Only the first may read every series."""
+    """A check is a query for the newest samples, and one for its window. Only a plan's first check, or a dry run, may read every series."""
     queries = [json.loads(line) for line in log.read_text().splitlines()]
-    checks = [pair for pair in zip(queries, queries[1:]) if "time_of_start" in pair[1]["params"]["query"]]
+    checks = [pair for pair in zip(queries, queries[1:])
+              if ["time_of_start" in query["params"]["query"] for query in pair] == [False, True]]
     seconds = sorted(sum(query["stats"]["timings"]["execTotalTime"] for query in check) for check in checks)
     samples: dict[bool, list[int]] = {False: [], True: []}
     for _, window in checks:
         samples["requests_before" in window["params"]["query"]].append(window["stats"]["samples"]["totalQueryableSamples"])
     print(f"{len(checks)} checks: median {seconds[len(seconds) // 2]:.1f} s, slowest {seconds[-1]:.1f} s; "
           f"up to {max(samples[False])} samples, or {max(samples[True])} in the {len(samples[True])} that fetched baselines")
+    listings = sum(newest["stats"]["samples"]["totalQueryableSamples"] >= len(SERIES) for newest, _ in checks)
+    assert listings < len(checks) / 2, listings
     assert not any("error" in query for query in queries)
     assert len(samples[False]) > len(samples[True]) and max(samples[False]) < 5 * len(SERIES) and max(samples[True]) < 30 * len(SERIES), samples
 

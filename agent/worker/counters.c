@@ -272,7 +272,7 @@ static enum error_code read_page(const struct artifact_metrics *metrics, struct 
 /* --- counters that keep falling --- */
 
 /* If requests are spread evenly, as in Node's cluster mode, each process overtakes the others between two samples. Only readings in
- * quick succession show a fall then. Services may count those as requests, so they follow only a fall, and the 4th, 8th, 16th... busy sample. */
+ * quick succession show a fall then. Services may count those as requests, so they follow only a fall, and the 1st, 2nd, 4th... busy sample. */
 #define FALLS_MAX       3u
 #define CLOSE_SAMPLES   10u  /* falls that are further apart are restarts */
 #define CALM_SAMPLES    150u /* without a fall, after which the counters are trusted again */
@@ -332,27 +332,41 @@ static void add_to_total(struct counter_falls *self, const struct worker_counts 
 void counters_note_falls(struct counter_falls *self, uint64_t began_ms, const struct worker_counts *readings,
                          size_t count)
 {
-    bool has_fallen = false;
+    uint32_t falls = 0;
     if (self->began_ms != began_ms)
         *self = (struct counter_falls){
             .began_ms = began_ms, .suspect = counters_keep_falling(self) ? CLOSE_SAMPLES : self->suspect};
-    const bool is_busy = readings[0].requests > self->requests;
-    self->busy += is_busy;
-    self->owes_spot_check = is_busy && self->busy >= 4 && (self->busy & (self->busy - 1)) == 0;
+    self->busy += readings[0].requests > self->requests;
     for (size_t i = 0; i < count; i++) {
-        has_fallen |= readings[i].requests < self->requests || readings[i].errors < self->errors;
+        falls += readings[i].requests < self->requests || readings[i].errors < self->errors;
         self->requests = readings[i].requests;
         self->errors = readings[i].errors;
         add_to_total(self, &readings[i]);
     }
     self->suspect -= self->suspect > 0;
-    self->calm = has_fallen ? 0 : self->calm + 1;
-    if (has_fallen && !counters_keep_falling(self))
-        self->suspect = ++self->count < FALLS_MAX ? self->suspect + SUSPECT_SAMPLES : 0;
+    self->calm = falls > 0 ? 0 : self->calm + 1;
+    if (falls > 0 && !counters_keep_falling(self)) {
+        self->count += falls;
+        self->suspect = self->count < FALLS_MAX ? self->suspect + SUSPECT_SAMPLES : 0;
+    }
     if (self->calm >= (counters_keep_falling(self) ? CALM_SAMPLES : CLOSE_SAMPLES))
         self->count = 0;
     if (!counters_keep_falling(self))
         self->total = readings[count - 1];
+}
+
+size_t counters_count_wanted(const struct counter_falls *self, uint64_t began_ms,
+                             const struct worker_counts *readings, size_t count)
+{
+    const bool is_new = self->began_ms != began_ms;
+    const uint64_t before = is_new ? 0 : self->requests;
+    const uint32_t busy = is_new ? 0 : self->busy;
+    if (counters_keep_falling(self))
+        return is_new ? READINGS_MAX : SPOT_READINGS;
+    for (size_t i = 0; i < count; i++)
+        if (self->suspect > 0 || readings[i].requests < (i > 0 ? readings[i - 1].requests : before))
+            return READINGS_MAX;
+    return readings[0].requests > before && (busy & (busy + 1)) == 0 ? SPOT_READINGS : 1;
 }
 
 enum error_code counters_read(const struct artifact_metrics *metrics, struct counter_falls *falls,
@@ -361,14 +375,12 @@ enum error_code counters_read(const struct artifact_metrics *metrics, struct cou
 {
     struct worker_counts readings[READINGS_MAX] = {0};
     const uint64_t until_ms = clock_monotonic_ms() + READINGS_MS;
-    const size_t wanted = falls->suspect > 0                                       ? READINGS_MAX
-                          : falls->owes_spot_check || counters_keep_falling(falls) ? SPOT_READINGS
-                                                                                   : 1;
     size_t count = 0;
     do {
         if (read_page(metrics, &readings[count++], matched, error) != ERROR_OK)
             return error->code;
-    } while (count < wanted && clock_monotonic_ms() < until_ms);
+    } while (count < counters_count_wanted(falls, began_ms, readings, count) &&
+             clock_monotonic_ms() < until_ms);
     counters_note_falls(falls, began_ms, readings, count);
     *out = falls->total;
     if (counters_keep_falling(falls))

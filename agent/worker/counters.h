@@ -35,10 +35,9 @@ struct counter_falls {
     uint64_t began_ms;         /* which worker */
     uint64_t requests, errors; /* at the last reading */
     uint32_t busy;             /* samples with new requests */
-    uint32_t count;            /* of samples with a fall, each soon after the last */
+    uint32_t count;            /* of falls, each soon after the last */
     uint32_t calm;             /* samples since then */
     uint32_t suspect;          /* samples for which the page is still read several times */
-    bool owes_spot_check;
     struct worker_counts
         total; /* the last reading; while the counters keep falling, an estimate that only rises */
     struct process_counts
@@ -67,6 +66,9 @@ enum error_code counters_parse(const struct artifact_metrics *metrics, struct by
 enum error_code counters_read(const struct artifact_metrics *metrics, struct counter_falls *falls,
                               uint64_t began_ms, struct worker_counts *out, struct matched_series *matched,
                               struct error *error) MUST_USE;
+/** How many readings a sample takes, given those so far. */
+size_t counters_count_wanted(const struct counter_falls *self, uint64_t began_ms,
+                             const struct worker_counts *readings, size_t count);
 /** The rule of counters_read(), for one sample's readings. */
 void counters_note_falls(struct counter_falls *self, uint64_t began_ms, const struct worker_counts *readings,
                          size_t count);

@@ -81,12 +81,19 @@ def test_gunicorn_in_multiprocess_mode_is_judged_correctly() -> None:
             assert versions(hosts, "shop") == [f"good{number}"] * 2
 
 
+def test_multiprocess_mode_measures_a_process_that_is_recycled() -> None:
+    recycled = {**SHARED, "command": [*GUNICORN, "--workers", "1", "--max-requests", "150", "counted:application"]}
+    with visited_hosts() as (cluster, _):
+        release(cluster, pack(cluster, "first", recycled), prove="5s")
+        assert "it fails 0.0% of its requests" in release(cluster, pack(cluster, "good", recycled), prove="30s")
+
+
 def check_unmeasured(cluster: Cluster, hosts: list[Host], worker: dict[str, Any], version: str) -> None:
     """A bad version may be rolled back first, for the errors of one process."""
     def has_ended() -> bool:
         return bool(describe(cluster, f"shop-{version}")["phase"] != "active")
     archive = pack(cluster, version, worker)
-    release(cluster, archive, "--wait", "1s", prove="30s", code=11)
+    release(cluster, archive, "--wait", "1s", prove="10s", code=11)
     wait_for("a verdict", lambda: has_ended() or cluster.nodes[0].ask("GET", f"/v1/monitors/shop-{version}").json().get("unmeasured"), 300)
     if has_ended():
         assert "bad" in version, describe(cluster, f"shop-{version}")["guard"]

@@ -186,6 +186,31 @@ static void restarts_are_measured_and_several_processes_are_not(void **state)
         assert_int_equal(falls_after(&falls, 9, 100 + i), i < 150);
 }
 
+/* The processes answer in turn. @return the number of readings */
+static size_t take_sample(struct counter_falls *falls, uint64_t requests, size_t processes)
+{
+    struct worker_counts readings[16] = {0};
+    size_t count = 0;
+    do {
+        readings[count].requests = requests + count % processes;
+        count++;
+    } while (count < counters_count_wanted(falls, 1, readings, count));
+    counters_note_falls(falls, 1, readings, count);
+    return count;
+}
+
+static void first_busy_sample_shows_several_processes(void **state)
+{
+    (void)state;
+    struct counter_falls several = {0}, one = {0};
+    (void)take_sample(&several, 10, 3);
+    assert_true(counters_keep_falling(&several));
+    for (uint64_t i = 0; i < 16; i++)
+        assert_int_equal(take_sample(&one, 10 * i, 1) > 1, i == 1 || i == 2 || i == 4 || i == 8);
+    (void)take_sample(&one, 3, 1);
+    assert_false(counters_keep_falling(&one));
+}
+
 /* Five processes share 100 requests in each sample, which has five readings. */
 static struct worker_counts serve(struct counter_falls *falls, struct worker_counts processes[5],
                                   uint32_t samples, uint32_t failing)
@@ -241,6 +266,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(pages_of_client_libraries_are_measured_alike),
                                        cmocka_unit_test(unusual_pages_are_read_or_unmeasured),
                                        cmocka_unit_test(matched_series_are_listed_as_far_as_they_fit),
+                                       cmocka_unit_test(first_busy_sample_shows_several_processes),
                                        cmocka_unit_test(restarts_are_measured_and_several_processes_are_not),
                                        cmocka_unit_test(estimate_follows_a_late_outage_and_its_end),
                                        cmocka_unit_test(definitions_differ_by_meaning_and_not_by_spelling),

@@ -33,8 +33,10 @@ struct bench {
     uint32_t entries;
     uint64_t log_bytes;
     const char *longest; /* the command that took longest_ms */
-    bool guarded;        /* the level is the newest, and hosts answer questions */
-    bool watched;        /* new plans have a monitor */
+    bool guarded;        /* hosts answer questions */
+    uint32_t level;
+    bool needs_leases;
+    bool watched; /* new plans have a monitor */
 };
 
 static double processor_ms(void)
@@ -93,13 +95,13 @@ static const char *name(struct bench *self, const char *prefix, uint32_t number)
 /* --- hosts --- */
 
 /* As an agent sends them and a node passes them on. */
-static void add_facts(struct host_told *told)
+static void add_facts(const struct bench *self, struct host_told *told)
 {
     told->facts =
         (struct host_facts){.installed = told->version,
                             .health = told->version != NULL ? ARTIFACT_HEALTHY : ARTIFACT_HEALTH_UNKNOWN,
                             .failure = told->failed ? FAILURE_START : FAILURE_NONE};
-    host_told_limit(told, FSM_LEVEL);
+    host_told_limit(told, self->level);
 }
 
 /* The host's answer: it runs what it was offered last. @return false: it has nothing new to say */
@@ -112,24 +114,25 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
     bool is_new = false;
     *out = (struct host_report){.host_id = host_id,
                                 .seen = self->guarded ? self->index : 0,
-                                .agent_version = "0.5.0",
+                                .agent_version = self->level >= LEVEL_6 ? "0.6.0" : "0.5.0",
                                 .labels = host.labels,
                                 .label_count = host.label_count,
                                 .artifacts = arena_new(&self->arena, HOST_ROWS_MAX * sizeof *out->artifacts)};
     for (size_t i = 0; i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         struct host_told told = row->told;
-        if (host_end_of(row, &told) == HOST_UNDECIDED && row->version != NULL) {
+        const bool has_offer = host_end_of(row, &told) == HOST_UNDECIDED && row->version != NULL;
+        told.lease = has_offer && self->needs_leases && row->lease != LEASE_HELD ? self->index : 0;
+        if (has_offer && told.lease == 0) {
             told.failed = strcmp(row->version, BROKEN) == 0;
             told.version = told.failed ? told.version : row->version;
             told.offer_id = row->offer_id;
-            is_new = true;
         }
         told.worker.runs = self->guarded && strcmp(told.name, "everywhere") == 0;
         if (self->guarded && !host_name_is_staged(told.name))
-            add_facts(&told);
+            add_facts(self, &told);
         out->artifacts[out->artifact_count++] = told;
-        is_new |= row->evidence.asked != 0;
+        is_new |= has_offer || row->evidence.asked != 0;
     }
     return is_new;
 }
@@ -314,7 +317,9 @@ static void release_guarded(struct bench *self)
                                     .stage_count = 1,
                                     .publish = true,
                                     .guard.prove_seconds = 30});
+    self->needs_leases = self->level >= LEVEL_6;
     follow_release(self, "guarded", "a guarded release");
+    self->needs_leases = false;
     for (uint32_t i = 0; i < FLAGS_MAX; i++)
         apply_one(self, "flag.define",
                   &(struct flag_define){
@@ -404,7 +409,7 @@ static uint32_t number_of(int count, char **arguments, int at, uint32_t otherwis
     return count > at ? (uint32_t)strtoul(arguments[at], NULL, 10) : otherwise;
 }
 
-/* fleet_bench [HOSTS [ARTIFACTS [VERSIONS [wrong|guarded]]]], where each version of each artifact has a plan; `wrong` takes minutes */
+/* fleet_bench [HOSTS [ARTIFACTS [VERSIONS [wrong|guarded [LEVEL]]]]], where each version of each artifact has a plan; `wrong` takes minutes */
 int main(int count, char **arguments)
 {
     struct bench self = {.fixture = fixture_new(),
@@ -413,7 +418,8 @@ int main(int count, char **arguments)
                          .versions = number_of(count, arguments, 3, 10)};
     arena_init(&self.arena, 256u << 20);
     self.guarded = count > 4 && strcmp(arguments[4], "guarded") == 0;
-    fixture_found(self.fixture, self.guarded ? FSM_LEVEL : LEVEL_3);
+    self.level = self.guarded ? number_of(count, arguments, 5, FSM_LEVEL) : LEVEL_3;
+    fixture_found(self.fixture, self.level);
     self.index = 1;
     stage_begin(&self);
     for (uint32_t i = 1; i < self.versions; i++)

@@ -5,6 +5,8 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
+import signal
 import socket
 import subprocess
 import threading
@@ -55,6 +57,7 @@ class Recipe(contextlib.ExitStack):
         self.blocks = re.findall(r"`(\S+)`:\n```\w+\n(.*?)```", text, re.S)
         self.commands = re.findall(r"^autonomy .*", text.replace("\\\n", ""), re.M)
         self.hosts, self.version, self.output = [], "", ""
+        self.serving = len(ADDRESSES)  # so many of the first hosts can run a new worker
 
     def __enter__(self):
         self.cluster = self.enter_context(Cluster(1))
@@ -147,8 +150,8 @@ class Recipe(contextlib.ExitStack):
         """Afterwards, every host must have a new process of this version."""
         before = self.list_workers()
         yield
-        after = self.list_workers()
-        assert len(after) == len(ADDRESSES) and all(after) and not set(before) & set(after), (before, after)
+        after = self.list_workers()[:self.serving]
+        assert len(after) == self.serving and all(after) and not set(before) & set(after), (before, after)
         for pid in after:
             assert re.search(r"Max file locks +0 +0 ", text_of(pathlib.Path(f"/proc/{pid}/limits"))), "it has the mark of confinement"
             with open(f"/proc/{pid}/cwd/artifact.yaml", encoding="utf-8") as manifest:
@@ -158,4 +161,16 @@ class Recipe(contextlib.ExitStack):
         self.build("v2")
         for verb, version in ("release", "v2"), ("rollout undo", "v1"), ("fleet restart", "v1"):
             with self.replacing_workers(version):
-                self.run(verb)
+                is_short = verb != "release" and self.serving < len(ADDRESSES)
+                said = self.run(verb, 9 if is_short else 0)
+                assert self.serving == len(ADDRESSES) or "a3" in said, said
+
+    def break_host(self, program: str, version: str = "*") -> None:
+        """The last host's worker exits, and this version of it can't start there. The agent keeps running."""
+        host = self.hosts[-1]
+        real = shutil.copy(shutil.which(program, path=self.env["PATH"]), self.folder)
+        self.write(f"programs/{program}",
+                   f'#!/bin/sh\ncase $EDGED_VERSION:$EDGED_DATA in {version}:{host.state}/*) exit 1; esac\nexec {real} "$@"\n')
+        os.kill(self.list_workers()[-1], signal.SIGTERM)
+        wait_for("the host to be down", lambda: self.cluster.nodes[0].ask("GET", "/v1/hosts/a3").json()["artifacts"][0]["verdict"] == "down")
+        self.serving = len(ADDRESSES) - (version == "*")

@@ -7,12 +7,14 @@ import re
 import shlex
 import shutil
 import subprocess
+import time
 
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
 from edge import Archive, Host, manifest  # noqa: E402
 from harness import BIN, PEOPLE, ROOT, UNHURRIED, Cluster, Node, cli, cli_env, main, wait_for  # noqa: E402
+from recipes import accepts  # noqa: E402
 from released import releases, unpack  # noqa: E402
 
 Run = subprocess.CompletedProcess[str]
@@ -242,6 +244,70 @@ def test_go_back_on_three_nodes() -> None:
             assert "was ended" in try_join(cluster, "n5", ended, 1).stderr and "used up" in try_join(cluster, "n5", used, 1).stderr
             try_join(cluster, "n5", unused)
             host_is_adopted(cluster, host, old_cluster)
+
+
+def follow_section_5(cluster: Cluster, has_key: bool) -> dict[str, str]:
+    """Runs its block on n1, whose folder stands in for the machine. @return the environment of the person who has logged in"""
+    node = cluster.nodes[0]
+    env = {"HOME": str(node.folder), "AUTONOMY_ASSUME_YES": "1", "AUTONOMY_TIMEOUT": "30s", "PATH": f"{BIN}:{os.environ['PATH']}"}
+    shutil.copy(cluster.security.authority.with_suffix(".key"), cluster.folder / "authority.key")
+    for line in RUNBOOK.split("## 5. ")[1].split("```")[1].splitlines()[1:]:
+        line = re.sub(r"sudo (-u autonomy )?|-o autonomy |/var/tmp/", "", line)
+        if line.startswith("autonomyd init"):
+            set_up(node, "init", *(["--authority", cluster.folder / line.split("--authority ")[1]] if has_key else []))
+        elif line.startswith("systemctl"):
+            node.start()
+            wait_for("the node", lambda: accepts("127.0.0.1", node.port))
+        else:
+            line = line.replace("--confirm", f"--confirm --config {node.config}").replace("admin-token", f"admin-token --dir {node.folder}")
+            subprocess.run(["bash", "-eo", "pipefail", "-c", line], env=env, cwd=cluster.folder, check=True)
+    return env
+
+
+def check_total_loss(has_key: bool) -> None:
+    cluster = Cluster()
+    install(cluster)
+    with cluster:
+        env, leader = cli_env(cluster), cluster.wait_leader()
+        for person in *PEOPLE, "you@example.com":
+            assert leader.ask("PUT", f"/v1/roles/{person}/admin", {"reason": "r"}).status == 200
+        with add_host(cluster) as host:
+            cli(env, "flags", "define", "cart", "--type", "bool", "--default", "true", "--safe", "false")
+            cli(env, "backup", "download", str(cluster.folder / "Mon.tar"))
+            cli(env, "flags", "set", "cart", "false", "--reason", "it pays twice")
+            wait_for("the flag", lambda: read_cart(host) is False)
+            for node in cluster.nodes:
+                node.kill()
+                shutil.rmtree(node.folder)
+                node.folder.mkdir()
+            env = follow_section_5(cluster, has_key)
+            if not has_key:
+                script = cli(env, "fleet", "add", "web-1").stdout
+                (cluster.folder / "web-1.token").write_text(re.findall(r"echo '(\S+ sha256:\S+)'", script)[0] + "\n")
+            cli(env, "access", "token", "revoke", "--issued-before", time.strftime("%FT%TZ", time.gmtime()), "--reason", "restored")
+            cli(env, "artifact", "policy", "list")
+            wait_for("the lost flag", lambda: time.sleep(1) or "cart" in cli(env, "fleet", "adopt", "--dry-run", check=False).stdout)
+            cli(env, "fleet", "adopt", "--reason", "recovered")
+            words = invite(cluster.nodes[0], "--nodes", "2")
+            for node in cluster.nodes[1:]:
+                set_up(node, "join", *words)
+                node.start()
+                cli(env, "wait", "settled", "--nodes", node.name)
+            assert read_cart(host) is False
+            cli(env, "fleet", "adopt", "--accept-flags", "--reason", "it was fixed")
+            wait_for("the host to follow", lambda: read_cart(host))
+
+
+def read_cart(host: Host) -> object:
+    return host.ask("/ofrep/v1/evaluate/flags/cart", {})[1].get("value")
+
+
+def test_everything_is_lost() -> None:
+    check_total_loss(has_key=True)
+
+
+def test_everything_is_lost_and_the_key_too() -> None:
+    check_total_loss(has_key=False)
 
 
 main(globals())

@@ -44,7 +44,7 @@ def list_missing(*packages):
     return [name for name in re.findall(r"^Inst (\S+) \(", plan.stdout, re.M) if name not in packages]
 
 
-def test_gunicorn_behind_haproxy_fails_no_request():
+def check_gunicorn(has_broken_host: bool) -> None:
     def visit():
         with urllib.request.urlopen(f"http://{SHARED}:{recipe.ports[8080]}/", timeout=PATIENCE_S) as answer:
             answers.append(answer.read())
@@ -62,16 +62,28 @@ def test_gunicorn_behind_haproxy_fails_no_request():
             return [(row["status"], row["wretr"]) for row in csv.DictReader(text.splitlines()) if row["svname"] in ADDRESSES]
         recipe.release("v1")
         wait_for("all hosts in the balancer", lambda: read_statistics() == [("UP", "0")] * 3)
+        if has_broken_host:
+            recipe.break_host("gunicorn")
+            wait_for("the balancer to notice", lambda: read_statistics()[2][0] == "DOWN")
         with repeating(*[visit] * 4):
             recipe.release_undo_restart()
-        wait_for("all hosts back, and no failure that HAProxy hid by a retry", lambda: read_statistics() == [("UP", "0")] * 3)
+        wait_for("all hosts back, and no failure that HAProxy hid by a retry",
+                 lambda: read_statistics().count(("UP", "0")) == recipe.serving)
         assert set(answers) == {b"v1", b"v2"}
         example = re.search(r"```text\n(.*?)```", PAGE, re.S)[1].replace("5m", "1s")
-        assert all(part in recipe.output for part in example.split("...\n")), recipe.output
+        assert has_broken_host or all(part in recipe.output for part in example.split("...\n")), recipe.output
         print(f"{len(answers)} requests")
 
 
-def test_celery_loses_no_job():
+def test_gunicorn_behind_haproxy_fails_no_request() -> None:
+    check_gunicorn(has_broken_host=False)
+
+
+def test_gunicorn_fails_no_request_with_one_host_down() -> None:
+    check_gunicorn(has_broken_host=True)
+
+
+def check_celery(has_broken_host: bool) -> None:
     def list_done():
         return sorted(map(int, text_of(recipe.folder / "done").split()))
 
@@ -88,6 +100,8 @@ def test_celery_loses_no_job():
         recipe.start_server(6379, "redis-server", "--bind", SHARED, "--port", str(recipe.ports[6379]), "--save", "")
         recipe.start_hosts()
         recipe.release("v1")
+        if has_broken_host:
+            recipe.break_host("python3")
         producer = recipe.spawn(["python3", "-c", PRODUCER, recipe.folder], cwd=recipe.folder / "jobs", stdin=subprocess.PIPE)
         with repeating(keep_workers_busy):
             wait_for("the first job", list_done)
@@ -96,6 +110,14 @@ def test_celery_loses_no_job():
             wait_for("every job, once", lambda: list_done() == sent)
         finally:
             print(f"{len(sent)} jobs, {len(list_done())} results; missing: {sorted(set(sent) - set(list_done()))}")
+
+
+def test_celery_loses_no_job() -> None:
+    check_celery(has_broken_host=False)
+
+
+def test_celery_loses_no_job_with_one_host_down() -> None:
+    check_celery(has_broken_host=True)
 
 
 class Store(Recipe):
@@ -160,6 +182,15 @@ def test_etcd_keeps_its_quorum():
     with Store() as store:
         store.install(tries_canary=True)
         store.release_undo_restart()
+        store.check_keys()
+
+
+def test_etcd_gives_a_fix_to_its_crashed_member_first() -> None:
+    with Store() as store:
+        store.install()
+        store.break_host("etcd", "v1")
+        with store.replacing_workers("v2"):
+            store.release("v2")
         store.check_keys()
 
 

@@ -34,6 +34,7 @@
 
 struct heard {
     struct heard *next; /* in its bucket */
+    struct link known;  /* in hosts.known */
     uint64_t hash;
     char *host_id;
     uint64_t heard_ms, noted_ms, touched_index; /* by this node, and by any */
@@ -62,7 +63,7 @@ struct hosts {
     struct service *service;
     struct monitors *monitors;
     struct heard *buckets[BUCKETS];
-    struct link waiting, paused, reporting;
+    struct link known, waiting, paused, reporting;
     struct streams *streams;
     uint64_t members_hash;
     uint64_t transfer_index; /* of a state that came whole */
@@ -101,6 +102,7 @@ static struct heard *meet(struct hosts *self, const char *host_id)
     host->hash = hash;
     host->host_id = strdup(host_id);
     CHECK(host->host_id != NULL, "no memory for a host's name");
+    link_append(&self->known, &host->known);
     link_init(&host->waiting);
     link_init(&host->reporting);
     host->touched_index = self->unknown_index;
@@ -532,17 +534,17 @@ void hosts_hear(void *context, const struct service_call *call)
 void hosts_each(struct hosts *self, hosts_visit_fn *visit, void *context)
 {
     const uint64_t now_ms = clock_now_ms(&self->service->clock);
-    for (uint32_t i = 0; i < BUCKETS; i++)
-        for (const struct heard *host = self->buckets[i]; host != NULL; host = host->next) {
-            const bool waits = !link_is_empty(&host->waiting);
-            const struct host_heard known = {.host_id = host->host_id,
-                                             .heard_ms = waits ? now_ms : host->noted_ms,
-                                             .here = waits || host->heard_ms == host->noted_ms,
-                                             .contact_ms = host->contact_ms,
-                                             .own_contact_ms = host->own_contact_ms};
-            if (!visit(context, &known))
-                return;
-        }
+    for (struct link *link = self->known.next; link != &self->known; link = link->next) {
+        const struct heard *host = OF_LINK(link, known);
+        const bool waits = !link_is_empty(&host->waiting);
+        const struct host_heard known = {.host_id = host->host_id,
+                                         .heard_ms = waits ? now_ms : host->noted_ms,
+                                         .here = waits || host->heard_ms == host->noted_ms,
+                                         .contact_ms = host->contact_ms,
+                                         .own_contact_ms = host->own_contact_ms};
+        if (!visit(context, &known))
+            return;
+    }
 }
 
 void hosts_each_stream(struct hosts *self, hosts_stream_fn *visit, void *context)
@@ -582,6 +584,7 @@ static bool has_twin(const struct heard *host, uint64_t now_ms)
 
 static void forget(struct heard *host)
 {
+    link_remove(&host->known);
     free(host->report);
     free(host->host_id);
     free(host);
@@ -762,6 +765,7 @@ struct hosts *hosts_open(struct service *service, struct monitors *monitors,
     self->switches_version = local_switches_version(local_switches);
     self->flags_change = 1;
     self->streams = streams_new();
+    link_init(&self->known);
     link_init(&self->waiting);
     link_init(&self->paused);
     link_init(&self->reporting);

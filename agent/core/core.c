@@ -213,7 +213,7 @@ static bool is_overruled(const struct unit_core *self, const struct unit_wishes 
                            !command->restart && strcmp(command->release.sha256, coming->sha256) != 0;
     if (self->state == STATE_APPLYING && (journal->goes_back || journal->is_one_way))
         return false; /* no later hook would fix a half-finished restore or migration */
-    const bool is_long_retry = self->state == STATE_STARTING && self->offer.is_retry && self->slow_starts > 0;
+    const bool is_long_retry = self->state == STATE_STARTING && self->slow_starts > 0;
     if (is_long_retry && offer->name[0] && !offer->is_retry &&
         strcmp(offer->release.version, coming->version) != 0)
         return true; /* a fix doesn't wait for up to half an hour */

@@ -64,8 +64,8 @@ enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_
                                       char why[KEEPER_REASON_BYTES])
 {
     const struct keeper_status *status = &event->look.worker;
-    const bool is_retry = self->state == STATE_STARTING && self->offer.is_retry;
-    const uint64_t start_ms = retry_start_ms(&self->loaded, is_retry ? self->slow_starts : 0);
+    const uint64_t start_ms =
+        retry_start_ms(&self->loaded, self->state == STATE_STARTING ? self->slow_starts : 0);
     if (self->start_began_ms == 0)
         self->start_began_ms = event->now_ms;
     if (status->exits == 0 && is_up(self, event))

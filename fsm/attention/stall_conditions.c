@@ -4,11 +4,15 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/blockers.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/wanted/wanted.h"
+
+#define LOST_LOOKS_MAX 64u /* hosts of a stage, for each state */
 
 /* --- remedies --- */
 
@@ -174,8 +178,75 @@ static void add_ways_past_failures(const struct plan *plan, struct arena *arena,
 {
     const char *recover = arena_printf(arena, "recover %s", plan->plan_id);
     add_remedy(found, "try again, once the cause is fixed", recover, " retry", arena);
+    if (plan->phase == PLAN_COMPLETED)
+        return;
     add_remedy(found, "take it back", release_spell_undo(plan, arena), "", arena);
     add_remedy(found, "continue without those hosts", recover, " skip_failed", arena);
+}
+
+struct lost_hosts {
+    struct reader reader;
+    const struct plan *plan;
+    struct arena *arena;
+    size_t head;
+    uint64_t looks, count;
+    const char *host_id; /* one of them */
+};
+
+static bool count_lost_host(void *context, struct span key, struct span value)
+{
+    struct lost_hosts *self = context;
+    const char *host_id =
+        arena_text(self->arena, (const char *)key.data + self->head, key.bytes - self->head);
+    struct plan_node node;
+    (void)value;
+    if (plan_node_read(self->reader, self->plan, host_id, self->arena, &node) && node.budget.is_silent &&
+        (node.state == NODE_OFFERED || node.unproven)) {
+        self->host_id = host_id;
+        self->count++;
+    }
+    return ++self->looks % LOST_LOOKS_MAX != 0;
+}
+
+/* A host that went silent after it got the version, and without which the stage can't pass; NULL: none. */
+static const char *find_lost_host(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    static const uint32_t states[] = {NODE_OFFERED, NODE_ACTIVATED};
+    struct lost_hosts lost = {.reader = reader, .plan = plan, .arena = arena};
+    if (guard_find_blocker(plan) == BLOCKER_CANARY_SILENT)
+        return plan->guard.canary;
+    if (plan->phase != PLAN_ACTIVE || plan->current == 0 || plan->budget.silent == 0 ||
+        budget_count_switching(plan) + plan->stages[plan->current].counts.called > 0)
+        return NULL;
+    uint64_t reached = 0;
+    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
+        const struct store_key prefix = plan_state_key(plan->plan_id, states[i], plan->current, "");
+        lost.head = prefix.length;
+        reader_scan(reader, &prefix, false, count_lost_host, &lost);
+        reached += plan->stages[plan->current].counts.state[states[i]];
+    }
+    return lost.count * 100 > (100 - GUARD_PROVEN_PERCENT) * reached ? lost.host_id : NULL;
+}
+
+static void explain_lost_host(struct reader reader, const struct plan *plan, struct arena *arena,
+                              struct finding *found)
+{
+    const bool is_unexplained = condition_rule(found->condition)->rank == RANK_NONE;
+    const char *host_id =
+        is_unexplained || found->condition == RELEASE_STUCK ? find_lost_host(reader, plan, arena) : NULL;
+    if (host_id == NULL)
+        return;
+    if (is_unexplained) {
+        found->condition = RELEASE_STUCK;
+        found->why =
+            words_line(arena_printf(arena, "%s has gone silent since it got this version", host_id), arena);
+    }
+    add_remedy(found, "take it back, in case it has brought that host down", release_spell_undo(plan, arena),
+               "", arena);
+    found->remedies[found->remedy_count++] = arena_printf(
+        arena,
+        "continue, if that machine is gone for another reason: autonomy fleet remove %s --reason REASON",
+        host_id);
 }
 
 static bool awaits_window(struct reader reader, const struct plan *plan, struct arena *arena)
@@ -196,8 +267,11 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
     if (found->turn != NULL && guard_find_blocker(plan) == BLOCKER_NONE)
         found->why = arena_printf(arena, "Stage %s waits: %s.", found->stage, found->turn);
     if (found->remedy_count == 0 && !plan_stages_flags(plan) &&
-        guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS)
+        (guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS ||
+         (found->condition == RELEASE_NO_START && plan->phase == PLAN_COMPLETED && stall == STALL_NONE)))
         add_ways_past_failures(plan, arena, found);
+    if (found->remedy_count == 0 && !plan_stages_flags(plan) && stall == STALL_NONE)
+        explain_lost_host(view_reader(view), plan, arena, found);
     if (stall == STALL_NONE || (plan->phase == PLAN_ACTIVE &&
                                 !(plan_blockers(plan, time->now_ms) &
                                   (BLOCKED_BY(BLOCKER_HOSTS_DOWN) | BLOCKED_BY(BLOCKER_PARTNER_DOWN)))))

@@ -193,6 +193,7 @@ static const struct field artifact_fields[] = {
     ROW(host_artifact, lease, FIELD_ENUM, .names = lease_state_names, .names_count = LEASE_STATE_COUNT,
         .level = LEVEL_6),
     ROW(host_artifact, lease_ms, FIELD_U64, .level = LEVEL_6),
+    ROW(host_artifact, harmed, FIELD_NAME, .level = LEVEL_6),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);

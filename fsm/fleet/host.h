@@ -252,6 +252,8 @@ struct host_artifact {
     struct host_adopted adopted; /* since level 5 */
     uint32_t lease;              /* enum lease_state. Since level 6 */
     uint64_t lease_ms;           /* of its first request, and then of the grant */
+    /* another worker that went down during its lease, until that serves again or the version changes */
+    const char *harmed;
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {

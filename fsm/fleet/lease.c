@@ -2,6 +2,8 @@
 
 #include "base/semver.h"
 #include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_status.h"
 
 #define SHARED_MS 1000u  /* requests this close to a question share its answer */
 #define STALE_MS  10000u /* an older answer is asked for again */
@@ -10,7 +12,7 @@ enum lease_event {
     ASKS, /* the report has a new number */
     GRANTED,
     RESTS,        /* the report has no number */
-    RESTS_HARMED, /* likewise, and lease_find_harmed() finds a worker */
+    RESTS_HARMED, /* likewise, and the row has `harmed` */
     LEASE_EVENTS
 };
 
@@ -18,7 +20,7 @@ enum lease_event {
 static const enum lease_state next_states[LEASE_STATE_COUNT][LEASE_EVENTS] = {
     /*                 ASKS          GRANTED        RESTS       RESTS_HARMED */
     [LEASE_NONE]    = {LEASE_ASKING, LEASE_NONE,    LEASE_NONE, LEASE_NONE},
-    [LEASE_ASKING]  = {LEASE_ASKING, LEASE_HELD,    LEASE_NONE, LEASE_NONE},
+    [LEASE_ASKING]  = {LEASE_ASKING, LEASE_HELD,    LEASE_NONE, LEASE_HARMFUL},
     [LEASE_HELD]    = {LEASE_ASKING, LEASE_HELD,    LEASE_NONE, LEASE_HARMFUL},
     [LEASE_HARMFUL] = {LEASE_ASKING, LEASE_HARMFUL, LEASE_NONE, LEASE_HARMFUL},
 };
@@ -32,19 +34,18 @@ static void take_event(struct host_artifact *row, enum lease_event event, uint64
     row->lease = next;
 }
 
-bool lease_has_harmed(const struct host *host, const struct host_artifact *row,
-                      const struct host_artifact *other)
+/* A harmed worker stays so through restarts, and through its own releases. */
+static const char *find_harmed(const struct host *host, const struct host_artifact *row)
 {
-    return other != row && other->evidence.has_worker && !evidence_host_is_up(host, other) &&
-           other->evidence.down_ms >= row->lease_ms && other->offered_ms < row->lease_ms &&
-           !evidence_is_switching(other);
-}
-
-const char *lease_find_harmed(const struct host *host, const struct host_artifact *row)
-{
-    for (size_t i = 0; i < host->artifact_count; i++)
-        if (lease_has_harmed(host, row, &host->artifacts[i]))
-            return host->artifacts[i].told.name;
+    const bool had_lease = row->lease == LEASE_HELD || row->lease == LEASE_HARMFUL;
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_artifact *other = &host->artifacts[i];
+        if (other == row || !other->evidence.has_worker || evidence_host_is_up(host, other))
+            continue;
+        if (host_text_same(row->harmed, other->told.name) ||
+            (had_lease && other->evidence.down_ms >= row->lease_ms))
+            return other->told.name;
+    }
     return NULL;
 }
 
@@ -53,11 +54,15 @@ bool lease_take_report(const struct host *host, struct host_artifact *row, uint6
     const enum lease_state before = row->lease;
     const bool asks = request != 0 && request != row->told.lease;
     row->told.lease = request;
+    if (host_row_has_offer(row) && host_activity_is_switch(host_last_status(row).activity))
+        row->harmed = NULL;
+    else if (request == 0 || asks)
+        row->harmed = find_harmed(host, row);
     if (asks)
         take_event(row, ASKS, now_ms);
     else if (request == 0 && before != LEASE_NONE)
-        take_event(row, lease_find_harmed(host, row) != NULL ? RESTS_HARMED : RESTS, now_ms);
-    return asks || row->lease != before;
+        take_event(row, row->harmed != NULL ? RESTS_HARMED : RESTS, now_ms);
+    return asks || row->lease != before || row->harmed != NULL;
 }
 
 void lease_grant(struct host_artifact *row, uint64_t now_ms)
@@ -69,6 +74,23 @@ bool lease_holds_back(const struct host *host, const struct host_artifact *row)
 {
     return evidence_host_is_up(host, row) && row->lease != LEASE_HELD && host->followed == NULL &&
            semver_meets(host->agent_version, ">=0.6.0");
+}
+
+bool lease_has_stake(const struct host *host, const struct host_artifact *row)
+{
+    for (size_t i = 0; row != NULL && row->told.files && i < host->artifact_count; i++) {
+        const struct host_artifact *other = &host->artifacts[i];
+        if (other->evidence.has_worker && evidence_is_reader(&row->told, other->told.name) &&
+            evidence_host_is_up(host, other))
+            return true;
+    }
+    return evidence_host_is_up(host, row);
+}
+
+bool lease_awaits_switch(const struct host *host, const struct host_artifact *row)
+{
+    const struct host_artifact *other = row->harmed == NULL ? NULL : host_artifact(host, row->harmed);
+    return other != NULL && evidence_is_switching(other);
 }
 
 bool lease_is_any_held(const struct host *host)

@@ -13,12 +13,11 @@ bool lease_take_report(const struct host *host, struct host_artifact *row, uint6
 void lease_grant(struct host_artifact *row, uint64_t now_ms);
 /** Is the host sure not to have begun its offer, since it serves, and its agent would ask first? */
 bool lease_holds_back(const struct host *host, const struct host_artifact *row);
+/** Could a switch take a service away? Files have one to lose while any of their readers serves. @param row  may be NULL */
+bool lease_has_stake(const struct host *host, const struct host_artifact *row);
+/** Is the row's `harmed` worker in a switch of its own, which may be all that is wrong with it? */
+bool lease_awaits_switch(const struct host *host, const struct host_artifact *row);
 /** Does the host hold a lease for any artifact? */
 bool lease_is_any_held(const struct host *host);
 /** Other hosts' answers count for this request if their question is from this time or later. */
 uint64_t lease_fresh_ms(const struct host_artifact *row, uint64_t now_ms);
-/** Another artifact whose worker has gone down since the grant; NULL: none. */
-const char *lease_find_harmed(const struct host *host, const struct host_artifact *row);
-/** Whether `other` is such a worker. */
-bool lease_has_harmed(const struct host *host, const struct host_artifact *row,
-                      const struct host_artifact *other);

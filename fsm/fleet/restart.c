@@ -297,10 +297,9 @@ void restart_hear(struct apply *apply, struct host *host, const struct host_repo
         if (told == NULL)
             end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it no longer has the artifact");
         else if (host_restart_has_ended(row, told) && told->restart.outcome == HOST_RESTARTED &&
-                 row->lease == LEASE_HARMFUL)
-            end_turn(
-                apply, host, row, HOST_RESTART_FAILED,
-                arena_printf(apply->arena, "%s has gone down there since", lease_find_harmed(host, row)));
+                 row->lease == LEASE_HARMFUL && !lease_awaits_switch(host, row))
+            end_turn(apply, host, row, HOST_RESTART_FAILED,
+                     arena_printf(apply->arena, "%s has gone down there since", row->harmed));
         else if (host_restart_has_ended(row, told))
             end_turn(apply, host, row, told->restart.outcome, told->restart.detail);
         else if (restart_obstacle(host) != NULL)
@@ -316,7 +315,8 @@ void restart_note_silent(struct apply *apply, struct host *host)
 {
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
-        if (row->restart_id != NULL && (host_waits(row) != NULL || row->holds_restart))
+        if (row->restart_id != NULL && (host_waits(row) != NULL || row->holds_restart ||
+                                        (apply->level >= LEVEL_6 && lease_holds_back(host, row))))
             end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it fell silent while it waited");
         else if (row->restart_id != NULL)
             end_turn(apply, host, row, HOST_RESTART_FAILED, "it fell silent, and its worker may be down");
@@ -411,11 +411,12 @@ static void clear_way(struct restart_budget *budget, struct restart *self, struc
     }
     if (verdict.is_last) {
         self->despite_down_ms = budget->apply->time_ms;
-        stop_because(budget->apply, self,
-                     arena_printf(arena,
-                                  "%s is down, and the next host is the last one that serves; resuming "
-                                  "restarts it, so the service is down meanwhile",
-                                  verdict.culprit));
+        stop_because(
+            budget->apply, self,
+            arena_printf(arena,
+                         "a worker is down on %s, and the next host is the last one that serves; resuming "
+                         "restarts it, so the service is down meanwhile",
+                         verdict.culprit));
         return;
     }
     self->excused = verdict.label == NULL ? budget->down : self->excused;

@@ -105,6 +105,7 @@ static struct restart_verdict judge_witness(struct restart_budget *self, const s
 {
     const struct witness_search search = {.peers = {apply_reader(self->apply), host->host_id,
                                                     self->count > 0 ? self->plans : NULL, &restart->request},
+                                          .host = host,
                                           .fresh_ms = self->fresh_ms,
                                           .limit = restart->request.max_parallel,
                                           .despite_down_ms = restart->despite_down_ms};

@@ -30,6 +30,7 @@ struct sim_host {
     bool is_outside_window, is_slow, gets_no_requests;
     bool is_disk_full, has_read_errors, has_stuck_worker;
     uint32_t broken_below;  /* versions of PROGRAM_WEB with a lower number don't start here */
+    bool must_replay;       /* a log, so that starts take 130 s until one has ended */
     bool has_jobs;          /* its `hold` says so */
     uint32_t crash_percent; /* of its agent, after each action */
     bool is_offline, gone;  /* gone: offline for good */
@@ -64,6 +65,7 @@ struct fleet {
     uint32_t count;
     uint64_t shipped;  /* plans of PROGRAM_WEB, called h1, h2, ... */
     bool starts_empty; /* new hosts run nothing */
+    bool has_files;    /* PROGRAM_WEB has no worker */
     bool has_only_current_agents;
     bool resets_switches;
     bool reports_usage;                 /* workers have a latency, so releases look for signs */

@@ -190,8 +190,8 @@ static uint64_t count_first_tries(const struct plan *plan)
                   plan->budget.slots[SLOT_SWITCHING]);
 }
 
-/* One host stays behind in case an outage is the cause. If workers that went down have caused the rollback, half of them do,
- * until it is known that stranded hosts can return. */
+/* One host stays behind in case an outage is the cause. If workers that went down have caused the rollback, half of them do
+ * at first. */
 static bool have_enough_tried(const struct plan *plan)
 {
     const struct plan_budget *own = &plan->budget;
@@ -200,7 +200,7 @@ static bool have_enough_tried(const struct plan *plan)
         return own->spared != NULL && plan->current == 0 && own->sick_tries >= BUDGET_FIRST_TRIES_MAX;
     if (own->failed == NULL)
         return false;
-    return own->may_rescue && own->doubted_ms == 0
+    return own->wary_ms != 0
                ? count_first_tries(plan) <= own->slots[SLOT_EXCUSED]
                : tried >= BUDGET_FIRST_TRIES_MAX || tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes;
 }
@@ -237,6 +237,13 @@ bool budget_allows_stop(const struct plan *plan, uint64_t stage, const char *hos
     return budget_count_free(plan_earlier(budget_limit(plan, stage), others.limit),
                              budget_count_switching(plan) - 1 + others.switching,
                              own->slots[SLOT_DOWN] + own->slots[SLOT_LOST] + others.down, CLAIM_SERVING) > 0;
+}
+
+bool budget_only_spares(const struct plan *plan)
+{
+    const struct plan_budget *own = &plan->budget;
+    return own->spared != NULL && own->doubted_ms == 0 &&
+           own->slots[SLOT_DOWN] + own->slots[SLOT_LOST] + budget_count_others(plan).down == 0;
 }
 
 bool budget_find_ready_list(const struct plan *plan, uint64_t *stage, enum claim *list)

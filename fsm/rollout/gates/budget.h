@@ -35,6 +35,8 @@ uint64_t budget_count_free(uint64_t limit, uint64_t switching, uint64_t down, en
 uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim);
 /** May a serving host that has a slot stop now? Others may have failed since it got the slot. */
 bool budget_allows_stop(const struct plan *plan, uint64_t stage, const char *host_id);
+/** Do serving hosts wait only because one of them is the last? */
+bool budget_only_spares(const struct plan *plan);
 /** Has its rollback's destination failed so far, but only on hosts that were down already? */
 bool budget_has_failed_on_down_host(const struct plan *plan);
 /** Hosts of the stage at a time, in the release or in a staged rollback of this plan alone; 0: all. */
@@ -79,6 +81,7 @@ bool budget_host_is_shaky(const struct host_artifact *row, uint64_t now_ms);
 struct budget_wait {
     const char *host_id; /* that has failed, is down, or is the awaited partner; NULL: none is known */
     const char *waiting; /* with STALL_PARTNER: a host that waits for it */
+    const char *worker;  /* that is down on the host, if it is another artifact */
 };
 /** Whom the plan waits for. STALL_PARTNER may also be asked about a plan that isn't stalled. */
 struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,

@@ -1,9 +1,11 @@
 /* The hosts behind the budget's counts: which are down, and whom a plan waits for. */
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/lease.h"
 #include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/peers.h"
+#include "fsm/rollout/gates/witness.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/slot_store.h"
 
@@ -91,15 +93,22 @@ static const char *find_down_host(struct reader reader, const struct plan *plan,
 
 struct down_peer {
     struct arena *arena;
-    const char *host_id;
+    struct host spared;
+    struct budget_wait wait;
 };
 
 static bool find_down_peer(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct down_peer *self = context;
-    if (host->silent_ms == 0 && evidence_host_is_down(host, row))
-        self->host_id = arena_printf(self->arena, "%s", host->host_id);
-    return self->host_id == NULL;
+    if (host->silent_ms != 0)
+        return true;
+    const bool is_down = !lease_has_stake(host, row);
+    for (size_t i = 0; !is_down && i < host->artifact_count; i++)
+        if (witness_lacks(&self->spared, host, &host->artifacts[i]))
+            self->wait.worker = arena_printf(self->arena, "%s", host->artifacts[i].told.name);
+    if (is_down || self->wait.worker != NULL)
+        self->wait.host_id = arena_printf(self->arena, "%s", host->host_id);
+    return self->wait.host_id == NULL;
 }
 
 struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,
@@ -110,9 +119,10 @@ struct budget_wait budget_find_wait(struct reader reader, const struct plan *pla
         return (struct budget_wait){.host_id = plan->budget.failed};
     if (stall == STALL_LAST_HOST) {
         struct down_peer down = {.arena = arena};
-        peers_visit(&(struct peers){.reader = reader, .host_id = plan->budget.spared, .plan = plan},
-                    find_down_peer, &down);
-        return (struct budget_wait){.host_id = down.host_id};
+        if (host_read(reader, plan->budget.spared, arena, &down.spared))
+            peers_visit(&(struct peers){.reader = reader, .host_id = plan->budget.spared, .plan = plan},
+                        find_down_peer, &down);
+        return down.wait;
     }
     if (stall == STALL_HOSTS_DOWN)
         return (struct budget_wait){.host_id = find_down_host(reader, plan, arena)};
@@ -122,5 +132,6 @@ struct budget_wait budget_find_wait(struct reader reader, const struct plan *pla
     if (waiting == NULL || !plan_node_read(reader, plan, waiting, arena, &node))
         return (struct budget_wait){.host_id = NULL};
     return (struct budget_wait){
-        group_find_busy(reader, plan->artifact.name, node.budget.group, waiting, arena), waiting};
+        .host_id = group_find_busy(reader, plan->artifact.name, node.budget.group, waiting, arena),
+        .waiting = waiting};
 }

@@ -4,11 +4,13 @@
 
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart_record.h"
+#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define RUN_HOSTS 32u /* of one range of keys */
-#define RUNS      3u
+#define RUNS      4u
 
 struct sample {
     const struct peers *peers;
@@ -80,11 +82,28 @@ static bool visit_run(struct sample *self, struct store_key prefix, const char *
     return true;
 }
 
-/* A plan has no record yet of hosts in its later stages, so hosts with similar names follow. */
+/* @return NULL: there is none, or the plan was read alone */
+static const struct plan *find_predecessor(const struct plan *plan)
+{
+    const struct budget_pool *pool = plan == NULL ? NULL : plan->pool;
+    for (size_t i = 0; pool != NULL && i < pool->count; i++) {
+        const struct plan *other = &pool->plans[i];
+        if (other != plan && other->phase == PLAN_COMPLETED && plans_overlap(plan, other))
+            return other;
+    }
+    return NULL;
+}
+
+static bool visit_plan(struct sample *self, const struct plan *plan)
+{
+    return plan == NULL || visit_run(self, plan_node_key(plan->plan_id, ""), "");
+}
+
+/* A plan may have no record yet of hosts in its later stages. So those of an earlier plan follow, and hosts with similar names. */
 void peers_visit(const struct peers *self, peer_fn *visit, void *context)
 {
     struct sample sample = {.peers = self, .visit = visit, .context = context};
-    if (self->plan != NULL && !visit_run(&sample, plan_node_key(self->plan->plan_id, ""), ""))
+    if (!visit_plan(&sample, self->plan) || !visit_plan(&sample, find_predecessor(self->plan)))
         return;
     if (visit_run(&sample, host_key(""), self->host_id))
         (void)visit_run(&sample, host_key(""), "");

@@ -32,31 +32,57 @@ static bool may_stop_unasked(const struct census *self, const struct host_artifa
            (self->plan == NULL || row->offered_ms > self->plan->budget.excused_ms);
 }
 
-/* A rollback doesn't wait for a host that was sick before its release, once that host has had its try. */
-static bool is_left_out(const struct census *self, const struct host *host, const struct host_artifact *row)
+bool witness_lacks(const struct host *host, const struct host *peer, const struct host_artifact *row)
+{
+    return row->evidence.has_worker && evidence_host_is_down(peer, row) &&
+           evidence_host_is_up(host, host_artifact(host, row->told.name));
+}
+
+/* A rollback doesn't wait for a worker that was sick before its release, once that host has had its try.
+ * @param down  `row`, or another worker on the host */
+static bool is_left_out(const struct census *self, const struct host *host, const struct host_artifact *row,
+                        const struct host_artifact *down)
 {
     const struct plan *plan = self->plan;
     const uint64_t despite_ms = self->search->despite_down_ms;
-    if (despite_ms != 0 && evidence_is_down_since(host, row, despite_ms))
+    if (despite_ms != 0 && evidence_is_down_since(host, down, despite_ms))
         return true;
     if (plan == NULL || !plan_is_withdrawn(plan) || host_row_is_changing(row) ||
-        !evidence_is_down_since(host, row, plan->stages[0].opened_ms))
+        !evidence_is_down_since(host, down, plan->stages[0].opened_ms))
         return false;
     return plan->budget.failed != NULL || strcmp(host_last_status(row).version, plan->artifact.version) != 0;
+}
+
+static bool lacks_worker(const struct census *self, const struct host *host, const struct host_artifact *row)
+{
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (witness_lacks(self->search->host, host, &host->artifacts[i]) &&
+            !is_left_out(self, host, row, &host->artifacts[i]))
+            return true;
+    return false;
+}
+
+/* One exit may be the first of a crash loop. */
+static bool is_unsteady(const struct host_artifact *row, uint64_t now_ms)
+{
+    const struct evidence *evidence = &row->evidence;
+    return budget_host_is_shaky(row, now_ms) ||
+           (evidence->exited_ms > row->offered_ms && !evidence->recent.has_recycled &&
+            now_ms < evidence->exited_ms + BUDGET_ANSWER_MS);
 }
 
 static bool count_peer(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct census *self = context;
-    const bool is_up = evidence_host_is_up(host, row),
+    const bool has_stake = lease_has_stake(host, row), is_up = has_stake && !lacks_worker(self, host, row),
                is_fresh = !host->answers || row->evidence.answered_ms >= self->search->fresh_ms;
-    const bool is_busy = lease_is_any_held(host) ||
-                         (is_up && (may_stop_unasked(self, row) || budget_host_is_shaky(row, self->now_ms)));
+    const bool is_busy =
+        lease_is_any_held(host) || (is_up && (may_stop_unasked(self, row) || is_unsteady(row, self->now_ms)));
     self->peers++;
     if (evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
         return true;
     if (!is_up && !is_busy) {
-        if (!is_left_out(self, host, row))
+        if (has_stake || !is_left_out(self, host, row, row))
             add_name(&self->down, host, self->arena);
         return true;
     }
@@ -94,11 +120,12 @@ struct witness witness_find(struct apply *apply, const struct witness_search *se
     return (struct witness){.verdict = WITNESS_AWAITED};
 }
 
-enum witness_verdict witness_judge(struct apply *apply, const struct plan *plan, const char *host_id,
+enum witness_verdict witness_judge(struct apply *apply, const struct plan *plan, const struct host *host,
                                    uint64_t limit, uint64_t fresh_ms)
 {
     const struct witness_search search = {
-        .peers = {.reader = apply_reader(apply), .host_id = host_id, .plan = plan},
+        .peers = {.reader = apply_reader(apply), .host_id = host->host_id, .plan = plan},
+        .host = host,
         .fresh_ms = fresh_ms,
         .limit = limit,
         .despite_down_ms = plan->budget.despite_down_ms};

@@ -1,4 +1,6 @@
-/* A serving host stops only if it has a witness: a peer that serves, and holds no lease for any artifact. Since level 6. */
+/* A serving host stops only if it has a witness: a peer that serves, and holds no lease for any artifact. Since level 6.
+ *
+ * Any worker on a host may depend on the one that stops, so none that serves there may be down on the witness. */
 #pragma once
 
 #include "fsm/rollout/gates/peers.h"
@@ -7,6 +9,7 @@
 
 struct witness_search {
     struct peers peers;
+    const struct host *host; /* that would stop */
     uint64_t fresh_ms; /* a witness has answered a question from then or later; 0: its record is enough */
     uint64_t limit;    /* of hosts at a time; 0: all */
     uint64_t despite_down_ms; /* peers that have been down since then are left out; 0: none are */
@@ -31,5 +34,7 @@ struct witness {
 /** Asks peers if the search needs fresh answers. An open question is never replaced. @param arena  for the names */
 struct witness witness_find(struct apply *apply, const struct witness_search *search, struct arena *arena);
 /** The same for a host that a plan moves. */
-enum witness_verdict witness_judge(struct apply *apply, const struct plan *plan, const char *host_id,
+enum witness_verdict witness_judge(struct apply *apply, const struct plan *plan, const struct host *host,
                                    uint64_t limit, uint64_t fresh_ms);
+/** Is this row of the peer a worker that is down there, and serves on `host`? */
+bool witness_lacks(const struct host *host, const struct host *peer, const struct host_artifact *row);

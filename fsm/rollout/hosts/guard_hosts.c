@@ -316,6 +316,15 @@ static const char *shorten_failure(const char *failure, struct arena *arena)
     return arena_text(arena, both, utf8_fit(both, DETAIL_BYTES));
 }
 
+/* A worker that was failing before the offer is no evidence against the version, but its stage can't pass with it either. */
+static bool has_stayed_down(const struct apply *apply, const struct seats *seats, const struct plan *plan)
+{
+    const uint64_t since_ms = apply->time_ms - EVIDENCE_UNHEALTHY_MS;
+    return apply->level >= LEVEL_6 && !plan_stages_flags(plan) &&
+           evidence_is_down_since(&seats->host, seats->row, since_ms) &&
+           seats->row->evidence.unhealthy_ms == 0 && seats->row->offered_ms <= since_ms;
+}
+
 void guard_judge_host(struct apply *apply, const struct seats *seats, struct seat *seat)
 {
     struct plan *plan = seat->plan;
@@ -330,7 +339,8 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     if (failure != NULL && apply->level < LEVEL_5) /* later levels decide when they note the failure */
         guard->has_started |= !host_guess_download_failed_at_level_4(failure, plan->artifact.url);
     guard->score.counts |= node->exposed && evidence_count_requests(&seats->host, seats->row, &counted);
-    const bool harmed = failure != NULL && node->state == NODE_ACTIVATED && node->unproven;
+    const bool harmed = (failure != NULL || has_stayed_down(apply, seats, plan)) &&
+                        node->state == NODE_ACTIVATED && node->unproven;
     plan->stages[node->stage].counts.harmed += (uint64_t)harmed - node->harmed;
     seat->changed |= node->harmed != harmed;
     node->harmed = harmed;

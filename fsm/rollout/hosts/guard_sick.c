@@ -36,7 +36,8 @@ static bool still_crashes(const struct seats *seats, const struct plan *plan)
 static bool may_replace_canary(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
-    return (seat->node.state == NODE_FAILED || (still_crashes(seats, plan) && !seats->row->told.failed)) &&
+    return (seat->node.state == NODE_FAILED ||
+            (!seats->row->told.failed && seats->row->lease != LEASE_HELD)) &&
            has_other_hosts(plan) &&
            (plan->budget.spared != NULL || plan->budget.sick_tries + 1 < BUDGET_FIRST_TRIES_MAX);
 }
@@ -55,7 +56,7 @@ bool guard_was_sick_before(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
     return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) &&
-           should_serve(seats) &&
+           should_serve(seats) && seats->row->harmed == NULL &&
            (evidence_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
             still_crashes(seats, plan));
 }

@@ -89,6 +89,8 @@ static void close_budget(struct apply *apply, const struct lineup *self, struct 
     if (budget_count_switching(plan) + budget_count_unserved(plan) == 0 && plan->one_per == NULL &&
         budget->spared == NULL && !seeks_canary)
         budget->look_ms = 0;
+    budget->wary_ms = apply->time_ms < budget->wary_ms ? budget->wary_ms : 0;
+    budget->look_ms = plan_earlier(budget->look_ms, budget->wary_ms);
     if (!budget->is_surveying || plan_round_waits(apply_reader(apply), self->roster.artifact))
         return;
     budget->is_surveying = false;

@@ -16,9 +16,8 @@ bool slots_spare_last_host(const struct slots *self, const struct seat *seat)
 {
     const struct host *host = &self->seats->host;
     struct plan *plan = seat->plan;
-    if (!budget_is_limited(plan, seat->node.stage) || !evidence_host_is_up(host, self->seats->row) ||
-        witness_judge(self->apply, plan, host->host_id, budget_limit(plan, seat->node.stage), 0) !=
-            WITNESS_MISSING)
+    if (!budget_is_limited(plan, seat->node.stage) || !lease_has_stake(host, self->seats->row) ||
+        witness_judge(self->apply, plan, host, budget_limit(plan, seat->node.stage), 0) != WITNESS_MISSING)
         return false;
     if (plan->budget.spared == NULL) /* a round finds the hosts that are down */
         plan->budget.changed_ms = plan->budget.look_ms = self->apply->time_ms;
@@ -36,8 +35,10 @@ void slots_review_spared(struct apply *apply, struct plan *plan)
     apply_part_begin(apply, &part);
     const bool is_last = budget_has_waiting(plan) &&
                          host_read(apply_reader(apply), host_id, apply->arena, &host) &&
-                         evidence_host_is_up(&host, host_artifact(&host, plan->artifact.name)) &&
-                         witness_judge(apply, plan, host_id, 1, 0) == WITNESS_MISSING;
+                         lease_has_stake(&host, host_artifact(&host, plan->artifact.name)) &&
+                         witness_judge(apply, plan, &host, 1, 0) == WITNESS_MISSING;
+    if (is_last && host.artifact_count > 1) /* a plan isn't told when another artifact recovers */
+        plan->budget.look_ms = plan_earlier(plan->budget.look_ms, apply->time_ms + BUDGET_ANSWER_MS);
     apply_part_end(apply, &part);
     plan->budget.spared = is_last ? host_id : NULL;
 }
@@ -66,16 +67,16 @@ static enum ruling judge_request(const struct slots *self)
     const enum slot slot = seat->node.budget.slot;
     if (slot != SLOT_SWITCHING)
         return slot == SLOT_PARKED || slot == SLOT_AWAY ? ASK_AGAIN : YIELD;
-    if (!evidence_host_is_up(host, self->seats->row)) /* such as files whose readers are down */
+    if (!lease_has_stake(host, self->seats->row))
         return GRANT;
-    if (!budget_allows_stop(seat->plan, seat->node.stage, host->host_id))
+    const bool is_whole = evidence_host_is_up(host, self->seats->row); /* not if a reader is down */
+    if (is_whole && !budget_allows_stop(seat->plan, seat->node.stage, host->host_id))
         return YIELD;
     const uint64_t fresh_ms = lease_fresh_ms(self->seats->row, self->apply->time_ms),
                    limit = budget_limit(seat->plan, seat->node.stage);
-    const enum ruling ruling = judge_partners(self, fresh_ms);
-    return ruling != GRANT
-               ? ruling
-               : by_witness[witness_judge(self->apply, seat->plan, host->host_id, limit, fresh_ms)];
+    const enum ruling ruling = is_whole ? judge_partners(self, fresh_ms) : GRANT;
+    return ruling != GRANT ? ruling
+                           : by_witness[witness_judge(self->apply, seat->plan, host, limit, fresh_ms)];
 }
 
 /* The stored record may be newer than the seats' copy. */

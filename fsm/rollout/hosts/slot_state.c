@@ -9,7 +9,8 @@
 #include "fsm/rollout/storage/slot_store.h"
 
 #define RECALL_MS            60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
-#define QUICK_LOOK_HOSTS_MAX 1000u /* each look takes a round through all hosts */
+#define WARY_MS              60000u /* in which a short outage ends */
+#define QUICK_LOOK_HOSTS_MAX 1000u  /* each look takes a round through all hosts */
 
 /* --- the host --- */
 
@@ -17,7 +18,8 @@ static bool is_switching(const struct seats *seats)
 {
     const struct host_artifact *row = seats->row;
     return host_activity_is_switch(host_last_status(row).activity) ||
-           (row != NULL && row->lease == LEASE_HELD && row->restart_id == NULL);
+           (row != NULL && row->restart_id == NULL &&
+            (row->lease == LEASE_HELD || lease_awaits_switch(&seats->host, row)));
 }
 
 /* A host that waits with a restart may begin an offer at once. */
@@ -54,19 +56,11 @@ static bool is_down_everywhere(const struct slots *self, const char *name)
     return search.is_down;
 }
 
-/* Once a rollback has passed its first host, the other workers of a host don't hold it up. */
 static bool has_harmed_neighbour(const struct slots *self)
 {
-    const struct seats *seats = self->seats;
-    if (self->holder == NULL || seats->row == NULL || seats->row->lease != LEASE_HARMFUL ||
-        self->holder->plan->budget.arrived_ms != 0)
-        return false;
-    for (size_t i = 0; i < seats->host.artifact_count; i++) {
-        const struct host_artifact *other = &seats->host.artifacts[i];
-        if (lease_has_harmed(&seats->host, seats->row, other) && !is_down_everywhere(self, other->told.name))
-            return true;
-    }
-    return false;
+    const struct host_artifact *row = self->seats->row;
+    return self->holder != NULL && row != NULL && row->harmed != NULL &&
+           !is_down_everywhere(self, row->harmed);
 }
 
 static bool is_down(const struct slots *self)
@@ -183,11 +177,12 @@ static void follow_canary(const struct slots *self, enum slot from, enum slot to
         note_first_arrival(self, plan);
     } else if ((from == SLOT_SWITCHING || is_canary) && (end != HOST_UNDECIDED || to == SLOT_LOST)) {
         /* A host that serves again on the version that it left does speak against the destination. */
-        const bool was_down =
-            self->apply->level >= LEVEL_6 && self->holder->node.budget.was_down && to != SLOT_NONE;
+        const bool was_down = self->apply->level >= LEVEL_6 && self->holder->node.budget.was_down &&
+                              to != SLOT_NONE && to != SLOT_DOWN;
         if (was_down && budget->failed != NULL)
             return;
         budget->failed_was_down = was_down;
+        budget->wary_ms = was_down && budget->may_rescue ? self->apply->time_ms + WARY_MS : 0;
         budget->arrived_ms = 0;
         budget->failed = arena_printf(plan->arena, "%s", self->seats->host.host_id);
         budget->has_given_up = end == HOST_GAVE_UP;
@@ -224,7 +219,7 @@ static enum slot find_final_slot(const struct slots *self)
 {
     if (!is_down(self))
         return SLOT_NONE;
-    return self->holder->node.budget.was_down ? SLOT_EXCUSED : SLOT_DOWN;
+    return self->holder->node.budget.was_down && !has_harmed_neighbour(self) ? SLOT_EXCUSED : SLOT_DOWN;
 }
 
 /* The version that the host had has failed its trial while the offer waited. */

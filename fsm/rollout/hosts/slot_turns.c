@@ -1,6 +1,7 @@
 /* Admits a host to a switch or lets it wait: for a slot, or for its partners under one_per. */
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/lease.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -20,12 +21,24 @@ static bool is_on_its_way(const struct slots *self)
 
 /* --- admission --- */
 
+static bool has_down_worker(const struct host *host)
+{
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (host->artifacts[i].evidence.has_worker && evidence_host_is_down(host, &host->artifacts[i]))
+            return true;
+    return false;
+}
+
 enum claim slots_find_claim(const struct slots *self, const struct seat *seat)
 {
+    const struct host *host = &self->seats->host;
     if (!self->applies)
         return CLAIM_SERVING;
-    if (evidence_host_is_up(&self->seats->host, self->seats->row))
-        return find_slot(self) == SLOT_DOWN ? CLAIM_OUT : CLAIM_SERVING;
+    if (self->apply->level >= LEVEL_6 ? lease_has_stake(host, self->seats->row)
+                                      : evidence_host_is_up(host, self->seats->row)) {
+        const bool goes_first = budget_only_spares(seat->plan) && has_down_worker(host);
+        return find_slot(self) == SLOT_DOWN || goes_first ? CLAIM_OUT : CLAIM_SERVING;
+    }
     /* A worker that is being restarted is about to serve. */
     const bool is_dead =
         plan_is_withdrawn(seat->plan) && host_last_status(self->seats->row).activity != ACTIVITY_RESTARTING;
@@ -43,7 +56,7 @@ static bool needs_no_slot(const struct slots *self, const struct seat *seat, enu
     if (seat->plan->budget.is_paused)
         return false;
     if (is_on_its_way(self))
-        return claim != CLAIM_SERVING;
+        return claim != CLAIM_SERVING && !evidence_host_is_up(&self->seats->host, self->seats->row);
     return find_slot(self) != SLOT_DOWN && slots_is_away(self);
 }
 
@@ -256,6 +269,8 @@ void slots_release(struct apply *apply, struct plan *plans, uint32_t count, cons
         plan_node_save(apply, plan, &node);
         plan->budget.canary = version_same(plan->budget.canary, host_id) ? NULL : plan->budget.canary;
         plan->budget.failed = version_same(plan->budget.failed, host_id) ? NULL : plan->budget.failed;
+        if (apply->level >= LEVEL_6 && version_same(plan->guard.canary, host_id))
+            plan->guard.misses = 0;
         await_removed_canary(apply, plan, host_id);
     }
     tell_partners(apply, plans->pool, host_id, NULL);

@@ -72,7 +72,7 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
                                       ? "no longer starts"
                                       : "doesn't start",
                                   host_id);
-    const char *harmed = row != NULL && row->lease == LEASE_HARMFUL ? lease_find_harmed(&host, row) : NULL;
+    const char *harmed = row != NULL ? row->harmed : NULL;
     if (harmed != NULL)
         return arena_printf(arena, "%s went down on %s when %s switched", harmed, host_id,
                             plan->artifact.name);
@@ -111,6 +111,9 @@ const char *budget_say_stall(struct reader reader, const struct plan *plan, enum
         return arena_printf(arena,
                             "the earlier version has started on no host, so hosts that are down return to %s",
                             plan->artifact.version);
+    if (wait.worker != NULL)
+        return arena_printf(arena, "%s is down on %s, and %s is the last host that serves it", wait.worker,
+                            wait.host_id, plan->budget.spared);
     if (stall != STALL_PARTNER && plan->budget.spared != NULL)
         return arena_printf(arena, "%s, and %s is the last host that serves", cause, plan->budget.spared);
     if (stall == STALL_PARTNER)

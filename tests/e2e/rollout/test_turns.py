@@ -206,6 +206,19 @@ def test_restart_stops_when_it_takes_a_neighbour_down():
         assert "app has gone down" in said and site.history("proxy")[-3:] == ["aa", "-a", "aa"], said
 
 
+def test_proxy_spares_the_last_host_whose_app_serves():
+    with open_site(hosts=2, probe='[ ! -e "$EDGED_DATA/sick" ]') as site:
+        site.release("a", "--wait", name="proxy")
+        sick = site.hosts[1].artifact("app") / "data/sick"
+        sick.touch()
+        site.wait_status("web-1")
+        site.start_release("b", name="proxy")
+        site.wait_status("app is down on web-1, and web-0 is the last host that serves it")
+        assert site.history("proxy")[-1] == "ab"
+        sick.unlink()
+        wait_for("the last host's turn", lambda: site.history("proxy")[-1] == "bb", 120)
+
+
 def test_two_releases_leave_one_host_whole():
     with open_site(hosts=2) as site:
         site.release("a", "--wait", name="proxy")
@@ -327,6 +340,21 @@ def test_stranded_hosts_return_to_the_version_that_served():
         site.follow_advice("rollback --pace staged")
         with site.keeps_serving(2):
             site.wait_serving("111")
+
+
+def test_automatic_rollback_gets_past_a_broken_first_host():
+    """A host whose data was restored never returns, so only time ends the wait for an outage to pass."""
+    with open_site() as site:
+        plan = site.work / "plan.yaml"
+        plan.write_text("guard: {approve_after: [rest]}\n")
+        site.start_release("2", "-f", plan, before=["true"], apply=["true"])
+        wait_for("the last stage", lambda: describe(site.cluster, "app-2")["condition"] == "approval")
+        site.set("nostart-1", "crash-2")
+        wait_for("a host on its way back", lambda: "1" in versions(site.hosts, "app"))
+        first = versions(site.hosts, "app").index("1")
+        site.set(f"nostart-web-{first}")
+        site.clear("nostart-1")
+        wait_for("the other hosts to serve", lambda: site.history()[-1].count("1") == 2, 300)
 
 
 def test_refusal_lists_all_obstacles():

@@ -32,6 +32,9 @@ void day_pass_second(void);
 /** People act while things break; then everything must serve again. */
 void day_play_trouble(void);
 
+/* neighbours.c */
+void neighbours_play_day(void);
+
 /* trouble.c */
 void trouble_begin(void);
 /** Some workers go down, and stay so until a restart, until a newer version, or for ever. */
@@ -44,6 +47,10 @@ void trouble_invite(void);
 /* people.c */
 /** @return false: it was refused */
 bool people_release(struct sim_version version, bool is_guarded);
+/** Releases a random version. */
+void people_release_next(void);
+/** As `autonomy rollout undo` does. @param pace  NULL: a random one */
+void people_undo(const char *pace);
 void people_act(void);
 /** @return the reason of a refusal; NULL: it was done */
 const char *people_send(const char *path, const char *json);
@@ -69,17 +76,22 @@ void waits_stop(void);
 void back_watch_action(const struct sim_program *program);
 void back_forget_host(const struct sim_host *host);
 bool promises_are_all_served(void);
+/** Is a host down that the version which an automatic rollback took from it would bring back? */
+bool promises_have_stranded_host(void);
 /** Call it when the trouble has been over for long enough. */
 void promises_check_comeback(void);
 
 /* promise_up.c: 2 */
 enum move { MOVE_NONE, MOVE_RELEASE, MOVE_ROLLBACK, MOVE_RESTART };
+void up_forget_host(const struct sim_host *host);
 void up_note_service(void);
 void up_note_offers(void);
 /** The host's worker is about to be drained or stopped. */
 void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, bool is_newest_release);
 /** The operator continues past the hosts that are out for this; MOVE_NONE: for anything. */
 void up_excuse_hosts(enum move move);
+/** Likewise with `skip_failed`, which passes no host that is still switching. */
+void up_excuse_failed_hosts(void);
 
 /* promise_last_host.c: 2 */
 void last_host_note_service(void);
@@ -89,6 +101,8 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
 /* promise_way_out.c: 7 */
 /** An operator releases a good version, and then runs only the commands that the cluster prints. */
 void way_out_check(void);
+/** Runs the command that `status` prints for the newest release, if there is one. */
+void way_out_follow_status(void);
 
 /* promise_stop.c: 4 */
 void stop_watch_begin(void);

@@ -1,4 +1,4 @@
-/* Hosts that were invited with `forget_after`, under the six promises. In `churn`, an autoscaler replaces them during releases and
+/* Hosts that were invited with `forget_after`, under the seven promises. In `churn`, an autoscaler replaces them during releases and
  * undos. In `wrong-silence`, each seed meets one case in which a silent host isn't simply gone. */
 #include <string.h>
 
@@ -11,7 +11,7 @@
 #include "fsm/fleet/host_leave.h"
 
 #define GROUP_HOSTS  20u
-#define RELEASES_MAX 32u
+#define RELEASES_MAX 24u
 #define REPLACE_MS   (2 * MINUTE_MS)  /* between two replacements, or up to twice that */
 #define NOTICE_MS    (8 * MINUTE_MS)  /* in which even a new leader finds a silent host */
 #define RUN_MS_MIN   (35 * MINUTE_MS) /* in which the first machine must be erased */
@@ -122,17 +122,17 @@ static void restart_leader(void)
 
 /* --- churn --- */
 
-/* The loss of such a host looks like the work of a bad version, and needs a person: `wrong-silence` has those cases. */
-static bool is_on_trial(const struct sim_host *host)
+/* The first machine goes early, so that the run is long enough to see it erased. After that, half of the victims are hosts with
+ * the newest version, such as the canary. */
+static struct sim_host *choose_victim(void)
 {
-    struct arena arena;
-    struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
-    const bool is_canary = fleet_plan(reference_view(), fleet.shipped, &arena, &plan) &&
-                           !has_ended(fleet.shipped) && plan.guard.canary != NULL &&
-                           strcmp(plan.guard.canary, host->name) == 0;
-    arena_done(&arena);
-    return is_canary || program_is_busy(&host->programs[PROGRAM_WEB]);
+    if (group.started < 2)
+        return fleet.hosts;
+    struct sim_host *victim = &fleet.hosts[world_draw(0, fleet.count - 1)];
+    const bool is_aimed = world_chance(50);
+    EACH_HOST (host)
+        victim = is_aimed && host->newest_tried > victim->newest_tried ? host : victim;
+    return victim;
 }
 
 static uint32_t number_machine(const char *name)
@@ -145,11 +145,7 @@ static uint32_t number_machine(const char *name)
 
 static void replace_host(void *context)
 {
-    struct sim_host *host = &fleet.hosts[group.started < 2 ? 0 : world_draw(0, fleet.count - 1)];
-    if (is_on_trial(host)) {
-        alarm_set(&group.replacement, SECOND_MS, replace_host, context);
-        return;
-    }
+    struct sim_host *host = choose_victim();
     REQUIRE(group.started < DEAD_MAX, "forget/length", "the run is too long for %u names", DEAD_MAX);
     if (strncmp(host->name, NAME_HEAD, strlen(NAME_HEAD)) == 0)
         group.died_ms[number_machine(host->name)] = world.now_ms;
@@ -159,6 +155,7 @@ static void replace_host(void *context)
     (void)text_print(host->name, sizeof host->name, NAME_HEAD "%04u", group.started++);
     host->sync = (struct sync_state){0};
     host->flag_is_killed = false;
+    host->newest_tried = 0;
     agent_flags_init(host);
     promises_forget_host(host);
     alarm_set(&group.replacement, world_draw(REPLACE_MS, 2 * REPLACE_MS), replace_host, context);
@@ -216,10 +213,42 @@ static void await_rollback(uint32_t version)
     }
 }
 
+/* The loss of a canary looks like the work of a bad version, so it stays on record until a person removes it.
+ * @return whether the newest release has lost its canary */
+static bool remove_lost_canary(void)
+{
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, FLEET_ARENA);
+    const bool is_lost = fleet_plan(reference_view(), fleet.shipped, &arena, &plan) && plan.guard.lost_canary;
+    if (is_lost)
+        (void)world_do("DELETE", text_of("/v1/hosts/%s?reason=r", plan.guard.canary), NULL);
+    arena_done(&arena);
+    return is_lost;
+}
+
+/* Now and then, the next machine goes in the first moments of the release. */
+static uint32_t release_amid_churn(enum sim_flaw flaw)
+{
+    if (group.started >= 2 && world_chance(30))
+        alarm_set(&group.replacement, world_draw(0, 20000), replace_host, NULL);
+    do {
+        begin_release(flaw);
+        for (const uint64_t end_ms = world.now_ms + END_MS; !has_ended(fleet.shipped);) {
+            pass_time(5 * SECOND_MS);
+            way_out_follow_status();
+            REQUIRE(world.now_ms < end_ms, "way-out/no-advice",
+                    "the release doesn't end, and `status` has no command");
+        }
+    } while (remove_lost_canary() && flaw == FLAW_NONE);
+    expect_outcome(fleet.shipped, flaw == FLAW_NONE ? "completed" : "rolled_back");
+    return (uint32_t)fleet.shipped;
+}
+
 /* Of four releases, one is undone and one is bad. @return the version that hosts run afterwards */
 static uint32_t play_round(uint32_t round, uint32_t good)
 {
-    const uint32_t version = release_version(round % 4 == 3 ? FLAW_NO_START : FLAW_NONE);
+    const uint32_t version = release_amid_churn(round % 4 == 3 ? FLAW_NO_START : FLAW_NONE);
     if (round % 4 == 1)
         pass_time(world_draw(0, 2 * REPLACE_MS));
     stop_watch_begin();

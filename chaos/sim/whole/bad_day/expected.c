@@ -4,7 +4,6 @@
 /* clang-format off */
 const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
     {"stays-up/level-4", 1000, "at level 4, plans, rollbacks, restarts and late hosts share no budget"},
-    {"stays-up/cut-off", 20000, "a host that loses contact for over a minute in its switch stops counting, so that it locks out no fix"},
     {"stop/stall-at-level-4", 20000, "at level 4, a host gets a rollback that the nodes had withheld only when it next asks"},
     {"green/past-fault", 2000, "an old agent's report waits at a faulty node until the agent leaves it, so views and outages lag by up to 55 s more"},
     {"green/silent-past-fault", 20000, "a live host with an old agent reads as silent while its request waits at a faulty node"},

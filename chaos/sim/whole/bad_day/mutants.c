@@ -1,6 +1,7 @@
 /* Plants the bugs against the promises that ../mutants.c lists. */
 #include "chaos/sim/mutants.h"
 
+#include "agent/core/steps.h"
 #include "agent/sync/artifact_report.h"
 #include "chaos/sim/whole/bad_day/bad_day.h"
 #include "chaos/sim/whole/fleet.h"
@@ -11,6 +12,7 @@
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/wanted/rescue.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 WRAP(wanted_is_rollback, bool, const struct wanted_plan *plans, size_t plan_count,
@@ -114,12 +116,12 @@ WRAP(budget_allows_stop, bool, const struct plan *plan, uint64_t stage, const ch
     return ignores_budget(plan) || REAL(budget_allows_stop)(plan, stage, host_id);
 }
 
-WRAP(witness_judge, enum witness_verdict, struct apply *apply, const struct plan *plan, const char *host_id,
-     uint64_t limit, uint64_t fresh_ms)
+WRAP(witness_judge, enum witness_verdict, struct apply *apply, const struct plan *plan,
+     const struct host *host, uint64_t limit, uint64_t fresh_ms)
 {
     return ignores_budget(plan) || mutant_is("witness-unneeded")
                ? WITNESS_FOUND
-               : REAL(witness_judge)(apply, plan, host_id, limit, fresh_ms);
+               : REAL(witness_judge)(apply, plan, host, limit, fresh_ms);
 }
 
 WRAP(wishes_take_answer, void, struct unit_wishes *self, const struct offer *offer, bool is_held,
@@ -133,6 +135,16 @@ WRAP(guard_pass_over_host, void, const struct slots *slots, struct seat *seat)
 {
     if (!mutant_is("sick-host-counts"))
         REAL(guard_pass_over_host)(slots, seat);
+}
+
+WRAP(retry_start_ms, uint64_t, const struct version_traits *traits, uint64_t failures)
+{
+    return REAL(retry_start_ms)(traits, mutant_is("start-never-longer") ? 0 : failures);
+}
+
+WRAP(rescue_find_plan, struct plan *, const struct seats *seats, const char *installed)
+{
+    return mutant_is("stranded-for-good") ? NULL : REAL(rescue_find_plan)(seats, installed);
 }
 
 WRAP(group_find_busy, const char *, struct reader reader, const char *artifact, uint64_t group,

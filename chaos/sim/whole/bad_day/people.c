@@ -14,6 +14,8 @@ static struct {
 static void note_overrides(void)
 {
     day.ignores_one_per |= strstr(last.json, "despite_one_per") != NULL;
+    if (strstr(last.json, "skip_failed") != NULL)
+        up_excuse_failed_hosts();
     if (strstr(last.json, "despite_down") != NULL) {
         up_excuse_hosts(MOVE_NONE);
         day.despite_down_ms = world.now_ms;
@@ -69,6 +71,7 @@ static struct sim_version draw_version(void)
     version.stop_ms = world_chance(15) ? world_draw(5000, 30000) : 0;
     version.hook_ms = world_draw(10, 5000);
     version.is_slow = fleet.reports_usage && world_chance(40);
+    version.check_ms = day.is_sick && world_chance(30) ? world_draw(5000, 50000) : 0;
     return version;
 }
 
@@ -92,15 +95,16 @@ bool people_release(struct sim_version version, bool is_guarded)
                                 day.has_one_per ? ", 'one_per': 'site'" : ""));
 }
 
-static void release_next(void)
+void people_release_next(void)
 {
     const bool is_guarded = world_chance(80);
-    (void)people_release(draw_version(), is_guarded);
+    const bool migrates = people_release(draw_version(), is_guarded) && day.is_sick && world_chance(20);
+    for (uint32_t older = 0; migrates && older < fleet.shipped; older++)
+        day.versions[older].is_outdated = true;
     trouble_invite();
 }
 
-/* As `autonomy rollout undo` does. */
-static void undo_release(void)
+void people_undo(const char *pace)
 {
     const json_t *preview = world_insist((struct question){.path = "/v1/artifacts/web/undo"}).json;
     const char *plan_id = json_string_value(json_array_get(json_object_get(preview, "plans"), 0));
@@ -108,9 +112,16 @@ static void undo_release(void)
         return;
     world_note("undo", WORLD_OUTSIDE, fleet_number(member_text(preview, "version")), 0);
     (void)send_command("POST", text_of("/v1/rollouts/%s/recover", plan_id),
-                       text_of("{'strategy': 'rollback', 'pace': '%s', 'reason': 'r'}",
-                               world_chance(80) ? "staged" : "immediate"));
+                       text_of("{'strategy': 'rollback', 'pace': '%s', 'reason': 'r'}", pace != NULL ? pace
+                                                                                        : world_chance(80)
+                                                                                            ? "staged"
+                                                                                            : "immediate"));
     trouble_invite();
+}
+
+static void undo_release(void)
+{
+    people_undo(NULL);
 }
 
 static void steer_rollback(void)
@@ -137,6 +148,12 @@ static void steer_rollback(void)
 static void steer_plan(void)
 {
     static const char *const verbs[] = {"pause", "resume", "recover"};
+    if (day.is_sick && world_chance(50)) {
+        for (uint32_t times = world_draw(1, 2); times > 0; times--)
+            (void)send_command("POST", text_of("/v1/rollouts/h%u/recover", (uint32_t)fleet.shipped),
+                               "{'strategy': 'skip_failed', 'reason': 'r'}");
+        return;
+    }
     const uint32_t verb = strstr(last.path, "/pause") != NULL ? 1 : world_draw(0, 2);
     (void)send_command("POST", text_of("/v1/rollouts/h%u/%s", (uint32_t)fleet.shipped, verbs[verb]),
                        verb == 2 ? "{'strategy': 'retry', 'reason': 'r'}" : REASON);
@@ -183,7 +200,7 @@ static void restart_workers(void)
 
 static void repeat_or_raise(void)
 {
-    if (world_chance(85))
+    if (world_chance(85) || day.is_sick)
         (void)repeat_command();
     else
         world_command("level.raise", text_of("{'level': %u, 'reason': 'r'}", FSM_LEVEL));
@@ -204,11 +221,12 @@ static void command_on_host(void)
 
 void people_act(void)
 {
-    static void (*const acts[])(void) = {
-        release_next,       release_next,       release_next,    release_next,    undo_release,
-        undo_release,       undo_release,       steer_plan,      pin_host,        freeze_releases,
-        toggle_kill_switch, toggle_kill_switch, restart_workers, repeat_or_raise, command_on_host,
-        steer_rollback,     steer_rollback};
+    static void (*const acts[])(void) = {people_release_next, people_release_next, people_release_next,
+                                         people_release_next, undo_release,        undo_release,
+                                         undo_release,        steer_plan,          pin_host,
+                                         freeze_releases,     toggle_kill_switch,  toggle_kill_switch,
+                                         restart_workers,     repeat_or_raise,     command_on_host,
+                                         steer_rollback,      steer_rollback};
     if (fleet.outage != OUTAGE_NONE && day.killed_ms == 0 && world_chance(50))
         toggle_kill_switch();
     acts[world_draw(0, sizeof acts / sizeof acts[0] - 1)]();

@@ -18,7 +18,8 @@ static struct journey {
     bool was_disturbed; /* by read errors, or by another order */
     bool has_restored;  /* in a return */
     uint64_t moved_ms, served_ms;
-    uint64_t served; /* versions, as bits */
+    uint64_t served;    /* versions, as bits */
+    uint32_t last_well; /* the version that its agent has last reported as healthy */
 } journeys[FLEET_HOSTS_MAX];
 
 static uint64_t completed = 1; /* versions, as bits; 1.0 was there before all plans */
@@ -35,6 +36,7 @@ void back_forget_host(const struct sim_host *host)
 
 struct standing {
     bool is_completed, is_withdrawn, is_immediate, is_frozen, is_open, is_paused;
+    bool has_crashed;  /* workers that were down have caused its rollback */
     bool was_given_up; /* its rollback, after hosts had got their offers */
 };
 
@@ -49,6 +51,8 @@ static struct standing read_standing(uint32_t number)
             .is_completed = plan.phase == PLAN_COMPLETED,
             .is_withdrawn = plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
             .was_given_up = plan.revert.state == REVERT_KEPT && plan.budget.slots[SLOT_RECALLED] > 0,
+            .has_crashed = plan.guard.harm != NULL && !plan.guard.lost_canary && !plan.budget.is_paused &&
+                           plan.repeated_ms <= plan.ended_ms,
             .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
             .is_open = !plan_phase_terminal(plan.phase),
             .is_paused = plan.phase == PLAN_PAUSED || plan_is_frozen(&plan),
@@ -109,6 +113,7 @@ static void check_switch(const struct sim_program *program)
                                 .moved_ms = program->core.offer.is_retry ? journey->moved_ms : world.now_ms,
                                 .served_ms = journey->served_ms,
                                 .served = journey->served,
+                                .last_well = journey->last_well,
                                 .barrier = is_ordered ? journey->barrier : 0};
 }
 
@@ -161,6 +166,7 @@ void back_watch_action(const struct sim_program *program)
     if (core->state == STATE_BEGINNING && core->journal.tries == 1)
         check_switch(program);
     journey->was_well = core->report.well;
+    journey->last_well = core->report.well ? fleet_number(core->report.now.version) : journey->last_well;
     journey->was_disturbed |=
         program->host->has_read_errors ||
         (wish != NULL && (wish->is_immediate || fleet_number(wish->release.version) != journey->to));
@@ -228,10 +234,33 @@ static bool must_retry(const struct sim_program *program)
             (journey->to == released && !journey->has_restored && !agent_is_older(program->host)));
 }
 
+/* Its destination starts nowhere, its data is untouched, and no person has stepped in. */
+static bool is_stranded(const struct sim_program *program)
+{
+    const uint32_t linked = fleet_number(program->link.version), left = journey_of(program)->last_well;
+    const struct sim_version *version = &day.versions[left];
+    if (!day.is_sick || worker_serves(program) || left != fleet.shipped || left <= linked ||
+        !is_sound(program, left) || !day.versions[linked].is_outdated || day.versions[linked].has_apply ||
+        version->has_apply || program->core.journal.by_hand || is_pinned(program))
+        return false;
+    const struct standing standing = read_standing(left);
+    return standing.is_withdrawn && standing.has_crashed && !standing.is_frozen;
+}
+
+bool promises_have_stranded_host(void)
+{
+    EACH_HOST (host)
+        if (is_stranded(&host->programs[PROGRAM_WEB]))
+            return true;
+    return false;
+}
+
 bool promises_are_all_served(void)
 {
     EACH_HOST (host) {
         const struct sim_program *program = &host->programs[PROGRAM_WEB];
+        if (host->gone)
+            continue;
         if (!host->sync.in_touch || program_is_switching(program) ||
             (must_serve(program) && !is_serving(program)) || must_retry(program))
             return false;
@@ -245,6 +274,10 @@ void promises_check_comeback(void)
         const struct sim_program *program = &host->programs[PROGRAM_WEB];
         const struct journey *journey = journey_of(program);
         note_service(program);
+        PROMISE(!is_stranded(program), "comes-back/stranded", "%s stays on %s, which starts nowhere",
+                host->name, program->link.version);
+        if (host->must_replay) /* its tries take longer than this; the way out waits for them */
+            continue;
         if (world.now_ms < journey->served_ms + STARTED_MS || world.now_ms < journey->moved_ms + STARTED_MS)
             continue;
         PROMISE(!must_serve(program), worker_serves(program) ? "drain/unpaid" : "comes-back/serves",

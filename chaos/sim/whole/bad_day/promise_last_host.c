@@ -37,6 +37,15 @@ static bool may_be_unheard(const struct sim_host *host)
             world.now_ms > day.sick_ms + ANSWER_MS);
 }
 
+static void check_partners(const struct sim_host *mine)
+{
+    const uint64_t since_ms = world.now_ms - LEASE_MS - ANSWER_MS;
+    EACH_HOST (host)
+        PROMISE(host->site == NULL || truth_has_held(host, FACT_UP, since_ms) ||
+                    truth_has_held(host, FACT_EMPTY, since_ms),
+                "stays-up/sick-partner", "%s stops beside its partner %s", mine->name, truth_describe(host));
+}
+
 void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t from)
 {
     const struct sim_host *awaited = NULL;
@@ -44,6 +53,8 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
     if (!day.is_sick || !serves(mine) || truth_has_held(mine, FACT_UNPROBED, world.now_ms - SECOND_MS))
         return;
     services[mine - fleet.hosts].begun_ms = world.now_ms;
+    if (mine->site != NULL && day.has_one_per && !day.ignores_one_per && move != MOVE_RESTART)
+        check_partners(mine);
     EACH_HOST (host) {
         const struct service *other = &services[host - fleet.hosts];
         if (host == mine)

@@ -27,6 +27,11 @@ static struct outage *outage_of(const struct sim_host *host)
     return &outages[host - fleet.hosts];
 }
 
+void up_forget_host(const struct sim_host *host)
+{
+    *outage_of(host) = (struct outage){0};
+}
+
 static bool serves(const struct sim_host *host)
 {
     return worker_serves(&host->programs[PROGRAM_WEB]) && !host->programs[PROGRAM_WEB].is_drained;
@@ -81,6 +86,15 @@ void up_excuse_hosts(enum move move)
         outage_of(host)->is_excused |= move == MOVE_NONE || outage_of(host)->out_for == move;
 }
 
+void up_excuse_failed_hosts(void)
+{
+    EACH_HOST (host) {
+        const struct unit_core *core = &host->programs[PROGRAM_WEB].core;
+        outage_of(host)->is_excused |= core->report.doing < UNIT_SWITCHING || core->offer.is_retry ||
+                                       world.now_ms < host->absent_until_ms + NEWS_MS;
+    }
+}
+
 /* Is the other host in the middle of the same operation, with an offer that stands and an agent that has been there all along? */
 static bool shares_operation(const struct outage *mine, const struct sim_host *other)
 {
@@ -89,6 +103,15 @@ static bool shares_operation(const struct outage *mine, const struct sim_host *o
     return theirs->out_for == mine->out_for && !theirs->has_given_up &&
            core->report.doing == UNIT_SWITCHING && strcmp(theirs->offer_id, core->journal.next_offer) == 0 &&
            other->absent_until_ms < theirs->out_ms && theirs->to == mine->to;
+}
+
+/* The manual's exception: a machine that may have died holds up only the operation that stopped it. */
+static bool is_written_off(const struct sim_host *host, const struct outage *mine)
+{
+    const struct outage *outage = outage_of(host);
+    return host->absent_until_ms > outage->out_ms + TIMEOUT_MS &&
+           world.now_ms > outage->out_ms + TIMEOUT_MS &&
+           (outage->out_for != mine->out_for || outage->to != mine->to);
 }
 
 struct count {
@@ -104,15 +127,14 @@ static struct count count_outages(const struct sim_host *mine)
         const struct outage *outage = outage_of(host);
         if (outage->out_for == MOVE_NONE || outage->is_excused)
             continue;
+        count.partners += host != mine && host->site != NULL && mine->site != NULL;
+        if (is_written_off(host, outage_of(mine)))
+            continue;
         count.out++;
         count.names = text_of("%s %s", count.names, host->name);
         count.together += shares_operation(outage_of(mine), host);
-        count.partners += host != mine && host->site != NULL && mine->site != NULL;
         if (outage->is_old)
             count.exception = "stays-up/level-4";
-        else if (host != mine && host->absent_until_ms > outage->out_ms + TIMEOUT_MS &&
-                 world.now_ms > outage->out_ms + TIMEOUT_MS)
-            count.exception = "stays-up/cut-off";
     }
     return count;
 }

@@ -40,8 +40,9 @@ static void release_good_version(void)
     const uint32_t number = (uint32_t)++fleet.shipped;
     const char *refusal = "";
     day.released_ms[number] = world.now_ms;
-    day.versions[number] = (struct sim_version){.has_drain = true, .has_apply = true};
-    while (refusal != NULL) {
+    day.versions[number] = (struct sim_version){.has_drain = !fleet.has_files, .has_apply = !fleet.has_files};
+    for (uint32_t refusals = 0; refusal != NULL; refusals++) {
+        PROMISE(refusals < 2, "way-out/refusals", "a release is refused a second time: %s", refusal);
         const char *despite = "";
         note_overrides(refusal);
         for (uint32_t i = 0; person.despite >> i != 0; i++)
@@ -62,7 +63,7 @@ static const struct sim_host *find_lacking_host(void)
     EACH_HOST (host) {
         const struct sim_program *program = &host->programs[PROGRAM_WEB];
         if (host->broken_below <= fleet.shipped && (!worker_serves(program) || program->is_drained ||
-                                                    fleet_number(program->keeper.version) != fleet.shipped))
+                                                    fleet_number(program->version) != fleet.shipped))
             return host;
     }
     return NULL;
@@ -71,6 +72,56 @@ static const struct sim_host *find_lacking_host(void)
 static bool advises(const char *command)
 {
     return strstr(person.advice, text_of("recover h%u %s", (uint32_t)fleet.shipped, command)) != NULL;
+}
+
+static bool is_any_host_switching(void)
+{
+    EACH_HOST (host)
+        if (host->broken_below <= fleet.shipped && program_is_switching(&host->programs[PROGRAM_WEB]))
+            return true;
+    return false;
+}
+
+/* @return whether that was advised */
+static bool remove_machine(void)
+{
+    const char *command = "autonomy fleet remove ", *at = strstr(person.advice, command);
+    if (at == NULL)
+        return false;
+    const char *name = at + strlen(command);
+    person.commands++;
+    (void)world_do("DELETE", text_of("/v1/hosts/%.*s?reason=r", (int)strcspn(name, " "), name), NULL);
+    return true;
+}
+
+static void follow_status(void)
+{
+    const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
+    free(person.advice);
+    person.advice = json_dumps(json_object_get(world_do("GET", "/v1/attention", NULL), "items"), 0);
+    if (world.options.trace)
+        fprintf(stderr, "advice: %s\n", person.advice);
+    note_overrides(person.advice);
+    if (person.despite != despite) {
+        release_good_version();
+        return;
+    }
+    if (remove_machine())
+        return;
+    const char *way = advises("retry --despite down")                ? "'retry', 'despite_down': true"
+                      : advises("retry --despite one_per")           ? "'retry', 'despite_one_per': true"
+                      : advises("skip_failed")                       ? "'skip_failed'"
+                      : advises("retry") && !is_any_host_switching() ? "'retry'"
+                                                                     : NULL;
+    if (way != NULL)
+        (void)run_command(text_of("/v1/rollouts/h%u/recover", number),
+                          text_of("{'reason': 'r', 'strategy': %s}", way));
+}
+
+void way_out_follow_status(void)
+{
+    person.commands = 0;
+    follow_status();
 }
 
 static void follow_advice(void)
@@ -84,24 +135,7 @@ static void follow_advice(void)
         release_good_version();
         return;
     }
-    free(person.advice);
-    person.advice = json_dumps(json_object_get(world_do("GET", "/v1/attention", NULL), "items"), 0);
-    if (world.options.trace)
-        fprintf(stderr, "advice: %s\n", person.advice);
-    note_overrides(person.advice);
-    if (person.despite != despite) {
-        release_good_version();
-        return;
-    }
-    const char *way = advises("retry --despite down")      ? "'retry', 'despite_down': true"
-                      : advises("retry --despite one_per") ? "'retry', 'despite_one_per': true"
-                      : advises("skip_failed")             ? "'skip_failed'"
-                                                           : NULL;
-    if (way != NULL && strstr(way, "skip_failed") != NULL)
-        up_excuse_hosts(MOVE_NONE);
-    if (way != NULL)
-        (void)run_command(text_of("/v1/rollouts/h%u/recover", number),
-                          text_of("{'reason': 'r', 'strategy': %s}", way));
+    follow_status();
 }
 
 void way_out_check(void)

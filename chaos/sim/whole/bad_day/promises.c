@@ -17,6 +17,7 @@ void promises_forget_host(const struct sim_host *host)
     *history_of(host) = (struct history){0};
     truth_forget_host(host);
     back_forget_host(host);
+    up_forget_host(host);
 }
 
 struct order {

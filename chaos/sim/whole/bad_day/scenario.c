@@ -1,9 +1,11 @@
+#include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
 
 #define STEP_MAX_S  25u
 #define COMEBACK_MS (5 * MINUTE_MS)
+#define RESCUE_MS   (3 * MINUTE_MS) /* for each stranded host */
 #define ERRORS_S    120u
 #define CALM_MS     (20 * SECOND_MS)
 
@@ -32,10 +34,8 @@ void day_form_cluster(uint32_t nodes)
 static void open_day(uint32_t nodes)
 {
     world.report.checks_promises = true;
-    world.first_level = day.is_sick                   ? 0
-                        : world_chance(35)            ? LEVEL_4
-                        : world.options.seed % 4 == 0 ? LEVEL_5
-                                                      : 0;
+    if (!day.is_sick)
+        world.first_level = world_chance(35) ? LEVEL_4 : world.options.seed % 4 == 0 ? LEVEL_5 : 0;
     day_form_cluster(nodes != 0                 ? nodes
                      : world.options.nodes != 0 ? world.options.nodes
                      : world_chance(25)         ? 3
@@ -57,6 +57,8 @@ static void await_comeback(void)
     for (uint64_t down_ms = world.now_ms; world.now_ms < down_ms + CALM_MS && world.now_ms < end_ms;
          day_pass_second())
         down_ms = promises_are_all_served() ? down_ms : world.now_ms;
+    while (promises_have_stranded_host() && world.now_ms < end_ms + fleet.count * RESCUE_MS)
+        day_pass_second();
     promises_check_comeback();
 }
 
@@ -77,9 +79,13 @@ void day_play_trouble(void)
     day.has_pager = true;
     stop_watch_begin();
     trouble_begin();
+    const bool is_unattended = day.is_sick && world_chance(30);
+    if (is_unattended)
+        people_release_next();
     for (const uint64_t end_ms = world.now_ms + 2 * world.options.minutes * MINUTE_MS;
          world.now_ms < end_ms;) {
-        people_act();
+        if (!is_unattended)
+            people_act();
         for (uint32_t seconds = world_draw(0, STEP_MAX_S); seconds > 0; seconds--)
             day_pass_second();
     }
@@ -104,6 +110,11 @@ void play_bad_day(void)
 void play_sick_day(void)
 {
     day.is_sick = fleet.has_only_current_agents = true;
+    world.first_level = mutant_is("rules-of-level-5") ? LEVEL_5 : 0;
+    if (world.options.seed % 4 == 0) {
+        neighbours_play_day();
+        return;
+    }
     open_day(0);
     trouble_sicken_hosts();
     for (uint32_t seconds = world_draw(0, 40); seconds > 0; seconds--)

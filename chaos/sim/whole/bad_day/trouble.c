@@ -1,5 +1,6 @@
 /* What breaks on a bad day: the surroundings, the way back, hosts, and one node at a time. */
 #include "chaos/sim/whole/bad_day/bad_day.h"
+#include "chaos/sim/whole/releases.h"
 
 #define BUFFERED_MS  (30 * SECOND_MS) /* a node that is frozen for longer loses what its peers send */
 #define NODE_REST_MS (20 * SECOND_MS) /* between two faults of nodes */
@@ -73,6 +74,8 @@ enum host_trouble {
 static void set_host_trouble(struct sim_host *host, enum host_trouble trouble)
 {
     struct sim_program *program = &host->programs[PROGRAM_WEB];
+    if (host->gone)
+        return;
     world_note("host-trouble", WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts), trouble);
     host->is_disk_full = trouble == FULL_DISK;
     host->has_read_errors = trouble == READ_ERRORS;
@@ -121,11 +124,27 @@ void trouble_sicken_hosts(void)
         const uint32_t kind = world_draw(0, 9);
         world_note("host-sickens", WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts), kind);
         host->broken_below = kind < 2 ? DAY_VERSIONS_MAX : kind < 7 ? (uint32_t)fleet.shipped + 1 : 0;
+        host->must_replay = kind == 2;
         if (kind < 8)
             worker_crash(&host->programs[PROGRAM_WEB]);
         else
             program_set_unhealthy(&host->programs[PROGRAM_WEB], true);
     }
+}
+
+/* As an autoscaler does. It takes a host with the newest version, such as the canary, and only one in a day. */
+static void destroy_machine(void)
+{
+    struct sim_host *chosen = fleet.hosts;
+    EACH_HOST (host) {
+        if (host->gone)
+            return;
+        chosen = host->newest_tried > chosen->newest_tried ? host : chosen;
+    }
+    chosen->gone = true;
+    chosen->broken_below = DAY_VERSIONS_MAX;
+    agent_crash(chosen, FOR_LONG_MS);
+    worker_kill(&chosen->programs[PROGRAM_WEB]);
 }
 
 /* --- nodes --- */
@@ -171,6 +190,8 @@ static void cause_trouble(void *context)
         spoil_old_version();
     else if (what < 26 && day.is_sick)
         trouble_sicken_hosts();
+    else if (what < 28 && day.is_sick)
+        destroy_machine();
     else if (what < 70)
         trouble_hosts();
     else

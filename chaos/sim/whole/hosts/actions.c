@@ -29,8 +29,8 @@ static struct version_traits read_traits(const struct sim_program *self, const s
         return (struct version_traits){.is_readable = release->version[0] == '\0'};
     const struct sim_version version = program_version(self, release->version);
     return (struct version_traits){.is_readable = true,
-                                   .has_worker = true,
-                                   .has_probe = !version.lacks_probe,
+                                   .has_worker = program_has_worker(self),
+                                   .has_probe = program_has_worker(self) && !version.lacks_probe,
                                    .has_hold = version.has_hold,
                                    .has_before = version.has_before,
                                    .has_apply = version.has_apply,
@@ -187,6 +187,7 @@ void actions_look(struct sim_program *self, struct unit_event *result)
         worker_keep(self, journal->now.version);
     look->worker = worker_status(self);
     look->is_healthy = may_probe && (!result->loaded.has_worker || worker_serves(self));
+    look->passed_ms = look->is_healthy ? world.now_ms : 0;
     if (!look->is_healthy)
         (void)text_print(look->why, sizeof look->why, "its probe gets no answer");
 }
@@ -199,6 +200,9 @@ uint64_t actions_begin(struct sim_program *self)
     case ACTION_FETCH:
         return is_on_disk(self) ? 0 : world_draw(5, 800);
     case ACTION_CHECK:
+        return world_draw(5, 200) + (self->action.skips_command
+                                         ? 0
+                                         : program_version(self, self->action.release->version).check_ms);
     case ACTION_HOLD:
         return world_draw(5, 200);
     case ACTION_HOOK:

@@ -7,12 +7,18 @@
 
 #define START_MAX_MS  2500u
 #define SLOW_START_MS 200000u
+#define REPLAY_MS     130000u
 #define REQUEST_MS    10u /* between two requests to a worker */
 #define FRAIL_EXITS   3u
 
 static bool is_web(const struct sim_program *self)
 {
     return self == &self->host->programs[PROGRAM_WEB];
+}
+
+bool program_has_worker(const struct sim_program *self)
+{
+    return !fleet.has_files || !is_web(self);
 }
 
 struct sim_version program_version(const struct sim_program *self, const char *version)
@@ -61,6 +67,7 @@ static void end_startup(void *context)
         return;
     }
     keeper->is_up = version.flaw != FLAW_NEVER_UP;
+    self->host->must_replay = false;
     if (fleet.outage == OUTAGE_FLAPS || (version.flaw == FLAW_FRAIL && keeper->status.exits < FRAIL_EXITS))
         alarm_set(&keeper->next, world_draw(100, 5000), exit_worker, self);
     program_wake(self);
@@ -78,7 +85,13 @@ static void start_worker(void *context)
     keeper->status.began_ms = world.now_ms;
     keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
     const uint32_t start_ms = version.lacks_probe ? 0 : version.start_ms + world_draw(20, START_MAX_MS);
-    alarm_set(&keeper->next, self->host->is_slow ? SLOW_START_MS : start_ms, end_startup, self);
+    const bool replays = self->host->must_replay && !version.lacks_probe &&
+                         fleet_number(keeper->version) >= self->host->broken_below;
+    alarm_set(&keeper->next,
+              self->host->is_slow ? SLOW_START_MS
+              : replays           ? REPLAY_MS
+                                  : start_ms,
+              end_startup, self);
 }
 
 void worker_meet_outage(struct sim_program *self)
@@ -119,7 +132,7 @@ void worker_kill(struct sim_program *self)
 
 void worker_keep(struct sim_program *self, const char *version)
 {
-    if (strcmp(self->keeper.version, version) == 0)
+    if (strcmp(self->keeper.version, version) == 0 || !program_has_worker(self))
         return;
     worker_kill(self);
     (void)text_print(self->keeper.version, sizeof self->keeper.version, "%s", version);
@@ -149,8 +162,10 @@ uint64_t worker_stop(struct sim_program *self)
 
 bool worker_serves(const struct sim_program *self)
 {
-    const bool fails_probe =
-        self->is_unhealthy || fleet.outage == OUTAGE_PROBES || (is_web(self) && self->host->value < 0);
+    if (!program_has_worker(self))
+        return true;
+    const bool fails_probe = self->is_unhealthy || self->lacks_neighbour || fleet.outage == OUTAGE_PROBES ||
+                             (is_web(self) && self->host->value < 0);
     return self->keeper.is_up && (!fails_probe || program_version(self, self->keeper.version).lacks_probe);
 }
 
@@ -170,7 +185,7 @@ struct worker_sample worker_sample(const struct sim_program *self)
     const uint64_t failed = counts ? sum_failed_ms(self) / REQUEST_MS : 0;
     const bool is_sick = program_version(self, self->keeper.version).flaw == FLAW_ERRORS;
     struct worker_sample sample = {
-        .counts = true,
+        .counts = program_has_worker(self),
         .counted = {.requests = requests, .errors = failed + (is_sick ? (requests - failed) * 2 / 5 : 0)}};
     if (fleet.reports_usage && !agent_is_older(self->host)) {
         const struct sim_version version = program_version(self, self->keeper.version);

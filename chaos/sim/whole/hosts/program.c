@@ -60,6 +60,19 @@ static void begin_rest(struct sim_program *self)
     self->must_look = false;
 }
 
+/* A real neighbour is probed all the time, but this one sleeps. */
+static bool awaits_neighbour(const struct sim_program *self)
+{
+    EACH_PROGRAM (other, self->host)
+        if (other != self && other->is_open &&
+            lease_awaits_neighbour(&self->core.lease, &other->core.report)) {
+            if (!alarm_is_set(&other->action_end))
+                program_wake(other);
+            return true;
+        }
+    return false;
+}
+
 static void take_step(struct sim_program *self, struct unit_event *event)
 {
     struct sim_host *host = self->host;
@@ -69,6 +82,8 @@ static void take_step(struct sim_program *self, struct unit_event *event)
     event->lost_ms = host->sync.lost_ms;
     event->has_staged_flags = host->flags.staged_ms > self->core.up_ms;
     event->is_window_closed = host->is_outside_window;
+    event->awaits_neighbour =
+        self->core.state == STATE_WATCHING && self->core.lease.granted_ms != 0 && awaits_neighbour(self);
     const enum unit_state before = self->core.state;
     self->action = unit_step(&self->core, event);
     if (self->core.state != before && self->action.kind != ACTION_REST && self->action.kind != ACTION_LOOK)

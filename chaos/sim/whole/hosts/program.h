@@ -28,7 +28,7 @@ struct sim_version {
     bool is_slow;     /* its requests take ten times as long */
     bool is_outdated; /* it no longer starts, as after a migration */
     bool is_lost;     /* its archive is */
-    uint32_t start_ms, stop_ms, hook_ms, start_within_ms;
+    uint32_t start_ms, stop_ms, hook_ms, check_ms, start_within_ms;
 };
 
 /** Trouble that no version has caused, such as a database that is down. */
@@ -59,8 +59,9 @@ struct sim_program {
     struct bytes journal; /* empty: there is none */
     struct restart_record restart;
     struct release link;
-    bool is_drained;   /* a `drain` has begun, and no `undrain` has succeeded since */
-    bool is_unhealthy; /* until the next keeper */
+    bool is_drained;      /* a `drain` has begun, and no `undrain` has succeeded since */
+    bool is_unhealthy;    /* until the next keeper */
+    bool lacks_neighbour; /* on which its probe depends */
 
     /* The agent's memory. */
     bool is_open;
@@ -109,6 +110,7 @@ void actions_look(struct sim_program *self, struct unit_event *result);
 
 /* --- keeper.c --- */
 
+bool program_has_worker(const struct sim_program *self);
 struct sim_version program_version(const struct sim_program *self, const char *version);
 /** Starts a keeper, and ends that of another version. */
 void worker_keep(struct sim_program *self, const char *version);

@@ -148,6 +148,28 @@ static void restart_yields_like_a_plan(void **state)
     assert_turns("");
 }
 
+static void worker_that_has_just_exited_is_no_witness(void **state)
+{
+    (void)state;
+    take_down("2345");
+    release(2, 1, "");
+    assert_turns("0");
+    agents[1].exits = 1;
+    assert_false(gets_lease(0));
+    wait_seconds(16);
+    assert_true(gets_lease(0));
+}
+
+static void restart_passes_a_machine_that_died_before_its_lease(void **state)
+{
+    (void)state;
+    agents[0].takes_leases = true;
+    restart();
+    assert_turns("0");
+    fall_silent(0);
+    assert_turns("1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -161,6 +183,8 @@ int main(void)
         TEST(override_excuses_only_hosts_that_were_down_then),
         TEST(dead_canary_holds_up_neither_its_rollback_nor_the_next_attempt),
         TEST(restart_yields_like_a_plan),
+        TEST(worker_that_has_just_exited_is_no_witness),
+        TEST(restart_passes_a_machine_that_died_before_its_lease),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* The parts of the promises that the product doesn't keep yet. Removing a row enforces its check. */
+/* The parts of the promises that old levels and old agents don't keep. A sick day has neither, and enforces them all. */
 #include "chaos/sim/whole/bad_day/bad_day.h"
 
 /* clang-format off */
@@ -17,7 +17,7 @@ const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
 void promise_break(const char *check, const char *text)
 {
     const struct expected_failure *row = expected_find(check);
-    if (row == NULL || row == world.options.enforced)
+    if (row == NULL || row == world.options.enforced || (day.is_sick && world.first_level == 0))
         world_fail(check, "%s", text);
     world.report.expected |= 1u << (row - sim_expected_failures);
 }

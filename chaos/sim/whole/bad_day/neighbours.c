@@ -5,7 +5,8 @@
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
 
-#define NEWS_MS (15 * SECOND_MS) /* for a lease to run out, and for a report */
+#define NOTICE_MS 300u             /* until `app` meets a new version of `web` */
+#define NEWS_MS   (15 * SECOND_MS) /* for a lease to run out, and for a report */
 
 static struct client_view {
     uint64_t served_ms, unserved_ms; /* when `app` last did, and didn't */
@@ -13,6 +14,7 @@ static struct client_view {
     uint32_t linked;                 /* the version of `web` */
     bool is_ours;                    /* it served when `web` last began to switch */
     bool has_bad_web;
+    struct alarm notice;
 } views[FLEET_HOSTS_MAX];
 
 static bool breaks_app[DAY_VERSIONS_MAX]; /* on hosts that switch to it from now on */
@@ -23,15 +25,24 @@ static struct client_view *view_of(const struct sim_host *host)
     return &views[host - fleet.hosts];
 }
 
+static void wake_app(void *context)
+{
+    program_wake(context);
+}
+
 static void update_apps(void)
 {
     EACH_HOST (host) {
         struct client_view *view = view_of(host);
         struct sim_program *web = &host->programs[PROGRAM_WEB], *app = &host->programs[PROGRAM_APP];
         const uint32_t linked = fleet_number(web->link.version);
-        view->has_bad_web = linked != view->linked ? breaks_app[linked] : view->has_bad_web;
-        view->linked = linked;
-        const bool lacks_web = view->has_bad_web || !worker_serves(web);
+        if (linked != view->linked) {
+            view->has_bad_web = breaks_app[linked];
+            view->linked = linked;
+            alarm_set(&view->notice, NOTICE_MS, wake_app, app);
+        }
+        const bool lacks_web =
+            (alarm_is_set(&view->notice) ? app->lacks_neighbour : view->has_bad_web) || !worker_serves(web);
         if (app->lacks_neighbour != lacks_web) {
             app->lacks_neighbour = lacks_web;
             program_wake(app);

@@ -98,7 +98,7 @@ bool people_release(struct sim_version version, bool is_guarded)
 void people_release_next(void)
 {
     const bool is_guarded = world_chance(80);
-    const bool migrates = people_release(draw_version(), is_guarded) && day.is_sick && world_chance(20);
+    const bool migrates = people_release(draw_version(), is_guarded) && day.is_sick && world_chance(40);
     for (uint32_t older = 0; migrates && older < fleet.shipped; older++)
         day.versions[older].is_outdated = true;
     trouble_invite();

@@ -39,7 +39,7 @@ static bool may_be_unheard(const struct sim_host *host)
 
 static void check_partners(const struct sim_host *mine)
 {
-    const uint64_t since_ms = world.now_ms - LEASE_MS - ANSWER_MS;
+    const uint64_t since_ms = world.now_ms - LEASE_MS - TRUTH_REPORT_MS;
     EACH_HOST (host)
         PROMISE(host->site == NULL || truth_has_held(host, FACT_UP, since_ms) ||
                     truth_has_held(host, FACT_EMPTY, since_ms),

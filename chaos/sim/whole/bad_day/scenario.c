@@ -45,6 +45,10 @@ static void open_day(uint32_t nodes)
     day.max_parallel = world_draw(1, 1 + fleet.count / 4);
     day.has_one_per = world.first_level != LEVEL_4 && world_chance(35);
     day.max_parallel += day.has_one_per;
+    for (uint32_t i = 0; day.is_sick && day.has_one_per && i < 2; i++) {
+        fleet.hosts[i].site = "lab";
+        agent_report(&fleet.hosts[i]);
+    }
     for (uint32_t releases = world_draw(0, 2); releases > 0; releases--) {
         people_release((struct sim_version){.has_hold = world_chance(30), .has_drain = releases == 1}, true);
         AWAIT(has_ended(fleet.shipped), END_MS, "release", "a release doesn't end on a calm day");
@@ -116,7 +120,8 @@ void play_sick_day(void)
         return;
     }
     open_day(0);
-    trouble_sicken_hosts();
+    if (world_chance(75))
+        trouble_sicken_hosts();
     for (uint32_t seconds = world_draw(0, 40); seconds > 0; seconds--)
         day_pass_second();
     day_play_trouble();

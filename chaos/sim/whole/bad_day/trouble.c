@@ -5,7 +5,8 @@
 #define BUFFERED_MS  (30 * SECOND_MS) /* a node that is frozen for longer loses what its peers send */
 #define NODE_REST_MS (20 * SECOND_MS) /* between two faults of nodes */
 
-static struct alarm next_trouble, next_outage, outage_end, node_end, host_ends[FLEET_HOSTS_MAX];
+static struct alarm next_trouble, next_outage, next_sickness, outage_end, node_end,
+    host_ends[FLEET_HOSTS_MAX];
 
 static void trouble_node(void);
 
@@ -190,8 +191,6 @@ static void cause_trouble(void *context)
         spoil_old_version();
     else if (what < 26 && day.is_sick)
         trouble_sicken_hosts();
-    else if (what < 28 && day.is_sick)
-        destroy_machine();
     else if (what < 70)
         trouble_hosts();
     else
@@ -204,10 +203,23 @@ void trouble_begin(void)
     alarm_set(&next_trouble, world_draw(0, 30000), cause_trouble, NULL);
 }
 
+static void strike_fleet(void *context)
+{
+    const uint32_t what = world_draw(0, 9);
+    if (what < 5)
+        begin_outage(context);
+    else if (what < 9)
+        trouble_sicken_hosts();
+    else
+        destroy_machine();
+}
+
 void trouble_invite(void)
 {
     if (day.is_calm)
         return;
+    if (day.is_sick && world_chance(60))
+        alarm_set(&next_sickness, world_draw(1000, 20000), strike_fleet, NULL);
     if (world_chance(30))
         trouble_node();
     if (world_chance(25))
@@ -226,6 +238,7 @@ void trouble_end(void)
 {
     alarm_clear(&next_trouble);
     alarm_clear(&next_outage);
+    alarm_clear(&next_sickness);
     ring_now(&outage_end);
     ring_now(&node_end);
     EACH_HOST (host) {

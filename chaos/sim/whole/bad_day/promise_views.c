@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/fakes.h"
 #include "fsm/attention/outage.h"
@@ -179,10 +180,16 @@ static bool is_word_true(const struct sim_host *host, enum word word, uint64_t g
     }
 }
 
+/* One planted bug takes the stream away, because it shows only without one. */
+static bool has_one_stream(const struct sim_host *host)
+{
+    return agent_is_older(host) || mutant_is("patience-renewed");
+}
+
 /* May a report of this age have been stuck at a faulty node? An old agent stays there. */
 static bool is_past_fault(const struct sim_host *host, uint64_t age_ms)
 {
-    return agent_is_older(host) && has_met_fault(host, PATIENCE_MS + age_ms);
+    return has_one_stream(host) && has_met_fault(host, PATIENCE_MS + age_ms);
 }
 
 bool views_guess_absence(const struct sim_host *host)
@@ -194,7 +201,7 @@ bool views_guess_absence(const struct sim_host *host)
 static const char *name_wrong_word(const struct sim_host *host, enum word word)
 {
     const uint64_t reported_ms = truth_of(host)->reported_ms;
-    if (!agent_is_older(host) && (views.level_5_ms == 0 || reported_ms > views.level_5_ms + TRUTH_SILENCE_MS))
+    if (!has_one_stream(host) && (views.level_5_ms == 0 || reported_ms > views.level_5_ms + TRUTH_SILENCE_MS))
         return "green/verdict";
     if (word == DOWN && truth_has_held(host, FACT_BLIND, reported_ms))
         return "green/unprobed";

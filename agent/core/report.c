@@ -109,7 +109,10 @@ static const char *find_obstacle(const struct unit_core *self, const struct unit
         return NULL;
     if (journal_is_drained(journal) && self->undrain_has_failed)
         return "its `undrain` hook fails; see check/log in its folder";
-    return journal_is_drained(journal) || journal_is_stranded(journal) ? "it is starting" : NULL;
+    /* A resting host notes its arrival first. One that prepares the next version has a service to lose right now. */
+    const bool is_arriving =
+        journal_is_stranded(journal) && (self->state == STATE_WATCHING || !watch_finds_it_up(self, event));
+    return journal_is_drained(journal) || is_arriving ? "it is starting" : NULL;
 }
 
 void unit_note_look(struct unit_core *self, const struct unit_event *event)

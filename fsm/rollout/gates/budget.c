@@ -195,13 +195,15 @@ static uint64_t count_first_tries(const struct plan *plan)
 static bool have_enough_tried(const struct plan *plan)
 {
     const struct plan_budget *own = &plan->budget;
-    const uint64_t tried = own->slots[SLOT_EXCUSED] + own->slots[SLOT_SWITCHING];
+    const uint64_t failed = own->sick_tries > own->slots[SLOT_EXCUSED] ? own->sick_tries
+                                                                       : own->slots[SLOT_EXCUSED],
+                   tried = failed + own->slots[SLOT_SWITCHING];
     if (!plan_is_withdrawn(plan))
         return own->spared != NULL && plan->current == 0 && own->sick_tries >= BUDGET_FIRST_TRIES_MAX;
     if (own->failed == NULL)
         return false;
     return own->wary_ms != 0
-               ? count_first_tries(plan) <= own->slots[SLOT_EXCUSED]
+               ? count_first_tries(plan) <= failed
                : tried >= BUDGET_FIRST_TRIES_MAX || tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes;
 }
 

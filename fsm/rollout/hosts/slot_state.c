@@ -156,6 +156,14 @@ static void note_first_arrival(const struct slots *self, struct plan *plan)
         plan->revision++;
 }
 
+/* A host that serves again on the version that it left does speak against the destination. So do files that lose another reader. */
+static bool has_stayed_as_it_was(const struct slots *self, enum slot to)
+{
+    const struct node_budget *own = &self->holder->node.budget;
+    return self->apply->level >= LEVEL_6 &&
+           (own->had_no_stake ? to != SLOT_NONE : own->was_down && to == SLOT_EXCUSED);
+}
+
 static void follow_canary(const struct slots *self, enum slot from, enum slot to)
 {
     struct plan *plan = self->holder->plan;
@@ -176,9 +184,9 @@ static void follow_canary(const struct slots *self, enum slot from, enum slot to
     if (to == SLOT_NONE && end == HOST_DONE) {
         note_first_arrival(self, plan);
     } else if ((from == SLOT_SWITCHING || is_canary) && (end != HOST_UNDECIDED || to == SLOT_LOST)) {
-        /* A host that serves again on the version that it left does speak against the destination. */
-        const bool was_down = self->apply->level >= LEVEL_6 && self->holder->node.budget.was_down &&
-                              to != SLOT_NONE && to != SLOT_DOWN;
+        const bool was_down = has_stayed_as_it_was(self, to);
+        if (was_down)
+            budget->sick_tries = budget->failed == NULL ? 1 : budget->sick_tries + 1;
         if (was_down && budget->failed != NULL)
             return;
         budget->failed_was_down = was_down;
@@ -414,6 +422,8 @@ void slots_take(struct slots *self, struct seat *seat)
     const bool may_be_out = was_out && before.slot != SLOT_LOST;
     move_slot(self, slots_is_away(self) && !may_be_out ? SLOT_AWAY : SLOT_SWITCHING);
     seat->node.budget.was_down = !is_up && (was_out ? before.was_down : !is_out_for_restart(self, plan));
+    seat->node.budget.had_no_stake =
+        self->apply->level >= LEVEL_6 && !lease_has_stake(&seats->host, seats->row);
     seat->changed = true;
     if (seat->node.budget.slot == SLOT_AWAY || !budget_is_limited(plan, seat->node.stage))
         return;

@@ -36,6 +36,7 @@ enum claim {
 struct node_budget {
     uint32_t slot;
     bool was_down;              /* before this switch, and not because of us */
+    bool had_no_stake;          /* in this switch, whatever had taken it down. Since level 6 */
     bool is_silent;             /* only in the scope of a guarded plan */
     uint32_t list;              /* enum claim */
     uint64_t list_stage, group; /* where it waits */
@@ -75,7 +76,7 @@ struct plan_budget {
     bool failed_was_down;     /* before its try, so a serving host may try next */
     const char *spared;       /* the last host that serves; no serving host gets a turn meanwhile */
     uint64_t despite_down_ms; /* hosts that have been down since this moment spare no other */
-    uint64_t sick_tries;      /* canaries that were passed over because they were sick before */
+    uint64_t sick_tries;      /* first hosts that were down before their try, and have stayed so */
     bool despite_drain, despite_window;
     bool may_rescue; /* workers that were down caused its rollback (wanted/rescue.h) */
     uint64_t

@@ -75,7 +75,8 @@ static void check_broken_hosts(const struct sim_host *mine)
 {
     EACH_HOST (host) {
         const struct client_view *other = view_of(host);
-        PROMISE(!other->is_ours || !other->has_bad_web || other->stopped_ms < day.despite_down_ms,
+        PROMISE(host == mine || !other->is_ours || !other->has_bad_web ||
+                    other->stopped_ms < day.despite_down_ms,
                 fleet.has_files ? "stays-up/readers" : "stays-up/neighbours",
                 "web switches on %s, although it has taken the app down on %s", mine->name, host->name);
     }

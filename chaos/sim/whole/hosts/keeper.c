@@ -85,8 +85,8 @@ static void start_worker(void *context)
     keeper->status.began_ms = world.now_ms;
     keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
     const uint32_t start_ms = version.lacks_probe ? 0 : version.start_ms + world_draw(20, START_MAX_MS);
-    const bool replays = self->host->must_replay && !version.lacks_probe &&
-                         fleet_number(keeper->version) >= self->host->broken_below;
+    const bool replays = self->host->must_replay && self->core.journal.now.version[0] != '\0' &&
+                         !version.lacks_probe && fleet_number(keeper->version) >= self->host->broken_below;
     alarm_set(&keeper->next,
               self->host->is_slow ? SLOW_START_MS
               : replays           ? REPLAY_MS

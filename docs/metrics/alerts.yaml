@@ -258,7 +258,7 @@ groups:
           action: "autonomy status {{ $labels.artifact }} shows the suspect and the next command."
 
       - alert: AutonomyServiceDegraded
-        expr: max by (job, artifact) (sum by (job, instance, artifact) (autonomy_service_hosts{state=~"down|crashing|errors"})) > 0
+        expr: max by (job, artifact) (sum by (job, instance, artifact) (autonomy_service_hosts{state=~"down|crashing|errors|unknown"})) > 0
         for: 15m
         labels: {severity: ticket}
         annotations:

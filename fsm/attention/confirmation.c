@@ -28,6 +28,16 @@ static bool owes_answer(const struct host_answers *answers, const char *host_id)
     return true;
 }
 
+/* A host is asked only once it is usable, which may be long after the wait began. */
+static bool is_newly_asked(const struct search *search, const struct verdict *verdict)
+{
+    if (!verdict_is_usable(verdict))
+        return false;
+    const uint64_t reported_ms =
+        store_wall_ms(reader_meta(view_reader(search->view)), verdict->row->since_ms);
+    return search->now.wall_ms < reported_ms + verdict_recovery_ms(verdict) + CONFIRM_PATIENCE_MS;
+}
+
 /* Without a question, only a sick host speaks against an outcome. An error rate may be from before the host's last move. */
 static enum bearing weigh_host(const struct confirmation *self, const struct plan_node *node,
                                const struct verdict *verdict, bool is_unheard)
@@ -35,7 +45,8 @@ static enum bearing weigh_host(const struct confirmation *self, const struct pla
     const uint64_t now_ms = self->search->now.wall_ms;
     if (is_unheard && self->answers != NULL)
         return self->answers->waited_ms <
-                       (self->answers->has_hung_node ? CONFIRM_MOVE_MS : CONFIRM_PATIENCE_MS)
+                           (self->answers->has_hung_node ? CONFIRM_MOVE_MS : CONFIRM_PATIENCE_MS) ||
+                       is_newly_asked(self->search, verdict)
                    ? BEARING_OPEN
                    : BEARING_BAD;
     if (verdict_is_usable(verdict))

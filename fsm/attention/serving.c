@@ -255,6 +255,14 @@ bool verdict_is_usable(const struct verdict *self)
            (self->state == SERVING_ERRORS && !fails_most(self->worker->errors, self->worker->requests));
 }
 
+uint64_t verdict_recovery_ms(const struct verdict *self)
+{
+    const struct host_artifact *row = self->row;
+    return row->told.restarts + row->evidence.exits > 0 || row->told.failed || row->action == HOST_REVERT
+               ? SERVING_RECOVERY_MS
+               : 0;
+}
+
 bool verdict_is_harm(const struct verdict *self)
 {
     return self->state <= SERVING_ERRORS && !self->is_minor && !self->is_secondary;

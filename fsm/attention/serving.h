@@ -76,6 +76,8 @@ bool verdict_is_sick(const struct verdict *self);
 bool verdict_is_up(const struct verdict *self);
 /** Is it good enough for a wait: up for more than a moment, and answering most of its requests? */
 bool verdict_is_usable(const struct verdict *self);
+/** For how long after its report it may not have been usable. */
+uint64_t verdict_recovery_ms(const struct verdict *self);
 /** Is it part of an outage of its artifact? */
 bool verdict_is_harm(const struct verdict *self);
 /** May its trouble be older than `since_ms`, as from before its switch or its release? Then it points to no change. */

@@ -278,6 +278,17 @@ static void release_that_came_after_the_trouble_is_no_suspect(void **state)
     assert_service("suspect", "null");
 }
 
+static void host_that_recovers_late_in_a_wait_gets_time_to_answer(void **state)
+{
+    struct fixture *self = begin(state);
+    report_both(self, DOWN("1"));
+    report_both(self, UP("1") ", \"restarts\": 3, \"restarts_since\": \"2026-01-01T00:01:00Z\"");
+    pass_time(self, SERVING_RECOVERY_MS);
+    assert_wait("p", "", SERVING_RECOVERY_MS, "null: a (doesn't answer), b (doesn't answer)");
+    pass_time(self, CONFIRM_PATIENCE_MS);
+    assert_wait("p", "", MINUTE_MS, "failed: a (doesn't answer), b (doesn't answer)");
+}
+
 #define serving_test(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
 
 int main(void)
@@ -297,6 +308,7 @@ int main(void)
         serving_test(worker_that_cannot_be_probed_is_unknown),
         serving_test(crash_loop_lasts_through_a_switch),
         serving_test(release_that_came_after_the_trouble_is_no_suspect),
+        serving_test(host_that_recovers_late_in_a_wait_gets_time_to_answer),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -227,6 +227,9 @@ bool release_has_no_way_back(struct reader reader, const struct plan *plan, stru
 /** Their names, the safest first. @return how many */
 uint32_t release_list_actions(struct view *view, const struct plan *plan, const struct finding *finding,
                               struct arena *arena, const char *out[RELEASE_ACTIONS_MAX]);
+/** Gives a plan that waits for a person the command that continues it, unless it has remedies already. */
+void release_add_way_on(struct view *view, const struct plan *plan, struct arena *arena,
+                        struct finding *finding);
 /** A plan's sentence, rank and actions. @return a new reference */
 struct json_t *release_verdict_json(struct view *view, const struct plan *plan, const struct finding *finding,
                                     struct arena *arena);

@@ -10,6 +10,7 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
+#include <string.h>
 
 bool release_would_stay(struct reader reader, const struct plan *plan, struct arena *arena)
 {
@@ -90,4 +91,29 @@ uint32_t release_list_actions(struct view *view, const struct plan *plan, const 
         if (actions[i].helps && plan_allows(plan, actions[i].event, why) == RESULT_OK)
             out[count++] = actions[i].name;
     return count;
+}
+
+void release_add_way_on(struct view *view, const struct plan *plan, struct arena *arena,
+                        struct finding *finding)
+{
+    static const struct {
+        const char *action, *words, *more; /* before and after the plan; NULL: its stage */
+    } ways[] = {{"resume", "continue: autonomy rollout resume", ""},
+                {"approve", "continue: autonomy rollout approve", NULL},
+                {"acknowledge", "pass the stage anyway: autonomy rollout monitor acknowledge", ""},
+                {"retry", "try again, once the cause is fixed: autonomy rollout recover", "retry"}};
+    const char *actions[RELEASE_ACTIONS_MAX];
+    if (finding->remedy_count > 0 || condition_rule(finding->condition)->rank != RANK_WAITS)
+        return;
+    const uint32_t count = release_list_actions(view, plan, finding, arena, actions);
+    for (size_t way = 0; way < sizeof ways / sizeof ways[0]; way++)
+        for (uint32_t i = 0; i < count; i++) {
+            if (strcmp(actions[i], ways[way].action) != 0 ||
+                (ways[way].more == NULL && finding->condition != RELEASE_APPROVAL))
+                continue;
+            const char *more = ways[way].more != NULL ? ways[way].more : plan_current_stage_id(plan);
+            finding->remedies[finding->remedy_count++] = arena_printf(
+                arena, "%s %s%s%s --reason REASON", ways[way].words, plan->plan_id, *more ? " " : "", more);
+            return;
+        }
 }

@@ -670,7 +670,8 @@ struct plan_walk {
 
 static void report_plan(struct plan_walk *walk, const struct plan *plan)
 {
-    const struct finding finding = find_condition(walk->view, plan, walk->time, &walk->arena, false);
+    struct finding finding = find_condition(walk->view, plan, walk->time, &walk->arena, false);
+    release_add_way_on(walk->view, plan, &walk->arena, &finding);
     walk->under_way += plan->phase == PLAN_ACTIVE && !plan_halted(plan);
     walk->found(walk->context, &finding);
 }

@@ -1,9 +1,8 @@
 /* Restarts that have stopped, and the commands that continue them. */
-#include <string.h>
-
 #include "base/output.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/restart_record.h"
+#include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -32,19 +31,26 @@ static bool is_overtaken(struct reader reader, const struct restart *restart, st
     return false;
 }
 
-/* The record has the kind of its stop only in words, which digests bind. */
+static const char *say_purpose(struct reader reader, const struct restart *restart)
+{
+    if (restart->awaits_partner)
+        return "continue, once that host is back";
+    if (restart->despite_down_ms + restart->failed.count + restart->excused == 0)
+        return "continue";
+    const struct peers all = {.reader = reader, .host_id = "", .restart = &restart->request};
+    return restart->despite_down_ms != 0 || peers_have_one_left(&all)
+               ? "continue, though the last serving host may stop"
+               : "continue, though another host stops";
+}
+
 static void report_restart(const struct restart_walk *walk, const struct restart *restart,
                            struct arena *arena)
 {
     const char *artifact = restart->request.artifact, *why = output_remove(restart->why_stopped, arena);
     const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(walk->view)), restart->updated_ms);
-    if (strstr(why, " stopped it: ") != NULL && !time_is_before(walk->time, since_ms + STOP_STAYS_MS))
+    if (!restart->has_stopped_itself && !time_is_before(walk->time, since_ms + STOP_STAYS_MS))
         return;
-    const char *purpose = strstr(why, "one_per allows") != NULL ? "continue, once that host is back"
-                          : restart->despite_down_ms != 0 ? "continue, though the last serving host may stop"
-                          : restart->failed.count + restart->excused > 0
-                              ? "continue, though another host stops"
-                              : "continue";
+    const char *purpose = say_purpose(view_reader(walk->view), restart);
     const char *remedy =
         arena_printf(arena, "%s: autonomy fleet restarts resume %s --reason REASON", purpose, artifact);
     walk->found(walk->context,

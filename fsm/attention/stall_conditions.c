@@ -178,8 +178,6 @@ static void add_ways_past_failures(const struct plan *plan, struct arena *arena,
 {
     const char *recover = arena_printf(arena, "recover %s", plan->plan_id);
     add_remedy(found, "try again, once the cause is fixed", recover, " retry", arena);
-    if (plan->phase == PLAN_COMPLETED)
-        return;
     add_remedy(found, "take it back", release_spell_undo(plan, arena), "", arena);
     add_remedy(found, "continue without those hosts", recover, " skip_failed", arena);
 }
@@ -267,8 +265,7 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
     if (found->turn != NULL && guard_find_blocker(plan) == BLOCKER_NONE)
         found->why = arena_printf(arena, "Stage %s waits: %s.", found->stage, found->turn);
     if (found->remedy_count == 0 && !plan_stages_flags(plan) &&
-        (guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS ||
-         (found->condition == RELEASE_NO_START && plan->phase == PLAN_COMPLETED && stall == STALL_NONE)))
+        guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS)
         add_ways_past_failures(plan, arena, found);
     if (found->remedy_count == 0 && !plan_stages_flags(plan) && stall == STALL_NONE)
         explain_lost_host(view_reader(view), plan, arena, found);

@@ -177,6 +177,18 @@ static size_t count_judges(const struct host *host, const struct host_artifact *
     return count;
 }
 
+/* Can the files be judged without their readers that were failing at the offer, and still are? */
+static bool has_sound_judge(const struct host *host, const struct host_artifact *row)
+{
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_artifact *worker = &host->artifacts[i];
+        if (worker != row && is_judged_by(row, worker) &&
+            ((is_up(worker) && worker->told.restarts == 0) || !evidence_was_failing(row, worker->told.name)))
+            return !host_name_is_staged(row->told.name) && count_judges(host, row) > 1;
+    }
+    return false;
+}
+
 static bool is_recycling(const struct evidence *self, const struct evidence *worker, uint64_t exits,
                          uint64_t now_ms)
 {
@@ -185,9 +197,10 @@ static bool is_recycling(const struct evidence *self, const struct evidence *wor
 }
 
 /* @param exits  of each row, since the last recorded report */
-static void judge_version(const struct host *host, struct host_artifact *row, const uint64_t *exits,
-                          uint64_t now_ms)
+static void judge_version(const struct apply *apply, const struct host *host, struct host_artifact *row,
+                          const uint64_t *exits)
 {
+    const uint64_t now_ms = apply->time_ms;
     struct evidence *self = &row->evidence;
     bool is_healthy = is_up(row) && host->twin_ms == 0, is_blamed = false;
     uint64_t kept_ms =
@@ -201,7 +214,9 @@ static void judge_version(const struct host *host, struct host_artifact *row, co
         if (!is_judged_by(row, worker) || (is_up(worker) && exits[i] == 0))
             continue;
         const bool is_excused = evidence_was_failing(row, worker->told.name);
-        if (is_excused && row->told.reader_count == 0 && count_judges(host, row) > 1)
+        if (is_excused &&
+            (row->told.reader_count == 0 ? count_judges(host, row) > 1
+                                         : apply->level >= LEVEL_6 && has_sound_judge(host, row)))
             continue;
         self->healthy_ms = 0;
         is_healthy &= is_up(worker);
@@ -264,7 +279,7 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         self->healthy_ms = has_restarted ? 0 : self->healthy_ms;
         self->paused_ms = has_restarted ? 0 : self->paused_ms;
         self->exited_ms = was_rolled_back ? 0 : self->exited_ms;
-        judge_version(host, &host->artifacts[i], exits, apply->time_ms);
+        judge_version(apply, host, &host->artifacts[i], exits);
         if (apply->level >= LEVEL_6)
             date_downtime(&host->artifacts[i], before.healthy_ms, apply->time_ms);
         if (self->asked != 0 && report->seen >= self->asked && may_answer[i]) {

@@ -251,7 +251,7 @@ struct host_artifact {
     bool holds_offer, holds_restart;
     struct host_adopted adopted; /* since level 5 */
     uint32_t lease;              /* enum lease_state. Since level 6 */
-    uint64_t lease_ms;           /* of its first request, and then of the grant */
+    uint64_t lease_ms;           /* of its first request, of the grant, and of a rollback's end */
     /* another worker that went down during its lease, until that serves again or the version changes */
     const char *harmed;
 };

@@ -7,6 +7,7 @@
 
 #define SHARED_MS 1000u  /* requests this close to a question share its answer */
 #define STALE_MS  10000u /* an older answer is asked for again */
+#define WATCH_MS  60000u /* after a host's turn in a rollback, which has no monitor to find late harm */
 
 enum lease_event {
     ASKS, /* the report has a new number */
@@ -19,7 +20,7 @@ enum lease_event {
 /* clang-format off */
 static const enum lease_state next_states[LEASE_STATE_COUNT][LEASE_EVENTS] = {
     /*                 ASKS          GRANTED        RESTS       RESTS_HARMED */
-    [LEASE_NONE]    = {LEASE_ASKING, LEASE_NONE,    LEASE_NONE, LEASE_NONE},
+    [LEASE_NONE]    = {LEASE_ASKING, LEASE_NONE,    LEASE_NONE, LEASE_HARMFUL},
     [LEASE_ASKING]  = {LEASE_ASKING, LEASE_HELD,    LEASE_NONE, LEASE_HARMFUL},
     [LEASE_HELD]    = {LEASE_ASKING, LEASE_HELD,    LEASE_NONE, LEASE_HARMFUL},
     [LEASE_HARMFUL] = {LEASE_ASKING, LEASE_HARMFUL, LEASE_NONE, LEASE_HARMFUL},
@@ -29,21 +30,28 @@ static const enum lease_state next_states[LEASE_STATE_COUNT][LEASE_EVENTS] = {
 static void take_event(struct host_artifact *row, enum lease_event event, uint64_t now_ms)
 {
     const enum lease_state next = next_states[row->lease][event];
+    const bool is_watched = row->lease == LEASE_HELD && row->action == HOST_REVERT;
     if (next != row->lease && next != LEASE_HARMFUL)
-        row->lease_ms = next == LEASE_NONE ? 0 : now_ms;
+        row->lease_ms = next == LEASE_NONE && !is_watched ? 0 : now_ms;
     row->lease = next;
+}
+
+static bool has_failed_in_turn(const struct host_artifact *row, const struct host_artifact *other)
+{
+    if (row->lease == LEASE_ASKING || row->lease_ms == 0 || other->evidence.down_ms < row->lease_ms)
+        return false;
+    return row->lease != LEASE_NONE || (other->evidence.down_ms < row->lease_ms + WATCH_MS &&
+                                        other->offered_ms < row->lease_ms && !evidence_is_switching(other));
 }
 
 /* A harmed worker stays so through restarts, and through its own releases. */
 static const char *find_harmed(const struct host *host, const struct host_artifact *row)
 {
-    const bool had_lease = row->lease == LEASE_HELD || row->lease == LEASE_HARMFUL;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *other = &host->artifacts[i];
         if (other == row || !other->evidence.has_worker || evidence_host_is_up(host, other))
             continue;
-        if (host_text_same(row->harmed, other->told.name) ||
-            (had_lease && other->evidence.down_ms >= row->lease_ms))
+        if (host_text_same(row->harmed, other->told.name) || has_failed_in_turn(row, other))
             return other->told.name;
     }
     return NULL;
@@ -60,7 +68,7 @@ bool lease_take_report(const struct host *host, struct host_artifact *row, uint6
         row->harmed = find_harmed(host, row);
     if (asks)
         take_event(row, ASKS, now_ms);
-    else if (request == 0 && before != LEASE_NONE)
+    else if (request == 0)
         take_event(row, row->harmed != NULL ? RESTS_HARMED : RESTS, now_ms);
     return asks || row->lease != before || row->harmed != NULL;
 }

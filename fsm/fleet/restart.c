@@ -241,6 +241,7 @@ static void stop_because(struct apply *apply, struct restart *self, const char *
 {
     self->phase = RESTART_STOPPED;
     self->why_stopped = why;
+    self->has_stopped_itself = apply->level >= LEVEL_6;
     record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE,
                  apply->level < LEVEL_6 ? why : output_remove(why, apply->arena));
     recall_orders(apply, self);
@@ -419,6 +420,7 @@ static void clear_way(struct restart_budget *budget, struct restart *self, struc
                          verdict.culprit));
         return;
     }
+    self->awaits_partner = budget->apply->level >= LEVEL_6 && verdict.label != NULL;
     self->excused = verdict.label == NULL ? budget->down : self->excused;
     stop_because(
         budget->apply, self,
@@ -626,6 +628,7 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, e
     if (!stops && apply->level >= LEVEL_6 && !policy_permit_restart(apply, &restart.request))
         return;
     restart.phase = to;
+    restart.has_stopped_itself = restart.awaits_partner = false;
     restart.why_stopped =
         stops ? arena_printf(apply->arena, "%s stopped it: %s", apply->principal, verb->reason) : NULL;
     if (stops)

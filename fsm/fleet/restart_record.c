@@ -57,6 +57,8 @@ static const struct field restart_fields[] = {
     ROW(restart, is_blocked, FIELD_BOOL, .level = LEVEL_5),
     ROW(restart, excused, FIELD_U64, .level = LEVEL_5),
     ROW(restart, despite_down_ms, FIELD_U64, .level = LEVEL_6),
+    ROW(restart, has_stopped_itself, FIELD_BOOL, .level = LEVEL_6),
+    ROW(restart, awaits_partner, FIELD_BOOL, .level = LEVEL_6),
 };
 const struct schema restart_schema = SCHEMA("restart record", struct restart, restart_fields);
 

@@ -49,6 +49,8 @@ struct restart {
     uint64_t excused; /* hosts that plans have taken down, and past which the operator has resumed it */
     uint64_t
         despite_down_ms; /* once resumed, it passes hosts that have been down since then. Since level 6 */
+    /* Why it has stopped. Since level 6: */
+    bool has_stopped_itself, awaits_partner;
 };
 extern const struct schema restart_schema, restart_request_schema;
 

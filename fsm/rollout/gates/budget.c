@@ -190,8 +190,8 @@ static uint64_t count_first_tries(const struct plan *plan)
                   plan->budget.slots[SLOT_SWITCHING]);
 }
 
-/* One host stays behind in case an outage is the cause. If workers that went down have caused the rollback, half of them do
- * at first. */
+/* Hosts stay behind in case an outage is the cause: one for good, unless stranded hosts may return. Then half of them do, for a
+ * minute after each failure. */
 static bool have_enough_tried(const struct plan *plan)
 {
     const struct plan_budget *own = &plan->budget;
@@ -202,9 +202,10 @@ static bool have_enough_tried(const struct plan *plan)
         return own->spared != NULL && plan->current == 0 && own->sick_tries >= BUDGET_FIRST_TRIES_MAX;
     if (own->failed == NULL)
         return false;
-    return own->wary_ms != 0
-               ? count_first_tries(plan) <= failed
-               : tried >= BUDGET_FIRST_TRIES_MAX || tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes;
+    if (own->wary_ms != 0)
+        return count_first_tries(plan) <= failed;
+    return tried >= BUDGET_FIRST_TRIES_MAX ||
+           (!own->may_rescue && tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes);
 }
 
 uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
@@ -107,4 +108,18 @@ void peers_visit(const struct peers *self, peer_fn *visit, void *context)
         return;
     if (visit_run(&sample, host_key(""), self->host_id))
         (void)visit_run(&sample, host_key(""), "");
+}
+
+static bool count_serving(void *context, const struct host *host, const struct host_artifact *row)
+{
+    uint32_t *count = context;
+    *count += !evidence_host_is_down(host, row);
+    return *count < 2;
+}
+
+bool peers_have_one_left(const struct peers *self)
+{
+    uint32_t count = 0;
+    peers_visit(self, count_serving, &count);
+    return count == 1;
 }

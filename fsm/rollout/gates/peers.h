@@ -21,3 +21,5 @@ typedef bool peer_fn(void *context, const struct host *host, const struct host_a
 
 void peers_visit(const struct peers *self, peer_fn *visit, void *context);
 const char *peers_artifact(const struct peers *self);
+/** Does exactly one of them serve? */
+bool peers_have_one_left(const struct peers *self);

@@ -9,6 +9,9 @@
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/record.h"
 
+/* Of a peer that serves the artifact, while one of its other workers may be down. */
+enum lack { LACK_NONE, LACK_EXCUSED, LACK_AWAITED };
+
 struct census {
     const struct witness_search *search;
     const struct plan *plan; /* that moves the host; NULL: a restart does */
@@ -16,6 +19,7 @@ struct census {
     uint64_t now_ms, peers;
     uint32_t candidates, busy; /* peers that would do if they answered, and once their own turn ends */
     bool is_found;
+    enum lack allowed, worst; /* in a witness; among the peers that are none */
     struct witness_names unasked, unasked_busy, down;
 };
 
@@ -38,7 +42,8 @@ bool witness_lacks(const struct host *host, const struct host *peer, const struc
            evidence_host_is_up(host, host_artifact(host, row->told.name));
 }
 
-/* A rollback doesn't wait for a worker that was sick before its release, once that host has had its try.
+/* Once a host has had its try, a rollback waits neither for a worker that was sick before the release, nor for a neighbour that it
+ * hasn't harmed.
  * @param down  `row`, or another worker on the host */
 static bool is_left_out(const struct census *self, const struct host *host, const struct host_artifact *row,
                         const struct host_artifact *down)
@@ -47,19 +52,21 @@ static bool is_left_out(const struct census *self, const struct host *host, cons
     const uint64_t despite_ms = self->search->despite_down_ms;
     if (despite_ms != 0 && evidence_is_down_since(host, down, despite_ms))
         return true;
+    const bool is_bystander = down != row && row->harmed == NULL;
     if (plan == NULL || !plan_is_withdrawn(plan) || host_row_is_changing(row) ||
-        !evidence_is_down_since(host, down, plan->stages[0].opened_ms))
+        !(is_bystander || evidence_is_down_since(host, down, plan->stages[0].opened_ms)))
         return false;
     return plan->budget.failed != NULL || strcmp(host_last_status(row).version, plan->artifact.version) != 0;
 }
 
-static bool lacks_worker(const struct census *self, const struct host *host, const struct host_artifact *row)
+static enum lack find_lack(const struct census *self, const struct host *host,
+                           const struct host_artifact *row)
 {
-    for (size_t i = 0; i < host->artifact_count; i++)
-        if (witness_lacks(self->search->host, host, &host->artifacts[i]) &&
-            !is_left_out(self, host, row, &host->artifacts[i]))
-            return true;
-    return false;
+    enum lack lack = LACK_NONE;
+    for (size_t i = 0; i < host->artifact_count && lack != LACK_AWAITED; i++)
+        if (witness_lacks(self->search->host, host, &host->artifacts[i]))
+            lack = is_left_out(self, host, row, &host->artifacts[i]) ? LACK_EXCUSED : LACK_AWAITED;
+    return lack;
 }
 
 /* One exit may be the first of a crash loop. */
@@ -74,7 +81,9 @@ static bool is_unsteady(const struct host_artifact *row, uint64_t now_ms)
 static bool count_peer(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct census *self = context;
-    const bool has_stake = lease_has_stake(host, row), is_up = has_stake && !lacks_worker(self, host, row),
+    const bool has_stake = lease_has_stake(host, row);
+    const enum lack lack = has_stake ? find_lack(self, host, row) : LACK_NONE;
+    const bool is_up = has_stake && lack <= self->allowed,
                is_fresh = !host->answers || row->evidence.answered_ms >= self->search->fresh_ms;
     const bool is_busy =
         lease_is_any_held(host) || (is_up && (may_stop_unasked(self, row) || is_unsteady(row, self->now_ms)));
@@ -82,7 +91,8 @@ static bool count_peer(void *context, const struct host *host, const struct host
     if (evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
         return true;
     if (!is_up && !is_busy) {
-        if (has_stake || !is_left_out(self, host, row, row))
+        self->worst = lack > self->worst ? lack : self->worst;
+        if (has_stake ? lack == LACK_AWAITED : !is_left_out(self, host, row, row))
             add_name(&self->down, host, self->arena);
         return true;
     }
@@ -103,12 +113,19 @@ static bool allows_all_at_once(const struct census *self)
 
 struct witness witness_find(struct apply *apply, const struct witness_search *search, struct arena *arena)
 {
-    struct census census = {.search = search,
-                            .plan = search->peers.restart == NULL ? search->peers.plan : NULL,
-                            .arena = arena,
-                            .now_ms = apply->time_ms};
+    const struct census empty = {.search = search,
+                                 .plan = search->peers.restart == NULL ? search->peers.plan : NULL,
+                                 .arena = arena,
+                                 .now_ms = apply->time_ms};
+    struct census census = empty;
     if (apply->level >= LEVEL_6 && search->limit != 0)
         peers_visit(&search->peers, count_peer, &census);
+    if (census.candidates + census.busy == 0 &&
+        census.worst == LACK_EXCUSED) { /* the artifact itself still needs a witness */
+        census = empty;
+        census.allowed = LACK_EXCUSED;
+        peers_visit(&search->peers, count_peer, &census);
+    }
     if (census.is_found || allows_all_at_once(&census))
         return (struct witness){.verdict = WITNESS_FOUND};
     if (census.candidates + census.busy == 0)

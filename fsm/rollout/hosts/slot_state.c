@@ -50,7 +50,7 @@ static bool is_down_everywhere(const struct slots *self, const char *name)
 {
     const struct peers peers = {.reader = apply_reader(self->apply),
                                 .host_id = self->seats->host.host_id,
-                                .plan = self->holder->plan};
+                                .plan = (self->holder != NULL ? self->holder : self->seats->all)->plan};
     struct neighbour_search search = {.name = name};
     peers_visit(&peers, check_neighbour, &search);
     return search.is_down;
@@ -59,8 +59,7 @@ static bool is_down_everywhere(const struct slots *self, const char *name)
 static bool has_harmed_neighbour(const struct slots *self)
 {
     const struct host_artifact *row = self->seats->row;
-    return self->holder != NULL && row != NULL && row->harmed != NULL &&
-           !is_down_everywhere(self, row->harmed);
+    return row != NULL && row->harmed != NULL && !is_down_everywhere(self, row->harmed);
 }
 
 static bool is_down(const struct slots *self)
@@ -187,10 +186,10 @@ static void follow_canary(const struct slots *self, enum slot from, enum slot to
         const bool was_down = has_stayed_as_it_was(self, to);
         if (was_down)
             budget->sick_tries = budget->failed == NULL ? 1 : budget->sick_tries + 1;
+        budget->wary_ms = was_down && budget->may_rescue ? self->apply->time_ms + WARY_MS : 0;
         if (was_down && budget->failed != NULL)
             return;
         budget->failed_was_down = was_down;
-        budget->wary_ms = was_down && budget->may_rescue ? self->apply->time_ms + WARY_MS : 0;
         budget->arrived_ms = 0;
         budget->failed = arena_printf(plan->arena, "%s", self->seats->host.host_id);
         budget->has_given_up = end == HOST_GAVE_UP;
@@ -261,7 +260,8 @@ static enum slot find_next_slot(const struct slots *self)
         return SLOT_NONE;
     if (slot == SLOT_PARKED || slot == SLOT_AWAY)
         return follow_waiting_host(self, slot);
-    const bool has_begun = is_switching(seats), has_offer = host_row_has_offer(row);
+    const bool has_begun = is_switching(seats) || (slot == SLOT_SWITCHING && row->lease == LEASE_HELD),
+               has_offer = host_row_has_offer(row);
     const bool is_open = has_begun || has_offer || (slot == SLOT_RECALLED && row->evidence.asked != 0);
     if (!is_open && !is_down(self))
         return SLOT_NONE;

@@ -39,9 +39,10 @@ enum claim slots_find_claim(const struct slots *self, const struct seat *seat)
         const bool goes_first = budget_only_spares(seat->plan) && has_down_worker(host);
         return find_slot(self) == SLOT_DOWN || goes_first ? CLAIM_OUT : CLAIM_SERVING;
     }
-    /* A worker that is being restarted is about to serve. */
-    const bool is_dead =
-        plan_is_withdrawn(seat->plan) && host_last_status(self->seats->row).activity != ACTIVITY_RESTARTING;
+    /* A worker that is being restarted is about to serve, and one that can't be probed may do so now. */
+    const bool is_dead = plan_is_withdrawn(seat->plan) &&
+                         host_last_status(self->seats->row).activity != ACTIVITY_RESTARTING &&
+                         !(self->seats->row != NULL && self->seats->row->told.facts.is_unprobed);
     return is_dead || host_row_has_nothing(self->seats->row) ? CLAIM_DEAD : CLAIM_OUT;
 }
 

@@ -88,18 +88,10 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
                                                                  : "hasn't answered");
 }
 
-static bool count_serving(void *context, const struct host *host, const struct host_artifact *row)
-{
-    uint32_t *count = context;
-    *count += !evidence_host_is_down(host, row);
-    return *count < 2;
-}
-
 bool budget_has_one_host_left(struct reader reader, const struct plan *plan)
 {
-    uint32_t count = 0;
-    peers_visit(&(struct peers){.reader = reader, .host_id = "", .plan = plan}, count_serving, &count);
-    return count == 1 || plan->budget.spared != NULL;
+    return plan->budget.spared != NULL ||
+           peers_have_one_left(&(struct peers){.reader = reader, .host_id = "", .plan = plan});
 }
 
 const char *budget_say_stall(struct reader reader, const struct plan *plan, enum stall stall,

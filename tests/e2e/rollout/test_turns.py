@@ -1,6 +1,7 @@
 """Changes to a fleet that is sick already. The workers themselves write down when they begin and cease to serve."""
 import contextlib
 import signal
+import time
 
 from edge import Archive, text_of
 from harness import cli, cli_env, main, wait_for
@@ -199,6 +200,45 @@ def test_undo_of_a_proxy_waits_for_its_neighbour():
         check_undo_stops_at_the_first_host_that_it_breaks(site, "proxy")
 
 
+def test_undo_of_a_proxy_watches_its_neighbour_after_the_turn():
+    with open_site(probe=needs_new("proxy")) as site:
+        site.release("a", "--wait", name="proxy")
+        site.release("b", "--wait", name="proxy", prove="15s")
+        run(site.cluster, "rollout", "undo", "proxy", "--yes", "--wait", "1s", code=11)
+        wait_for("the first host's return", lambda: "a" in site.history("proxy")[-1])
+        time.sleep(4)  # the app passes some probes first
+        site.set("old-is-broken")
+        site.wait_status("could not be rolled back")
+        assert sorted(versions(site.hosts, "proxy")) == ["a", "b", "b"]
+
+
+def test_settings_are_judged_by_the_readers_that_serve():
+    def release_settings(version, code, prove):
+        archive = Archive(site.cluster.folder, {"name": "settings", "version": version, "readers": ["app", "cron"]})
+        release(site.cluster, archive, "--wait", "1s" if code else "120s", code=code, prove=prove)
+
+    with open_site() as site:
+        site.release("c", "--wait", name="cron")
+        release_settings("a", 0, "1s")
+        site.set("crash-c")
+        site.wait_status("keeps crashing")
+        release_settings("b", 11, "5m")
+        wait_for("the canary", lambda: "b" in versions(site.hosts, "settings"))
+        time.sleep(8)  # the app is slow to read them
+        assert sorted(versions(site.hosts, "settings")) == ["a", "a", "b"]
+        site.set(f"crash-web-{versions(site.hosts, 'settings').index('b')}")
+        wait_for("the rollback", lambda: "b" not in versions(site.hosts, "settings"), 200)
+
+
+def test_rollback_does_not_wait_for_another_hosts_neighbour():
+    with open_site(hosts=2, releases="12") as site:
+        site.release("c", "--wait", name="cron")
+        (site.hosts[1].artifact("cron") / "data/ready").unlink()
+        site.wait_status("web-1")
+        site.undo()
+        assert site.history()[-4:] == ["2-", "21", "-1", "11"]
+
+
 def test_restart_stops_when_it_takes_a_neighbour_down():
     with open_site(hosts=2, probe='! grep -qx "$(cd $EDGED_DATA/../.. && pwd)/proxy/data" "$WORK/events"') as site:
         site.release("a", "--wait", name="proxy")
@@ -344,7 +384,7 @@ def test_stranded_hosts_return_to_the_version_that_served():
 
 def test_automatic_rollback_gets_past_a_broken_first_host():
     """A host whose data was restored never returns, so only time ends the wait for an outage to pass."""
-    with open_site() as site:
+    with open_site(hosts=2) as site:
         plan = site.work / "plan.yaml"
         plan.write_text("guard: {approve_after: [rest]}\n")
         site.start_release("2", "-f", plan, before=["true"], apply=["true"])
@@ -354,7 +394,18 @@ def test_automatic_rollback_gets_past_a_broken_first_host():
         first = versions(site.hosts, "app").index("1")
         site.set(f"nostart-web-{first}")
         site.clear("nostart-1")
-        wait_for("the other hosts to serve", lambda: site.history()[-1].count("1") == 2, 300)
+        wait_for("the other host to serve", lambda: "1" in site.history()[-1], 300)
+
+
+def test_status_prints_the_command_that_continues_a_release():
+    with open_site(hosts=2) as site:
+        plan = site.work / "plan.yaml"
+        plan.write_text("guard: {approve_after: [canary]}\n")
+        site.start_release("2", "-f", plan)
+        run(site.cluster, "rollout", "pause", "app-2")
+        site.follow_advice("resume app-2")
+        site.follow_advice("approve app-2 canary")
+        site.wait_serving("22")
 
 
 def test_refusal_lists_all_obstacles():

@@ -12,8 +12,9 @@
 
 static struct {
     uint32_t commands;
-    uint32_t despite; /* a bit for each of `overrides` */
-    char *advice;     /* the answer that was read last */
+    uint64_t commanded_ms; /* when the last one was given */
+    uint32_t despite;      /* a bit for each of `overrides` */
+    char *advice;          /* the answer that was read last */
 } person;
 
 static const char *const overrides[] = {"withdrawn", "newer", "failures", "freeze", "drain", "window"};
@@ -32,6 +33,7 @@ static const char *run_command(const char *path, const char *json)
 {
     PROMISE(++person.commands <= COMMANDS_MAX, "way-out/commands",
             "five commands weren't enough; the next would be %s %s", path, json);
+    person.commanded_ms = world.now_ms;
     return people_send(path, json);
 }
 
@@ -108,6 +110,10 @@ static void follow_status(void)
     }
     if (remove_machine())
         return;
+    if (strstr(person.advice, text_of("monitor acknowledge h%u ", number)) != NULL) {
+        (void)run_command(text_of("/v1/monitors/h%u/acknowledge", number), "{'reason': 'r'}");
+        return;
+    }
     const char *way = advises("retry --despite down")                ? "'retry', 'despite_down': true"
                       : advises("retry --despite one_per")           ? "'retry', 'despite_one_per': true"
                       : advises("skip_failed")                       ? "'skip_failed'"
@@ -147,10 +153,9 @@ void way_out_check(void)
                                              .path = text_of("/v1/hosts/%s/pins/web", host->name),
                                              .json = "{'reason': 'r'}"});
     release_good_version();
-    for (const uint64_t end_ms = world.now_ms + PATIENCE_MS; find_lacking_host() != NULL;
-         world_run(LOOK_MS)) {
+    for (; find_lacking_host() != NULL; world_run(LOOK_MS)) {
         follow_advice();
-        PROMISE(world.now_ms < end_ms, "way-out/no-advice",
+        PROMISE(world.now_ms < person.commanded_ms + PATIENCE_MS, "way-out/no-advice",
                 "%s doesn't serve the good version, and `status` has no command",
                 truth_describe(find_lacking_host()));
     }

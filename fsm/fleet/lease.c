@@ -7,7 +7,8 @@
 
 #define SHARED_MS 1000u  /* requests this close to a question share its answer */
 #define STALE_MS  10000u /* an older answer is asked for again */
-#define WATCH_MS  60000u /* after a host's turn in a rollback, which has no monitor to find late harm */
+#define WATCH_MS                                                                                             \
+    60000u /* after a host's turn in a rollback or restart, which has no monitor to find late harm */
 
 enum lease_event {
     ASKS, /* the report has a new number */
@@ -30,7 +31,8 @@ static const enum lease_state next_states[LEASE_STATE_COUNT][LEASE_EVENTS] = {
 static void take_event(struct host_artifact *row, enum lease_event event, uint64_t now_ms)
 {
     const enum lease_state next = next_states[row->lease][event];
-    const bool is_watched = row->lease == LEASE_HELD && row->action == HOST_REVERT;
+    const bool is_watched =
+        row->lease == LEASE_HELD && (row->action == HOST_REVERT || row->restart_id != NULL);
     if (next != row->lease && next != LEASE_HARMFUL)
         row->lease_ms = next == LEASE_NONE && !is_watched ? 0 : now_ms;
     row->lease = next;

@@ -583,8 +583,7 @@ static const struct metric table[] = {
 
     GAUGE("service_hosts", "", "artifact state",
           "On the leader: an artifact's hosts that are healthy, down, crashing, unknown, silent or changing, "
-          "or "
-          "answer with errors.",
+          "or answer with errors.",
           CENSUS(CENSUS_HOSTS)),
     GAUGE("service_serving_hosts", "", "artifact version",
           "On the leader: hosts whose worker of this version is up.", CENSUS(CENSUS_SERVING)),

@@ -246,6 +246,17 @@ def test_restart_stops_when_it_takes_a_neighbour_down():
         assert "app has gone down" in said and site.history("proxy")[-3:] == ["aa", "-a", "aa"], said
 
 
+def test_restart_watches_its_neighbour_after_the_turn():
+    with open_site() as site:
+        site.release("a", "--wait", name="proxy")
+        run(site.cluster, "fleet", "restart", "proxy", "--healthy-for", "25s", "--yes")
+        wait_for("the first restart", lambda: site.history("proxy")[-2:] == ["-aa", "aaa"])
+        time.sleep(4)  # the app passes some probes first
+        (site.hosts[0].artifact("app") / "data/ready").unlink()
+        site.wait_status("app has gone down")
+        assert site.history("proxy")[-2:] == ["-aa", "aaa"]
+
+
 def test_proxy_spares_the_last_host_whose_app_serves():
     with open_site(hosts=2, probe='[ ! -e "$EDGED_DATA/sick" ]') as site:
         site.release("a", "--wait", name="proxy")

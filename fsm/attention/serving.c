@@ -5,6 +5,7 @@
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/wanted/wanted.h"
 
 #define LOOP_MAX_MS    60000u /* after so long a run, the record wins over a reading of a crash loop */
 #define ERRORS_MAX_BPS 2000u  /* whatever the baseline, which may date from an outage */
@@ -89,8 +90,11 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
     const uint64_t began_ms =
         has_failed || activity == ACTIVITY_RETURNING ? to_wall_ms(view, offered_ms) : self->since_ms;
     self->is_secondary = row->evidence.ran_count == 0 || self->version == NULL;
+    /* For a first version, that offer has replaced the only date. */
+    const bool is_undated = self->is_secondary && activity == ACTIVITY_RETURNING && host_row_has_offer(row) &&
+                            !version_same(row->told.facts.next, row->version);
     const bool is_late = (!self->is_secondary || host_activity_is_switch(activity)) &&
-                         !time_is_before(time, began_ms + SERVING_SWITCH_MS);
+                         (is_undated || !time_is_before(time, began_ms + SERVING_SWITCH_MS));
     self->state = !self->is_secondary && is_late && has_failed ? SERVING_DOWN : SERVING_CHANGING;
     self->is_late = is_late && self->state == SERVING_CHANGING;
     self->is_starting = !has_failed;

@@ -202,13 +202,20 @@ bool readings_overflow(const struct readings *self, uint64_t now_ms)
     return self->refused_ms != 0 && now_ms < self->refused_ms + READINGS_KEEP_MS;
 }
 
+/* An agent names a process by its start time. Other reporters give no version, and may use any name. */
+static bool is_former_process(const struct kept_reading *kept, const struct monitor_reading *reading)
+{
+    return kept->former_process == span_hash(span_text(reading->process)) ||
+           (text_given(reading->version) && strlen(reading->process) == strlen(kept->process) &&
+            strcmp(reading->process, kept->process) < 0);
+}
+
 /* A node that was frozen passes on old readings as new ones, and after an election every node passes on all that it has. */
 static bool is_overtaken(const struct kept_reading *kept, const struct monitor_reading *reading,
                          uint64_t heard_ms)
 {
     const bool is_known = strcmp(kept->process, reading->process) == 0 ||
-                          (kept->former_process == span_hash(span_text(reading->process)) &&
-                           heard_ms < kept->heard_ms + QUIET_MS);
+                          (is_former_process(kept, reading) && heard_ms < kept->heard_ms + QUIET_MS);
     return is_known ? reading->seq <= kept->reading.seq : heard_ms < kept->heard_ms;
 }
 

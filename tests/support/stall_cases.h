@@ -120,3 +120,29 @@ static void release_names_the_partner_that_it_waits_for(void **state)
         stall_test(failure_in_one_zone_stalls_the_other),                                                    \
         stall_test(unpaid_undrain_fails_a_rollback_and_has_a_row),                                           \
         stall_test(release_names_the_partner_that_it_waits_for)
+
+static void stopped_restart_says_how_to_continue(void **state)
+{
+    static const char body[] = "{\"artifact\": \"web\", \"reason\": \"r\"}";
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    host_says(self, "h1",
+              "\"agent_version\": \"0.6.0\", \"artifacts\": [{\"name\": \"web\", \"version\": \"1\"}]");
+    assert_done(run(self, "fleet.restart", "%s", body));
+    tick(self);
+    assert_row("restart/web", "no row");
+    assert_done(run(self, "fleet.restart.stop", "%s", body));
+    assert_string_equal(answer_at(self, "items.0.remedies.0"),
+                        "continue: autonomy fleet restarts resume web --reason REASON");
+    pass_time(self, 25 * HOUR_MS);
+    assert_row("restart/web", "no row");
+    assert_done(run(self, "fleet.restart.resume", "%s", body));
+    host_says(self, "h1",
+              "\"agent_version\": \"0.6.0\", \"artifacts\": [{\"name\": \"web\", \"on\": \"1\"}]");
+    host_says(self, "h2",
+              "\"agent_version\": \"0.6.0\", \"artifacts\": [{\"name\": \"web\", \"version\": \"1\"}]");
+    assert_done(run(self, "host.silent", "{\"hosts\": [\"h1\"]}"));
+    pass_time(self, 25 * HOUR_MS);
+    assert_non_null(strstr(row_says(self, "restart/web"), "it failed on h1"));
+    assert_non_null(strstr(answer_at(self, "items.1.remedies.0"), "the last serving host may stop"));
+}

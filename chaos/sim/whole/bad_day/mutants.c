@@ -1,7 +1,6 @@
 /* Plants the bugs against the promises that ../mutants.c lists. */
 #include "chaos/sim/mutants.h"
 
-#include "agent/core/steps.h"
 #include "agent/sync/artifact_report.h"
 #include "chaos/sim/whole/bad_day/bad_day.h"
 #include "chaos/sim/whole/fleet.h"
@@ -32,6 +31,7 @@ WRAP(unit_step, struct unit_action, struct unit_core *self, const struct unit_ev
         self->journal.on_trial |= !self->journal.failed;
     self->journal.is_rollback |=
         self->state == STATE_BEGINNING && self->journal.goes_back && mutant_is("rollback-cascades");
+    self->slow_starts *= !mutant_is("start-never-longer");
     self->journal.is_one_way &= !mutant_is("agent-crosses-back");
     self->journal.was_serving |= mutant_is("dead-host-returns");
     self->journal.was_serving &= !mutant_is("serving-host-stays");
@@ -135,11 +135,6 @@ WRAP(guard_pass_over_host, void, const struct slots *slots, struct seat *seat)
 {
     if (!mutant_is("sick-host-counts"))
         REAL(guard_pass_over_host)(slots, seat);
-}
-
-WRAP(retry_start_ms, uint64_t, const struct version_traits *traits, uint64_t failures)
-{
-    return REAL(retry_start_ms)(traits, mutant_is("start-never-longer") ? 0 : failures);
 }
 
 WRAP(rescue_find_plan, struct plan *, const struct seats *seats, const char *installed)

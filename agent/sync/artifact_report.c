@@ -174,6 +174,9 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         report->doing == UNIT_RESTING) { /* else it is about neither version */
         put(artifact, "sample", sample_json(report, node_level, now_ms));
         add_restarts(artifact, &report->worker);
+    } else if (report->well && report->is_switching &&
+               node_level >= LEVEL_6) { /* a full disk holds the switch up */
+        add_restarts(artifact, &report->worker);
     }
     if (node_level >= LEVEL_3)
         add_waits_and_restart(artifact, report);

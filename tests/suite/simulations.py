@@ -10,6 +10,7 @@ PINNED = {
     "thawed_node_sees_twin": "sim-whole --scenario bad-day --minutes 2 --seeds 17988467270289..17988467270289",
     "reading_of_an_older_process": "sim-whole --scenario bad-day --minutes 2 --seeds 17988688940179..17988688940179",
     "first_version_offered_again": "sim-whole --scenario bad-day --minutes 2 --seeds 17988688940294..17988688940294",
+    "crash_loop_on_a_full_disk": "sim-whole --scenario bad-day --minutes 2 --seeds 17988706330473..17988706330473",
     "harm_outlasts_a_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810052..17988677810052",
     "sick_neighbours_go_first": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810356..17988677810356",
 }

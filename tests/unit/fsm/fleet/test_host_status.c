@@ -87,6 +87,7 @@ static void say(struct world *self, const char *installed, enum artifact_health 
                                            false,
                                            false,
                                            false,
+                                           false,
                                            false};
     settle(self);
 }

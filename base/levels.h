@@ -28,7 +28,5 @@
 /** Release 0.5.0. docs/reference/versions.md lists what it added. */
 #define LEVEL_5 5u
 
-/** Release 0.6.0, in development: all new behaviour belongs here.
- * - A stage that had no host is recorded as omitted, and is no proof for a policy's `after`.
- * - An offer excuses only a worker that is down or crashing, not one that has exited once. */
+/** Release 0.6.0, in development: all new behaviour belongs here. docs/reference/versions.md lists what it adds. */
 #define LEVEL_6 6u

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fsm/attention/serving.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -69,6 +70,15 @@ static bool may_be_installing(const struct search *search, const struct plan_nod
            search->now.wall_ms < search->plan->ended_ms + plan_wave_ms(search->plan);
 }
 
+/* An agent before 0.5.0 names a version only once it runs well, so it may have come and gone unseen. */
+static bool may_have_moved(const struct plan *plan, const struct plan_node *node,
+                           const struct host_artifact *row)
+{
+    return node->state == NODE_REVERTED ||
+           (node->state == NODE_SUPERSEDED && plan_is_withdrawn(plan) && node->stage <= plan->current &&
+            row != NULL && !host_has_facts(&row->told));
+}
+
 /* @return NULL: nothing is wrong with the host */
 static const char *say_trouble(const struct search *search, const struct plan_node *node,
                                const struct host_artifact *row, enum serving state)
@@ -116,7 +126,7 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     if (!counts || (bearing == BEARING_GOOD && needs_answer && !is_chosen))
         return; /* beyond the sample, a good record proves nothing */
     self->hosts[bearing] += !is_absent;
-    self->moved[bearing] += node->state == NODE_REVERTED || may_have_begun;
+    self->moved[bearing] += may_have_moved(search->plan, node, row) || may_have_begun;
     self->unhealthy += verdict_is_sick(&verdict) && bearing != BEARING_GOOD;
 }
 

@@ -51,6 +51,15 @@ static bool was_queued(const struct pulse_exchange *self, uint64_t asked_ms)
     return asked_ms > self->stalled_ms && asked_ms < self->thawed_ms + ROUND_MS;
 }
 
+/* @return the earliest time at which the host may have made its last request to this node */
+static uint64_t date_own_contact(const struct pulse_exchange *self, const struct host_heard *host)
+{
+    if (!was_queued(self, host->own_contact_ms))
+        return host->own_contact_ms;
+    (void)hosts_ask(self->hosts, host->host_id, 0); /* a host that lives asks again */
+    return self->stalled_ms;
+}
+
 static void queue_contact(const struct pulse_exchange *self, const char *host_id, uint64_t contact_ms)
 {
     json_array_append_new(self->untold,
@@ -94,6 +103,7 @@ static const struct pulses *find_inherited(const struct pulse_exchange *self, ui
 }
 
 struct unheard_search {
+    const struct pulse_exchange *exchange;
     struct pulses *pulses;
     const struct pulses *inherited;
     uint64_t now_ms, listening_ms, overdue_ms;
@@ -103,7 +113,9 @@ static bool add_unheard(void *context, const struct host_heard *host)
 {
     const struct unheard_search *self = context;
     struct pulses *pulses = self->pulses;
-    if (host->contact_ms != 0 && self->now_ms < host->contact_ms + self->overdue_ms)
+    const uint64_t contact_ms =
+        host->contact_ms == host->own_contact_ms ? date_own_contact(self->exchange, host) : host->contact_ms;
+    if (contact_ms != 0 && self->now_ms < contact_ms + self->overdue_ms)
         return true;
     pulses->has_more_unheard |= pulses->unheard_count == PULSE_UNHEARD_MAX;
     if (pulses->unheard_count == PULSE_UNHEARD_MAX)
@@ -112,7 +124,7 @@ static bool add_unheard(void *context, const struct host_heard *host)
         pulses->unheard =
             arena_new(bulletin_pulses_arena(pulses), PULSE_UNHEARD_MAX * sizeof *pulses->unheard);
     const uint64_t due_ms =
-        (host->contact_ms > self->listening_ms ? host->contact_ms : self->listening_ms) + self->overdue_ms;
+        (contact_ms > self->listening_ms ? contact_ms : self->listening_ms) + self->overdue_ms;
     const struct pulse_host *before = pulses_find_unheard(self->inherited, host->host_id);
     const uint64_t known_ms = before != NULL ? before->silent_ms : 0;
     pulses->unheard[pulses->unheard_count++] = (struct pulse_host){
@@ -126,7 +138,11 @@ static bool add_unheard(void *context, const struct host_heard *host)
 static void list_unheard(const struct pulse_exchange *self, uint64_t now_ms, struct pulses *pulses)
 {
     const uint64_t allowed_ms = self->service->config->fleet_stale_after_ms * 2 / 3;
-    struct unheard_search search = {pulses, find_inherited(self, now_ms), now_ms, self->listening_ms,
+    struct unheard_search search = {self,
+                                    pulses,
+                                    find_inherited(self, now_ms),
+                                    now_ms,
+                                    self->listening_ms,
                                     allowed_ms > SERVING_CONTACT_MS ? allowed_ms : SERVING_CONTACT_MS};
     pulses->has_more_unheard = !silence_knows_all_names(self->silence);
     pulses->known_ms =
@@ -221,12 +237,8 @@ static void on_answer(void *context, const struct client_answer *answer)
 static bool add_contact(void *context, const struct host_heard *host)
 {
     const struct pulse_exchange *self = context;
-    if (host->own_contact_ms == 0 || host->own_contact_ms < self->told_ms)
-        return true;
-    const bool is_old = was_queued(self, host->own_contact_ms);
-    if (is_old)
-        (void)hosts_ask(self->hosts, host->host_id, 0); /* a host that lives asks again */
-    queue_contact(self, host->host_id, is_old ? self->stalled_ms : host->own_contact_ms);
+    if (host->own_contact_ms != 0 && host->own_contact_ms >= self->told_ms)
+        queue_contact(self, host->host_id, date_own_contact(self, host));
     return true;
 }
 

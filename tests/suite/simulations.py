@@ -11,6 +11,8 @@ PINNED = {
     "reading_of_an_older_process": "sim-whole --scenario bad-day --minutes 2 --seeds 17988688940179..17988688940179",
     "first_version_offered_again": "sim-whole --scenario bad-day --minutes 2 --seeds 17988688940294..17988688940294",
     "crash_loop_on_a_full_disk": "sim-whole --scenario bad-day --minutes 2 --seeds 17988706330473..17988706330473",
+    "thawed_node_is_elected": "sim-whole --scenario bad-day --minutes 2 --seeds 17988722830307..17988722830307",
+    "old_agent_moves_unseen": "sim-whole --scenario bad-day --minutes 2 --seeds 17988722830309..17988722830309",
     "harm_outlasts_a_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810052..17988677810052",
     "sick_neighbours_go_first": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810356..17988677810356",
 }

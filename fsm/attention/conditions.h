@@ -182,6 +182,9 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
 /** For a rollback that is stalled, or has failed on some hosts. */
 void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,
                         struct finding *found);
+/** For a rollback that may wait only for silent machines. `found` counts the hosts that have yet to go back. */
+void stall_offer_removal(struct view *view, const struct plan *plan, struct arena *arena,
+                         struct finding *found);
 /** Has its rollback nothing left to switch, while some hosts don't serve? Those still count as going back. */
 bool stall_awaits_only_recovery(const struct plan *plan);
 /** For a rollback that has ended: do the hosts that it moved serve? */

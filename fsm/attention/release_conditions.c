@@ -607,6 +607,7 @@ static void find_taken_back(struct release *self)
             found->why = arena_printf(self->arena, "%s Repeat the rollback to try again.", found->why);
     } else if (leaving > 0) {
         found->count = leaving + staying;
+        stall_offer_removal(self->view, plan, self->arena, found);
         if (stall_awaits_only_recovery(plan))
             stall_find_unserved(self->view, plan, self->time, self->arena, found);
     } else {

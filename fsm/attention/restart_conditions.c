@@ -3,6 +3,7 @@
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/gates/peers.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -17,14 +18,17 @@ struct restart_walk {
     void *context;
 };
 
-/* A release starts new workers too. */
+/* A release to the same hosts starts new workers too. */
 static bool is_overtaken(struct reader reader, const struct restart *restart, struct arena *arena)
 {
+    const struct plan_target scope = {.labels = restart->request.labels,
+                                      .label_count = restart->request.label_count};
     const char *plan_ids[PLANS_MAX];
     const uint32_t count = plan_started(reader, restart->request.artifact, arena, PLANS_MAX, plan_ids);
     for (uint32_t i = 0; i < count; i++) {
         struct plan plan;
         if (plan_read_alone(reader, plan_ids[i], arena, &plan) && plan.phase == PLAN_COMPLETED &&
+            plan_covers_target(&plan, &scope) &&
             plan.stages[0].opened_ms > store_wall_ms(reader_meta(reader), restart->started_ms))
             return true;
     }

@@ -291,6 +291,29 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
 
 /* --- after a rollback --- */
 
+static bool find_silent_host(void *context, const struct plan_node *node)
+{
+    struct search *search = context;
+    struct host host;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const bool is_silent =
+        host_read(view_reader(search->view), node->node_id, &one, &host) && host.silent_ms != 0;
+    arena_done(&one);
+    return is_silent && note_match(search, node->node_id);
+}
+
+void stall_offer_removal(struct view *view, const struct plan *plan, struct arena *arena,
+                         struct finding *found)
+{
+    struct search silent = {.view = view, .arena = arena, .plan = plan};
+    release_hosts(view, plan, NODE_REVERT_OFFERED, find_silent_host, &silent);
+    if (silent.has_more || silent.count == found->count)
+        found->remedies[found->remedy_count++] = arena_printf(
+            arena, "stop waiting, if that machine is gone for good: autonomy fleet remove %s --reason REASON",
+            silent.names[0]);
+}
+
 bool stall_awaits_only_recovery(const struct plan *plan)
 {
     return budget_count_unserved(plan) > 0 && !budget_has_waiting(plan) &&

@@ -80,10 +80,15 @@ void lease_grant(struct host_artifact *row, uint64_t now_ms)
     take_event(row, GRANTED, now_ms);
 }
 
+bool lease_is_known_to(const struct host *host)
+{
+    return semver_meets(host->agent_version, ">=0.6.0");
+}
+
 bool lease_holds_back(const struct host *host, const struct host_artifact *row)
 {
     return evidence_host_is_up(host, row) && row->lease != LEASE_HELD && host->followed == NULL &&
-           semver_meets(host->agent_version, ">=0.6.0");
+           lease_is_known_to(host);
 }
 
 bool lease_has_stake(const struct host *host, const struct host_artifact *row)

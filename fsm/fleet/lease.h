@@ -11,6 +11,8 @@
 bool lease_take_report(const struct host *host, struct host_artifact *row, uint64_t request, uint64_t now_ms);
 /** The caller writes the host. */
 void lease_grant(struct host_artifact *row, uint64_t now_ms);
+/** Does its agent ask for leases? Those before 0.6.0 don't. */
+bool lease_is_known_to(const struct host *host);
 /** Is the host sure not to have begun its offer, since it serves, and its agent would ask first? */
 bool lease_holds_back(const struct host *host, const struct host_artifact *row);
 /** Could a switch take a service away? Files have one to lose while any of their readers serves. @param row  may be NULL */

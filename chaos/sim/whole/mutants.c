@@ -152,7 +152,7 @@ const struct mutant sim_mutants[] = {
     HOOK("lease-unasked", "an agent takes its offer for a lease",
          .caught_by = "stays-up/last-host|stays-up/sick-partner|stays-up/last-neighbour|stays-up/neighbours|stays-up/readers", .seeds = 400, .scenario = "sick-day", .nodes = 1),
     HOOK("sick-host-counts", "a host that was down before fails a release",
-         .caught_by = "way-out/rolled-back", .seeds = 50, .scenario = "sick-day", .nodes = 1),
+         .caught_by = "way-out/rolled-back|way-out/no-advice", .seeds = 50, .scenario = "sick-day", .nodes = 1),
     HOOK("start-never-longer", "each try at a slow start gets the same time",
          .caught_by = "way-out/no-advice|way-out/commands", .seeds = 400, .scenario = "sick-day", .nodes = 1),
     HOOK("stranded-for-good", "a host stays on a destination that starts nowhere",

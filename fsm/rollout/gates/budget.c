@@ -205,7 +205,7 @@ static bool have_enough_tried(const struct plan *plan)
     if (own->wary_ms != 0)
         return count_first_tries(plan) <= failed;
     return tried >= BUDGET_FIRST_TRIES_MAX ||
-           (!own->may_rescue && tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes);
+           (!own->can_rescue && tried + 1 + own->slots[SLOT_AWAY] >= plan->revert.nodes);
 }
 
 uint64_t budget_room(const struct plan *plan, uint64_t stage, enum claim claim)

@@ -70,7 +70,8 @@ static enum ruling judge_request(const struct slots *self)
     if (!lease_has_stake(host, self->seats->row))
         return GRANT;
     const bool is_whole = evidence_host_is_up(host, self->seats->row); /* not if a reader is down */
-    if (is_whole && !budget_allows_stop(seat->plan, seat->node.stage, host->host_id))
+    const bool is_counted = !is_whole && !seat->node.budget.was_down;  /* we have taken it out already */
+    if (!is_counted && !budget_allows_stop(seat->plan, seat->node.stage, host->host_id))
         return YIELD;
     const uint64_t fresh_ms = lease_fresh_ms(self->seats->row, self->apply->time_ms),
                    limit = budget_limit(seat->plan, seat->node.stage);

@@ -186,6 +186,7 @@ static void follow_canary(const struct slots *self, enum slot from, enum slot to
         const bool was_down = has_stayed_as_it_was(self, to);
         if (was_down)
             budget->sick_tries = budget->failed == NULL ? 1 : budget->sick_tries + 1;
+        budget->can_rescue |= budget->may_rescue && lease_is_known_to(&self->seats->host);
         budget->wary_ms = was_down && budget->may_rescue ? self->apply->time_ms + WARY_MS : 0;
         if (was_down && budget->failed != NULL)
             return;

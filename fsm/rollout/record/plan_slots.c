@@ -59,6 +59,7 @@ static const struct field plan_fields[] = {
     ROW(plan_budget, despite_window, FIELD_BOOL, .level = LEVEL_6),
     ROW(plan_budget, may_rescue, FIELD_BOOL, .level = LEVEL_6),
     ROW(plan_budget, doubted_ms, FIELD_U64, .level = LEVEL_6),
+    ROW(plan_budget, can_rescue, FIELD_BOOL, .level = LEVEL_6),
     ROW(plan_budget, wary_ms, FIELD_U64, .level = LEVEL_6),
 };
 const struct schema plan_budget_schema = SCHEMA("plan budget", struct plan_budget, plan_fields);

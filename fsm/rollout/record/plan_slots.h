@@ -78,9 +78,9 @@ struct plan_budget {
     uint64_t despite_down_ms; /* hosts that have been down since this moment spare no other */
     uint64_t sick_tries;      /* first hosts that were down before their try, and have stayed so */
     bool despite_drain, despite_window;
-    bool may_rescue; /* workers that were down caused its rollback (wanted/rescue.h) */
-    uint64_t
-        wary_ms; /* until when half of its hosts then stay behind, after the first has failed; 0: they don't */
+    bool may_rescue;     /* workers that were down caused its rollback (wanted/rescue.h) */
+    bool can_rescue;     /* and a stranded host has an agent that will ask to return */
+    uint64_t wary_ms;    /* until when half of its hosts then stay behind; 0: they don't */
     uint64_t doubted_ms; /* since when stranded hosts return to its version; 0: they don't */
 };
 

@@ -153,7 +153,7 @@ static bool reaches(const struct plan *plan, const struct candidate *who)
     return false;
 }
 
-static bool covers_target(const struct plan *plan, const struct plan_target *target)
+bool plan_covers_target(const struct plan *plan, const struct plan_target *target)
 {
     struct candidate who = {.node_id = "", .labels = target->labels, .label_count = target->label_count};
     if (reaches(plan, &who))
@@ -169,7 +169,7 @@ static bool covers_target(const struct plan *plan, const struct plan_target *tar
 bool plan_covers(const struct plan *plan, const struct plan *other)
 {
     for (size_t i = 0; i < other->stage_count; i++)
-        if (!covers_target(plan, &other->stages[i].spec.target))
+        if (!plan_covers_target(plan, &other->stages[i].spec.target))
             return false;
     return true;
 }

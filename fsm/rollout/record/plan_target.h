@@ -45,6 +45,7 @@ bool stage_left_halted(const struct plan *plan, size_t stage);
 
 /** Will `plan` reach every host that `other` may have? It goes by their targets, and reads no host. */
 bool plan_covers(const struct plan *plan, const struct plan *other);
+bool plan_covers_target(const struct plan *plan, const struct plan_target *target);
 /** May some host be in both? */
 bool plans_overlap(const struct plan *a, const struct plan *b);
 /** Does the target ask for another value of one of these labels? */

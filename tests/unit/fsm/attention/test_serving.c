@@ -291,6 +291,38 @@ static void host_that_recovers_late_in_a_wait_gets_time_to_answer(void **state)
 
 #define serving_test(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
 
+static void rollback_that_awaits_a_dead_machine_has_a_command(void **state)
+{
+    struct fixture *self = begin(state);
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, UP("2"));
+    assert_done(run(self, "host.silent", "{\"hosts\": [\"b\"]}"));
+    assert_done(
+        run(self, "rollout.recover", "{\"plan_id\": \"q\", \"strategy\": \"rollback\", \"reason\": \"r\"}"));
+    report_web(self, "a", UP("2"));
+    report_web(self, "a", UP("1"));
+    assert_non_null(strstr(answer_at(self, "items"), "autonomy fleet remove b "));
+    assert_done(run(self, "host.remove", "{\"host_id\": \"b\", \"reason\": \"r\"}"));
+    report_web(self, "a", UP("1"));
+    assert_null(strstr(row_says(self, "rollout/q"), "is being rolled back"));
+}
+
+static void stopped_restart_is_forgotten_only_after_a_release_to_its_hosts(void **state)
+{
+    static const char body[] = "{\"artifact\": \"web\", \"reason\": \"r\"}";
+    struct fixture *self = begin(state);
+    host_says(self, "b", "\"agent_version\": \"0.6.0\", \"artifacts\": [{\"name\": \"web\", " UP("1") "}]");
+    assert_done(run(self, "fleet.restart", "%s", body));
+    assert_done(run(self, "fleet.restart.stop", "%s", body));
+    pass_time(self, MINUTE_MS);
+    publish(self, "q", "2", "1", "[{\"stage_id\": \"one\", \"target\": {\"nodes\": [\"a\"]}}]");
+    report_web(self, "a", UP("2"));
+    assert_string_not_equal(row_says(self, "restart/web"), "no row");
+    publish(self, "r", "3", "2", OPEN);
+    report_both(self, UP("3"));
+    assert_string_equal(row_says(self, "restart/web"), "no row");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -309,6 +341,8 @@ int main(void)
         serving_test(crash_loop_lasts_through_a_switch),
         serving_test(release_that_came_after_the_trouble_is_no_suspect),
         serving_test(host_that_recovers_late_in_a_wait_gets_time_to_answer),
+        serving_test(rollback_that_awaits_a_dead_machine_has_a_command),
+        serving_test(stopped_restart_is_forgotten_only_after_a_release_to_its_hosts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

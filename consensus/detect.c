@@ -152,7 +152,7 @@ static struct detect_finding *find(const struct judge *self, enum detect_class c
 static const char *rejoin(const struct judge *self, const char *name)
 {
     return arena_printf(self->arena,
-                        "stop %s and move its data folder away, then run: autonomy ha members remove %s "
+                        "stop %s and move its data folder away, then run: autonomy cluster members remove %s "
                         "--reason \"split brain\"; start it again with join: naming the other nodes",
                         name, name);
 }
@@ -165,9 +165,10 @@ static const char *resync(const struct judge *self, const char *name, uint64_t n
         if (spoke(&self->statements[i]) && self->statements[i].node_id != node_id &&
             strcmp(self->statements[i].name, name) == 0)
             name = id_text(self, node_id);
-    return arena_printf(self->arena,
-                        "autonomy ha split-brain recover --strategy resync-node --node %s%s --reason REASON",
-                        name, forced ? " --force" : "");
+    return arena_printf(
+        self->arena,
+        "autonomy cluster split-brain recover --strategy resync-node --node %s%s --reason REASON", name,
+        forced ? " --force" : "");
 }
 
 static const char *const next_of_clone = "stop the process that was started from the copied data folder; the "
@@ -494,7 +495,7 @@ static void judge_leaders(const struct judge *self, said *one, said *other)
                      "%s still leads in term %" PRIu64 ", but %s has known of a leader in term %" PRIu64
                      " for longer than an election timeout",
                      one->name, one->term, other->name, newest_office(other));
-    finding->next = "autonomy ha split-brain recover --strategy promote-leader --reason REASON: the old "
+    finding->next = "autonomy cluster split-brain recover --strategy promote-leader --reason REASON: the old "
                     "leader steps down; until then it can't commit anything";
 }
 

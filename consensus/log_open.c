@@ -86,13 +86,14 @@ static enum error_code damaged(const struct log *self, struct error *error, cons
     va_start(arguments, format);
     vsnprintf(what, sizeof(what), format, arguments);
     va_end(arguments);
-    const int advice_bytes = snprintf(advice, sizeof(advice),
-                                      "This node must not vote any more: move its data away (mv %.70s "
-                                      "%.70s.damaged-$(date +%%s)), remove it "
-                                      "(autonomy ha members remove NAME --reason REASON) and start it with "
-                                      "`join:` configured. If no node has a "
-                                      "sound log: autonomyd recover force-quorum --from-state",
-                                      self->data_folder, self->data_folder);
+    const int advice_bytes =
+        snprintf(advice, sizeof(advice),
+                 "This node must not vote any more: move its data away (mv %.70s "
+                 "%.70s.damaged-$(date +%%s)), remove it "
+                 "(autonomy cluster members remove NAME --reason REASON) and start it with "
+                 "`join:` configured. If no node has a "
+                 "sound log: autonomyd recover force-quorum --from-state",
+                 self->data_folder, self->data_folder);
     const int room =
         (int)(ERROR_MESSAGE_BYTES - sizeof "the log in  is damaged: . " - strnlen(self->folder, 74)) -
         advice_bytes;

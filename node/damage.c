@@ -18,7 +18,7 @@ static const char no_source[] = "no other node has sent a sound copy yet: start 
                                 "every copy is damaged, restore the last backup (autonomyd backup restore)";
 static const char bad_disk[] =
     "this is the second damaged store within a day, so the disk is probably failing: remove this member "
-    "(autonomy ha members remove), and let it join with an empty folder on another disk";
+    "(autonomy cluster members remove), and let it join with an empty folder on another disk";
 
 static bool record_damage(struct service *service, const char *why, bool diverged)
 {

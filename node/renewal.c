@@ -501,7 +501,7 @@ void renewal_turn(struct node *self)
     self->authority_told_ms = now_ms;
     log_warn(
         "security", "this node looks for the authority that the cluster uses now",
-        "go_on=\"if no member has it, make another one: autonomy rbac renew-authority --reason REASON\"");
+        "go_on=\"if no member has it, make another one: autonomy access renew-authority --reason REASON\"");
 }
 
 void renewal_close(struct node *self)

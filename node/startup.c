@@ -340,7 +340,7 @@ static void warn_of_move(const struct service *service)
     log_warn("node", "this node has another wire address than in the membership",
              "configured=%s membership=%s go_on=\"others learn it from this node's handshake; change one "
              "node at a time, or set wire.advertise back; to have it in the membership, remove this member "
-             "(autonomy ha members remove %s) and let it join with an empty folder\"",
+             "(autonomy cluster members remove %s) and let it join with an empty folder\"",
              service->config->wire_advertise, own->address, service->config->name);
 }
 
@@ -433,11 +433,11 @@ static enum error_code cluster_start(struct node *self, struct error *error)
     if (fence_read(config->data_dir, service->fenced, error) != ERROR_OK)
         return error->code;
     if (service->fenced[0]) {
-        log_error(
-            "node", "this node is fenced and takes part in nothing",
-            "why=\"%s\" go_on=\"autonomy ha split-brain recover --strategy resync-node --node %s --reason "
-            "REASON, asked of a node that goes on\"",
-            service->fenced, config->name);
+        log_error("node", "this node is fenced and takes part in nothing",
+                  "why=\"%s\" go_on=\"autonomy cluster split-brain recover --strategy resync-node --node %s "
+                  "--reason "
+                  "REASON, asked of a node that goes on\"",
+                  service->fenced, config->name);
         return ERROR_OK;
     }
     if (consensus_has_cluster(service->consensus))

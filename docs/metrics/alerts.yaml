@@ -16,8 +16,8 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations:
-          summary: "No node takes writes: rollouts and kill switches can't be changed"
-          action: "autonomy ha status on every node. A majority of voters must run and reach each other."
+          summary: "No node takes writes: releases and kill switches can't be changed"
+          action: "autonomy cluster status on every node. A majority of voters must run and reach each other."
 
       - alert: AutonomyQuorumLost
         expr: autonomy_quorum == 0
@@ -25,14 +25,14 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is not in contact with a majority of voters"
-          action: "autonomy ha quorum status. Start the nodes that are down, or mend the network between them."
+          action: "autonomy cluster quorum. Start the nodes that are down, or mend the network between them."
 
       - alert: AutonomySplitBrain
         expr: autonomy_split_brain_findings > 0
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} finds nodes that can't both be right"
-          action: "autonomy ha split-brain detect says which, and what to do; docs/runbooks/split-brain.md."
+          action: "autonomy cluster split-brain detect says which, and what to do; docs/runbooks/split-brain.md."
 
       - alert: AutonomyQuorumDegraded
         expr: autonomy_quorum_health{state="degraded"} == 1
@@ -40,7 +40,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} misses a voter: one more loss may stop writes"
-          action: "autonomy ha status names the member that is not reachable."
+          action: "autonomy cluster status names the member that is not reachable."
 
       - alert: AutonomyLeadershipUnsteady
         expr: max by (job) (delta(autonomy_term[10m])) > 5
@@ -93,7 +93,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The disk of {{ $labels.instance }} syncs slowly"
-          action: "Give data_dir a disk of its own, or hand leadership away: autonomy ha failover trigger."
+          action: "Give data_dir a disk of its own, or hand leadership away: autonomy cluster failover."
 
       - alert: AutonomyLoopStalls
         expr: |
@@ -140,7 +140,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Somebody of {{ $labels.job }} took the role of an operator for a while"
-          action: "See who and why: autonomy ha status. Then: autonomy rbac acknowledge WHO."
+          action: "See who and why: autonomy cluster status. Then: autonomy access acknowledge WHO."
 
       - alert: AutonomyTokensEnding
         expr: max by (job, of) (autonomy_tokens_ending) > 0
@@ -148,7 +148,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value }} tokens of {{ $labels.of }} in {{ $labels.job }} end within 14 days"
-          action: "See whose: autonomy rbac token list. Issue new ones and revoke the old. A host renews its own unless it is away or edgectl doctor says why it can't."
+          action: "See whose: autonomy access token list. Issue new ones and revoke the old. A host renews its own unless it is away or edgectl doctor says why it can't."
 
       - alert: AutonomyHostsSilent
         expr: max by (job) (autonomy_hosts{state="silent"}) > 0
@@ -171,8 +171,8 @@ groups:
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "Rollouts of {{ $labels.job }} that wait for somebody: {{ $value }}"
-          action: "autonomy rollout stuck says what each waits for; autonomy rollout plan list --phase paused names those that were paused."
+          summary: "Releases of {{ $labels.job }} that wait for somebody: {{ $value }}"
+          action: "autonomy rollout stuck says what each waits for; autonomy rollout list --phase paused names those that were paused."
 
       - alert: AutonomyAlertsNotDelivered
         expr: max by (job) (autonomy_alert_targets_failing) > 0
@@ -186,7 +186,7 @@ groups:
         expr: sum by (job) (increase(autonomy_alertmanager_truncated_alerts_total[1h])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "Alertmanager left out alerts that may halt rollouts of {{ $labels.job }}"
+          summary: "Alertmanager left out alerts that may halt releases of {{ $labels.job }}"
           action: "Raise max_alerts of its webhook, or route fewer alerts to it: docs/alerts.md."
 
       - alert: AutonomyAuditMirrorBehind
@@ -205,7 +205,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "No backup of {{ $labels.job }} for twice as long as scheduled, says {{ $labels.instance }}"
-          action: "The leader's log says why none was made. Make one: autonomy ha backup create."
+          action: "The leader's log says why none was made. Make one: autonomy backup create."
 
       - alert: AutonomyDataBeyondRepair
         expr: autonomy_data_trouble{kind="beyond_repair"} == 1
@@ -277,7 +277,7 @@ groups:
         expr: time() - max by (job, plan) (autonomy_automatic_rollback_time_seconds) < 1800
         labels: {severity: ticket}
         annotations:
-          summary: "Plan {{ $labels.plan }} was rolled back automatically"
+          summary: "Release {{ $labels.plan }} was rolled back automatically"
           action: "autonomy rollout status {{ $labels.plan }} says why."
 
       - alert: AutonomyRollbackStalled
@@ -294,7 +294,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} lacks recent changes, so its hosts move to other nodes"
-          action: "autonomy ha status shows its lag. Check its disk and its network."
+          action: "autonomy cluster status shows its lag. Check its disk and its network."
 
       - alert: AutonomyDrillFailed
         expr: max by (job) (autonomy_condition{condition="drill_failed"})
@@ -309,4 +309,4 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "No failover drill has passed within drills.every"
-          action: "Run autonomy ha drill --all."
+          action: "Run autonomy cluster drill --all."

@@ -47,8 +47,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "page", job: "autonomy"}
             exp_annotations:
-              summary: "No node takes writes: rollouts and kill switches can't be changed"
-              action: "autonomy ha status on every node. A majority of voters must run and reach each other."
+              summary: "No node takes writes: releases and kill switches can't be changed"
+              action: "autonomy cluster status on every node. A majority of voters must run and reach each other."
   # AutonomyNoWriteAuthority: one does
   - interval: 1m
     input_series:
@@ -77,8 +77,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "page", job: "autonomy"}
             exp_annotations:
-              summary: "No node takes writes: rollouts and kill switches can't be changed"
-              action: "autonomy ha status on every node. A majority of voters must run and reach each other."
+              summary: "No node takes writes: releases and kill switches can't be changed"
+              action: "autonomy cluster status on every node. A majority of voters must run and reach each other."
   # AutonomyNoWriteAuthority: the authority moves
   - interval: 1m
     input_series:
@@ -108,7 +108,7 @@ tests:
           - exp_labels: {severity: "page", job: "autonomy", instance: "n1"}
             exp_annotations:
               summary: "n1 is not in contact with a majority of voters"
-              action: "autonomy ha quorum status. Start the nodes that are down, or mend the network between them."
+              action: "autonomy cluster quorum. Start the nodes that are down, or mend the network between them."
   # AutonomyQuorumLost: it was gone for a moment
   - interval: 1m
     input_series:
@@ -130,7 +130,7 @@ tests:
           - exp_labels: {severity: "page", job: "autonomy", instance: "n1"}
             exp_annotations:
               summary: "n1 finds nodes that can't both be right"
-              action: "autonomy ha split-brain detect says which, and what to do; docs/runbooks/split-brain.md."
+              action: "autonomy cluster split-brain detect says which, and what to do; docs/runbooks/split-brain.md."
   # AutonomySplitBrain: all is well
   - interval: 1m
     input_series:
@@ -152,7 +152,7 @@ tests:
           - exp_labels: {severity: "ticket", job: "autonomy", instance: "n1", state: "degraded"}
             exp_annotations:
               summary: "n1 misses a voter: one more loss may stop writes"
-              action: "autonomy ha status names the member that is not reachable."
+              action: "autonomy cluster status names the member that is not reachable."
   # AutonomyQuorumDegraded: all are there
   - interval: 1m
     input_series:
@@ -348,7 +348,7 @@ tests:
           - exp_labels: {severity: "ticket", job: "autonomy", instance: "n1"}
             exp_annotations:
               summary: "The disk of n1 syncs slowly"
-              action: "Give data_dir a disk of its own, or hand leadership away: autonomy ha failover trigger."
+              action: "Give data_dir a disk of its own, or hand leadership away: autonomy cluster failover."
   # AutonomyLogSyncSlow: one in a thousand
   - interval: 1m
     input_series:
@@ -483,7 +483,7 @@ tests:
           - exp_labels: {severity: "ticket", job: "autonomy"}
             exp_annotations:
               summary: "Somebody of autonomy took the role of an operator for a while"
-              action: "See who and why: autonomy ha status. Then: autonomy rbac acknowledge WHO."
+              action: "See who and why: autonomy cluster status. Then: autonomy access acknowledge WHO."
       - eval_time: 14m
         alertname: AutonomyBreakGlass
         exp_alerts: []
@@ -544,8 +544,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "ticket", job: "autonomy"}
             exp_annotations:
-              summary: "Rollouts of autonomy that wait for somebody: 2"
-              action: "autonomy rollout stuck says what each waits for; autonomy rollout plan list --phase paused names those that were paused."
+              summary: "Releases of autonomy that wait for somebody: 2"
+              action: "autonomy rollout stuck says what each waits for; autonomy rollout list --phase paused names those that were paused."
   # AutonomyPlanWaits: one was paused for some minutes
   - interval: 1m
     input_series:
@@ -602,7 +602,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "ticket", job: "autonomy"}
             exp_annotations:
-              summary: "Alertmanager left out alerts that may halt rollouts of autonomy"
+              summary: "Alertmanager left out alerts that may halt releases of autonomy"
               action: "Raise max_alerts of its webhook, or route fewer alerts to it: docs/alerts.md."
       - eval_time: 80m
         alertname: AutonomyAlertsTruncated
@@ -684,7 +684,7 @@ tests:
           - exp_labels: {severity: "ticket", job: "autonomy", instance: "n1"}
             exp_annotations:
               summary: "No backup of autonomy for twice as long as scheduled, says n1"
-              action: "The leader's log says why none was made. Make one: autonomy ha backup create."
+              action: "The leader's log says why none was made. Make one: autonomy backup create."
   # AutonomyBackupOverdue: there is no schedule
   - interval: 1m
     input_series:
@@ -778,7 +778,7 @@ tests:
           - exp_labels: {severity: "ticket", job: "autonomy", of: "others"}
             exp_annotations:
               summary: "2 tokens of others in autonomy end within 14 days"
-              action: "See whose: autonomy rbac token list. Issue new ones and revoke the old. A host renews its own unless it is away or edgectl doctor says why it can't."
+              action: "See whose: autonomy access token list. Issue new ones and revoke the old. A host renews its own unless it is away or edgectl doctor says why it can't."
   # AutonomyTokensEnding: a host comes back and renews its token
   - interval: 1m
     input_series:
@@ -919,7 +919,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "ticket", job: "autonomy", plan: "shop-2"}
             exp_annotations:
-              summary: "Plan shop-2 was rolled back automatically"
+              summary: "Release shop-2 was rolled back automatically"
               action: "autonomy rollout status shop-2 says why."
   # AutonomyRolledBack: 49 minutes ago
   - interval: 1m
@@ -966,7 +966,7 @@ tests:
           - exp_labels: {severity: "ticket", job: "autonomy", instance: "n1"}
             exp_annotations:
               summary: "n1 lacks recent changes, so its hosts move to other nodes"
-              action: "autonomy ha status shows its lag. Check its disk and its network."
+              action: "autonomy cluster status shows its lag. Check its disk and its network."
   # AutonomyNodeStale: a drill has cut it off
   - interval: 1m
     input_series:
@@ -1012,7 +1012,7 @@ tests:
           - exp_labels: {severity: "ticket", job: "autonomy"}
             exp_annotations:
               summary: "No failover drill has passed within drills.every"
-              action: "Run autonomy ha drill --all."
+              action: "Run autonomy cluster drill --all."
   # AutonomyDrillDue: something else waits
   - interval: 1m
     input_series:

@@ -64,7 +64,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [RELEASE_REVERTING]     = {"rolling_back", RANK_HARM, false,
         "is being rolled back: {of} still {runs|run} it", "{why}"},
     [CLUSTER_IS_RESTORED]   = {"restored", RANK_HARM, false,
-        "was restored from a backup, and has yet to adopt its hosts", "Until then, its plans are suspended and no kill switch reaches a host. See what differs: autonomy fleet adopt --dry-run"},
+        "was restored from a backup, and has yet to adopt its hosts", "Until then, its releases are suspended and no kill switch reaches a host. See what differs: autonomy fleet adopt --dry-run"},
     [HOSTS_FOREIGN]         = {"foreign", RANK_HARM, false,
         "{follows|follow} another cluster: {names}", "{It gets|They get} nothing until you run: autonomy fleet adopt {by}"},
     [HOSTS_AHEAD]           = {"ahead", RANK_HARM, false,
@@ -144,7 +144,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [RELEASE_REVERT_PAUSED] = {"rollback_paused", RANK_WAITS, false,
         "is paused in its rollback: {of} still {runs|run} it", "No further host switches."},
     [RELEASE_DOUBTED]       = {"doubted", RANK_WAITS, false,
-        "is held back: another plan of this version was rolled back", RUNS " Retry it to continue, or roll it back."},
+        "is held back: another release of this version was rolled back", RUNS " Retry it to continue, or roll it back."},
     [RELEASE_UNWATCHED]     = {"monitor_stopped", RANK_WAITS, false,
         "can't leave stage {stage}: its monitor was stopped", "{why} Pause and resume it to watch it again, or skip the stage."},
     [RELEASE_FEW_REQUESTS]  = {"few_requests", RANK_WAITS, false,
@@ -160,7 +160,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [DRILL_HAS_FAILED]      = {"drill_failed", RANK_WAITS, false,
         "has failed: {names}", "{why} Fix the cause, and run it again."},
     [DRILL_IS_DUE]          = {"drill_due", RANK_WAITS, false,
-        "is due for a failover drill", "{why} Run autonomy ha drill --all."},
+        "is due for a failover drill", "{why} Run autonomy cluster drill --all."},
 
     /* on purpose */
     [SWITCH_ON_HERE]        = {"switch_on_here", RANK_HELD, false,
@@ -176,7 +176,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [HOSTS_TOO_OLD]         = {"old_agent", RANK_HELD, false,
         "{has|have} an agent older than 0.4.0: {names}", "Flags with needs, such as {by}, keep their safe values there."},
     [DRILL_IS_RUNNING]      = {"drill", RANK_HELD, false,
-        "is running: {names}", "{why} autonomy ha drill --stop ends it."},
+        "is running: {names}", "{why} autonomy cluster drill --stop ends it."},
 
     /* nobody is needed: said of one plan or switch, and never a row */
     [SWITCH_OFF]            = {"switch_off", RANK_NONE, false, "is off", "{why}"},
@@ -188,7 +188,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [RELEASE_KEPT]          = {"kept", RANK_NONE, false, "was rolled back {by}; {hosts} {keeps|keep} it, as asked", "{why}"},
     [RELEASE_REVERTED]      = {"rolled_back", RANK_NONE, false, "was rolled back {by}; {hosts} went back to {version}", "{why}"},
     [RELEASE_WITHDRAWN]     = {"withdrawn", RANK_NONE, false, "was rolled back {by}; no host runs it", "{why}"},
-    [RELEASE_REPEATED]      = {"released_again", RANK_NONE, false, "was rolled back {by}; plan {names} has released it again", "{why}"},
+    [RELEASE_REPEATED]      = {"released_again", RANK_NONE, false, "was rolled back {by}; {names} has released it again", "{why}"},
     [RELEASE_UNCONFIRMED]   = {"unconfirmed", RANK_NONE, false, "was {by}, but may still run on {names}",
         "{It was|They were} switching at the time, and {hasn't|haven't} reported a version since. {why}"},
 };

@@ -258,9 +258,10 @@ static const char *say_adopted(const struct host *host, const struct version_dif
                            ? arena_printf(arena, "run autonomy rollout undo %s --version %s",
                                           difference->artifact, shell_word(difference->planned, arena))
                            : "release it again";
-    return arena_printf(
-        arena, "%s has %s %s, and the plans have %s. To keep it, %s. To follow the plans, %s.", host->host_id,
-        difference->artifact, difference->has, difference->planned, keep, kept_say_remedy(difference, arena));
+    return arena_printf(arena,
+                        "%s has %s %s, and the releases have %s. To keep it, %s. To follow the releases, %s.",
+                        host->host_id, difference->artifact, difference->has, difference->planned, keep,
+                        kept_say_remedy(difference, arena));
 }
 
 static void survey_adopted(struct fleet_survey *self, const struct host *host, struct arena *arena)

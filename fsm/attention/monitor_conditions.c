@@ -103,7 +103,7 @@ static const char *say_error_limit(struct reader reader, const struct plan *plan
     if (signal.action != SIGNAL_ROLLS_BACK)
         return "No automatic rollback will come: its monitor allows any error rate now.";
     if (!plan_stages_flags(plan) && release_would_stay(reader, plan, arena))
-        return arena_printf(arena, "Its monitor stops the rollout above %s, but its hosts have no way back.",
+        return arena_printf(arena, "Its monitor stops the release above %s, but its hosts have no way back.",
                             limit);
     const enum plan_blocker wait = guard_find_blocker(plan);
     if (wait != BLOCKER_NONE)

@@ -36,7 +36,7 @@ static bool find_superseded_host(void *context, const struct plan_node *node)
 {
     struct search *self = context;
     if (node->stage != PLAN_STAGE_NONE)
-        return note_host(self, node->node_id, "a later plan has it");
+        return note_host(self, node->node_id, "a later release has it");
     return note_host(self, node->node_id, node->budget.slot == SLOT_RECALLED ? "may be switching" : NULL);
 }
 

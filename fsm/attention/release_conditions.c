@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/renamed.h"
 #include "base/shell.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/kept.h"
@@ -173,7 +174,7 @@ static const char *say_what_holds(const struct release *self, uint64_t blockers)
         return release_say_proof(self->view, self->plan, blockers,
                                  self->names_destination ? self->time : NULL, self->arena);
     return plan_waits_for(self->plan, self->time->now_ms, waits, sizeof waits)
-               ? words_sentence(waits, self->arena)
+               ? words_sentence(renamed_respell(waits, self->arena), self->arena)
                : NULL;
 }
 
@@ -566,7 +567,7 @@ static void explain_staying(struct release *self, bool sends)
                       : plan_is_guarded(plan)
                           ? "No earlier version can be used there; `fleet describe` says why."
                       : sends ? "It was put there by hand, or no other version is known for them."
-                              : "Its plan names no previous version.";
+                              : "Its release names no previous version.";
     self->found.why = arena_printf(self->arena, "%s Publish a version that works.", why);
     release_hosts(self->view, plan, NODE_ACTIVATED, explain_kept, &(struct stranded){.release = self});
 }

@@ -81,7 +81,7 @@ static json_t *failures_json(struct view *view, const struct plan *plan, struct 
         json_array_append_new(failures, reason_json(&reasons.all[i]));
         rest.hosts -= reasons.all[i].hosts < rest.hosts ? reasons.all[i].hosts : rest.hosts;
     }
-    rest.detail = "not grouped: see the plan's hosts";
+    rest.detail = "not grouped: see the release's hosts";
     if (rest.hosts > 0)
         json_array_append_new(failures, reason_json(&rest));
     return failures;

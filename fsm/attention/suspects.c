@@ -139,7 +139,7 @@ static struct suspect *find_plan(struct suspects *self, const char *plan_id)
     if (self->count < SUSPECTS_MAX && plan_read_alone(view_reader(self->view), plan_id, &one, &plan)) {
         const bool is_flags = plan_stages_flags(&plan);
         found = &self->all[self->count++];
-        *found = (struct suspect){.deed = arena_printf(self->arena, "plan %s changed %s", plan_id,
+        *found = (struct suspect){.deed = arena_printf(self->arena, "release %s changed %s", plan_id,
                                                        is_flags ? plan.artifact.version : plan.artifact.name),
                                   .flag = is_flags && !plan_phase_terminal(plan.phase)
                                               ? arena_printf(self->arena, "%s", plan.flags.keys[0])

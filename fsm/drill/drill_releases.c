@@ -49,6 +49,6 @@ const char *drill_find_release(struct reader reader, struct arena *arena)
     return search.plan_id == NULL
                ? NULL
                : arena_printf(arena,
-                              "rollout %s is watching its hosts, and would blame a fault on its version",
+                              "release %s is watching its hosts, and would blame a fault on its version",
                               search.plan_id);
 }

@@ -293,8 +293,9 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     struct arena arena, one; /* of an artifact: its plans are big */
     struct host host;
     if (reader_meta(reader)->level < LEVEL_2)
-        return error_set(error, ERROR_CONFLICT,
-                         "hosts need level 2 of the cluster's behaviour; run: autonomy ha level raise");
+        return error_set(
+            error, ERROR_CONFLICT,
+            "hosts need level 2 of the cluster's behaviour; run: autonomy cluster upgrade finish");
     arena_init(&arena, VIEW_ARENA_BYTES);
     arena_init(&one, VIEW_ARENA_BYTES);
     orders.offers = json_array();

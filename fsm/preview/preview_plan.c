@@ -149,7 +149,7 @@ static bool say_progress(struct telling *self, const struct plan *before, const 
     if (opens)
         say_opening(self, after, preview_opened_stages(before), after->current, "Stage");
     if (completes)
-        preview_say(self, "The plan is then completed.");
+        preview_say(self, "The release is then completed.");
     return opens || completes;
 }
 
@@ -191,12 +191,13 @@ typedef void say_fn(struct telling *self, const struct plan *before, const struc
 static void say_publish(struct telling *self, const struct plan *before, const struct plan *after)
 {
     if (!say_progress(self, before, after))
-        say_opening(self, after, 0, 0, "At the plan's start_at, stage");
+        say_opening(self, after, 0, 0, "At the release's start_at, stage");
 }
 
 static void say_pause(struct telling *self, const struct plan *before, const struct plan *after)
 {
-    preview_say(self, "The plan stays at stage %s until it is resumed.", stage_name(after, after->current));
+    preview_say(self, "The release stays at stage %s until it is resumed.",
+                stage_name(after, after->current));
     say_standstill(self, before);
 }
 
@@ -220,14 +221,14 @@ static void say_halt(struct telling *self, const struct plan *before, const stru
         preview_say(self, "That stage is halted already, so nothing changes.");
         return;
     }
-    preview_say(self, "Stage %s stops for good; the plan can then be rolled back, or go on without it.",
+    preview_say(self, "Stage %s stops for good; the release can then be rolled back, or go on without it.",
                 stage_name(after, after->current));
     say_standstill(self, before);
 }
 
 static void say_cancel(struct telling *self, const struct plan *before, const struct plan *after)
 {
-    preview_say(self, "Plan %s ends for good. No host runs %s by it.", after->plan_id,
+    preview_say(self, "Release %s ends for good. No host runs %s by it.", after->plan_id,
                 after->artifact.version);
     say_standstill(self, before);
 }
@@ -240,7 +241,7 @@ static void say_approve(struct telling *self, const struct plan *before, const s
         say_progress(self, before, after);
     } else {
         preview_say(self, "Stage %s is promoted once %s.", stage_name(after, stage),
-                    after->phase == PLAN_PAUSED ? "the plan is resumed and its other gates pass"
+                    after->phase == PLAN_PAUSED ? "the release is resumed and its other gates pass"
                                                 : "its other gates pass");
         if (stage + 1 < after->stage_count)
             say_opening(self, after, stage + 1, stage + 1, "Then stage");
@@ -251,7 +252,7 @@ static void say_approve(struct telling *self, const struct plan *before, const s
 static void say_retry(struct telling *self, const struct plan *before, const struct plan *after)
 {
     if (before->phase == PLAN_PAUSED)
-        preview_say(self, "The plan is resumed.");
+        preview_say(self, "The release is resumed.");
     add_hosts(self, before, NODE_FAILED, &self->out->hosts);
     if (self->out->hosts.total > 0)
         SAY_HOSTS(self, before, "%s on which %s has failed will be offered it again%s.");
@@ -301,7 +302,7 @@ static void say_way_back(struct telling *self, const struct plan *after)
     if (versions != NULL)
         preview_say(self, "A rollback would lead to %s.", versions);
     if (versions == NULL && after->artifact.previous_version == NULL)
-        preview_say(self, "The plan names no previous version to roll back to.");
+        preview_say(self, "The release names no previous version to roll back to.");
     else if (self->out->way_back == WAY_BACK_NONE)
         preview_say(self, "%s would have no version to go back to.",
                     versions == NULL ? "Hosts" : preview_host_count(self->arena, where.staying));
@@ -336,7 +337,7 @@ static void say_choices(struct telling *self, const struct plan *before, const c
     if (request->despite_window)
         preview_say(self, "Hosts that are down will switch outside their window.");
     if (request->with_plan_count > 0)
-        preview_say(self, "This also applies to plan %s%s, whose hosts aren't counted here.",
+        preview_say(self, "This also applies to release %s%s, whose hosts aren't counted here.",
                     request->with_plans[0], request->with_plan_count > 1 ? " and others" : "");
 }
 

@@ -144,8 +144,8 @@ static void say_staying(struct telling *self, const struct forecast *forecast)
                 plan->artifact.version,
                 plan->revert.state == REVERT_KEPT ? ", as asked for"
                 : plan->revert.state == REVERT_NO_TARGET
-                    ? ": the plan names no previous version"
-                    : ": there is no version to go back to, or another plan has the same one");
+                    ? ": the release names no previous version"
+                    : ": there is no version to go back to, or another release has the same one");
 }
 
 void preview_tell_rollback(struct telling *self, const struct plan *before, const struct plan *after)
@@ -182,7 +182,7 @@ void preview_tell_rollback(struct telling *self, const struct plan *before, cons
     if (forecast.staying > 0)
         say_staying(self, &forecast);
     if (hosts->total + forecast.staying == 0)
-        preview_say(self, "No host runs %s by this plan.", after->artifact.version);
+        preview_say(self, "No host runs %s by this release.", after->artifact.version);
     const bool offered = before->phase != PLAN_ROLLED_BACK && before->phase != PLAN_CANCELLED;
     if (offered && preview_awaited(before) > 0)
         preview_say(self, "It is no longer offered to the %s still waiting for it%s.",

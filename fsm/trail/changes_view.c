@@ -27,14 +27,14 @@ static const struct decision {
     const char *series;  /* follows their number */
 } decisions[] = {
     /* clang-format off */
-    {EVENT_ROLLOUT_RECOVERED, DONE " strategy=rollback", "rollout", "plans were rolled back"},
+    {EVENT_ROLLOUT_RECOVERED, DONE " strategy=rollback", "rollout", "releases were rolled back"},
     {EVENT_ROLLOUT_RECOVERED, DONE " strategy=skip_failed", "rollout", "stages were skipped"},
-    {EVENT_ROLLOUT_RECOVERED, DONE " strategy=retry", "rollout", "plans were retried"},
-    {EVENT_ROLLOUT_PLAN_CANCELLED, DONE, "rollout", "plans were cancelled"},
-    {EVENT_ROLLOUT_STAGE_HALTED, DONE, "rollout", "plans were halted"},
-    {EVENT_ROLLOUT_PLAN_PAUSED, DONE, "rollout", "plans were paused"},
-    {EVENT_ROLLOUT_PLAN_RESUMED, DONE, "rollout", "plans were resumed"},
-    {EVENT_ROLLOUT_PLAN_PUBLISHED, DONE, "rollout", "plans were published"},
+    {EVENT_ROLLOUT_RECOVERED, DONE " strategy=retry", "rollout", "releases were retried"},
+    {EVENT_ROLLOUT_PLAN_CANCELLED, DONE, "rollout", "releases were cancelled"},
+    {EVENT_ROLLOUT_STAGE_HALTED, DONE, "rollout", "releases were halted"},
+    {EVENT_ROLLOUT_PLAN_PAUSED, DONE, "rollout", "releases were paused"},
+    {EVENT_ROLLOUT_PLAN_RESUMED, DONE, "rollout", "releases were resumed"},
+    {EVENT_ROLLOUT_PLAN_PUBLISHED, DONE, "rollout", "releases were published"},
     {EVENT_ROLLOUT_GATE_APPROVED, DONE, "rollout", "stages were approved"},
     {EVENT_MONITOR_STOPPED, DONE, "rollout", "health monitors were stopped"},
     {EVENT_MONITOR_ACKNOWLEDGED, DONE, "rollout", "results of health monitors were accepted"},

@@ -7,8 +7,8 @@
 
 /* Short forms for the table. */
 #define WHY     "[: {reason}][ (despite {despite})]"
-#define PLAN    "Plan {plan}"
-#define STAGE   "Stage {stage} of plan {plan}"
+#define PLAN    "Release {plan}"
+#define STAGE   "Stage {stage} of release {plan}"
 #define DENIED  EVENT_IF_DENIED
 #define FAILED  "outcome=failure"
 #define PENDING "outcome=pending"

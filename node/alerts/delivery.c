@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
+#include "base/renamed.h"
 #include "fsm/attention/attention.h"
 #include "fsm/drill/drill.h"
 #include "fsm/trail/record_text.h"
@@ -176,7 +177,7 @@ static const char *text_of(const struct delivery *self, const struct audit_recor
                            struct arena *arena)
 {
     char time[TIME_TEXT_BYTES];
-    const char *text = record_text(record, arena);
+    const char *text = renamed_respell(record_text(record, arena), arena);
     time_format(record->timestamp, time);
     return self->wall_ms < record->timestamp + LATE_MS
                ? text

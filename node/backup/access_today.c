@@ -31,12 +31,13 @@ bool access_today_warns(const json_t *note, uint64_t wall_ms, char out[ERROR_MES
     if (access == NULL || strcmp(access, BACKUP) != 0)
         return false;
     time_format(wall_ms, now);
-    snprintf(out, ERROR_MESSAGE_BYTES,
-             "tokens and roles are those of the backup, so what was revoked since then is valid again; to "
-             "revoke all tokens "
-             "of people and programs from before this restore: autonomy rbac token revoke --issued-before %s "
-             "--reason REASON",
-             now);
+    snprintf(
+        out, ERROR_MESSAGE_BYTES,
+        "tokens and roles are those of the backup, so what was revoked since then is valid again; to "
+        "revoke all tokens "
+        "of people and programs from before this restore: autonomy access token revoke --issued-before %s "
+        "--reason REASON",
+        now);
     return true;
 }
 

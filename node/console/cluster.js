@@ -91,7 +91,7 @@ function leaderCard({ error, items }, ha) {
 const lastBackup = ({ error, items }) => error ? "not known" : items.length > 0 ? `${hour(items[0].created_at)}, ${items[0].status}` : "none";
 
 function backupCard({ error, items }) {
-  if (error || items.length === 0) return section("Backups", error ? unread(error) : [soft("There is no backup."), command("autonomy ha backup create")]);
+  if (error || items.length === 0) return section("Backups", error ? unread(error) : [soft("There is no backup."), command("autonomy backup create")]);
   const [newest] = items, y = scale(0, Math.max(...items.map(one => one.bytes)), 100, 0), bad = items.filter(one => one.status === "damaged");
   const x = scale(ms(items.at(-1).created_at), now(), 0, 97), bar = one => box(x(ms(one.created_at)), x(ms(one.created_at)) + 2.5, y(one.bytes), 100, bad.includes(one) ? "f-hatch-waits" : one === newest ? "f-new" : "f-older", 2);
   return card("Backups", { about: "Their sizes over time" }, body(

@@ -77,7 +77,7 @@ export function errorCard(progress, trail, fails) {
   const { points = [], error, summary } = progress, requests = sum(points.map(point => point.requests));
   if (requests === 0) return error && card("Requests that fail", {}, body(unread(error)));
   const events = trail.items?.filter(event => !summary.steps.some(step => step.is_omitted && event.resource === `${summary.plan_id}/${step.stage_id}`)).reverse() ?? [];
-  return card(summary.ended_at ? "Requests that failed during the rollout" : "Requests that fail", { about: summary.ended_at ? `It ended at ${clock(summary.ended_at)}.` : describe(points) },
+  return card(summary.ended_at ? "Requests that failed during the release" : "Requests that fail", { about: summary.ended_at ? `It ended at ${clock(summary.ended_at)}.` : describe(points) },
     body(h("div", { class: "axes" }, errorChart(progress, events, fails))),
     trail.error && h("p", { class: "foot" }, `Events are not known: ${trail.error.message}`),
     events.length > 0 && h("ol", { class: "foot events" }, events.map(event => h("li", null, `${hour(event.timestamp)} ${event.text}`))),

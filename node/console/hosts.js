@@ -59,7 +59,7 @@ export async function hosts({ find, runs: chosen = "", label, state, cursor }) {
 const artifactRow = (one, silent, fails) => row({
   id: one.name, mark: silent ? "unknown" : fails || troubles(one) ? "harm" : isChanging(one) ? "going" : one.version ? "done" : "later", text: runs(one), at: one.since,
   detail: [one.why, one.waits, one.pinned_by && `pinned by ${one.pinned_by}`].filter(Boolean).map(capital).join(". "),
-  more: [troubles(one) && h("pre", null, capital(troubles(one))), one.plan_id && soft("Rollout: ", link(`rollout/${one.plan_id}`))],
+  more: [troubles(one) && h("pre", null, capital(troubles(one))), one.plan_id && soft("Release: ", link(`rollout/${one.plan_id}`))],
 });
 
 export async function host(_, name) {

@@ -39,9 +39,15 @@ function deeds({ id, closed, cause, checks }) {
   return [button("Note…", () => sheet(note)), button("Attach…", () => sheet(attach)), !closed && button("Close…", () => sheet(close))];
 }
 
+/** Digests freeze the commands of checks in their older spellings. */
+const RENAMED = [["autonomy rollout plan describe", "autonomy rollout status"], ["autonomy rollout plan nodes", "autonomy rollout hosts"],
+  ["autonomy rollout plan cancel", "autonomy rollout cancel"], ["autonomy ha quorum status", "autonomy cluster quorum"]];
+/** @param {string} line */
+const respell = line => RENAMED.reduce((text, [older, newer]) => text.replace(older, newer), line);
+
 const checkRow = ({ name, answer, text, since, seq, command: brings }) => row({
   id: name, mark: MARKS[answer], text: `${capital(name)}: ${answer}`, detail: seq ? `${capital(text)} (record ${seq})` : capital(text), at: since,
-  more: brings && command(brings),
+  more: brings && command(respell(brings)),
 });
 
 function attachment({ name, value, sha256 }) {

@@ -89,7 +89,7 @@ async function askForToken(name, problem) {
     h("div", { hidden: true }, h("input", { name: "username", value: name, autocomplete: "username" })), // for password managers
     h("label", null, "Token", h("input", { name: "answer", type: "password", autocomplete: "current-password", required: true }))];
   askFor(sessionStorage, "token", `Log in to ${name}`, fields,
-    "It is forgotten when you close the tabs of this console. An admin makes one with: autonomy rbac token issue", problem);
+    "It is forgotten when you close the tabs of this console. An admin makes one with: autonomy access token issue", problem);
 }
 
 function askForName(name) {

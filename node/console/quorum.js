@@ -18,5 +18,5 @@ export async function quorumCards(services) {
   return h("div", { class: "split", "data-id": "quorum" },
     card("Kill switches still work", { end: h("a", { href: "#/flags" }, "All switches →") }, switches.error ? body(unread(switches.error)) : rows(switches.items.map(offer))),
     card("Get the quorum back", {}, body(h("p", null, "Start the missing nodes, and the cluster recovers automatically. Force a quorum only if their disks are gone."),
-      command("autonomy ha status"), h("p", null, h("a", { href: "quorum-loss.md", target: "_blank" }, "Open the runbook")))));
+      command("autonomy cluster status"), h("p", null, h("a", { href: "quorum-loss.md", target: "_blank" }, "Open the runbook")))));
 }

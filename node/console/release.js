@@ -117,6 +117,6 @@ export async function release(_, id) {
       section("About it", facts([["Why", plan.reason || "No reason was given"], ["Who", person(plan.created_by)], ["When", when(plan.published_at ?? plan.created_at)],
         ["The rollback", plan.revert && capital(plan.revert.message)], ["Error rate", unmeasured],
         ["Way back", !flags && plan.actions.includes("rollback") && plan.rollback_to], ["Record", h("a", { href: `#/record${query({ resource: id })}` }, id)], ["SHA-256", artifact.sha256 && h("code", null, artifact.sha256)]]),
-      command(`autonomy rollout plan describe ${id}`))),
+      command(`autonomy rollout status ${id}`))),
   ];
 }

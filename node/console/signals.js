@@ -59,7 +59,7 @@ function signalChart(signal, points) {
 /** @param {{points?: Point[]}} progress @param {{signals?: Signal[]}} monitor */
 export function signalCard({ points = [] }, { signals = [] }) {
   const measured = [...new Set(points.flatMap(point => point.signals ?? []).map(signal => signal.name))];
-  return measured.length > 0 && card("Signals", { about: "As measured during the rollout. Grey is the baseline, and the dashed line is the limit." },
+  return measured.length > 0 && card("Signals", { about: "As measured during the release. Grey is the baseline, and the dashed line is the limit." },
     h("ul", { class: "signals" }, measured.map(name => signalChart(signals.find(signal => signal.name === name) ?? { name }, points))));
 }
 

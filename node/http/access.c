@@ -383,7 +383,7 @@ void access_check(struct request *request)
         unproven(request, error.code != ERROR_NOT_FOUND
                               ? error.message
                               : "this cluster wants to know who you are: autonomy login, or the header "
-                                "Authorization: Bearer with a token (autonomy rbac token issue)");
+                                "Authorization: Bearer with a token (autonomy access token issue)");
 }
 
 void access_try(struct request *trial, const struct request *asker, struct view *view)

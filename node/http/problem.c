@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/logger.h"
+#include "base/renamed.h"
 #include "fsm/flags/flag.h"
 #include "fsm/result.h"
 #include "node/api/answers.h"
@@ -173,6 +174,7 @@ void problem_members(struct request *request, uint32_t status, const char *code,
     if (status == 504 && detail != NULL && strstr(detail, "Idempotency-Key") == NULL &&
         strcmp(code, error_name(ERROR_UNKNOWN)) == 0)
         detail = arena_printf(&request->arena, "%s (Idempotency-Key: %s)", detail, request->request_id);
+    detail = renamed_respell(detail, &request->arena);
     const bool is_for_now = status == 503 || status == 429;
     if (is_for_now && is_event_source(request)) {
         answer_later(request, detail);

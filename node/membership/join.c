@@ -352,7 +352,7 @@ static bool join_check(struct operation *operation, uint64_t node_id, const char
         operation_refuse(
             operation, 409, "member_name_taken",
             "the name %s belongs to node %016" PRIx64
-            "; choose another one, or if that node is gone for good: autonomy ha members remove %s "
+            "; choose another one, or if that node is gone for good: autonomy cluster members remove %s "
             "--reason \"its data is lost\"%s",
             name, same_name->node_id, name,
             service->config->remove_dead_after_ms != 0 ? ". The leader does that itself once this node "

@@ -167,10 +167,9 @@ static void close_action(struct leader *self, struct view *view, const struct op
         is_failover && action->term < service->now.term && holder != 0 && holder != service->now.node_id;
     char detail[256];
     if (!is_failover)
-        snprintf(
-            detail, sizeof detail, "%s",
-            "whoever carried it out ended or ran out of time before it was over: look again (autonomy ha "
-            "split-brain detect)");
+        snprintf(detail, sizeof detail, "%s",
+                 "whoever carried it out ended or ran out of time before it was over: look again (autonomy "
+                 "cluster split-brain detect)");
     else if (success)
         snprintf(detail, sizeof detail, "%s leads since epoch %" PRIu64 "; recorded by the successor",
                  service->config->name, service->now.term);

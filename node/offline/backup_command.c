@@ -45,7 +45,7 @@ static const char usage[] =
     "  autonomyd backup restore BACKUP --new-cluster DIR\n"
     "                                           a copy to look at, in a data folder that doesn't exist yet: "
     "it\n"
-    "                                           acts on nobody until autonomy ha backup activate\n"
+    "                                           acts on nobody until autonomy backup activate\n"
     "\n"
     "  --reason TEXT    why, for the audit trail\n" DEFAULTS_OPERATOR_HELP DEFAULTS_CONFIG_HELP "\n"
     "BACKUP is the folder that has manifest.json, or a file from `autonomy backup download`; to verify a "
@@ -378,7 +378,7 @@ static int restore_into(const struct arguments *arguments, const struct config *
     else if (code == ERROR_OK)
         printf("Start a node with this data_dir: it is a copy to look at, and acts on nobody. If it is the "
                "cluster from now "
-               "on: autonomy ha backup activate --reason REASON\n");
+               "on: autonomy backup activate --reason REASON\n");
     if (code == ERROR_OK)
         warn_of_tokens(data_dir, wall_ms);
     bytes_done(&replaced);

@@ -70,7 +70,8 @@ void invitation_print(const struct authority *authority, const struct config *co
     else if (!json_is_true(json_object_get(answer, "counted")))
         fprintf(stderr,
                 "autonomyd invite: this cluster is below level 3, so the invitation works for any number "
-                "of nodes until it expires, and can't be ended. To change that: autonomy ha level raise\n");
+                "of nodes until it expires, and can't be ended. To change that: autonomy cluster upgrade "
+                "finish\n");
     print_command(authority, config->name, config->api_advertise_url, wish,
                   (uint64_t)json_integer_value(json_object_get(answer, "series")));
     json_decref(answer);
@@ -90,8 +91,8 @@ enum error_code invitation_end_all(const struct authority *authority, const stru
     if (code == ERROR_NOT_FOUND || code == ERROR_CONFLICT)
         return error_set(
             error, ERROR_CONFLICT,
-            "nothing was ended: that needs a cluster at level 3 (autonomy ha level raise). A new "
-            "authority ends all invitations, too: autonomy rbac renew-authority");
+            "nothing was ended: that needs a cluster at level 3 (autonomy cluster upgrade finish). A new "
+            "authority ends all invitations, too: autonomy access renew-authority");
     return code == ERROR_OK ? code : error_prefix(error, "invitations may still be good; repeat this");
 }
 

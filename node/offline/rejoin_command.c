@@ -104,7 +104,7 @@ static enum error_code check_cluster(const struct config *config, const char *ur
     else if (json_is_string(json_object_get(status, "copy")))
         (void)error_set(
             error, ERROR_CONFLICT,
-            "the node at %s is a copy to look at, which no node can join: autonomy ha backup activate", url);
+            "the node at %s is a copy to look at, which no node can join: autonomy backup activate", url);
     json_decref(status);
     authority_free(authority);
     return error->code;

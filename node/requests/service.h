@@ -222,7 +222,7 @@ struct service_counts {
 #define SERVICE_COPY                                                                                         \
     "this cluster is a copy to look at, and acts on nobody: no alerts, no monitors, nothing for hosts, no "  \
     "other nodes. If it "                                                                                    \
-    "is the cluster now: autonomy ha backup activate --reason REASON"
+    "is the cluster now: autonomy backup activate --reason REASON"
 
 /** Whether clients should trust this node's state. Health checks, hosts, flag streams and `attention` all go by this. */
 enum node_freshness {

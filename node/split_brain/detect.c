@@ -375,7 +375,7 @@ static void on_searched(void *context, const struct act_answer *answer)
         return;
     self->service->counts.split_brain_findings = (uint32_t)json_array_size(evidence);
     if (json_array_size(evidence) > 0)
-        log_error("split-brain", "found", "what=%s go_on=\"autonomy ha split-brain detect\"",
+        log_error("split-brain", "found", "what=%s go_on=\"autonomy cluster split-brain detect\"",
                   json_string_value(json_object_get(json_array_get(evidence, 0), "class")));
 }
 

@@ -277,8 +277,9 @@ static void check_joined(struct operation *operation)
     else if (!has_time(operation, 0))
         commit_outcome(
             operation, ENDS_UNFINISHED, "%s was told to archive its data and join again, %s", name,
-            is_unsure ? "and didn't answer. Repeat this unless it comes back; see autonomy ha members list"
-                      : "and isn't done yet. It continues by itself; see autonomy ha members list");
+            is_unsure
+                ? "and didn't answer. Repeat this unless it comes back; see autonomy cluster members list"
+                : "and isn't done yet. It continues by itself; see autonomy cluster members list");
 }
 
 /* A node that hangs up may be restarting because of the order, or because it was fenced just before. So it is told again: the
@@ -441,9 +442,9 @@ static void resync_run(struct operation *operation, const json_t *report)
         operation_refuse(operation, 404, "member_not_found", "no member has, or had, the name or id %s",
                          node);
     else if (own(operation)->node_id == self->now.node_id)
-        operation_refuse(
-            operation, 409, "member_leads",
-            "%s leads; hand leadership over first (autonomy ha failover trigger --reason REASON)", node);
+        operation_refuse(operation, 409, "member_leads",
+                         "%s leads; hand leadership over first (autonomy cluster failover --reason REASON)",
+                         node);
     else {
         snprintf(id, sizeof id, "%016" PRIx64, own(operation)->node_id);
         own(operation)->accused = find_evidence(report, NULL, id) != NULL;

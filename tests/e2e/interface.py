@@ -26,7 +26,7 @@ Json = Dict[str, Any]
 def spelled_out(page: str) -> str:
     """The command line's reference with a chapter for each spelling of a command, and a row there for each global flag."""
     head, *chapters = re.split(r"^(?=## )", page, flags=re.M)
-    rows = {flag: row for row, flag in re.findall(r"^(\| `(--[\w-]+).*) \|$", head, re.M)}
+    rows = {flag: row for row, flag in re.findall(r"^(\| `(?:-\w, )?(--[\w-]+).*) \|$", head, re.M)}
 
     def rows_of(line: re.Match[str]) -> str:
         return "".join((re.sub(r"default [^;]+", default, rows[flag]) if default else rows[flag]) + "; required" * bool(required) + " |\n"

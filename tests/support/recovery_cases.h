@@ -35,7 +35,7 @@ static void host_that_is_ahead_has_a_row_until_the_plans_agree(void **state)
     assert_string_equal(plan_at(self, "nodes.0.state"), "superseded");
     host_says(self, "h0", "\"artifacts\": [{\"name\": \"web\", \"version\": \"3\"}]");
     assert_row("hosts/ahead", "no row");
-    assert_non_null(strstr(row_says(self, "hosts/adopted"), "h0 has web 3, and the plans have 2."));
+    assert_non_null(strstr(row_says(self, "hosts/adopted"), "h0 has web 3, and the releases have 2."));
     publish(self, "q", "3", "2", OPEN);
     assert_row("hosts/adopted", "no row");
 }

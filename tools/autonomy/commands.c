@@ -45,7 +45,7 @@ const char *command_respell(struct cli *cli, const char *line)
                         line + length);
 }
 
-/* A guess runs only if it can mean nothing else. "stop" could be pause, halt or cancel, so it gets suggestions (args.c). */
+/* A guess runs only if it can mean nothing else. "stop" could be pause, halt or cancel, so it gets advice (guesses.c). */
 const char *command_guess(const char *words)
 {
     static const char *const guesses[][2] = {
@@ -77,6 +77,24 @@ const char *command_guess(const char *words)
         {"incident describe", "incident show"},
         {"audit list", "audit query"},
         {"audit log", "audit query"},
+        {"plan list", "rollout list"},
+        {"get releases", "rollout list"},
+        {"get rollouts", "rollout list"},
+        {"deployment list", "rollout list"},
+        {"deployment status", "rollout status"},
+        {"get hosts", "fleet list"},
+        {"get pods", "fleet list"},
+        {"ps", "fleet list"},
+        {"describe host", "fleet describe"},
+        {"get deployments", "fleet status"},
+        {"get artifacts", "fleet status"},
+        {"list-units", "fleet status"},
+        {"job status", "status"},
+        {"get flags", "flags list"},
+        {"get events", "audit query"},
+        {"cluster-info", "cluster status"},
+        {"server members", "cluster members list"},
+        {"auth whoami", "whoami"},
         {"access whoami", "whoami"},
     };
     for (size_t i = 0; i < sizeof guesses / sizeof guesses[0]; i++)
@@ -86,7 +104,7 @@ const char *command_guess(const char *words)
 }
 
 const struct command_group command_groups[] = {
-    {"rollout", "Follow, approve, pause, halt and undo releases"},
+    {"rollout", "Follow, pause, approve and undo what `autonomy release` has started"},
     {"fleet", "Hosts with an agent, and what they run"},
     {"rollback", "The runbook's way to preview and execute rollbacks"},
     {"cluster", "Nodes: status, failover, drills, members, upgrades"},
@@ -97,7 +115,7 @@ const struct command_group command_groups[] = {
     {"alerts", "Where alerts go, and what Alertmanager may halt"},
     {"access", "Roles, tokens and single sign-on"},
     {"audit", "The trail of every change: query, export, verify"},
-    {"wait", "Wait until a plan or the cluster has finished"},
+    {"wait", "Wait until a release or the cluster has finished"},
     {"artifact", "What hosts run: archives, and keys to sign them"},
     {"config", "Your own settings for this program"},
     {NULL, NULL},

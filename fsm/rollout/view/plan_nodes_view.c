@@ -231,8 +231,8 @@ static enum error_code check_unpruned(struct view *self, const struct plan *plan
     return pruned_at_ms(view_reader(self), plan) == 0
                ? view_result(self, error)
                : error_set(error, ERROR_NOT_FOUND,
-                           PRUNED_FORMAT "; its counts remain: autonomy rollout plan describe %s",
-                           plan->plan_id, plan->plan_id);
+                           PRUNED_FORMAT "; its counts remain: autonomy rollout status %s", plan->plan_id,
+                           plan->plan_id);
 }
 
 static enum error_code list_nodes(struct view *self, const struct plan *plan, uint32_t state,
@@ -243,7 +243,7 @@ static enum error_code list_nodes(struct view *self, const struct plan *plan, ui
     if (state != NODE_STATE_COUNT && reader_meta(view_reader(self))->schema < 2)
         return error_set(
             error, ERROR_CONFLICT,
-            "state: this filter needs schema 2 of the stored state; run: autonomy migrate apply");
+            "state: this filter needs schema 2 of the stored state; run: autonomy cluster upgrade migrate");
     if (state != NODE_STATE_COUNT) {
         prefix = plan_state_prefix(plan->plan_id, state);
         listed.head = prefix.length + 2; /* behind the stage */
@@ -310,9 +310,9 @@ enum error_code view_artifact_plan(struct view *self, const char *artifact, uint
 {
     struct arena arena;
     if (reader_meta(view_reader(self))->schema < 2)
-        return error_set(
-            error, ERROR_CONFLICT,
-            "finding plans by artifact needs schema 2 of the stored state; run: autonomy migrate apply");
+        return error_set(error, ERROR_CONFLICT,
+                         "finding plans by artifact needs schema 2 of the stored state; run: autonomy "
+                         "cluster upgrade migrate");
     arena_init(&arena, VIEW_ARENA_BYTES);
     const char *plan_id = name_valid(artifact) ? plan_newest(view_reader(self), artifact, &arena) : NULL;
     enum error_code code = view_result(self, error);

@@ -165,15 +165,15 @@ const char *undo_refusal(const struct undo *self, const char *asked)
                             "hosts failed to go back from %s to %s; `autonomy rollout retry %s` tries again",
                             self->stays, self->failed_plan->artifact.version, self->failed_plan->plan_id);
     if (self->stays != NULL)
-        return arena_printf(self->arena,
-                            "no host can leave %s: no plan names a version before it that wasn't taken back",
-                            self->stays);
+        return arena_printf(
+            self->arena, "no host can leave %s: no release names a version before it that wasn't taken back",
+            self->stays);
     for (uint32_t i = 0; i < self->count; i++)
         if (asked == NULL || self->all[i].is_in_range)
             return NULL;
     return arena_printf(self->arena,
-                        "none of the recent plans has brought %s%s; older ones can't be rolled back", asked,
-                        self->label_count > 0 ? " to hosts with these labels" : "");
+                        "none of the recent releases has brought %s%s; older ones can't be rolled back",
+                        asked, self->label_count > 0 ? " to hosts with these labels" : "");
 }
 
 static const char *check_labels(const struct undo *self)
@@ -185,12 +185,13 @@ static const char *check_labels(const struct undo *self)
             (plan->is_meant || (plan->goes_on && (plan->is_in_range || self->version == NULL))))
             return arena_printf(
                 self->arena,
-                "plan %s is for %s, which goes beyond these labels, and a rollback takes a whole "
-                "plan. Leave out --labels, or release the earlier version to these hosts",
+                "release %s is for %s, which goes beyond these labels, and a rollback takes a whole "
+                "release. Leave out --labels, or release the earlier version to these hosts",
                 plan->plan->plan_id, undo_say_scope(plan->plan, self->arena));
     }
-    return has_plan ? NULL
-                    : arena_printf(self->arena, "no plan of %s has hosts with these labels", self->artifact);
+    return has_plan
+               ? NULL
+               : arena_printf(self->arena, "no release of %s has hosts with these labels", self->artifact);
 }
 
 static const char *check_destination(const struct undo *self)
@@ -205,7 +206,7 @@ static const char *check_destination(const struct undo *self)
         has_several |= plan->is_meant && !version_same(plan->version, self->version);
     }
     if (withdrawn != NULL && !is_released)
-        return arena_printf(self->arena, "%s was withdrawn (plan %s); only a new release brings it back",
+        return arena_printf(self->arena, "%s was withdrawn (release %s); only a new release brings it back",
                             self->to, withdrawn->plan_id);
     if (!has_range && is_released)
         return arena_printf(
@@ -213,7 +214,7 @@ static const char *check_destination(const struct undo *self)
             "no release came after %s. --to names the version to return to, and --version the bad one",
             self->to);
     if (!has_range)
-        return arena_printf(self->arena, "none of the recent plans for these hosts has brought %.128s",
+        return arena_printf(self->arena, "none of the recent releases for these hosts has brought %.128s",
                             self->to);
     if (self->stray != NULL && self->meets_barrier)
         return arena_printf(self->arena, "the way back to %s crosses a version with no_rollback", self->to);
@@ -223,7 +224,8 @@ static const char *check_destination(const struct undo *self)
                             "them out with --labels, or go back one release at a time with --version",
                             self->stray, self->to);
     return has_several && reader_meta(self->reader)->level < LEVEL_5
-               ? "going back several releases at once needs level 5. Raise it with `autonomy ha level raise "
+               ? "going back several releases at once needs level 5. Raise it with `autonomy cluster upgrade "
+                 "finish "
                  "--reason REASON`, or go back one release at a time with --version"
                : NULL;
 }
@@ -233,9 +235,10 @@ const char *undo_check_options(const struct undo *self, const char *asked)
     if (self->kept != NULL && asked == NULL)
         return arena_printf(
             self->arena,
-            "hosts have kept %s %s since the recovery, and the plans have another version, so undo can't "
+            "hosts have kept %s %s since the recovery, and the releases have another version, so undo can't "
             "tell which is bad. "
-            "`autonomy status` names the commands that help; --version withdraws a version that has a plan",
+            "`autonomy status` names the commands that help; --version withdraws a version that has a "
+            "release",
             self->artifact, self->kept);
     const char *refusal = self->label_count > 0 ? check_labels(self) : NULL;
     return refusal != NULL || self->to == NULL ? refusal : check_destination(self);

@@ -246,9 +246,9 @@ static bool choose_issuer(struct request *request, struct login *self)
         refuse_login(request,
                      arena_printf(&request->arena,
                                   url_known ? "the JWT's audience isn't on record for \"%.200s\". An admin "
-                                              "can look it up: autonomy rbac issuer list"
+                                              "can look it up: autonomy access issuer list"
                                             : "the JWT's issuer \"%.200s\" isn't on record. An admin can "
-                                              "add it: autonomy rbac issuer add",
+                                              "add it: autonomy access issuer add",
                                   url));
     return chosen != NULL;
 }

@@ -27,9 +27,10 @@ static enum error_code check_level(struct request *request, struct reader reader
 {
     const uint32_t level = reader_meta(reader)->level;
     if (level < role_first_level(change->role))
-        return error_set(error, ERROR_CONFLICT,
-                         "the role %s needs level %u, and the cluster is at %u: autonomy ha level",
-                         role_names[change->role], role_first_level(change->role), level);
+        return error_set(
+            error, ERROR_CONFLICT,
+            "the role %s needs level %u, and the cluster is at %u: autonomy cluster upgrade status",
+            role_names[change->role], role_first_level(change->role), level);
     const char *spelling =
         role_change_respell(reader, &request->decoded, change, strcmp(request->route->method, "PUT") == 0);
     if (spelling != NULL)

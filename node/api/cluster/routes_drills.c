@@ -125,8 +125,9 @@ const struct route drills_routes[] = {
         .about = "Between nodes: what this one has measured of the running round.", ANSWERS(&live_shape),
         .by_node = true),
     CHANGE("POST", "/v1/ha/probes", &probe_start_command, .id = "start_probe",
-           .about = "Creates the counters that `autonomy ha probe` writes and reads. The answer's index is "
-                    "the probe's id.",
+           .about =
+               "Creates the counters that `autonomy cluster probe` writes and reads. The answer's index is "
+               "the probe's id.",
            EXAMPLE("{\"reason\": \"the upgrade\"}")),
     ACT("POST", "/v1/ha/probes/reach", find_reach, .id = "find_test_switch_reach",
         .about = "Which hosts and programs have got the test switch from this node.",

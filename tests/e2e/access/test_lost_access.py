@@ -92,7 +92,7 @@ def test_drill_outlasts_its_token():
         with in_background(env, "drill", "--fault", "isolate", "--node", "follower", "--for", "60s", *PATIENT, "--reason", "r") as drill:
             assert any(line.startswith("Round 1") for line in drill.stderr)
             run(cluster, "access", "token", "revoke", "tester@example.com")
-            expect_unknown(drill, "ha drill --show")
+            expect_unknown(drill, "cluster drill --show")
 
 
 def test_expired_sessions_are_renewed():

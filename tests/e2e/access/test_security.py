@@ -973,7 +973,7 @@ def test_a_restore_brings_no_revoked_token_back():
         node.start()
         look(ann=[])
         beside = autonomyd("backup", "restore", made["path"], "--new-cluster", cluster.folder / "beside")
-        assert beside.returncode == 0 and "autonomy rbac token revoke --issued-before 20" in beside.stdout, beside
+        assert beside.returncode == 0 and "autonomy access token revoke --issued-before 20" in beside.stdout, beside
         host = cli(env, "rbac", "token", "issue", "host:web-1", "--reason", "r").stdout.strip()
         until = ("--issued-before", "2100-01-01T00:00:00Z", "--reason", "r")
         older = cli(env, "rbac", "token", "list", "--output", "json").stdout

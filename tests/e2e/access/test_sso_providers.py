@@ -63,7 +63,7 @@ def client_lacks_a_scope_and_the_device_grant(world: World) -> None:
     world.admin(*add)
     with world.signing_in(world.home("ann", DISPLAY=":0"), "--sso") as (run, url):
         as_ann(url)
-        assert re.search("invalid_scope.*rbac issuer add --scopes", run.communicate(timeout=90)[1], re.S)
+        assert re.search("invalid_scope.*access issuer add --scopes", run.communicate(timeout=90)[1], re.S)
     world.admin(*add, "--scopes", "openid email")
     world.assign("ann@example.com", "viewer")
     with Terminal(world.login_words("--sso"), world.home("ann"), lenient=True) as terminal:

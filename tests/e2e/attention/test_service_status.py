@@ -84,7 +84,7 @@ def test_errors_after_completion():
         outages.errors_after_completion(shop)
         for node in shop.cluster.nodes:  # each hears only one host
             wait_for("its copy of the pulses", lambda node=node: shop.service(node)["hosts"]["errors"] == 3)
-        cure(shop, diagnose(shop, "version 2 fails", "(baseline 0 %, limit 1 %)", "after plan shop-2 changed shop"))
+        cure(shop, diagnose(shop, "version 2 fails", "(baseline 0 %, limit 1 %)", "after release shop-2 changed shop"))
         assert versions(shop.hosts, "shop") == ["1"] * 3
         shop.wait_until("health", lambda now: now["health"] == "healthy" and now["next"] is None)
         type_in(shop.cluster, "status", "shop")
@@ -151,7 +151,7 @@ def test_failing_canary():
         outages.failing_canary(shop)
         assert conditions(shop) == ["errors", "failing"]
         assert "healthy (" not in cli(cli_env(shop.cluster), "rollout", "status", "shop").stdout
-        cure(shop, diagnose(shop, "version 2 fails", "Version 1: 2 of 2 serving", "after plan shop-2 changed shop"))
+        cure(shop, diagnose(shop, "version 2 fails", "Version 1: 2 of 2 serving", "after release shop-2 changed shop"))
         assert versions(shop.hosts, "shop") == ["1"] * 3
 
 

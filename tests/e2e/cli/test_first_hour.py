@@ -99,11 +99,11 @@ def test_a_change_says_what_is_true_now():
         publish(env, "p")
         publish(env, "other", "search")
         report(cluster, "p", "edge-1", "activated")
-        assert re.match(r"1 rollout: 1 active\. .* 1 so far", said(env, "rollout list --find artifact=checkout"))
+        assert re.match(r"1 release: 1 active\. .* 1 so far", said(env, "rollout list --find artifact=checkout"))
         assert [p["plan_id"] for p in json.loads(cli(env, *"rollout list --find CHECK --limit 1 --output json".split()).stdout)] == ["p"]
         for verb, state in ("pause", "paused"), ("resume", "1 host"), ("retry", "1 host"), ("halt", "halted"):
             text = said(env, f"rollout {verb} p --reason r")
-            assert text.startswith("Rollout p: checkout 2.4.1 ") and state in text and "active" not in text, text
+            assert text.startswith("Release p: checkout 2.4.1 ") and state in text and "active" not in text, text
         plan = json.loads(said(env, "rollout status checkout --output json"))
         local = datetime.datetime.fromisoformat(plan["created_at"]) + datetime.timedelta(hours=5)
         text = said(env, "rollout status p")

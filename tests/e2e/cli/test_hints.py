@@ -59,8 +59,8 @@ def publish(env: dict[str, str], version: str) -> None:
 PROVOKED_BY = {"preview_stale": "rollback execute rollout_plan web-1", "not_orchestrated": "rollback execute rollout_plan web-1",
                "version_mismatch": "flags unset PROMPT_MODE", "restart_phase": "fleet restarts stop web"}
 # What these ask for isn't there in a healthy cluster of one node. It is the node that says so: the line itself is right.
-REFUSED_HERE = ("ha failover trigger", "ha members remove", "ha level raise", "kill-switch reset", "rbac ", "monitor describe",
-                "fleet restarts describe", "migrate rehearse", "ha split-brain recover", "login")
+REFUSED_HERE = ("cluster failover", "cluster members remove", "cluster upgrade finish", "kill-switch reset", "access ", "whoami",
+                "rollout monitor describe", "fleet restarts describe", "cluster upgrade rehearse", "cluster split-brain recover", "login")
 
 
 def hints_of_the_table() -> list[list[str]]:

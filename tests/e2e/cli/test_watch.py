@@ -81,7 +81,7 @@ def a_change_is_one_line(cluster, env):
 
 def the_end_says_why(env):
     code, text = (run := cli(env, "rollout", "plan", "describe", "--plan-id", "nothing", "--watch", check=False)).returncode, run.stderr
-    assert code == 1 and "nothing" in text and "autonomy rollout plan list" in text, text
+    assert code == 1 and "nothing" in text and "autonomy rollout list" in text, text
     piped = subprocess.run(f"'{BIN}/autonomy' ha quorum status --watch 200ms | head -n 1", shell=True, check=True,
                            env=dict(os.environ, **env), capture_output=True, text=True, timeout=PATIENCE_S)
     assert piped.stdout == "Quorum Status\n" and not piped.stderr, piped  # it ends with its reader, though nothing changes

@@ -40,7 +40,7 @@ def test_errors_after_completion():
         browser.look("healthy-now")
         outages.errors_after_completion(shop)
         for place, picture in ("release/shop-2", "errors-release"), ("artifact/shop", "errors-artifact"), ("hosts", None), ("", "errors-now"):
-            shows(browser, place, picture, "version 2 fails", "(baseline 0 %, limit ", "after plan shop-2 changed shop")
+            shows(browser, place, picture, "version 2 fails", "(baseline 0 %, limit ", "after release shop-2 changed shop")
             assert "Stage early" not in browser.text(".events"), "it was omitted"
         wait_for("three red tiles", lambda: texts(browser, ".tiles .failing") == ["web-0", "web-1", "web-2"])
         cure(browser, shop, "Roll back…", "Roll back 3 hosts")
@@ -62,7 +62,7 @@ def test_failing_canary():
         for picture in ".lanes li:last-child", ".groups", "[data-id=shop-2] .reach":
             assert is_red(browser, picture), picture
         assert not browser.count(".lanes li:first-child .f-harm"), "the old version is healthy"
-        shows(browser, "", "canary-now", "after plan shop-2 changed shop", "Stage 1 of 2")
+        shows(browser, "", "canary-now", "after release shop-2 changed shop", "Stage 1 of 2")
         assert is_red(browser, ".stairs")
         browser.go("hosts?state=failing", "1 host is failing")
         assert texts(browser, ".hosts tbody th") == [canary]

@@ -69,8 +69,8 @@ def test_absent_host_is_left_out_and_releases_come_first():
         for name, more in {"timed": {"stages": [{"stage_id": "all", "deadline_seconds": 600}]},
                            "watched": {"stages": [{"stage_id": "all"}], "monitor": {"watch_ms": 600000}}}.items():
             change(cluster, "/v1/rollouts", {"plan_id": name, "artifact": {"name": name, "version": "2"}, "publish": True, **more})
-            assert "rollout timed is watching" in drill(env, "--show", "2", code=STOPPED)
-            assert f"rollout {name} is watching" in drill(env, "--fault", "freeze", "--dry-run", code=1)
+            assert "release timed is watching" in drill(env, "--show", "2", code=STOPPED)
+            assert f"release {name} is watching" in drill(env, "--fault", "freeze", "--dry-run", code=1)
             change(cluster, f"/v1/rollouts/{name}/pause", {"reason": "test"})
         wait_for("paused rollouts to allow it", lambda: cli(env, "ha", "drill", "--fault", "freeze", "--dry-run", check=False).returncode == 0)
 

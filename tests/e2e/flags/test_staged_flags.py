@@ -89,7 +89,7 @@ def test_each_reader_gets_a_canary_and_it_is_no_artifact():
         assert [ask_node(cluster, name) for name in ("web-0", "web-1", "web-2", "nobody")] == [*values(hosts), "old"]
         for path in "/v1/hosts", "/v1/hosts/web-2", "/v1/artifacts", "/v1/attention", "/metrics":
             assert b"staged-flags" not in cluster.nodes[0].ask("GET", path).body, path
-        assert f"ended plan {plan}" in run(cluster, "flags", "release", "mode=new", "other=new", "--readers", "mail", "--prove", "1s")
+        assert f"ended release {plan}" in run(cluster, "flags", "release", "mode=new", "other=new", "--readers", "mail", "--prove", "1s")
         expect(hosts, "new", "new", "new", key="other")
         run(cluster, "flags", "undo", "other")
         expect(hosts, "old", "old", "old")
@@ -108,7 +108,7 @@ def test_other_changes_win_and_a_lone_canary_drops_its_change():
         expect(hosts, "old")
         cluster.nodes[0].start()
         expect(hosts, "new")
-        assert f"ended plan {plan}" in run(cluster, "flags", "set", "other=off")
+        assert f"ended release {plan}" in run(cluster, "flags", "set", "other=off")
         expect(hosts, "old")
         plan = begin(cluster, "mode=new")
         expect(hosts, "new")
@@ -125,7 +125,7 @@ def test_import_of_the_old_definition_ends_a_staged_one():
         install(cluster)
         plan = begin(cluster, "-f", write_flags(cluster, mode={**MODE, "defaultVariant": "new", "staged_only": True}))
         expect(hosts, "new")
-        assert f"ended plan {plan}" in define(cluster, staged_only=True)
+        assert f"ended release {plan}" in define(cluster, staged_only=True)
         expect(hosts, "old")
         assert "Nothing was changed" in run(cluster, "flags", "undo", "mode"), "a second responder doesn't undo the change before"
         plan = begin(cluster, "mode=new")

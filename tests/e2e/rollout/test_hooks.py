@@ -153,7 +153,7 @@ def test_stranded_host_is_named_when_the_operator_tries_to_go_back():
             release(cluster, good := pack_service(hosts[0], version, probe={"command": ["true"]}))
             wait_for("both hosts", lambda: versions(hosts) == [version, version])
         release(cluster, pack_service(hosts[0], "3", apply="false", no_rollback=True), code=9)
-        assert f"web-{versions(hosts).index('3')} (a later plan has it)" in (said := release(cluster, good)), said
+        assert f"web-{versions(hosts).index('3')} (a later release has it)" in (said := release(cluster, good)), said
         assert "3 stays on 1 host because of no_rollback" in (said := run(cluster, "rollout", "undo", "rules", "--yes", code=1)), said
 
 

@@ -229,7 +229,7 @@ def test_canary_that_falls_sick_while_back_names_the_new_plan():
         (canary.artifact("shop") / "data/sick").touch()
         await_unhealthy(cluster, canary)
         said = " ".join(status(cluster).split())
-        assert "plan rules-refuses changed" in said and "plan rules-1" not in said, said
+        assert "release rules-refuses changed" in said and "plan rules-1" not in said, said
 
 
 def test_files_with_a_hook_wait_for_a_person():

@@ -51,7 +51,7 @@ def test_repeated_jobs_get_the_true_result():
         assert "nothing new is released" in release(cluster, one)
         assert "download" in release(cluster, two, "--url", f"file://{two.path}.missing", code=8)
         assert "as plan rules-2-2" in release(cluster, two)
-        assert "plan rules-2-2 has released it again" in describe(cluster, "rules-2")["text"]
+        assert "; rules-2-2 has released it again" in describe(cluster, "rules-2")["text"]
         release(cluster, one, code=10)
         other = pack_rules(hosts[1], "2", b"other bytes")
         assert "another digest" in (said := release(cluster, other, code=1)) and "correct that field" not in said, said

@@ -93,7 +93,7 @@ def test_several_releases_back_in_one_environment():
         assert "Scope: env=prod; env=test." in said and "the service will be down" in said and "it takes about" in said, said
         assert "--to 1" in shop.undo("--version", "1", code=1)
         assert "no release came after 3" in shop.undo("--to", "3", code=1)
-        assert "no plan of shop" in shop.undo("--labels", "env=typo", code=1)
+        assert "no release of shop" in shop.undo("--labels", "env=typo", code=1)
         shop.undo("--labels", "", code=2)
 
         run(shop.cluster, "rbac", "assign", "team@example.com", "operator", "--only", "rollout:shop@env=test")

@@ -68,7 +68,7 @@ def test_errors_after_completion():
     with outages.shop() as shop:
         chat = Chat(shop)
         outages.errors_after_completion(shop)
-        remedy = chat.read_page("version 2 fails", "after plan shop-2 changed shop")
+        remedy = chat.read_page("version 2 fails", "after release shop-2 changed shop")
         signal = '{artifact="shop",version="2",signal="error_rate_bps"}'
         wait_metrics(shop.node, f"service_signal_exceeded{signal} 1", f"service_signal_limit{signal} 100\n",
                      f"service_signal_baseline{signal} 0", 'condition{condition="release_regressed",subject="rollout/shop-2"} 1')
@@ -81,7 +81,7 @@ def test_failing_canary_needs_no_one():
     with outages.shop() as shop:
         chat = Chat(shop)
         outages.failing_canary(shop)
-        remedy = chat.read_page("version 2 fails", "after plan shop-2 changed shop", early="requests with errors. It runs on 1 host.")
+        remedy = chat.read_page("version 2 fails", "after release shop-2 changed shop", early="requests with errors. It runs on 1 host.")
         assert remedy[:3] == ["rollout", "undo", "shop"]
         assert chat.wait_end() == [BEGAN, "rollout.rolled_back", ENDED]
         wait_metrics(shop.node, 'automatic_rollback_time_seconds{plan="shop-2"} ')

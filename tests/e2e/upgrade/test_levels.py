@@ -156,7 +156,7 @@ def test_the_stored_state_is_migrated_as_the_runbook_says():
                         for i in range(2)]
         assert first.status == again.status == 200 and first.json() == again.json(), (first, again)
         early = migrate(cluster, "apply", "--reason", "too early", check=False)
-        assert early.returncode == 1 and "autonomy ha level raise" in early.stderr, early
+        assert early.returncode == 1 and "autonomy cluster upgrade finish" in early.stderr, early
         raise_level(cluster)
         assert "Not yet: no backup" in migrate(cluster, "plan").stdout
         cli(cli_env(cluster), "ha", "backup", "create", "--reason", "before the migration")

@@ -228,9 +228,10 @@ void credential_warn(const struct cli *cli)
     if (cli->client == NULL || cli->client->token_ends_ms == 0)
         return;
     time_format(cli->client->token_ends_ms, end);
-    fprintf(cli->err,
-            "warning: your token expires on %.10s; an admin can issue a new one: autonomy rbac token issue\n",
-            end);
+    fprintf(
+        cli->err,
+        "warning: your token expires on %.10s; an admin can issue a new one: autonomy access token issue\n",
+        end);
 }
 
 /** By the clock of this machine, and only for people: what programs read has the date alone. */

@@ -103,8 +103,8 @@ static enum cli_exit run_issuer_check(struct cli *cli)
                         printable(cli, summarize_keys(cli, keys)));
         hint_say(cli, "%s",
                  has_state(cli, keys, "failed")
-                     ? "check its --url, --ca and --proxy: autonomy rbac issuer list --output json"
-                     : "see which nodes are down: autonomy ha status");
+                     ? "check its --url, --ca and --proxy: autonomy access issuer list --output json"
+                     : "see which nodes are down: autonomy cluster status");
     }
     json_decref(keys);
     return exit;
@@ -299,9 +299,10 @@ static const struct command rbac_issuer_add_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "Its groups and jobs are then named NAME:..., and get roles with rbac assign. Adding it again "
-              "replaces it; its sessions end unless only --keys, --ca, --proxy, the secret or --session "
-              "change. It then runs rbac issuer check, and warns of what that finds.",
+    .detail =
+        "Its groups and jobs are then named NAME:..., and get roles with access assign. Adding it again "
+        "replaces it; its sessions end unless only --keys, --ca, --proxy, the secret or --session "
+        "change. It then runs access issuer check, and warns of what that finds.",
     .example = "autonomy access issuer add okta --url https://example.okta.com --client-id 0oa1b2 --domain "
                "example.com --reason \"single sign-on\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it decides who can log in at all"},

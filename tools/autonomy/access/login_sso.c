@@ -44,7 +44,7 @@ static enum cli_exit blame_issuer(const struct sign_in *self, enum cli_exit exit
     }
     (void)cli_fail(self->cli, exit, "%s (%s): %s", self->name, self->url, printable(self->cli, why));
     if (exit == CLI_UNREACHABLE)
-        hint_say(self->cli, "an operator can see whether the nodes reach it: autonomy rbac issuer check %s",
+        hint_say(self->cli, "an operator can see whether the nodes reach it: autonomy access issuer check %s",
                  self->name);
     return exit;
 }
@@ -56,10 +56,10 @@ static enum cli_exit report_refusal(const struct sign_in *self, const char *code
                                     text_given(description) ? ": " : "", description ? description : ""));
     if (strcmp(code, "invalid_scope") == 0)
         hint_say(self->cli,
-                 "this asked for \"%s\"; an admin can choose the scopes: autonomy rbac issuer add --scopes",
+                 "this asked for \"%s\"; an admin can choose the scopes: autonomy access issuer add --scopes",
                  printable(self->cli, self->scopes));
     else if (strcmp(code, "invalid_client") == 0 || (description && strstr(description, "client_secret")))
-        hint_say(self->cli, "if the client has a secret, an admin must give it: autonomy rbac issuer add "
+        hint_say(self->cli, "if the client has a secret, an admin must give it: autonomy access issuer add "
                             "--client-secret-file");
     return CLI_DENIED;
 }
@@ -348,7 +348,7 @@ static enum cli_exit choose_issuer(struct sign_in *self, const json_t *issuers)
         return cli_fail(
             cli, CLI_FAILED,
             "this cluster has no issuer for people: log in with a token, or ask an admin to add one "
-            "(autonomy rbac issuer add)");
+            "(autonomy access issuer add)");
     return cli_fail(cli, CLI_USAGE, "choose one of this cluster's issuers with --issuer: %s",
                     printable(cli, names));
 }

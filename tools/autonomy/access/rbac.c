@@ -264,8 +264,8 @@ static const struct command rbac_break_glass_row = {
     .sets = {with_break_glass, with_server_write, with_output_text},
     .needs_operator = true,
     .detail = "For responders, or for any person until an admin has named a responder. The reason must be at "
-              "least 20 characters long. Everything you do meanwhile is marked in the trail, and autonomy ha "
-              "status shows the break-glass until someone else has acknowledged it.",
+              "least 20 characters long. Everything you do meanwhile is marked in the trail, and autonomy "
+              "cluster status shows the break-glass until someone else has acknowledged it.",
     .example = "autonomy access break-glass --reason \"checkout is down, on-call doesn't answer\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "a person takes a role in an emergency, and answers for it"},
 };

@@ -129,7 +129,10 @@ void service_status_print(struct cli *cli, const json_t *service)
     if (!member_is(cli, release, "condition", "completed") &&
         !member_is(cli, release, "condition", "workers_down"))
         voice_print(cli, INDENT,
-                    voice_fill(cli, "[Rollout {plan_id}: {subject} {text}.][ {detail}]", release));
+                    voice_fill(cli,
+                               cli->for_people ? "[Release {plan_id}: {subject} {text}.][ {detail}]"
+                                               : "[Rollout {plan_id}: {subject} {text}.][ {detail}]",
+                               release));
     print_sick(cli, service);
     print_changes(cli, service);
     (void)fflush(cli->out);

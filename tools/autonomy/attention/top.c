@@ -164,10 +164,11 @@ static const struct command top_row = {
     .summary = "The cluster on one screen, kept current",
     .run = run_top,
     .sets = {with_top, with_server_look, with_output_text},
-    .detail = "Shows members, plans, kill switches and events, and refreshes until you press q or Ctrl-C. It "
-              "asks every member directly, so a dead or unreachable one doesn't hide the others. In a pipe, "
-              "it prints once; with --output json, one object per line. LAG counts log entries, READS/S and "
-              "CHANGES/S are requests to that node, and WRITES are committed changes.",
+    .detail =
+        "Shows members, releases, kill switches and events, and refreshes until you press q or Ctrl-C. It "
+        "asks every member directly, so a dead or unreachable one doesn't hide the others. In a pipe, "
+        "it prints once; with --output json, one object per line. LAG counts log entries, READS/S and "
+        "CHANGES/S are requests to that node, and WRITES are committed changes.",
     .example = "autonomy top --interval 2s",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it is a screen for people"},
 };

@@ -248,7 +248,8 @@ static void print_plans(struct cli *cli, const json_t *look, uint32_t most)
     }
     table_print(&table, NULL);
     print_more(cli, total > 0 ? (uint64_t)total : 0, count < most ? count : most,
-               json_is_true(json_object_get(look, "plans_more")), "autonomy rollout plan list");
+               json_is_true(json_object_get(look, "plans_more")),
+               arena_printf(&cli->arena, "autonomy %s", command_respell(cli, "rollout plan list")));
 }
 
 static void print_events(struct cli *cli, const json_t *look, uint32_t most)

@@ -38,7 +38,7 @@ const struct flag with_wait[] = {
      .optional = true,
      .value = "[DURATION]",
      .fallback = "10m",
-     .help = "wait until the hosts have done it, and exit with 8 if a rollout is rolled back instead, 9 if "
+     .help = "wait until the hosts have done it, and exit with 8 if a release is rolled back instead, 9 if "
              "it fails, 10 if it is superseded, or 11 after DURATION"},
     {0}};
 
@@ -227,7 +227,8 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
                *hosts = member_text(cli, plan, "awaited");
     if (exit == CLI_SUPERSEDED)
         return note_state(cli, exit,
-                          arena_printf(&cli->arena, "%s was superseded by a newer plan.", subject));
+                          arena_printf(&cli->arena, "%s was superseded by a newer %s.", subject,
+                                       cli->for_people ? "release" : "plan"));
     if (json_is_true(json_object_get(plan, "pending")))
         detail = PENDING_TEXT;
     else if (member_is(cli, plan, "condition", "completed"))
@@ -314,12 +315,12 @@ static const struct goal_rule {
     enum cli_exit (*judge)(struct cli *cli, const json_t *answer);
     const char *command; /* that shows more */
 } rules[] = {
-    [WAIT_ROLLOUT] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout plan describe --plan-id "},
-    [WAIT_SKIP] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout plan describe --plan-id "},
-    [WAIT_RELEASE] = {"/v1/rollouts/", "?nodes=false", judge_release, "rollout plan describe --plan-id "},
-    [WAIT_ROLLBACK] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout plan describe --plan-id "},
+    [WAIT_ROLLOUT] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout status --plan-id "},
+    [WAIT_SKIP] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout status --plan-id "},
+    [WAIT_RELEASE] = {"/v1/rollouts/", "?nodes=false", judge_release, "rollout status --plan-id "},
+    [WAIT_ROLLBACK] = {"/v1/rollouts/", "?nodes=false", judge_plan, "rollout status --plan-id "},
     [WAIT_RESTART] = {"/v1/restarts/", "", judge_restart, "fleet restarts describe --artifact "},
-    [WAIT_NODE] = {"/v1/ha/status", NULL, judge_node, "ha members list"},
+    [WAIT_NODE] = {"/v1/ha/status", NULL, judge_node, "cluster members list"},
     [WAIT_HOST] = {"/v1/hosts/", "", judge_host, "fleet describe "},
     [WAIT_SETTLED] = {"/v1/settled", NULL, judge_settled, "attention"},
 };
@@ -487,7 +488,8 @@ static enum cli_exit await_goals(struct cli *cli, uint64_t timeout_ms, json_t **
     for (const struct awaited *next = self->first; next != NULL && exit == CLI_DONE; next = next->next) {
         self->current = next;
         exit = await_goal(cli);
-        all = arena_printf(&cli->arena, "%s%sPlan %s: %s", all, *all ? " " : "", next->name, self->message);
+        all = arena_printf(&cli->arena, "%s%s%s %s: %s", all, *all ? " " : "",
+                           cli->for_people ? "Release" : "Plan", next->name, self->message);
     }
     if (exit == CLI_DONE && self->current->goal == WAIT_ROLLBACK && self->current != self->first)
         (void)note_state(cli, exit, all);
@@ -646,12 +648,12 @@ static enum cli_exit run_wait_plan(struct cli *cli)
 
 static const struct command wait_plan_row = {
     .path = "wait plan",
-    .summary = "Wait until a plan has ended on all its hosts",
+    .summary = "Wait until a release has ended on all its hosts",
     .run = run_wait_plan,
     .sets = {with_plan_only, with_server_wait, with_output_text},
     .detail = "Keeps waiting through approvals, pauses and failovers. Exit codes: 0 completed, 8 rolled back "
               "or cancelled, 9 failed on some hosts, 10 superseded, 11 still under way. Interrupting the "
-              "command doesn't stop the plan.",
+              "command doesn't stop the release.",
     .example = "autonomy wait plan checkout-2.4.1 --timeout 30m",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it may take hours; `rollout plan describe` has the outcome"},
 };

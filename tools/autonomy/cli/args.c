@@ -5,6 +5,7 @@
  * as it is. */
 #include "tools/autonomy/cli/cli.h"
 
+#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -195,11 +196,11 @@ uint64_t cli_duration_ms(const struct cli *cli, const char *name)
     return value && typed_duration_ms(value, &duration) ? duration : 0;
 }
 
-static bool choice_has(const char *choices, const char *value)
+bool args_list_has(const char *list, char separator, const char *word)
 {
-    size_t length = strlen(value);
-    for (const char *at = choices; at; at = strchr(at, '|'), at = at ? at + 1 : NULL)
-        if (strcspn(at, "|") == length && strncmp(at, value, length) == 0)
+    const size_t length = strlen(word);
+    for (const char *at = list; at; at = strchr(at, separator), at = at ? at + 1 : NULL)
+        if (strchrnul(at, separator) - at == (ptrdiff_t)length && strncmp(at, word, length) == 0)
             return true;
     return false;
 }
@@ -238,7 +239,7 @@ static enum cli_exit check_value(struct cli *cli, const struct flag *flag, const
             cli, CLI_USAGE,
             "--%s takes a time like 24h, yesterday, 2026-01-02, 14:30 or 2026-01-02T03:04:05Z, not \"%s\"",
             flag->name, value);
-    if (flag->type == FLAG_CHOICE && !choice_has(flag->choices, value))
+    if (flag->type == FLAG_CHOICE && !args_list_has(flag->choices, '|', value))
         return cli_fail(cli, CLI_USAGE, "--%s takes one of %s, not \"%s\"", flag->name, flag->choices, value);
     return CLI_DONE;
 }
@@ -336,14 +337,17 @@ static enum cli_exit parse_flag(struct cli *cli, uint32_t *at)
 {
     const char *text = cli->arguments[*at];
     bool is_long = text[1] == '-';
-    const char *equals = is_long ? strchr(text, '=') : NULL;
+    const char *equals = is_long || text[2] == '=' ? strchr(text, '=') : NULL;
     const char *name =
         is_long ? arena_text(&cli->arena, text + 2, equals ? (size_t)(equals - text - 2) : strlen(text + 2))
                 : NULL;
     const struct flag *flag = command_flag(cli->command, name, is_long ? 0 : text[1]);
-    if (!flag && strcmp(text, "--yes") == 0) /* a script needn't know which commands ask */
+    if (!flag && args_list_has("--yes -y", ' ', text)) /* a script needn't know which commands ask */
         return CLI_DONE;
-    if (!flag || (!is_long && text[2] != '\0'))
+    /* Only a choice may touch its letter, as in -ojson: "-labels" is no -l with the value "abels". */
+    if (flag && !is_long && flag->type == FLAG_CHOICE && args_list_has(flag->choices, '|', text + 2))
+        return give(cli, flag, text + 2);
+    if (!flag || (!is_long && !equals && text[2] != '\0'))
         return unknown_flag(cli, text);
     if (flag->type == FLAG_SWITCH) {
         if (equals)
@@ -434,53 +438,6 @@ static uint32_t guess_command(struct cli *cli, uint32_t known)
     return end;
 }
 
-/* What people call things that have another name here. */
-static const struct {
-    const char *typed, *means;
-} other_words[] = {{"stop", "halt"},
-                   {"abort", "halt"},
-                   {"abort", "cancel"},
-                   {"rollback", "undo"},
-                   {"revert", "undo"},
-                   {"back", "undo"},
-                   {"deploy", "release"},
-                   {"start", "publish"},
-                   {"show", "describe"},
-                   {"get", "describe"},
-                   {"disable", "kill-switch activate"},
-                   {"enable", "kill-switch reset"},
-                   {"leader", "ha status"},
-                   {"log", "audit query"}};
-
-static bool may_mean(struct cli *cli, const char *path, size_t from, const char *wrong)
-{
-    const char *word = path + from + (from > 0 && path[from] == ' ' ? 1 : 0);
-    if (strstr(path, wrong) || spelling_near(wrong, arena_text(&cli->arena, word, strcspn(word, " "))))
-        return true;
-    for (size_t i = 0; i < sizeof other_words / sizeof other_words[0]; i++)
-        if (strcmp(other_words[i].typed, wrong) == 0 && strstr(path, other_words[i].means))
-            return true;
-    return false;
-}
-
-/* The commands that may have been meant: they have the wrong word elsewhere ("undo" is "rollout
- * undo"), have one like it in its place, or another word for it. */
-static void suggest(struct cli *cli, const char *words, const char *wrong)
-{
-    uint32_t shown = 0;
-    const size_t length = strlen(words);
-    for (uint32_t i = 0; command_row(i) != NULL && shown < 4 && strlen(wrong) >= 3; i++) {
-        const char *path = command_row(i)->path, *name = command_name(command_row(i));
-        if (!(help_in_group(path, words) && may_mean(cli, path, length, wrong)) &&
-            !(help_in_group(name, words) && may_mean(cli, name, length, wrong)))
-            continue;
-        fprintf(cli->err, "  did you mean: autonomy %s?\n", name);
-        shown++;
-    }
-    if (shown == 0 && length > 0) /* "rollback checkout": another word for the group */
-        suggest(cli, "", words);
-}
-
 /* "--operator o ha status": the line as it should have been typed. */
 static enum cli_exit flag_before_command(struct cli *cli, const char *words, uint32_t at)
 {
@@ -513,14 +470,13 @@ static enum cli_exit no_command(struct cli *cli, const char *words, uint32_t at,
     if (at < cli->argument_count && cli->arguments[at][0] != '-') {
         cli_fail(cli, CLI_USAGE, "there is no command \"autonomy %s%s%s\"", words, *words ? " " : "",
                  cli->arguments[at]);
-        suggest(cli, words, cli->arguments[at]);
-        hint_say(cli, "list the commands: autonomy%s%s --help", *words ? " " : "", words);
+        guess_advise(cli, words, at);
         return CLI_USAGE;
     }
     *help = wants_help(cli, at);
     if (!*help && at < cli->argument_count)
         return flag_before_command(cli, words, at);
-    help_group(*help ? cli->out : cli->err, words, *help ? "" : "next: ");
+    help_group(*help ? cli->out : cli->err, words, *help ? "" : "next: ", cli->helps_fully);
     cli->hinted = true;
     return *help ? CLI_DONE : CLI_USAGE;
 }
@@ -655,15 +611,13 @@ enum cli_exit args_parse(struct cli *cli, bool *help)
     const char *words;
     uint32_t at = args_find_command(cli, &words);
     *help = false;
-    if (!cli->command && guess_advise(cli))
-        return CLI_USAGE;
     if (!cli->command)
         at = guess_command(cli, at);
     if (!cli->command)
         return no_command(cli, words, at, help);
     if (wants_help(cli, at)) {
         *help = true;
-        help_command(cli->out, cli->command);
+        help_command(cli->out, cli->command, cli->helps_fully);
         return CLI_DONE;
     }
     const enum cli_exit exit = parse_arguments(cli, at);

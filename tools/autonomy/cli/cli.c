@@ -47,10 +47,12 @@ static enum cli_exit run(struct cli *cli)
     const bool only_parses = cli->argument_count > 1 && strcmp(cli->arguments[0], "--parse") == 0;
     cli->arguments += only_parses;
     cli->argument_count -= only_parses;
-    if (cli->argument_count == 2 && strcmp(cli->arguments[0], "help") == 0 &&
-        strcmp(cli->arguments[1], "all") == 0) {
-        help_all(cli->out);
-        return CLI_DONE;
+    cli->helps_fully = cli->argument_count >= 2 && strcmp(cli->arguments[0], "help") == 0 &&
+                       strcmp(cli->arguments[1], "all") == 0;
+    if (cli->helps_fully) {
+        cli->arguments++;
+        cli->argument_count--;
+        cli->arguments[0] = "help";
     }
     if (cli->argument_count > 0 && strcmp(cli->arguments[0], "help") == 0) {
         /* "help rollout plan" is "rollout plan --help" */

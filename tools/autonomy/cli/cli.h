@@ -80,6 +80,7 @@ struct flag {
     bool loose;           /* it counts as not given: nothing hangs on the flag */
     bool optional;        /* the value may be left out; what follows is one if it reads as one */
     bool as_word;         /* it may be a plain word although it isn't required: flag_is_word() */
+    bool filters;         /* it chooses the rows of a list: filter.h */
     enum time_side side;  /* TIME: what "2h" and "yesterday" mean */
     const char *unit;     /* NUMBER: it may follow the digits: "d"; NULL: none */
     const char *also;     /* another name for it; NULL: none */
@@ -176,6 +177,7 @@ struct cli {
     bool json;        /* --output json */
     bool for_people;  /* on a terminal, without --output */
     bool colour;      /* on a terminal without NO_COLOR */
+    bool helps_fully; /* `help all COMMAND` */
     bool hinted;      /* the next step has been said */
     bool pending;     /* a page of a list said that it may be out of date */
     struct progress progress;
@@ -194,6 +196,8 @@ int cli_run(int argc, char **argv, FILE *out, FILE *err);
  * quotes around a value go, and arguments that a shell split inside typographic quotes are joined again.
  * @param out  takes `count` texts  @return how many are left */
 uint32_t args_fold(struct arena *arena, uint32_t count, char *const *arguments, const char **out);
+/** Whether the word is an item of a list such as "text|json". */
+bool args_list_has(const char *list, char separator, const char *word);
 /** Dashes inside a word as '-'. */
 const char *args_fold_word(struct arena *arena, const char *text);
 /** Finds the command and its values. @return CLI_DONE with `command` set; CLI_USAGE after a sentence on
@@ -231,13 +235,13 @@ const char *cli_repeat(struct cli *cli, const char *without, const char *extra);
 
 /* --- help.c --- */
 
-void help_command(FILE *out, const struct command *command);
+/** @param is_full  also explains what isn't for daily use (daily.h) */
+void help_command(FILE *out, const struct command *command, bool is_full);
 /** A group's commands ("rollout plan"); "": where to begin, on one screen.
  * @param next  stands before the last line, which says how to go on */
-void help_group(FILE *out, const char *group, const char *next);
+void help_group(FILE *out, const char *group, const char *next, bool is_full);
 /** The beginning of that screen: what to run when something is wrong. */
 void help_first_aid(FILE *out);
-void help_all(FILE *out);      /* every command, and the exit codes */
 void help_markdown(FILE *out); /* autonomy --help-markdown: docs/reference/cli.md */
 /** "autonomy rollout plan list --plan-id PLAN [flags]" and a line break. */
 void help_synopsis(FILE *out, const struct command *command);
@@ -276,7 +280,7 @@ enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, co
                        struct json_t **out) MUST_USE;
 /** A GET for which 404 is no failure. @param out  NULL then */
 enum cli_exit cli_get_if_there(struct cli *cli, const char *path, struct json_t **out) MUST_USE;
-/** Reads a list page by page, and keeps the rows that --find asks for.
+/** Reads a list page by page, and keeps the rows that its filters ask for.
  * @param out  a new array  @param limit  0: all, which fails past CLI_ROWS_MAX */
 enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct json_t **out) MUST_USE;
 #define CLI_PAGE_ROWS 1000u

@@ -27,15 +27,33 @@ const struct flag with_watched[] = {{.name = "watch",
                                              "pipe with --output json, print one line for each change"},
                                     {0}};
 
-const struct flag with_find[] = {
-    {.name = "find",
-     .type = FLAG_WORD,
-     .value = "TEXT",
-     .help = "only rows that contain TEXT, in any case; KEY=VALUE matches a label or a JSON member exactly"},
-    {0}};
+#define FIND_ROW(is_word)                                                                                    \
+    {                                                                                                        \
+        .name = "find", .type = FLAG_WORD, .filters = true, .as_word = (is_word), .value = "TEXT",           \
+        .help =                                                                                              \
+            "only rows that contain TEXT, in any case; KEY=VALUE matches a label or a JSON member exactly"   \
+    }
+#define ARTIFACT_FILTER_ROW                                                                                  \
+    {                                                                                                        \
+        .name = "artifact", .type = FLAG_WORD, .filters = true, .as_word = true, .value = "ARTIFACT",        \
+        .help = "only this artifact"                                                                         \
+    }
+
+const struct flag with_find[] = {FIND_ROW(true), {0}};
+const struct flag with_find_artifact[] = {ARTIFACT_FILTER_ROW, FIND_ROW(false), {0}};
+const struct flag with_find_hosts[] = {ARTIFACT_FILTER_ROW,
+                                       {.name = "labels",
+                                        .type = FLAG_WORD,
+                                        .letter = 'l',
+                                        .filters = true,
+                                        .value = "KEY=VALUE,...",
+                                        .help = "only hosts with these labels"},
+                                       FIND_ROW(false),
+                                       {0}};
 
 const struct flag with_confirmed[] = {
     {.name = "yes",
+     .letter = 'y',
      .type = FLAG_SWITCH,
      .help = "don't ask for confirmation; AUTONOMY_ASSUME_YES=1 does the same"},
     {0}};

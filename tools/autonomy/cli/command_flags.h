@@ -11,7 +11,7 @@ extern const struct flag with_server_look_long[];
 extern const struct flag with_server_write[];
 extern const struct flag with_server_write_long[];
 extern const struct flag with_watched[];
-extern const struct flag with_find[]; /* cli_list() applies it */
+extern const struct flag with_find[], with_find_artifact[], with_find_hosts[]; /* filter.h */
 extern const struct flag with_confirmed[];
 extern const struct flag with_plan_only[];
 extern const struct flag with_reason[];
@@ -20,7 +20,7 @@ extern const struct flag with_restart_only[];
 
 #define OUTPUT_ROW(fallback_value)                                                                           \
     {                                                                                                        \
-        .name = "output", .type = FLAG_CHOICE, .value = "FORMAT", .choices = "text|json",                    \
+        .name = "output", .type = FLAG_CHOICE, .letter = 'o', .value = "FORMAT", .choices = "text|json",     \
         .fallback = (fallback_value), .help = "print for scripts, even on a terminal"                        \
     }
 #define URL_ROW                                                                                              \
@@ -46,7 +46,7 @@ extern const struct flag with_restart_only[];
 #define PLAN_ROW                                                                                             \
     {                                                                                                        \
         .name = "plan-id", .type = FLAG_WORD, .required = true, .names = NAMES_PLANS, .value = "PLAN",       \
-        .help = "which plan"                                                                                 \
+        .help = "which release"                                                                              \
     }
 #define REASON_ROW(must)                                                                                     \
     {                                                                                                        \
@@ -121,7 +121,7 @@ extern const struct flag with_restart_only[];
         {.name = "resource",                                                                                 \
          .type = FLAG_WORD,                                                                                  \
          .value = "R",                                                                                       \
-         .help = "only this plan with its stages, this flag, node, ..."},                                    \
+         .help = "only this release with its stages, this flag, node, ..."},                                 \
         {.name = "start-time",                                                                               \
          .also = "since",                                                                                    \
          .type = FLAG_TIME,                                                                                  \

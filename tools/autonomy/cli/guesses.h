@@ -1,7 +1,7 @@
-/* Commands that people guess, and that are more than another name for one of ours. They print the exact command, and run nothing. */
+/* Advice for a line that names no command: by meaning, for a typing mistake, or not at all. It never runs anything. */
 #pragma once
 
 #include "tools/autonomy/cli/cli.h"
 
-/** For a line that names no command. @return whether it is such a guess, and was answered */
-bool guess_advise(struct cli *cli);
+/** @param group  the words that were understood; may be ""  @param at  the argument that wasn't */
+void guess_advise(struct cli *cli, const char *group, uint32_t at);

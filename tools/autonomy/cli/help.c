@@ -7,11 +7,12 @@
 #include "base/check.h"
 #include "tools/autonomy/cli/cli.h"
 #include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/daily.h"
 #include "tools/autonomy/cli/screen.h"
 
 #define EXIT_CODES                                                                                           \
     "Exit codes: 0 done, 1 refused or failed, 2 wrong usage, 3 no server reachable, 4 not authorised, "      \
-    "5 outcome unknown (with the request id; repeating under it is safe), 130 interrupted; of ha "           \
+    "5 outcome unknown (with the request id; repeating under it is safe), 130 interrupted; of cluster "      \
     "split-brain detect also 6 possible or a node silent, 7 detected; of a wait also 8 rolled back, "        \
     "9 failed on some hosts, 10 superseded, 11 still under way; of a drill or probe also 12 failed, 13 "     \
     "stopped."
@@ -56,6 +57,8 @@ void help_synopsis(FILE *out, const struct command *command)
     for (uint32_t i = 0; (flag = command_flag_at(command, i)); i++) {
         if (flag->required)
             fprintf(out, flag_is_word(flag) ? " [--%s] %s" : " --%s %s", flag->name, flag->value);
+        else if (flag->as_word && flag->filters)
+            fprintf(out, " [%s]", flag->value);
         else
             more = true;
     }
@@ -126,10 +129,49 @@ static void write_usage(FILE *out, const struct command *command, const struct f
     help_synopsis(out, command);
 }
 
-void help_command(FILE *out, const struct command *command)
+/* Adds a name to a line of names, unless it is there. */
+static void add_more(struct arena *arena, const char **more, const char *name)
+{
+    if (!args_list_has(*more, ' ', name))
+        *more = arena_printf(arena, "%s%s%s", *more, **more ? " " : "", name);
+}
+
+static void print_more(FILE *out, const char *more)
+{
+    if (*more)
+        print_wrapped(out, more, (uint32_t)fprintf(out, "  more: "), 8, NULL);
+}
+
+/* @return whether some are only named */
+static bool print_flags(FILE *out, const struct command *command, bool is_full)
 {
     const struct flag *flag;
+    const char *more = "";
     char head[128];
+    struct arena arena;
+    arena_init(&arena, CLI_MEMORY_MAX);
+    if (command_flag_at(command, 0))
+        fputs("\nFlags:\n", out);
+    for (uint32_t i = 0; (flag = command_flag_at(command, i)); i++) {
+        if (!is_full && !daily_has_flag(command, flag)) {
+            add_more(
+                &arena, &more,
+                arena_printf(&arena, "--%s", command_flag_also(command, flag) ? flag->also : flag->name));
+            continue;
+        }
+        (void)help_flag_head(head, sizeof head, flag);
+        char *text = printed(write_meaning, command, flag);
+        print_row(out, head, 26, text);
+        free(text);
+    }
+    print_more(out, more);
+    const bool has_more = *more != '\0';
+    arena_done(&arena);
+    return has_more;
+}
+
+void help_command(FILE *out, const struct command *command, bool is_full)
+{
     fprintf(out, "%s.\n", command->summary);
     if (command->detail)
         print_wrapped(out, command->detail, 0, 0, NULL);
@@ -138,17 +180,12 @@ void help_command(FILE *out, const struct command *command)
     fputs("\nUsage:\n  ", out);
     print_wrapped(out, text, 2, 6, "");
     free(text);
-    if (command->name)
+    if (command->name && is_full)
         fprintf(out, "  also spelled: autonomy %s\n", command->path);
-    if (command_flag_at(command, 0))
-        fputs("\nFlags:\n", out);
-    for (uint32_t i = 0; (flag = command_flag_at(command, i)); i++) {
-        (void)help_flag_head(head, sizeof head, flag);
-        text = printed(write_meaning, command, flag);
-        print_row(out, head, 26, text);
-        free(text);
-    }
+    const bool has_more = print_flags(out, command, is_full);
     print_example(out, command->example);
+    if (has_more)
+        fprintf(out, "\nfor every flag: autonomy help all %s\n", command_name(command));
 }
 
 /* True when `path` lies under `group` ("" holds everything). */
@@ -158,36 +195,60 @@ bool help_in_group(const char *path, const char *group)
     return length == 0 || (strncmp(path, group, length) == 0 && path[length] == ' ');
 }
 
-/* A row of the first screen: a command with its arguments, or a group. */
-static void print_entry(FILE *out, const char *words)
+static const struct command *command_named(const char *name)
+{
+    size_t length;
+    const struct command *command = command_find(name, &length);
+    CHECK(command != NULL, "help names a command that isn't there: %s", name);
+    return command;
+}
+
+static void print_entry(FILE *out, const char *name)
 {
     char head[64];
-    size_t length;
-    const struct command *command = command_find(words, &length);
-    CHECK(command || *help_word(words), "help names a command that isn't there: %s", words);
-    snprintf(head, sizeof head, "%s %s", words, command && command->positional ? command->positional : "");
-    print_row(out, head, 25, command ? command->summary : help_word(words));
+    const struct command *command = command_named(name);
+    const char *word = command->positional_min > 0 ? command->positional : "";
+    snprintf(head, sizeof head, "%s %.*s", name, (int)strcspn(word, " "), word);
+    print_row(out, head, 25, command->summary);
+}
+
+static void print_place(FILE *out, enum daily_place place)
+{
+    for (const struct daily *row = daily_commands; row->name != NULL; row++)
+        if (row->place == place)
+            print_entry(out, row->name);
 }
 
 void help_first_aid(FILE *out)
 {
-    static const char *const entries[] = {"status", "top", "rollout undo", "kill-switch activate"};
     fputs("When something is wrong, run autonomy with:\n", out);
-    for (size_t i = 0; i < sizeof entries / sizeof entries[0]; i++)
-        print_entry(out, entries[i]);
+    print_place(out, DAILY_FIRST_AID);
+}
+
+/* The next word of each command that the group's help hasn't shown. */
+static void print_more_commands(FILE *out, const char *group)
+{
+    const struct command *row;
+    const char *more = "";
+    struct arena arena;
+    arena_init(&arena, CLI_MEMORY_MAX);
+    for (uint32_t i = 0; (row = command_row(i)) != NULL; i++) {
+        if (row->successor || daily_find(row) || !help_in_group(command_name(row), group))
+            continue;
+        const char *rest = command_name(row) + strlen(group) + (*group ? 1 : 0);
+        add_more(&arena, &more, arena_text(&arena, rest, strcspn(rest, " ")));
+    }
+    print_more(out, more);
+    arena_done(&arena);
 }
 
 /* One screen for a user who knows only the program's name. */
 static void print_start(FILE *out, const char *next)
 {
-    static const char *const entries[] = {"release", "rollout",  "wait",     "flags",  "kill-switch",
-                                          "fleet",   "artifact", "incident", "alerts", "audit",
-                                          "cluster", "backup",   "access"};
     help_first_aid(out);
-    fputs("\nMore commands:\n", out);
-    for (size_t i = 0; i < sizeof entries / sizeof entries[0]; i++)
-        print_entry(out, entries[i]);
-    print_row(out, "login, logout, whoami", 25, "Your own session");
+    fputs("\nEvery day:\n", out);
+    print_place(out, DAILY_START);
+    print_more_commands(out, "");
     fprintf(out, "%sfor more: autonomy COMMAND --help; for every command: autonomy help all\n", next);
 }
 
@@ -213,29 +274,56 @@ static void print_commands(FILE *out, const char *group)
                       row->summary);
 }
 
-void help_group(FILE *out, const char *group, const char *next)
-{
-    uint32_t first = 0;
-    if (!*group) {
-        print_start(out, next);
-        return;
-    }
-    while (!is_listed(command_row(first), group))
-        CHECK(command_row(++first) != NULL, "help for a group without commands: %s", group);
-    if (*help_word(group))
-        fprintf(out, "%s.\n\n", help_word(group));
-    fprintf(out, "Usage:\n  autonomy %s COMMAND [flags]\n", group);
-    print_commands(out, group);
-    print_example(out, command_row(first)->example);
-    fprintf(out, "\n%sfor more: autonomy %s COMMAND --help\n", next, group);
-}
-
-void help_all(FILE *out)
+static void print_all(FILE *out)
 {
     fputs("Usage:\n  autonomy COMMAND [flags]\n", out);
     print_commands(out, "");
     fputc('\n', out);
     print_wrapped(out, EXIT_CODES, 0, 0, NULL);
+}
+
+static void print_daily_commands(FILE *out, const char *group)
+{
+    fputs("\nCommands:\n", out);
+    for (const struct daily *row = daily_commands; row->name != NULL; row++)
+        if (help_in_group(row->name, group))
+            print_entry(out, row->name);
+    print_more_commands(out, group);
+}
+
+/* The group's first daily command, or else its first one. */
+static const struct command *find_leading(const char *group)
+{
+    uint32_t first = 0;
+    for (const struct daily *row = daily_commands; row->name != NULL; row++)
+        if (is_listed(command_named(row->name), group))
+            return command_named(row->name);
+    while (!is_listed(command_row(first), group))
+        CHECK(command_row(++first) != NULL, "help for a group without commands: %s", group);
+    return command_row(first);
+}
+
+void help_group(FILE *out, const char *group, const char *next, bool is_full)
+{
+    if (!*group) {
+        if (is_full)
+            print_all(out);
+        else
+            print_start(out, next);
+        return;
+    }
+    const struct command *leading = find_leading(group);
+    const bool is_short = !is_full && *help_word(group) && daily_find(leading);
+    if (*help_word(group))
+        fprintf(out, "%s.\n\n", help_word(group));
+    fprintf(out, "Usage:\n  autonomy %s COMMAND [flags]\n", group);
+    (is_short ? print_daily_commands : print_commands)(out, group);
+    print_example(out, (strcmp(group, "rollout") == 0 ? command_named("release") : leading)->example);
+    if (strcmp(group, "rollout") == 0) /* its commands follow what `release` has started */
+        fprintf(out, "  %s\n", leading->example);
+    fprintf(out, "\n%sfor more: autonomy %s COMMAND --help\n", next, group);
+    if (is_short)
+        fprintf(out, "for every command: autonomy help all %s\n", group);
 }
 
 const char *help_word(const char *word)
@@ -264,7 +352,7 @@ static void markdown_flag(FILE *out, const struct command *command, struct flag 
 /* The reference explains these once. */
 static const struct flag with_request_and_output[] = {REQUEST_ROW, OUTPUT_ROW("text"), {0}};
 static const struct command globals = {
-    .sets = {with_server_read, with_request_and_output, with_watched, with_find, with_confirmed}};
+    .sets = {with_server_read, with_request_and_output, with_watched, with_find_hosts, with_confirmed}};
 
 static const struct flag *find_global(const struct flag *flag)
 {
@@ -354,6 +442,8 @@ static const char introduction[] =
     "- An empty value, as from an unset variable, is refused. It counts as not given for a flag with a\n"
     "  default or an environment variable, and for `--consistency`, `--description` and an optional\n"
     "  `--reason`. `flags define` accepts it for `--default` and `--safe`.\n"
+    "- A word after `list` is its `--artifact`, or else its `--find`. Active kill switches match any "
+    "artifact.\n"
     "- `autonomy --parse COMMAND...` checks a command line without running it.\n"
     "\n"
     "### Exit codes\n"

@@ -15,15 +15,15 @@
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/flags/flags.h"
 
-#define DESCRIBE "autonomy rollout plan describe --plan-id {plan-id}"
+#define DESCRIBE "autonomy rollout status --plan-id {plan-id}"
 #define RECOVER  "autonomy rollout recover --plan-id {plan-id} --reason {reason} --strategy "
-#define CREATE   "to create a new plan, see: autonomy rollout plan create --help"
+#define CREATE   "to start a new release, see: autonomy release --help"
 #define RESET                                                                                                \
     "autonomy kill-switch reset {switch} --reason {reason} --approver SOMEBODY_ELSE --root-cause "           \
     "WHAT_IT_WAS"
 
 #define WITHOUT_QUORUM                                                                                       \
-    "find the cause: autonomy ha quorum status\nA rollback needs a quorum. These work without one:\n"        \
+    "find the cause: autonomy cluster quorum\nA rollback needs a quorum. These work without one:\n"          \
     "  turn flags off: autonomy kill-switch activate DISABLE_NEW --local --reason {reason}\n"                \
     "  on each host, one at a time: edgectl revert {artifact}"
 
@@ -31,9 +31,9 @@ static const struct {
     const char *code, *next;
 } hints[] = {
     /* what the state of the cluster forbids: fsm/result.h */
-    {"invalid_field", "correct that field; for its format, see: autonomy {command} --help"},
-    {"plan_not_found", "list the plans: autonomy rollout plan list"},
-    {"stage_not_found", "see the plan's stages: " DESCRIBE},
+    {"invalid_field", "correct that field; for its format, see: autonomy help all {command}"},
+    {"plan_not_found", "list the releases: autonomy rollout list"},
+    {"stage_not_found", "see the release's stages: " DESCRIBE},
     {"plan_exists", "see it: " DESCRIBE "; or choose another --plan-id"},
     {"plan_terminal",
      "to take its version off the hosts, roll it back: " RECOVER "rollback --pace staged; " CREATE},
@@ -41,20 +41,20 @@ static const struct {
     {"plan_phase", "see its phase: " DESCRIBE},
     {"plan_activated", "hosts already run it; roll it back: " RECOVER "rollback --pace staged"},
     {"stage_phase", "see each stage's phase: " DESCRIBE},
-    {"stage_halted",
-     "skip the stage, or roll the plan back:\n  " RECOVER "skip_failed\n  " RECOVER "rollback --pace staged"},
+    {"stage_halted", "skip the stage, or roll the release back:\n  " RECOVER "skip_failed\n  " RECOVER
+                     "rollback --pace staged"},
     {"gate_not_found", "see the stage's gates: " DESCRIBE},
     {"no_manual_gate", "see what the stage waits for: " DESCRIBE},
     {"node_state", "see what the host reported last: " DESCRIBE},
     {"preview_stale", "get a new preview: autonomy rollback preview --target {target} --resource {resource}"},
     {"monitor_unsupported",
-     "raise the cluster's level: autonomy ha level raise --reason {reason}; or remove `monitor` "
-     "from the plan"},
-    {"monitor_not_found", "list the monitors: autonomy monitor list"},
+     "raise the cluster's level: autonomy cluster upgrade finish --reason {reason}; or remove `monitor` "
+     "from the plan file"},
+    {"monitor_not_found", "list the monitors: autonomy rollout monitor list"},
     {"alert_target_not_found", "list them: autonomy alerts targets list"},
     {"alert_rule_not_found", "list them: autonomy alerts rules list"},
     {"policy_not_found", "list them: autonomy artifact policy list"},
-    {"monitor_phase", "see what it does: autonomy monitor describe {plan-id}"},
+    {"monitor_phase", "see what it does: autonomy rollout monitor describe {plan-id}"},
     {"not_orchestrated", "see the manual steps: autonomy rollback preview --target {target}"},
     {"flag_not_found", "list the flags: autonomy flags list"},
     {"flag_type", "see the types: autonomy flags list"},
@@ -62,21 +62,21 @@ static const struct {
     {"use_reset", RESET},
     {"no_reset_asked", RESET},
     {"flag_built_in", "choose another name; the built-in flags: autonomy flags list"},
-    {"forbidden", "see what you may do: autonomy rbac whoami"},
-    {"credential_not_found", "list them: autonomy rbac token list"},
-    {"break_glass_not_found", "see which uses await review: autonomy ha status"},
+    {"forbidden", "see what you may do: autonomy whoami"},
+    {"credential_not_found", "list them: autonomy access token list"},
+    {"break_glass_not_found", "see which uses await review: autonomy cluster status"},
     {"host_not_found", "list the hosts: autonomy fleet list"},
-    {"issuer_not_found", "list them: autonomy rbac issuer list"},
+    {"issuer_not_found", "list them: autonomy access issuer list"},
     {"restart_not_found", "list them: autonomy fleet restarts list"},
     {"restart_phase", "see how far it is: autonomy fleet restarts describe --artifact {artifact}"},
-    {"drill_not_found", "list them: autonomy ha drill --list"},
-    {"drill_refused", "for what a drill needs: autonomy ha drill --help"},
+    {"drill_not_found", "list them: autonomy cluster drill --list"},
+    {"drill_refused", "for what a drill needs: autonomy cluster drill --help"},
     {"incident_not_found", "list them: autonomy incident list"},
     {"incident_closed",
      "it still takes notes and attachments; see the open ones: autonomy incident list --state open"},
     {"host_name_taken", "give each host a `name` of its own in edged.yaml"},
     {"unknown_body", "send the whole request, with an empty `repeats`"},
-    {"last_admin", "autonomy rbac assign WHO --role admin --reason {reason}"},
+    {"last_admin", "autonomy access assign WHO --role admin --reason {reason}"},
     {"flag_in_use", "see which kill switch uses it: autonomy kill-switch list"},
     {"kill_switch_not_found", "list them: autonomy kill-switch list"},
     {"kill_switch_active", "see since when and why: autonomy kill-switch list"},
@@ -90,31 +90,32 @@ static const struct {
     {"request_too_old", "look for the request id in the audit trail: autonomy audit query --output json"},
     {"requests_full",
      "wait: old requests expire after 24 hours. Halts, rollbacks and kill switches still work"},
-    {"member_not_found", "list the members: autonomy ha members list"},
+    {"member_not_found", "list the members: autonomy cluster members list"},
     {"member_name_taken", "give the node another `name` in its configuration, or remove the old one: "
-                          "autonomy ha members remove NAME --reason {reason}"},
+                          "autonomy cluster members remove NAME --reason {reason}"},
     {"member_removed", "start that node with an empty data folder, and it joins as a new member"},
     {"backup_not_found",
-     "list the backups: autonomy ha backup list; or on a node: autonomyd backup list FOLDER"},
+     "list the backups: autonomy backup list; or on a node: autonomyd backup list FOLDER"},
     {"has_members", "follow these steps: {docs}/runbooks/backup-restore.md"},
-    {"backup_damaged", "choose another backup: autonomy ha backup list"},
+    {"backup_damaged", "choose another backup: autonomy backup list"},
     {"backup_dir_missing",
      "create the folder on that node, and repeat the command; more: {docs}/runbooks/backup-restore.md"},
     {"folder_not_writable", "make it writable for the user that runs autonomyd, and allow it in systemd "
                             "(ReadWritePaths=): {docs}/runbooks/backup-restore.md"},
-    {"member_change_open", "wait until the other change has ended: autonomy ha members list --watch"},
+    {"member_change_open", "wait until the other change has ended: autonomy cluster members list --watch"},
     {"member_change_refused",
-     "see which member is unreachable: autonomy ha members list; --dry-run shows what would happen"},
+     "see which member is unreachable: autonomy cluster members list; --dry-run shows what would happen"},
     {"term_stale", "the leader has changed; repeat the command"},
     {"too_many", "end or delete what you no longer need; the limits: {docs}/reference/rollouts.md"},
     {"recovery_open", "wait until it has ended: autonomy audit query --event-type ha.split_brain.recovered"},
-    {"failover_open", "wait until it has ended: autonomy ha status --watch"},
-    {"action_not_found", "see who leads: autonomy ha status"},
+    {"failover_open", "wait until it has ended: autonomy cluster status --watch"},
+    {"action_not_found", "see who leads: autonomy cluster status"},
     {"level_too_low",
-     "install the newer version on that node; the level of each member: autonomy ha level show"},
-    {"not_rehearsed", "autonomy migrate rehearse"},
-    {"no_backup", "autonomy ha backup create --reason {reason}"},
-    {"level_not_reached", "once every node runs the new version: autonomy ha level raise --reason {reason}"},
+     "install the newer version on that node; the level of each member: autonomy cluster upgrade status"},
+    {"not_rehearsed", "autonomy cluster upgrade rehearse"},
+    {"no_backup", "autonomy backup create --reason {reason}"},
+    {"level_not_reached",
+     "once every node runs the new version: autonomy cluster upgrade finish --reason {reason}"},
 
     /* what a node says by itself */
     {"malformed", "the node doesn't understand the request; compare the versions: autonomy version --server"},
@@ -122,7 +123,7 @@ static const struct {
     {"unproven", "log in with your token, or add --sso: autonomy login URL"},
     {"other_identity", "a token acts only for its owner: use the right one, and leave --operator out"},
     {"https_required", "begin the URL with https://"},
-    {"denied", "see who you are to the cluster: autonomy rbac whoami"},
+    {"denied", "see who you are to the cluster: autonomy whoami"},
     {"route_not_found",
      "the node may be older than this program; compare the versions: autonomy version --server"},
     {"not_found", "check the name; more: autonomy {command} --help"},
@@ -133,28 +134,31 @@ static const struct {
     {"unknown_coding", "compare the versions: autonomy version --server"},
     {"range_not_satisfiable", "compare the versions: autonomy version --server"},
     {"too_big", "split the change: one has at most 64 KiB"},
-    {"conflict", "see the current state: autonomy ha status; or repeat the command without --request-id"},
+    {"conflict",
+     "see the current state: autonomy cluster status; or repeat the command without --request-id"},
     {"exists", "choose another name, or move the existing one away"},
     {"locked", "wait until the other process is done, and repeat the command"},
-    {"nothing_to_recover", "check what each node reports: autonomy ha split-brain detect"},
-    {"recovery_failed", "see the remaining steps: autonomy ha split-brain recover --strategy "
+    {"nothing_to_recover", "check what each node reports: autonomy cluster split-brain detect"},
+    {"recovery_failed", "see the remaining steps: autonomy cluster split-brain recover --strategy "
                         "manual-reconcile --reason {reason}"},
-    {"node_silent", "start the node, and check its URL: autonomy ha members list; a backup can also be read "
-                    "on that node: autonomyd backup --help"},
+    {"node_silent",
+     "start the node, and check its URL: autonomy cluster members list; a backup can also be read "
+     "on that node: autonomyd backup --help"},
     {"two_clusters",
-     "compare both clusters (autonomy ha status), and stop the one that was created by mistake"},
-    {"member_leads", "hand leadership over first: autonomy ha failover trigger --reason {reason}"},
+     "compare both clusters (autonomy cluster status), and stop the one that was created by mistake"},
+    {"member_leads", "hand leadership over first: autonomy cluster failover --reason {reason}"},
     {"rehearsal_failed",
      "don't migrate. The leader's log has the details; report them with: autonomy support-bundle generate"},
     {"failover_refused", "see which node leads, lags or is unreachable: autonomy top"},
-    {"failover_failed", "the leader stays; find the cause (autonomy ha status), then repeat the command"},
+    {"failover_failed",
+     "the leader stays; find the cause (autonomy cluster status), then repeat the command"},
     {"busy", "repeat the command in a moment; to see whether the cluster is overloaded: autonomy top"},
     {"not_leader",
-     "an election may be under way; repeat the command. For the cause: autonomy ha quorum status"},
-    {"unavailable", "find the cause: autonomy ha quorum status; see which nodes answer: autonomy top"},
+     "an election may be under way; repeat the command. For the cause: autonomy cluster quorum"},
+    {"unavailable", "find the cause: autonomy cluster quorum; see which nodes answer: autonomy top"},
     {"closed", "that node is stopping; use another one: --orchestrator-url"},
     {"unknown", "repeat the command with the same --request-id"},
-    {"timeout", "allow more time (--timeout 30s); for the cause: autonomy ha quorum status"},
+    {"timeout", "allow more time (--timeout 30s); for the cause: autonomy cluster quorum"},
     {"io", "that node's disk is failing; use another node: --orchestrator-url"},
     {"corrupt", "that node's data is damaged; use another node: --orchestrator-url"},
     {"no_space", "free space on the leader's disk; writes resume automatically"},
@@ -215,7 +219,7 @@ static const char *value_of(struct cli *cli, const char *name)
     if (strcmp(name, "docs") == 0)
         return docs_folder(&cli->arena);
     if (strcmp(name, "command") == 0)
-        return cli->command ? cli->command->path : "";
+        return cli->command ? command_name(cli->command) : "";
     const char *value = cli->command ? typed_value(cli, name) : NULL;
     if (value && *value)
         return cli_quoted(cli, value);
@@ -292,7 +296,7 @@ const char *hint_text(struct cli *cli, const char *code)
     if (lacks_quorum(code) && asks_for_rollback(cli))
         at = WITHOUT_QUORUM;
     if (strcmp(code, "invalid_field") == 0 && cli->command && strcmp(cli->command->path, "release") == 0)
-        return "see its options: autonomy release --help"; /* most of its refusals are about earlier plans */
+        return "see its options: autonomy help all release"; /* most of its refusals are about earlier plans */
     if (strcmp(code, "not_found") == 0 && cli->command && strcmp(cli->command->path, "attention") == 0)
         return "list the artifacts: autonomy fleet status";
     if (strcmp(code, "plan_terminal") == 0 && cli->command &&
@@ -302,7 +306,7 @@ const char *hint_text(struct cli *cli, const char *code)
     if (strcmp(code, "plan_terminal") == 0 && asks_for_rollback(cli))
         return CREATE;
     if (strstr(at, "{plan-id}") && cli->command && !named_plan(cli))
-        return "find the plan, and its phase: autonomy rollout plan list";
+        return "find the release, and its phase: autonomy rollout list";
     bytes_init(&out, 0);
     while (*at) {
         size_t plain = strcspn(at, "{");
@@ -399,7 +403,7 @@ void hint_list(struct cli *cli, const json_t *remedies)
 
 void hint_default(struct cli *cli, enum cli_exit exit)
 {
-    const char *path = cli->command ? cli->spelling : "";
+    const char *path = cli->command ? command_name(cli->command) : "";
     if (cli->hinted)
         return;
     switch (exit) {
@@ -407,14 +411,14 @@ void hint_default(struct cli *cli, enum cli_exit exit)
         hint_say(cli, "for usage: autonomy %s%s--help", path, *path ? " " : "");
         break;
     case CLI_FAILED:
-        hint_say(cli, "check the cluster: autonomy ha status; for usage: autonomy %s --help", path);
+        hint_say(cli, "check the cluster: autonomy cluster status; for usage: autonomy %s --help", path);
         break;
     case CLI_UNREACHABLE:
         hint_say(cli, "use another node: --orchestrator-url, or set AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
         break;
     case CLI_DENIED:
         hint_say(cli, strcmp(path, "login") == 0 ? "for usage: autonomy login --help"
-                                                 : "see who you are to the cluster: autonomy rbac whoami");
+                                                 : "see who you are to the cluster: autonomy whoami");
         break;
     case CLI_INTERRUPTED:
         hint_say(cli, "there is nothing to clean up; to continue, repeat the command");
@@ -426,7 +430,7 @@ void hint_default(struct cli *cli, enum cli_exit exit)
         break;
     case CLI_DRILL_FAILED:
     case CLI_DRILL_STOPPED:
-        hint_say(cli, "see how the cluster is now: autonomy attention");
+        hint_say(cli, "see how the cluster is now: autonomy status");
         break;
     case CLI_DONE:
     case CLI_ROLLED_BACK: /* a wait names its own next step */

@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/renamed.h"
 #include "base/schema/json_text.h"
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/cli/voice.h"
@@ -212,7 +213,7 @@ void warning_print(struct cli *cli, struct json_t *answer)
 {
     const char *warning = member_text(cli, answer, "warning");
     if (*warning != '\0')
-        fprintf(cli->err, "autonomy: warning: %s\n", printable(cli, warning));
+        fprintf(cli->err, "autonomy: warning: %s\n", printable(cli, renamed_respell(warning, &cli->arena)));
     if (!cli->json)
         json_object_del(answer, "warning");
 }

@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "tools/autonomy/cli/filter.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/cli/voice.h"
@@ -31,7 +32,8 @@ void table_begin(struct table *self, struct cli *cli, const char *const *names)
     *self = (struct table){.cli = cli};
     for (; names[self->columns]; self->columns++) {
         CHECK(self->columns < TABLE_COLUMNS_MAX, "a table of more than %u columns", TABLE_COLUMNS_MAX);
-        self->names[self->columns] = names[self->columns];
+        const bool is_release = cli->for_people && strcmp(names[self->columns], "PLAN") == 0;
+        self->names[self->columns] = is_release ? "RELEASE" : names[self->columns];
     }
 }
 
@@ -149,7 +151,7 @@ void table_flush(struct table *self)
     self->cell_count = self->cell_capacity = 0;
 }
 
-/* "3 rollouts: 1 active, 2 completed." */
+/* "3 releases: 1 active, 2 completed." */
 static void print_counts(const struct table *self)
 {
     struct cli *cli = self->cli;
@@ -187,7 +189,7 @@ void table_print(struct table *self, const char *empty)
         print_counts(self);
     if (!cli->for_people || has_rows)
         table_flush(self);
-    if (cli_on(cli, "find") || cli_on(cli, "troubled"))
+    if (filter_is_on(cli) || cli_on(cli, "troubled"))
         empty = "nothing matches the filter";
     if (!has_rows && empty)
         fprintf(self->cli->err, "%s\n", empty);

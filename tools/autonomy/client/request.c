@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/net/http_target.h"
 #include "tools/autonomy/cli/config.h"
+#include "tools/autonomy/cli/filter.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/watch.h"
@@ -104,6 +105,15 @@ static void explain_unreachable(struct cli *cli, const struct cluster_client *cl
                   "node: --orchestrator-url, or set AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
 }
 
+/* The API says `plan "web-2"`, and digests freeze that. People know it as a release. */
+static const char *reword_refusal(struct cli *cli, const char *message)
+{
+    const char *at = cli->for_people ? strstr(message, "plan \"") : NULL;
+    if (at == NULL || (at > message && at[-1] != ' '))
+        return message;
+    return arena_printf(&cli->arena, "%.*srelease%s", (int)(at - message), message, at + strlen("plan"));
+}
+
 static void explain(struct cli *cli, struct cluster_client *client, bool change,
                     const struct cluster_answer *answer)
 {
@@ -126,7 +136,7 @@ static void explain(struct cli *cli, struct cluster_client *client, bool change,
         if (!command_flag(cli->command, "request-id", 0)) {
             hint_say(cli,
                      "see what has become of it, and run the command again if it is missing: a token that "
-                     "was never shown can't be used (autonomy rbac token list)");
+                     "was never shown can't be used (autonomy access token list)");
             break;
         }
         fprintf(cli->err, "request id %s: the change may have happened, or may still happen\n",
@@ -138,7 +148,7 @@ static void explain(struct cli *cli, struct cluster_client *client, bool change,
     default:
         if (explain_address(cli, answer))
             break;
-        cli_fail(cli, answer->exit, "%s", answer->message);
+        cli_fail(cli, answer->exit, "%s", reword_refusal(cli, answer->message));
         if (change && cli_value(cli, "request-id") &&
             (answer->status >= 500 || answer->status == 429 || answer->exit == CLI_DENIED))
             fputs("this refusal is about this run only: an earlier run with the same request id may still "
@@ -322,46 +332,26 @@ enum cli_exit cli_page(struct cli *cli, const char *path, uint64_t rows, const c
     return exit;
 }
 
-static bool row_contains(struct cli *cli, json_t *json, const char *wanted)
-{
-    const size_t key_bytes = strcspn(wanted, "=");
-    const char *key, *text = json_string_value(json);
-    json_t *value;
-    uint64_t ms;
-    if (text != NULL) /* every time contains most digits */
-        return wanted[key_bytes] == '\0' && strcasestr(text, wanted) != NULL && time_parse(text, &ms) != 0;
-    for (size_t i = 0; i < json_array_size(json); i++)
-        if (row_contains(cli, json_array_get(json, i), wanted))
-            return true;
-    json_object_foreach(json, key, value)
-    {
-        const bool is_named =
-            wanted[key_bytes] == '=' && strlen(key) == key_bytes && strncmp(key, wanted, key_bytes) == 0;
-        if ((is_named && member_is(cli, json, key, wanted + key_bytes + 1)) ||
-            row_contains(cli, value, wanted))
-            return true;
-    }
-    return false;
-}
-
 enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct json_t **out)
 {
+    enum cli_exit exit = filter_check(cli);
+    if (exit != CLI_DONE)
+        return exit;
     json_t *rows = json_array();
-    const char *cursor = NULL, *wanted = cli_typed(cli, "find");
-    enum cli_exit exit = CLI_DONE;
+    const char *cursor = NULL;
     do {
-        uint64_t missing = limit > 0 && wanted == NULL ? limit - json_array_size(rows) : CLI_PAGE_ROWS;
+        uint64_t missing = limit > 0 && !filter_is_on(cli) ? limit - json_array_size(rows) : CLI_PAGE_ROWS;
         json_t *page = NULL;
         exit = cli_page(cli, path, missing < CLI_PAGE_ROWS ? missing : CLI_PAGE_ROWS, &cursor, &page);
         for (size_t i = 0; i < json_array_size(page) && (limit == 0 || json_array_size(rows) < limit); i++)
-            if (wanted == NULL || row_contains(cli, json_array_get(page, i), wanted))
+            if (filter_apply(cli, json_array_get(page, i)))
                 json_array_append(rows, json_array_get(page, i));
         json_decref(page);
     } while (exit == CLI_DONE && cursor && json_array_size(rows) < CLI_ROWS_MAX &&
              (limit == 0 || json_array_size(rows) < limit));
     if (exit == CLI_DONE && cursor && limit == 0) {
         exit = cli_fail(cli, CLI_FAILED, "more than %u rows", CLI_ROWS_MAX);
-        hint_say(cli, "add filters: autonomy %s --help", cli->command->path);
+        hint_say(cli, "add filters: autonomy %s --help", command_name(cli->command));
     }
     if (exit == CLI_DONE)
         *out = rows;

@@ -115,7 +115,7 @@ static enum cli_exit run_backup_verify(struct cli *cli)
     print_backup(cli, good ? "Backup verified" : "Backup damaged", answer);
     if (!good) {
         exit = cli_fail(cli, CLI_FAILED, "%s", printable(cli, member_text(cli, answer, "detail")));
-        hint_say(cli, "make another one: autonomy ha backup create");
+        hint_say(cli, "make another one: autonomy backup create");
     }
     json_decref(answer);
     return exit;
@@ -160,8 +160,9 @@ static enum cli_exit wait_for_cluster(struct cli *cli, const char *old_cluster)
     if (there)
         return CLI_DONE;
     (void)cli_fail(cli, CLI_UNKNOWN, "the backup is restored, but the node doesn't lead its new cluster yet");
-    hint_say(cli,
-             "wait for it: autonomy ha status --watch; if the node doesn't start: journalctl -u autonomyd");
+    hint_say(
+        cli,
+        "wait for it: autonomy cluster status --watch; if the node doesn't start: journalctl -u autonomyd");
     return CLI_UNKNOWN;
 }
 
@@ -243,7 +244,7 @@ static const struct command ha_backup_activate_row = {
     .sets = {with_reason_must, with_server_write, with_output_text},
     .needs_operator = true,
     .detail = "A copy made with --new-cluster is only for inspection: it sends no alerts, watches no "
-              "rollout, gives hosts nothing, and lets no node join. This command lifts those restrictions. "
+              "release, gives hosts nothing, and lets no node join. This command lifts those restrictions. "
               "Send it to the copy itself, with --orchestrator-url.",
     .example = "autonomy backup activate --orchestrator-url http://127.0.0.1:9101 --reason \"the site "
                "burnt down\"",

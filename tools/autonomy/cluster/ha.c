@@ -275,12 +275,13 @@ static void print_break_glass(struct cli *cli)
     size_t i;
     if (cli_list(cli, "/v1/break-glass?consistency=stale", 0, &rows) != CLI_DONE)
         return;
-    json_array_foreach(rows, i, row) fprintf(
-        cli->out,
-        "\nBREAK-GLASS: %s acts as operator until %s: %s\n"
-        "  once you have looked at it: autonomy rbac acknowledge %s\n",
-        printable(cli, member_text(cli, row, "principal")), member_text(cli, row, "until"),
-        printable(cli, member_text(cli, row, "reason")), printable(cli, member_text(cli, row, "principal")));
+    json_array_foreach(rows, i, row)
+        fprintf(cli->out,
+                "\nBREAK-GLASS: %s acts as operator until %s: %s\n"
+                "  once you have looked at it: autonomy %s %s\n",
+                printable(cli, member_text(cli, row, "principal")), member_text(cli, row, "until"),
+                printable(cli, member_text(cli, row, "reason")), command_respell(cli, "rbac acknowledge"),
+                printable(cli, member_text(cli, row, "principal")));
     json_decref(rows);
 }
 

@@ -245,7 +245,7 @@ static enum cli_exit leave(struct cli *cli, struct cluster_client *client, const
             cli, CLI_FAILED,
             "%s answered at %s, which is neither its own URL nor on this host; nothing was changed",
             printable(cli, name), url);
-        hint_say(cli, "name the member: autonomy ha members remove NAME --reason REASON");
+        hint_say(cli, "name the member: autonomy cluster members remove NAME --reason REASON");
         return CLI_FAILED;
     }
     if (json_is_string(json_object_get(status, "removed")))
@@ -332,7 +332,7 @@ static const char *obstacle(struct cli *cli, const json_t *members, const char *
             return arena_printf(
                 &cli->arena,
                 "%s is a member; choose another name, or if that node is gone for good, remove it "
-                "first: autonomy ha members remove %s --reason REASON",
+                "first: autonomy cluster members remove %s --reason REASON",
                 name, name);
         if (strcmp(member_text(cli, member, "url"), url) == 0)
             return arena_printf(&cli->arena, "%s is at %s already: choose other ports",

@@ -90,7 +90,7 @@ static enum cli_exit choose(struct cli *cli, const json_t *level, json_int_t *to
     return cli_fail(
         cli, CLI_FAILED,
         "%s understands level %s by its last report, not %lld: install the newer build there, or if "
-        "it is gone for good: autonomy ha members remove %s --reason REASON",
+        "it is gone for good: autonomy cluster members remove %s --reason REASON",
         member_text(cli, level, "oldest_member"), member_text(cli, level, "possible"), (long long)*to,
         member_text(cli, level, "oldest_member"));
 }

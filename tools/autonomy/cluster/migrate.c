@@ -53,7 +53,7 @@ static void print_plan(struct cli *cli, const json_t *plan)
     else if (*member_text(cli, plan, "refused"))
         fprintf(cli->out, "\nNot yet: %s\n", member_text(cli, plan, "refused"));
     else
-        fputs("\nReady: autonomy migrate apply --reason REASON\n", cli->out);
+        fprintf(cli->out, "\nReady: autonomy %s --reason REASON\n", command_respell(cli, "migrate apply"));
 }
 
 static enum cli_exit run_migrate_plan(struct cli *cli)
@@ -106,7 +106,7 @@ static const struct command migrate_rehearse_row = {
     .sets = {with_reason, with_server_write_long, with_output_text},
     .needs_operator = true,
     .detail = "Runs on the leader, changes nothing but the audit trail, and works before the level is "
-              "raised. `migrate apply` requires a successful rehearsal from the last 24 hours.",
+              "raised. `cluster upgrade migrate` requires a successful rehearsal from the last 24 hours.",
     .example = "autonomy cluster upgrade rehearse --timeout 10m",
     .mcp = {.kind = MCP_CHANGES, .look = &migrate_plan_row, .adds_only = true},
 };
@@ -120,7 +120,7 @@ static enum cli_exit wait_for(struct cli *cli, json_int_t schema, json_t **plan)
         *plan = NULL;
         const enum cli_exit exit = cli_call(cli, "GET", PATH, NULL, plan);
         if (exit == CLI_DENIED)
-            return session_fail_wait(cli, "autonomy migrate plan");
+            return session_fail_wait(cli, "autonomy cluster upgrade plan");
         if (exit != CLI_DONE || number(*plan, "schema") >= schema)
             return exit;
         const json_t *running = json_object_get(*plan, "running");
@@ -129,7 +129,7 @@ static enum cli_exit wait_for(struct cli *cli, json_int_t schema, json_t **plan)
             return cli_fail(
                 cli, CLI_FAILED,
                 "the migration continues automatically; %s records are done. Check it with: autonomy "
-                "migrate plan",
+                "cluster upgrade plan",
                 member_text(cli, running, "records"));
         clock_sleep(LOOK_MS);
     }

@@ -111,11 +111,11 @@ static enum cli_exit follow_drill(struct cli *cli, json_t *result)
     }
     enum cli_exit exit = interrupt_release() ? CLI_INTERRUPTED : CLI_UNREACHABLE;
     if (drill_is(result_subject(result), "running") && cli->client->denials > 0) {
-        exit = session_fail_wait(cli, arena_printf(&cli->arena, "autonomy ha drill --show %s", id));
+        exit = session_fail_wait(cli, arena_printf(&cli->arena, "autonomy cluster drill --show %s", id));
     } else if (drill_is(result_subject(result), "running")) {
         cli_fail(cli, exit, "%sdrill %s continues without this command; follow it again with --show %s",
                  exit == CLI_UNREACHABLE ? "no node answers; " : "", id, id);
-        hint_say(cli, "to end it: autonomy ha drill --stop");
+        hint_say(cli, "to end it: autonomy cluster drill --stop");
     } else {
         exit = result_deliver(cli, result);
     }
@@ -233,10 +233,10 @@ static enum cli_exit run_ha_drill(struct cli *cli)
             cli, CLI_USAGE,
             "--stop, --list and --show go neither with each other nor with the flags of a new drill");
     if (modes == 0 && !cli_on(cli, "dry-run") && cli_value(cli, "reason") == NULL)
-        return cli_fail(cli, CLI_USAGE, "ha drill needs --reason REASON");
+        return cli_fail(cli, CLI_USAGE, "cluster drill needs --reason REASON");
     if (modes == 0 && !cli_on(cli, "dry-run") && cli_value(cli, "operator") == NULL &&
         !user_identity_is_proven(NULL))
-        return cli_fail(cli, CLI_USAGE, "ha drill needs --operator ID, or AUTONOMY_OPERATOR");
+        return cli_fail(cli, CLI_USAGE, "cluster drill needs --operator ID, or AUTONOMY_OPERATOR");
     if (drill_check_flags(cli) != CLI_DONE || cli_client(cli) == NULL)
         return CLI_USAGE;
     if (modes == 0)

@@ -171,7 +171,7 @@ static enum cli_exit record_start(struct probing *self)
     enum cli_exit exit = cli_call(self->cli, "GET", "/v1/ha/level", NULL, &level);
     self->level = (uint32_t)drill_number(level, "level");
     if (exit == CLI_DONE && self->level < LEVEL_3)
-        exit = cli_fail(self->cli, CLI_FAILED, "a probe needs level 3; see autonomy ha level status");
+        exit = cli_fail(self->cli, CLI_FAILED, "a probe needs level 3; see autonomy cluster upgrade status");
     else if (exit == CLI_DONE && self->level >= LEVEL_4)
         exit = cli_call(self->cli, "POST", "/v1/ha/probes", body, &answer);
     self->options.id = drill_number(answer, "index");

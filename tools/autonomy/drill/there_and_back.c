@@ -105,7 +105,7 @@ static enum cli_exit there_and_back(struct cli *cli, json_t *rows)
         exit = hand_over(cli, first, rows);
     if (exit == CLI_DONE)
         exit = look(cli, first, WHOLE_AGAIN_MS, &last);
-    return exit == CLI_DENIED ? session_fail_wait(cli, "autonomy ha status") : exit;
+    return exit == CLI_DENIED ? session_fail_wait(cli, "autonomy cluster status") : exit;
 }
 
 enum cli_exit drill_there_and_back(struct cli *cli)

@@ -48,9 +48,14 @@ static void print_start(struct cli *cli, const json_t *trial, const json_t *answ
     if (strcmp(outcome, "unchanged") == 0)
         fputs("The stored flags are like that already, so nothing is released.\n", cli->out);
     else if (strcmp(outcome, "runs") == 0)
-        fprintf(cli->out, "Plan %s has this change already, and keeps its own options.\n", plan_id);
+        fprintf(cli->out, "%s %s has this change already, and keeps its own options.\n",
+                cli->for_people ? "Release" : "Plan", plan_id);
     else
-        fprintf(cli->out, "The change goes out in stages%s%s:\n", *plan_id ? ", as plan " : "", plan_id);
+        fprintf(cli->out, "The change goes out in stages%s%s:\n",
+                !*plan_id         ? ""
+                : cli->for_people ? ", as release "
+                                  : ", as plan ",
+                plan_id);
     json_array_foreach(json_object_get(trial, "stages"), i, item) fprintf(
         cli->out, "  %-8s %s\n", member_text(cli, item, "stage_id"), member_text(cli, item, "covers"));
     json_array_foreach(json_object_get(trial, "notes"), i, item)
@@ -109,6 +114,7 @@ static const struct flag with_flags_release[] = {
      .value = "ARTIFACT,...",
      .help = "the workers that judge it, besides those in `needs`; all by default"},
     {.name = "labels",
+     .letter = 'l',
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
      .help = "where the early stages take their hosts from; in the end, all hosts get it"},
@@ -129,8 +135,9 @@ const struct command flags_release_row = {
     .positional = "[KEY=VALUE...]",
     .names = NAMES_CHANGES,
     .positional_max = CLI_POSITIONALS_MAX,
-    .detail = "Stages and exit codes are those of `autonomy release`. The stored flags change only when the "
-              "plan completes. Any other change of one of them ends the plan, and so does a kill switch.",
+    .detail =
+        "Stages and exit codes are those of `autonomy release`. The stored flags change only when the "
+        "release completes. Any other change of one of them ends the release, and so does a kill switch.",
     .example = "autonomy flags release new-checkout=on --reason \"Pay on one page\"",
     .mcp = {.kind = MCP_CHANGES, .is_tied = true, .follows = true},
 };
@@ -199,7 +206,7 @@ const struct command flags_undo_row = {
     .names = NAMES_FLAGS,
     .positional_min = 1,
     .positional_max = 1,
-    .detail = "It rolls back the flag's running plan, or else restores all flags of the last change. A "
+    .detail = "It rolls back the flag's running release, or else restores all flags of the last change. A "
               "second undo changes nothing.",
     .example = "autonomy flags undo new-checkout --reason \"payments fail\"",
     .mcp = {.kind = MCP_CHANGES, .is_tied = true},

@@ -50,7 +50,7 @@ void flag_note_superseded(struct cli *cli, const struct json_t *answer)
 {
     const char *plan_id = member_text(cli, answer, "superseded_plan");
     if (*plan_id)
-        fprintf(cli->err, "note: this has ended plan %s; its other flags keep their stored values\n",
+        fprintf(cli->err, "note: this has ended release %s; its other flags keep their stored values\n",
                 printable(cli, plan_id));
 }
 
@@ -104,7 +104,7 @@ static const char *say_flag(struct cli *cli, const json_t *flag)
         is_held(cli, flag) && is_set(flag)
             ? arena_printf(&cli->arena, " After the reset it will be %s.", show_value(cli, flag, "stored"))
             : "",
-        voice_fill(cli, "[ Rollout {staged_by} is changing it.]", flag));
+        voice_fill(cli, "[ Release {staged_by} is changing it.]", flag));
 }
 
 static bool is_runbook_flag(struct cli *cli, const json_t *flag)

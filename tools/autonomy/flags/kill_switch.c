@@ -123,7 +123,7 @@ static const struct command kill_switch_list_row = {
     .path = "kill-switch list",
     .summary = "All kill switches and which are active",
     .run = run_switch_list,
-    .sets = {with_find, with_server_read, with_watched, with_output_text},
+    .sets = {with_find_artifact, with_server_read, with_watched, with_output_text},
     .example = "autonomy kill-switch list",
     .mcp = {.kind = MCP_READS},
 };

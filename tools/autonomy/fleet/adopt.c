@@ -271,7 +271,7 @@ static void print_history(const struct printer *self, const json_t *preview, con
         say(self,
             "Below level 5, this preview can't show flags, and hosts on which anything would change stay "
             "held. Run "
-            "`autonomy ha level raise` first, or let them change with --despite differences.",
+            "`autonomy cluster upgrade finish` first, or let them change with --despite differences.",
             history);
     else
         print_effect(self, history);
@@ -314,9 +314,10 @@ static enum cli_exit adopt_history(struct cli *cli, const json_t *preview, const
     const bool overrides = cli_typed(cli, "despite") != NULL, accepts = cli_on(cli, "accept-flags");
     json_t *answer = NULL;
     if (accepts && !keeps_versions(preview))
-        return cli_fail(cli, CLI_FAILED,
-                        "--accept-flags needs level 5; run `autonomy ha level raise`, or let versions and "
-                        "flags change with --despite differences");
+        return cli_fail(
+            cli, CLI_FAILED,
+            "--accept-flags needs level 5; run `autonomy cluster upgrade finish`, or let versions and "
+            "flags change with --despite differences");
     if (overrides && keeps_versions(preview))
         return cli_fail(cli, CLI_USAGE,
                         "--despite differences is for clusters below level 5; use --accept-flags, and "

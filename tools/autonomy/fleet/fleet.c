@@ -101,8 +101,8 @@ static const struct command fleet_list_row = {
     .path = "fleet list",
     .summary = "Every host with what it has and should have",
     .run = run_fleet_list,
-    .sets = {with_troubled, with_find, with_server_read, with_watched, with_output_text},
-    .example = "autonomy fleet list --find region=eu",
+    .sets = {with_troubled, with_find_hosts, with_server_read, with_watched, with_output_text},
+    .example = "autonomy fleet list checkout -l region=eu",
     .mcp = {.kind = MCP_READS},
 };
 
@@ -260,9 +260,10 @@ static const struct command fleet_status_row = {
     .path = "fleet status",
     .summary = "How many hosts run which version",
     .run = run_fleet_status,
-    .sets = {with_server_read, with_watched, with_output_text},
-    .detail = "CHANGING hosts have yet to activate what a plan offers them. FAILED ones gave up on it; offer "
-              "it again with autonomy rollout retry. The agents' own versions follow the table.",
+    .sets = {with_find_hosts, with_server_read, with_watched, with_output_text},
+    .detail =
+        "CHANGING hosts have yet to activate what a release offers them. FAILED ones gave up on it; offer "
+        "it again with autonomy rollout retry. The agents' own versions follow the table.",
     .example = "autonomy fleet status --watch",
     .mcp = {.kind = MCP_READS},
 };
@@ -355,14 +356,14 @@ static const struct command fleet_pin_row = {
     .positional_min = 2,
     .positional_max = 2,
     .needs_operator = true,
-    .detail = "Plans and gates leave it out. If that version is rolled back, the host still goes back.",
+    .detail = "Releases and gates leave it out. If that version is rolled back, the host still goes back.",
     .example = "autonomy fleet pin edge-17 checkout --reason \"trade fair\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "a person should decide which hosts miss fixes"},
 };
 
 static const struct command fleet_unpin_row = {
     .path = "fleet unpin",
-    .summary = "Let a pinned host follow the plans again",
+    .summary = "Let a pinned host follow the releases again",
     .run = run_fleet_pin,
     .sets = {with_reason_must, with_server_write, with_output_text},
     .positional = "HOST ARTIFACT",

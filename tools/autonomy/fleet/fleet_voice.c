@@ -4,6 +4,7 @@
 
 #include "tools/autonomy/attention/attention.h"
 #include "tools/autonomy/attention/service_status.h"
+#include "tools/autonomy/cli/filter.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/rollout/plan_text.h"
@@ -50,7 +51,7 @@ void fleet_print_verdict(struct cli *cli, const json_t *hosts)
     if (!cli->for_people || json_array_size(hosts) == 0)
         return;
     const char *count = voice_count(cli, json_array_size(hosts), "host");
-    if (cli_on(cli, "find") || cli_on(cli, "troubled"))
+    if (filter_is_on(cli) || cli_on(cli, "troubled"))
         fprintf(cli->out, "%s found.\n", count);
     else
         print_health(cli, count);
@@ -67,7 +68,7 @@ static const struct host_state {
     {"by_hand", "had {name} changed by hand[ to {version}].", MARK_WAITS},
     {"changing", "is changing {name}[ from {version}][ to {wanted_version}].", MARK_UNDER_WAY},
     {"pending", "waits for its turn to change {name}[ from {version}][ to {wanted_version}].", MARK_LATER},
-    {"own", "has {name}[ {version}], which no rollout manages.", MARK_LATER},
+    {"own", "has {name}[ {version}], which no release manages.", MARK_LATER},
     {"current", "is up to date with {name}[ {version}].", MARK_GOOD},
     {NULL, "has {name}[ {version}] in the state {state}.", MARK_UNKNOWN},
 };

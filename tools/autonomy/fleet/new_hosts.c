@@ -195,9 +195,10 @@ static enum cli_exit run_fleet_add(struct cli *cli)
 
 static const struct flag with_new_host[] = {
     {.name = "labels",
+     .letter = 'l',
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
-     .help = "labels that plans use to select hosts"},
+     .help = "labels that releases use to select hosts"},
     {.name = "url",
      .type = FLAG_WORD,
      .value = "URL,...",

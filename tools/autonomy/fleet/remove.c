@@ -263,6 +263,7 @@ static const struct flag with_removal[] = {
      .value = "DURATION",
      .help = "only hosts that have been silent for this long"},
     {.name = "labels",
+     .letter = 'l',
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
      .help = "only hosts that have all of these"},
@@ -277,14 +278,15 @@ const struct command fleet_remove_row = {
     .path = "fleet remove",
     .summary = "Forget a host that is gone",
     .run = run_fleet_remove,
-    .says = "Host {host_id} is removed, and rollouts no longer wait for it.",
+    .says = "Host {host_id} is removed, and releases no longer wait for it.",
     .sets = {with_removal, with_server_write, with_confirmed, with_output_text},
     .positional = "[HOST]",
     .names = NAMES_HOSTS,
     .positional_max = 1,
     .needs_operator = true,
     .detail =
-        "Plans stop waiting for it. If its agent is still running, the host reappears with its next request, "
+        "Releases stop waiting for it. If its agent is still running, the host reappears with its next "
+        "request, "
         "unless you add --revoke. In place of a name, --silent-for and --labels select hosts, and list them "
         "first.",
     .example = "autonomy fleet remove edge-17 --reason \"scrapped\"",

@@ -164,6 +164,7 @@ static enum cli_exit run_fleet_restart(struct cli *cli)
 static const struct flag with_restart[] = {
     RESTART_ROW,
     {.name = "labels",
+     .letter = 'l',
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
      .help = "only hosts that have all of these"},
@@ -222,7 +223,7 @@ static const struct command fleet_restarts_list_row = {
     .summary = "The newest restart of each artifact",
     .run = run_restarts_list,
     .counts = {"restart", "PHASE"},
-    .sets = {with_find, with_server_read, with_watched, with_output_text},
+    .sets = {with_find_artifact, with_server_read, with_watched, with_output_text},
     .example = "autonomy fleet restarts list",
     .mcp = {.kind = MCP_READS},
 };

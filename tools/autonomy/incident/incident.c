@@ -194,7 +194,7 @@ static const struct command incident_open_row = {
     .positional = "TITLE",
     .positional_min = 1,
     .positional_max = 1,
-    .detail = "It looks an hour back in the audit trail, and attaches the plans that were rolled back, "
+    .detail = "It looks an hour back in the audit trail, and attaches the releases that were rolled back, "
               "halted or paused by their monitor, and the kill switches that were activated. While it is the "
               "only open incident, the other commands need no number.",
     .example = "autonomy incident open \"checkout errors\" --since 03:05",
@@ -337,7 +337,7 @@ static const struct flag with_incident_attach[] = {
 
 static const struct command incident_attach_row = {
     .path = "incident attach",
-    .summary = "Add plans, switches, references or files",
+    .summary = "Add releases, switches, references or files",
     .run = run_incident_attach,
     .sets = {with_incident_attach, with_incident, with_server_write, with_output_text},
     .positional = "[WHAT...]",

@@ -74,6 +74,9 @@ void incident_checks_print(struct cli *cli, FILE *out, const json_t *incident, b
         else
             fputs(text, out);
         fputc('\n', out);
+        if (strncmp(command, "autonomy ", strlen("autonomy ")) == 0)
+            command =
+                arena_printf(&cli->arena, "autonomy %s", command_respell(cli, command + strlen("autonomy ")));
         if (*command != '\0')
             fprintf(out, "%*s$ %s\n", (int)CHECK_COLUMNS, "", command);
     }

@@ -37,7 +37,7 @@ static enum cli_exit run_monitor_list(struct cli *cli)
     if (exit == CLI_DONE && cli->json)
         json_print(cli, monitors);
     else if (exit == CLI_DONE)
-        sentences_print(cli, monitors, names, members, "no plan has been watched by a health monitor");
+        sentences_print(cli, monitors, names, members, "no release has been watched by a health monitor");
     json_decref(monitors);
     return exit;
 }
@@ -45,10 +45,10 @@ static enum cli_exit run_monitor_list(struct cli *cli)
 static const struct command monitor_list_row = {
     .path = "monitor list",
     .name = "rollout monitor list",
-    .summary = "The health monitors of all plans",
+    .summary = "The health monitors of all releases",
     .run = run_monitor_list,
     .counts = {"monitor", "STATE"},
-    .sets = {with_find, with_server_read, with_watched, with_output_text},
+    .sets = {with_find_artifact, with_server_read, with_watched, with_output_text},
     .example = "autonomy rollout monitor list --watch",
     .mcp = {.kind = MCP_READS},
 };
@@ -158,8 +158,9 @@ static const struct command monitor_stop_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "A monitor still has to pass before the stage is promoted: pause and resume the plan to begin "
-              "a new watch, or leave the stage with rollout recover --strategy skip_failed.",
+    .detail =
+        "A monitor still has to pass before the stage is promoted: pause and resume the release to begin "
+        "a new watch, or leave the stage with rollout recover --strategy skip_failed.",
     .example = "autonomy rollout monitor stop checkout-2.4.1 --reason \"its probes are broken\"",
     .mcp = {.kind = MCP_CHANGES, .look = &monitor_describe_row},
 };

@@ -267,7 +267,7 @@ static enum cli_exit check_plan(struct cli *cli, const json_t *plan)
     return cli_fail(
         cli, CLI_USAGE,
         "a plan needs an artifact and stages: -f FILE, or --artifact, --artifact-version and --stage\n"
-        "example: autonomy rollout plan create --artifact checkout --artifact-version 2.4.1 "
+        "example: autonomy rollout create --artifact checkout --artifact-version 2.4.1 "
         "--stage canary:5%%:soak=10m --stage all:100%%");
 }
 
@@ -292,7 +292,7 @@ static void print_created(struct cli *cli, const json_t *plan, const json_t *ask
     }
     table_print(&table, NULL);
     if (strcmp(member_text(cli, plan, "phase"), "draft") == 0)
-        hint_say(cli, "this is a draft; to start it: autonomy rollout plan publish --plan-id %s",
+        hint_say(cli, "this is a draft; to start it: autonomy rollout publish --plan-id %s",
                  member_text(cli, plan, "plan_id"));
 }
 
@@ -438,7 +438,7 @@ static const struct flag with_plan_create[] = {
 static const struct command rollout_plan_create_row = {
     .path = "rollout plan create",
     .name = "rollout create",
-    .summary = "Create a plan, as a draft or published at once",
+    .summary = "Create a release from your own plan, without guards",
     .run = run_plan_create,
     .say = plan_say_change,
     .sets = {with_plan_create, with_wait, with_server_write, with_output_text},

@@ -103,14 +103,14 @@ enum cli_exit plan_name_resolve(struct cli *cli)
     enum cli_exit exit = list_candidates(cli, *value, plans);
     const size_t count = exit == CLI_DONE ? json_array_size(plans) : 0;
     if (count > 1)
-        exit = cli_fail(cli, CLI_FAILED, "%s has %zu unfinished plans, so name one. Nothing was changed",
+        exit = cli_fail(cli, CLI_FAILED, "%s has %zu unfinished releases, so name one. Nothing was changed",
                         *value, count);
     if (count == 1 && may_be_elsewhere(cli, json_array_get(plans, 0))) {
         exit = cli_fail(cli, CLI_FAILED,
-                        "%s has no unfinished plan, and its newest is for only some hosts, so name one. "
+                        "%s has no unfinished release, and its newest is for only some hosts, so name one. "
                         "Nothing was changed",
                         *value);
-        hint_say(cli, "see its plans: autonomy rollout list --find %s", cli_quoted(cli, *value));
+        hint_say(cli, "see its releases: autonomy rollout list %s", cli_quoted(cli, *value));
     }
     for (size_t i = 0; i < count; i++) {
         *word = *value = printable(cli, voice_fill(cli, "{plan_id}", json_array_get(plans, i)));
@@ -130,7 +130,7 @@ static enum cli_exit narrow_to_plan(struct cli *cli, const json_t *plan)
     const char *labels = NULL, *key;
     json_t *value;
     if (cli_typed(cli, "version") || cli_typed(cli, "to") || cli_typed(cli, "labels"))
-        return cli_fail(cli, CLI_USAGE, "--version, --to and --labels need an artifact, and %s is a plan",
+        return cli_fail(cli, CLI_USAGE, "--version, --to and --labels need an artifact, and %s is a release",
                         cli->positional[0]);
     json_object_foreach(json_object_get(target, "labels"), key, value)
     {
@@ -166,9 +166,9 @@ enum cli_exit plan_name_check_undo(struct cli *cli, const char *plan_id, const j
         const char *other = json_string_value(json_array_get(plans, i));
         if (strcmp(other, plan_id) == 0)
             continue;
-        (void)cli_fail(cli, CLI_FAILED, "plan %s has released the same version. Nothing was changed",
+        (void)cli_fail(cli, CLI_FAILED, "release %s has the same version. Nothing was changed",
                        printable(cli, other));
-        hint_say(cli, "for all its plans: autonomy rollout undo %s --version %s --reason REASON",
+        hint_say(cli, "for all its releases: autonomy rollout undo %s --version %s --reason REASON",
                  cli_quoted(cli, cli->positional[0]), cli_quoted(cli, cli_value(cli, "version")));
         hint_say(
             cli,

@@ -37,8 +37,8 @@ const char *plan_say_change(struct cli *cli, const json_t *answer)
         member_is(cli, answer, "stage_phase", "halted") || member_is(cli, answer, "strategy", "halt");
     const char *state =
         has_verdict
-            ? voice_fill(cli, "Rollout {plan_id}: {subject} {text}.", plan)
-            : voice_fill(cli, is_halt ? "Rollout {plan_id} is halted." : "Rollout {plan_id} is {phase}.",
+            ? voice_fill(cli, "Release {plan_id}: {subject} {text}.", plan)
+            : voice_fill(cli, is_halt ? "Release {plan_id} is halted." : "Release {plan_id} is {phase}.",
                          answer);
     json_decref(plan);
     /* The verdict is newer than what the answer says about a promotion, or about the rollback of one plan. */
@@ -129,7 +129,7 @@ void plan_print_status(struct cli *cli, const json_t *plan)
     fputc('\n', cli->out);
     voice_print(cli, 0,
                 voice_fill(cli,
-                           "Rollout {plan_id} was created[ by {created_by}] at {created_at}[: \"{reason}\"].",
+                           "Release {plan_id} was created[ by {created_by}] at {created_at}[: \"{reason}\"].",
                            plan));
     voice_print(cli, 0, voice_fill(cli, PLAN_PRUNED_PATTERN, plan));
     cli->pending = member_is(cli, plan, "pending", "true");
@@ -153,7 +153,7 @@ static const char *say_progress(struct cli *cli, const json_t *plan)
 
 void plan_print_list(struct cli *cli, const json_t *plans)
 {
-    static const char *const names[] = {"ROLLOUT", "RELEASES", "PHASE", "STAGE", "HOSTS", "UPDATED", NULL};
+    static const char *const names[] = {"RELEASE", "VERSION", "PHASE", "STAGE", "HOSTS", "UPDATED", NULL};
     struct table table;
     uint32_t reads_left = PROGRESS_ROWS_MAX;
     table_begin(&table, cli, names);
@@ -173,6 +173,6 @@ void plan_print_list(struct cli *cli, const json_t *plans)
         table_cell(&table, member_text(cli, row, "updated_at"));
         json_decref(plan);
     }
-    table_print(&table, cli_typed(cli, "phase") ? "no rollout is in that phase"
-                                                : "no rollouts yet; to start one: autonomy release FILE");
+    table_print(&table, cli_typed(cli, "phase") ? "no release is in that phase"
+                                                : "no releases yet; to start one: autonomy release FILE");
 }

@@ -12,9 +12,10 @@
 #include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/policy.h"
 
-#define LABELS_ROW(flag_name, text)                                                                          \
+#define LABELS_ROW(flag_name, flag_letter, text)                                                             \
     {                                                                                                        \
-        .name = (flag_name), .type = FLAG_WORD, .value = "KEY=VALUE,...", .help = (text)                     \
+        .name = (flag_name), .letter = (flag_letter), .type = FLAG_WORD, .value = "KEY=VALUE,...",           \
+        .help = (text)                                                                                       \
     }
 
 /* --- what a policy covers --- */
@@ -160,7 +161,7 @@ static enum cli_exit run_policy_set(struct cli *cli)
 }
 
 static const struct flag with_policy_change[] = {
-    LABELS_ROW("labels", "the policy is for hosts that have all of these"),
+    LABELS_ROW("labels", 'l', "the policy is for hosts that have all of these"),
     REASON_OF_CHANGE_ROW,
     DRY_RUN_ROW,
     {0}};
@@ -176,7 +177,7 @@ static const struct flag with_policy_settings[] = {
      .value = "DURATION",
      .help = "how long each stage must stay healthy"},
     ONE_PER_ROW,
-    LABELS_ROW("after", "the same file must first complete a release to these hosts"),
+    LABELS_ROW("after", 0, "the same file must first complete a release to these hosts"),
     {0}};
 
 static const struct command policy_set_row = {
@@ -211,7 +212,7 @@ static enum cli_exit run_policy_remove(struct cli *cli)
 
 static const struct command policy_remove_row = {
     .path = "artifact policy remove",
-    .summary = "Remove a policy; plans keep their settings",
+    .summary = "Remove a policy; releases keep their settings",
     .run = run_policy_remove,
     .says = "{message}",
     .sets = {with_policy_change, with_server_write, with_output_text},
@@ -241,7 +242,7 @@ static enum cli_exit run_policy_show(struct cli *cli)
 }
 
 static const struct flag with_policy_scope[] = {
-    LABELS_ROW("labels", "the release's scope; all hosts when absent"), {0}};
+    LABELS_ROW("labels", 'l', "the release's scope; all hosts when absent"), {0}};
 
 static const struct command policy_show_row = {
     .path = "artifact policy show",
@@ -284,7 +285,7 @@ static const struct command policy_list_row = {
     .path = "artifact policy list",
     .summary = "All policies",
     .run = run_policy_list,
-    .sets = {with_find, with_server_read, with_output_text},
+    .sets = {with_find_artifact, with_server_read, with_output_text},
     .example = "autonomy artifact policy list",
     .mcp = {.kind = MCP_READS},
 };

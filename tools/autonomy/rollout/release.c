@@ -191,7 +191,7 @@ static enum cli_exit find_plan(struct cli *cli, struct release *self)
         }
         json_decref(plan);
     }
-    return cli_fail(cli, CLI_FAILED, "this version has %u plans already; give it a new version",
+    return cli_fail(cli, CLI_FAILED, "this version has %u releases already; give it a new version",
                     ATTEMPTS_MAX);
 }
 
@@ -246,11 +246,11 @@ static enum cli_exit check_kept_version(struct cli *cli, struct release *self, c
     if (!has_completed(cli, self->existing) || !(may_stay || is_older))
         return CLI_DONE;
     if (!is_overridden)
-        return cli_fail(cli, CLI_FAILED,
-                        "plan %s has this file already, but since the recovery %s. To move them, even across "
-                        "a lost no_rollback, add --despite " ADOPTED,
-                        self->plan_id,
-                        printable(cli, voice_fill(cli, "{artifact} is {has} on {hosts#host}", kept)));
+        return cli_fail(
+            cli, CLI_FAILED,
+            "release %s has this file already, but since the recovery %s. To move them, even across "
+            "a lost no_rollback, add --despite " ADOPTED,
+            self->plan_id, printable(cli, voice_fill(cli, "{artifact} is {has} on {hosts#host}", kept)));
     choose_new_plan(self);
     return CLI_DONE;
 }
@@ -298,7 +298,8 @@ static void print_stages(struct cli *cli, const struct release *self, const json
     size_t i;
     json_t *item;
     const json_t *stages = json_object_get(trial, "stages");
-    fprintf(cli->out, "%s %s %s, as plan %s:\n", self->about.name,
+    fprintf(cli->out, cli->for_people ? "%s %s %s, as release %s:\n" : "%s %s %s, as plan %s:\n",
+            self->about.name,
             cli_on(cli, "remove") ? "is removed from"
                                   : arena_printf(&cli->arena, "%s goes to%s", self->about.version,
                                                  cli_on(cli, "skip-promote") ? " one canary among" : ""),
@@ -469,12 +470,12 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
         return answer_print(cli, CLI_DONE,
                             json_pack("{s:b, s:s, s:b, s:O?}", "dry_run", 1, "plan_id", self->plan_id,
                                       "exists", 1, "outcome", json_object_get(self->existing, "outcome")));
-    fprintf(cli->err, "Plan %s (%s) has this file already, so nothing new is released.\n", self->plan_id,
+    fprintf(cli->err, "Release %s (%s) has this file already, so nothing new is released.\n", self->plan_id,
             *outcome ? outcome : "under way");
     if (*outcome == '\0' && url != NULL && !json_is_null(url) &&
         !json_equal(url, json_object_get(self->artifact, "url")))
         fprintf(cli->err,
-                "It keeps its own URL. If that is wrong, run `autonomy rollout plan cancel --plan-id %s`, "
+                "It keeps its own URL. If that is wrong, run `autonomy rollout cancel --plan-id %s`, "
                 "and repeat this.\n",
                 self->plan_id);
     else if (*outcome != '\0' && strcmp(outcome, "completed") != 0)
@@ -522,10 +523,11 @@ static const struct flag with_release[] = {
      .value = "URL",
      .help = "where hosts download it; when absent, FILE is uploaded to the nodes"},
     {.name = "labels",
+     .letter = 'l',
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
-     .help = "only hosts that have all of these; when absent, the hosts of earlier plans, or all"},
-    {.name = "all-hosts", .type = FLAG_SWITCH, .help = "all hosts, whatever earlier plans had"},
+     .help = "only hosts that have all of these; when absent, the hosts of earlier releases, or all"},
+    {.name = "all-hosts", .type = FLAG_SWITCH, .help = "all hosts, whatever earlier releases had"},
     ONE_PER_ROW,
     RELEASE_TIME_ROWS,
     {.name = "file",
@@ -561,10 +563,11 @@ static const struct command release_row = {
     .positional = "FILE",
     .positional_min = 1,
     .positional_max = 1,
-    .detail = "FILE is an archive from `artifact build`. It goes to one host, then to 5%, 25% and the rest. "
-              "Each stage must prove itself, and a failure is rolled back "
-              "automatically. Repeating the command follows the same plan. Exit codes: 0 proven, 1 refused, "
-              "8 rolled back, 9 failed and some hosts still run it, 10 superseded, 11 still under way.",
+    .detail =
+        "FILE is an archive from `artifact build`. It goes to one host, then to 5%, 25% and the rest. "
+        "Each stage must prove itself, and a failure is rolled back "
+        "automatically. Repeating the command follows the same release. Exit codes: 0 proven, 1 refused, "
+        "8 rolled back, 9 failed and some hosts still run it, 10 superseded, 11 still under way.",
     .example = "autonomy release checkout-2.4.1.tar.gz --reason \"Pay on one page\"",
     .mcp = {.kind = MCP_CHANGES, .is_tied = true, .follows = true},
 };

@@ -195,10 +195,11 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
                             "with `autonomy rollout monitor acknowledge %s --reason REASON`.",
                             subject, waits, release_say_undo(cli, plan), member_text(cli, plan, "plan_id"));
     const bool names_hosts = strcmp(member_text(cli, plan, "condition"), "stuck") != 0;
-    return arena_printf(&cli->arena,
-                        "%s waits: %s (%s). %s Take it back with `autonomy %s --reason "
-                        "REASON`, or pass the stage with `autonomy monitor acknowledge %s --reason REASON`.",
-                        subject, waits, member_text(cli, json_object_get(plan, "guard"), "requests"),
-                        names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
-                        release_say_undo(cli, plan), member_text(cli, plan, "plan_id"));
+    return arena_printf(
+        &cli->arena,
+        "%s waits: %s (%s). %s Take it back with `autonomy %s --reason "
+        "REASON`, or pass the stage with `autonomy rollout monitor acknowledge %s --reason REASON`.",
+        subject, waits, member_text(cli, json_object_get(plan, "guard"), "requests"),
+        names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
+        release_say_undo(cli, plan), member_text(cli, plan, "plan_id"));
 }

@@ -10,19 +10,22 @@
 
 #define PATH "/v1/retention"
 
+/* @param pattern  continues "Ended releases" */
 static void print_retention(struct cli *cli, const char *pattern, const json_t *retention)
 {
-    static const char *const names[] = {"STATE", "ROLLOUTS", "HOST RECORDS", "THEY ARE", NULL};
+    const char *const names[] = {"STATE", cli->for_people ? "RELEASES" : "ROLLOUTS", "HOST RECORDS",
+                                 "THEY ARE", NULL};
     static const char *const states[][2] = {{"followed", "kept: under way, or part of the way back"},
                                             {"recent", "kept: within the retention"},
                                             {"expired", "to be deleted, unless a host needs them"},
                                             {"pruned", "deleted"}};
+    const char *noun = cli->for_people ? "releases" : "rollouts";
     struct table table;
     if (cli->json) {
         json_print(cli, retention);
         return;
     }
-    voice_print(cli, 0, voice_fill(cli, pattern, retention));
+    voice_print(cli, 0, arena_printf(&cli->arena, "Ended %s %s", noun, voice_fill(cli, pattern, retention)));
     table_begin(&table, cli, names);
     for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
         const json_t *count = json_object_get(retention, states[i][0]);
@@ -33,7 +36,7 @@ static void print_retention(struct cli *cli, const char *pattern, const json_t *
     }
     table_print(&table, NULL);
     if (member_is(cli, retention, "complete", "false"))
-        voice_print(cli, 0, "There are more rollouts than were counted.");
+        voice_print(cli, 0, arena_printf(&cli->arena, "There are more %s than were counted.", noun));
 }
 
 static enum cli_exit run_retention_show(struct cli *cli)
@@ -42,7 +45,7 @@ static enum cli_exit run_retention_show(struct cli *cli)
     const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, PATH), NULL, &retention);
     if (exit == CLI_DONE)
         print_retention(cli,
-                        "Ended rollouts keep their host records {keep}.[ Set by {changed_by} at "
+                        "keep their host records {keep}.[ Set by {changed_by} at "
                         "{changed_at}: \"{reason}\".]",
                         retention);
     json_decref(retention);
@@ -51,7 +54,7 @@ static enum cli_exit run_retention_show(struct cli *cli)
 
 static const struct command retention_show_row = {
     .path = "rollout retention show",
-    .summary = "How long ended rollouts keep their host records",
+    .summary = "How long ended releases keep their host records",
     .run = run_retention_show,
     .sets = {with_server_read, with_output_text},
     .example = "autonomy rollout retention show",
@@ -88,8 +91,7 @@ static enum cli_exit run_retention_set(struct cli *cli)
     enum cli_exit exit = cli_call(
         cli, "GET", arena_printf(&cli->arena, PATH "?keep_seconds=%" PRIu64, keep_seconds), NULL, &trial);
     if (exit == CLI_DONE && cli_on(cli, "dry-run"))
-        print_retention(cli, "Ended rollouts would keep their host records {keep}. Nothing was changed.",
-                        trial);
+        print_retention(cli, "would keep their host records {keep}. Nothing was changed.", trial);
     else if (exit == CLI_DONE && (exit = confirm_retention(cli, trial)) == CLI_DONE)
         exit = send_retention(cli, keep_seconds);
     json_decref(trial);
@@ -100,21 +102,21 @@ static const struct flag with_retention[] = {{.name = "keep",
                                               .type = FLAG_DURATION,
                                               .required = true,
                                               .value = "DURATION",
-                                              .help = "how long after a rollout's last change: 90d"},
+                                              .help = "how long after a release's last change: 90d"},
                                              REASON_OF_CHANGE_ROW,
                                              DRY_RUN_ROW,
                                              {0}};
 
 static const struct command retention_set_row = {
     .path = "rollout retention set",
-    .summary = "Delete old rollouts' host records from now on",
+    .summary = "Delete old releases' host records from now on",
     .run = run_retention_set,
     .says = "{message}",
     .sets = {with_retention, with_server_write, with_confirmed, with_output_text},
     .needs_operator = true,
-    .detail = "A host record says how one host fared in one rollout. The rollout itself stays, with its "
+    .detail = "A host record says how one host fared in one release. The release itself stays, with its "
               "outcome and its counts, and so does "
-              "the audit trail. The 64 ended rollouts of each artifact that hosts follow keep their records "
+              "the audit trail. The 64 ended releases of each artifact that hosts follow keep their records "
               "at any age, so no way back changes.",
     .example = "autonomy rollout retention set --keep 90d --dry-run",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it deletes history for good"},

@@ -149,7 +149,7 @@ static const struct command rollback_preview_row = {
     .summary = "Show what a rollback would do, before you act",
     .run = run_rollback_preview,
     .sets = {with_rollback_preview, with_server_look, with_output_text},
-    .detail = "Works offline. With --resource, it asks the server what would happen to that plan now.",
+    .detail = "Works offline. With --resource, it asks the server what would happen to that release now.",
     .example = "autonomy rollback preview --target rollout_plan --resource checkout-2.4.1",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it is the first half of the pair that `rollback execute` makes"},
 };
@@ -227,7 +227,7 @@ static const struct flag with_rollback_execute[] = {
 
 static const struct command rollback_execute_row = {
     .path = "rollback execute",
-    .summary = "Roll back a plan, a stage, the leader or a dead letter",
+    .summary = "Roll back a release, a stage, the leader or a dead letter",
     .run = run_rollback_execute,
     .say = plan_say_change,
     .sets = {with_rollback_execute, with_server_write, with_confirmed, with_output_text},

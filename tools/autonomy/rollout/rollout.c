@@ -57,7 +57,7 @@ static enum cli_exit run_plan_verb(struct cli *cli)
     const char *plan_id = cli_value(cli, "plan-id");
     if (strcmp(verb, "cancel") == 0) {
         enum cli_exit exit =
-            confirm(cli, arena_printf(&cli->arena, "cancels plan \"%s\" for good", plan_id), plan_id);
+            confirm(cli, arena_printf(&cli->arena, "cancels release \"%s\" for good", plan_id), plan_id);
         if (exit != CLI_DONE)
             return exit;
     }
@@ -81,7 +81,7 @@ static const struct command rollout_plan_publish_row = {
 static const struct command rollout_plan_pause_row = {
     .path = "rollout plan pause",
     .name = "rollout pause",
-    .summary = "Pause an active plan, or its rollback",
+    .summary = "Pause an active release, or its rollback",
     .run = run_plan_verb,
     .say = plan_say_change,
     .sets = {with_plan_reason, with_server_write, with_output_text},
@@ -92,7 +92,7 @@ static const struct command rollout_plan_pause_row = {
 static const struct command rollout_plan_resume_row = {
     .path = "rollout plan resume",
     .name = "rollout resume",
-    .summary = "Resume a paused plan or rollback",
+    .summary = "Resume a paused release or rollback",
     .run = run_plan_verb,
     .say = plan_say_change,
     .sets = {with_plan_reason, with_server_write, with_output_text},
@@ -103,7 +103,7 @@ static const struct command rollout_plan_resume_row = {
 static const struct command rollout_plan_cancel_row = {
     .path = "rollout plan cancel",
     .name = "rollout cancel",
-    .summary = "End a plan that no host has activated yet, for good",
+    .summary = "End a release that no host has activated yet, for good",
     .run = run_plan_verb,
     .say = plan_say_change,
     .sets = {with_plan_reason, with_server_write, with_confirmed, with_output_text},
@@ -121,7 +121,7 @@ static enum cli_exit run_plan_delete(struct cli *cli)
 static const struct command rollout_plan_delete_row = {
     .path = "rollout plan delete",
     .name = "rollout delete",
-    .summary = "Delete a draft; published plans stay on record",
+    .summary = "Delete a draft; published releases stay on record",
     .run = run_plan_delete,
     .says = "Draft {plan_id} is deleted.",
     .sets = {with_plan_reason, with_server_write, with_output_text},
@@ -145,7 +145,7 @@ static void print_plans(struct cli *cli, const json_t *plans)
         table_cell(&table, member_text(cli, plan, "current_stage_id"));
         table_cell(&table, member_text(cli, plan, "updated_at"));
     }
-    table_print(&table, "no plans");
+    table_print(&table, "no releases");
 }
 
 static enum cli_exit run_plan_list(struct cli *cli)
@@ -166,18 +166,18 @@ static const struct flag with_plan_list[] = {
      .type = FLAG_CHOICE,
      .value = "PHASE",
      .choices = "draft|published|active|paused|completed|cancelled|rolled_back",
-     .help = "only plans in this phase"},
+     .help = "only releases in this phase"},
     {.name = "limit", .type = FLAG_NUMBER, .value = "N", .fallback = "0", .help = "show at most N (0 = all)"},
     {0}};
 
 static const struct command rollout_plan_list_row = {
     .path = "rollout plan list",
     .name = "rollout list",
-    .summary = "All rollouts and their progress",
+    .summary = "All releases and their progress",
     .run = run_plan_list,
-    .counts = {"rollout", "PHASE"},
-    .sets = {with_plan_list, with_find, with_server_read, with_watched, with_output_text},
-    .example = "autonomy rollout list --phase active",
+    .counts = {"release", "PHASE"},
+    .sets = {with_plan_list, with_find_artifact, with_server_read, with_watched, with_output_text},
+    .example = "autonomy rollout list checkout",
     .mcp = {.kind = MCP_READS},
 };
 
@@ -325,16 +325,16 @@ static const struct flag with_status[] = {{.name = "plan-id",
                                            .as_word = true,
                                            .names = NAMES_PLANS,
                                            .value = "PLAN",
-                                           .help = "a rollout's id, or an artifact for its newest rollout"},
+                                           .help = "a release's id, or an artifact for its newest release"},
                                           {0}};
 
 static const struct command rollout_status_row = {
     .path = "rollout status",
-    .summary = "How a rollout is doing, and what it waits for",
+    .summary = "How a release is doing, and what it waits for",
     .run = run_rollout_status,
-    .counts = {"rollout", "PHASE"},
+    .counts = {"release", "PHASE"},
     .sets = {with_status, with_server_read, with_watched, with_output_text},
-    .detail = "Name a rollout or an artifact. Without a name, it lists all rollouts.",
+    .detail = "Name a release or an artifact. Without a name, it lists all releases.",
     .example = "autonomy rollout status checkout",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "`rollout plan describe` is the tool for it"},
 };
@@ -342,7 +342,7 @@ static const struct command rollout_status_row = {
 static const struct command rollout_plan_describe_row = {
     .path = "rollout plan describe",
     .successor = &rollout_status_row,
-    .summary = "One plan with its stages and gates",
+    .summary = "One release with its stages and gates",
     .run = run_plan_describe,
     .sets = {with_plan_only, with_server_read, with_watched, with_output_text},
     .example = "autonomy rollout plan describe --plan-id checkout-2.4.1 --output json",
@@ -380,7 +380,7 @@ static const struct flag with_plan_nodes[] = {
 static const struct command rollout_plan_nodes_row = {
     .path = "rollout plan nodes",
     .name = "rollout hosts",
-    .summary = "The hosts of a plan: which failed, which haven't answered",
+    .summary = "The hosts of a release: which failed, which haven't answered",
     .run = run_plan_nodes,
     .counts = {"host", "STATE"},
     .sets = {with_plan_nodes, with_find, with_server_read, with_watched, with_output_text},
@@ -401,7 +401,7 @@ static enum cli_exit run_stuck(struct cli *cli)
     if (exit == CLI_DONE && cli->json)
         json_print(cli, answer);
     else if (exit == CLI_DONE)
-        rows_print(cli, json_object_get(answer, "stuck_plans"), names, members, "no plan is stuck");
+        rows_print(cli, json_object_get(answer, "stuck_plans"), names, members, "no release is stuck");
     if (exit == CLI_DONE && json_is_true(json_object_get(answer, "more")))
         fprintf(cli->err,
                 "there are more: these are the longest-standing ones. A longer --threshold shows fewer\n");
@@ -413,14 +413,14 @@ static const struct flag with_stuck[] = {{.name = "threshold",
                                           .type = FLAG_DURATION,
                                           .value = "DURATION",
                                           .fallback = "1h",
-                                          .help = "how long a plan must have made no progress"},
+                                          .help = "how long a release must have made no progress"},
                                          {0}};
 
 static const struct command rollout_stuck_row = {
     .path = "rollout stuck",
-    .summary = "Plans that have made no progress for too long",
+    .summary = "Releases that have made no progress for too long",
     .run = run_stuck,
-    .counts = {"stuck rollout", NULL},
+    .counts = {"stuck release", NULL},
     .sets = {with_stuck, with_server_read, with_watched, with_output_text},
     .example = "autonomy rollout stuck --threshold 30m",
     .mcp = {.kind = MCP_READS},
@@ -463,8 +463,9 @@ static enum cli_exit run_halt(struct cli *cli)
     static const char *const flags[] = {"stage-id", "reason", NULL};
     const char *plan_id = cli_value(cli, "plan-id"), *stage_id = cli_value(cli, "stage-id");
     const char *effect =
-        stage_id ? arena_printf(&cli->arena, "halts stage \"%s\" of plan \"%s\" for good", stage_id, plan_id)
-                 : arena_printf(&cli->arena, "halts the current stage of plan \"%s\" for good", plan_id);
+        stage_id
+            ? arena_printf(&cli->arena, "halts stage \"%s\" of release \"%s\" for good", stage_id, plan_id)
+            : arena_printf(&cli->arena, "halts the current stage of release \"%s\" for good", plan_id);
     enum cli_exit exit = confirm(cli, effect, plan_id);
     return exit == CLI_DONE ? post(cli, plan_path(cli, "/halt"), flags) : exit;
 }
@@ -480,7 +481,7 @@ static const struct flag with_halt[] = {PLAN_ROW,
 
 static const struct command rollout_halt_row = {
     .path = "rollout halt",
-    .summary = "Stop a stage for good; the plan stays",
+    .summary = "Stop a stage for good; the release stays",
     .run = run_halt,
     .say = plan_say_change,
     .sets = {with_halt, with_server_write, with_confirmed, with_output_text},
@@ -549,7 +550,7 @@ static enum cli_exit run_recover(struct cli *cli)
                 ? "; without --pace staged, all hosts may switch at once, and the service is down meanwhile"
                 : "";
         enum cli_exit exit = confirm(
-            cli, arena_printf(&cli->arena, "%s plan \"%s\" for good%s", what, plan_id, risk), plan_id);
+            cli, arena_printf(&cli->arena, "%s release \"%s\" for good%s", what, plan_id, risk), plan_id);
         if (exit != CLI_DONE)
             return exit;
     }
@@ -573,7 +574,7 @@ static const struct flag with_recover[] = {
      .value = "STRATEGY",
      .choices = "retry|rollback|skip_failed",
      .help = "retry: offer the version again and check the gates; rollback: "
-             "end the plan and revert its hosts; skip_failed: continue with the "
+             "end the release and revert its hosts; skip_failed: continue with the "
              "next stage"},
     REASON_OF_CHANGE_ROW,
     PACE_ROW,
@@ -595,7 +596,7 @@ static const struct flag with_recover[] = {
      .type = FLAG_WORD,
      .names = NAMES_PLANS,
      .value = "PLAN,...",
-     .help = "for a rollback: other plans of the artifact that it takes along"},
+     .help = "for a rollback: other releases of the artifact that it takes along"},
     DRY_RUN_ROW,
     {0}};
 
@@ -606,8 +607,8 @@ static const struct command rollout_recover_row = {
     .say = plan_say_change,
     .sets = {with_recover, with_wait, with_server_write, with_confirmed, with_output_json},
     .needs_operator = true,
-    .detail = "retry reaches hosts that left the version or gave up on it, even in a completed plan. "
-              "rollback ends the plan as rolled_back; if repeated, it also removes what was put back by "
+    .detail = "retry reaches hosts that left the version or gave up on it, even in a completed release. "
+              "rollback ends the release as rolled_back; if repeated, it also removes what was put back by "
               "hand. skip_failed ends the stage. The last two ask for confirmation.",
     .example = "autonomy rollout recover --plan-id checkout-2.4.1 --strategy rollback --pace staged --reason "
                "\"INCIDENT: errors\"",
@@ -623,12 +624,12 @@ static enum cli_exit run_retry(struct cli *cli)
 
 static const struct command rollout_retry_row = {
     .path = "rollout retry",
-    .summary = "Try again on the hosts where a rollout failed",
+    .summary = "Try again on the hosts where a release failed",
     .run = run_retry,
     .say = plan_say_change,
     .sets = {with_plan_only, with_reason_must, with_wait, with_server_write, with_output_text},
     .needs_operator = true,
-    .detail = "Reaches hosts that left the version or gave up on it, even after the rollout has completed.",
+    .detail = "Reaches hosts that left the version or gave up on it, even after the release has completed.",
     .example = "autonomy rollout retry checkout-2.4.1 --reason \"the mirror is back\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "`rollout recover` is the tool for it"},
 };

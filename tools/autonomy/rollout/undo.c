@@ -25,8 +25,9 @@ static void print_progress(struct cli *cli, const json_t *plan)
         json_print(cli, plan);
         return;
     }
-    fprintf(cli->out, "Plan %s has been rolled back since %s: %s\n", member_text(cli, plan, "plan_id"),
-            voice_time(cli, member_text(cli, revert, "started_at")), member_text(cli, revert, "message"));
+    fprintf(cli->out, "%s %s has been rolled back since %s: %s\n", cli->for_people ? "Release" : "Plan",
+            member_text(cli, plan, "plan_id"), voice_time(cli, member_text(cli, revert, "started_at")),
+            member_text(cli, revert, "message"));
     if (!cli->wait && json_object_get(plan, "remedies") != NULL) {
         fprintf(cli->out, "%s\n", printable(cli, voice_fill(cli, "{subject} {text}.[ {detail}]", plan)));
         hint_list(cli, json_object_get(plan, "remedies"));
@@ -43,11 +44,10 @@ static enum cli_exit no_way_back(struct cli *cli, const char *artifact, const ch
 {
     const char *reason = cli_value(cli, "reason");
     (void)cli_fail(cli, CLI_FAILED, "%s", why);
-    hint_say(
-        cli,
-        "stop it:           autonomy rollout halt --plan-id %s --reason %s\n"
-        "and bring another: autonomy rollout plan create --artifact %s --artifact-version VERSION --publish",
-        plan_id, reason ? cli_quoted(cli, reason) : "REASON", artifact);
+    hint_say(cli,
+             "stop it:           autonomy rollout halt --plan-id %s --reason %s\n"
+             "and bring another: autonomy rollout create --artifact %s --artifact-version VERSION --publish",
+             plan_id, reason ? cli_quoted(cli, reason) : "REASON", artifact);
     return CLI_FAILED;
 }
 
@@ -91,7 +91,7 @@ static enum cli_exit check_rollbacks(struct cli *cli, const json_t *plans)
             exit = cli_fail(cli,
                             strcmp(member_text(cli, answer.json, "code"), "forbidden") == 0 ? CLI_DENIED
                                                                                             : CLI_FAILED,
-                            "plan %s can't be rolled back, so nothing was changed: %s", plan_id,
+                            "release %s can't be rolled back, so nothing was changed: %s", plan_id,
                             member_text(cli, answer.json, "refusal"));
         cluster_answer_done(&answer);
     }
@@ -164,18 +164,18 @@ static enum cli_exit undo_plan(struct cli *cli, const char *artifact, const json
     const json_int_t runs = count_of(plan, "activated"), installs = count_of(plan, "offered");
     if (previous[0] == '\0')
         return no_way_back(cli, artifact, plan_id,
-                           arena_printf(&cli->arena, "plan %s has no previous version of %s to return to",
+                           arena_printf(&cli->arena, "release %s has no previous version of %s to return to",
                                         plan_id, artifact));
     const json_t *known = json_object_get(plan, "rollback_to"); /* older nodes lack it */
     const char *to = known == NULL           ? previous
                      : json_is_string(known) ? member_text(cli, plan, "rollback_to")
                                              : "an earlier version";
-    const char *effect =
-        arena_printf(&cli->arena,
-                     "rolls back plan %s (%s): %s goes from %s to %s on %lld host%s, and on %lld more "
-                     "that may be installing it",
-                     plan_id, member_text(cli, plan, "phase"), artifact, member_text(cli, what, "version"),
-                     to, (long long)runs, runs == 1 ? "" : "s", (long long)installs);
+    const char *effect = arena_printf(
+        &cli->arena,
+        "rolls back %s %s (%s): %s goes from %s to %s on %lld host%s, and on %lld more "
+        "that may be installing it",
+        cli->for_people ? "release" : "plan", plan_id, member_text(cli, plan, "phase"), artifact,
+        member_text(cli, what, "version"), to, (long long)runs, runs == 1 ? "" : "s", (long long)installs);
     json_t *plans = json_pack("[s]", plan_id);
     json_t *shown = json_pack("{s:s, s:O, s:s}", "artifact", artifact, "plans", plans, "effect", effect);
     enum cli_exit exit = preview_token_check(cli, json_incref(plans), shown);
@@ -201,9 +201,9 @@ static enum cli_exit undo_newest(struct cli *cli, const char *artifact, const js
             (void)cli_fail(cli, CLI_FAILED, "--to and --labels need hosts with an agent, and %s has none",
                            artifact);
         else
-            (void)cli_fail(cli, CLI_FAILED, "the newest plan of %s is of version %s, not %s", artifact,
+            (void)cli_fail(cli, CLI_FAILED, "the newest release of %s is of version %s, not %s", artifact,
                            version, meant);
-        hint_say(cli, "name the plan to roll back: autonomy rollout recover --strategy rollback --pace "
+        hint_say(cli, "name the release to roll back: autonomy rollout recover --strategy rollback --pace "
                       "staged --plan-id PLAN "
                       "--reason REASON");
         return CLI_FAILED;
@@ -427,6 +427,7 @@ static const struct flag with_undo[] = {
      .value = "VERSION",
      .help = "the version to return to; takes back every later release, with one switch on each host"},
     {.name = "labels",
+     .letter = 'l',
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
      .help = "only the releases for hosts that have all of these"},
@@ -453,12 +454,13 @@ const struct command rollout_undo_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "Rolls back all plans of the version that most hosts run, after showing which version each "
-              "will return to. While hosts are still reverting, it shows the progress and changes nothing, "
-              "unless you add --pace immediate. "
-              "If you might mean another version, it asks; with --yes it prints the commands to choose from "
-              "instead. If no host has an agent, it rolls back the newest plan. A plan's id in place of "
-              "ARTIFACT means that plan alone.",
+    .detail =
+        "Rolls back all releases of the version that most hosts run, after showing which version each "
+        "will return to. While hosts are still reverting, it shows the progress and changes nothing, "
+        "unless you add --pace immediate. "
+        "If you might mean another version, it asks; with --yes it prints the commands to choose from "
+        "instead. If no host has an agent, it rolls back the newest release. A release's id in place of "
+        "ARTIFACT means that release alone.",
     .example = "autonomy rollout undo checkout --reason \"INCIDENT: errors since 2.4.1\"",
     .mcp = {.kind = MCP_CHANGES, .is_tied = true},
 };

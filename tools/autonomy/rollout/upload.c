@@ -233,9 +233,9 @@ const struct command artifact_upload_row = {
     .positional = "FILE",
     .positional_min = 1,
     .positional_max = 1,
-    .detail =
-        "It releases nothing. FILE must be the file that was released, because plans name an archive by its "
-        "digest. The nodes delete an archive that no plan needs.",
+    .detail = "It releases nothing. FILE must be the file that was released, because releases name an "
+              "archive by its "
+              "digest. The nodes delete an archive that no release needs.",
     .example = "autonomy artifact upload checkout-2.4.1.tar.gz",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a file of this machine"},
 };

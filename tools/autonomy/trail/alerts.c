@@ -184,7 +184,7 @@ static const struct command alerts_targets_remove_row = {
 
 static const struct command alerts_rules_remove_row = {
     .path = "alerts rules remove",
-    .summary = "Remove a rule that halts rollouts",
+    .summary = "Remove a rule that halts releases",
     .run = run_alert_remove,
     .says = "Rule {name} is removed.",
     .sets = {with_reason_must, with_server_write, with_output_text},
@@ -233,15 +233,15 @@ static const struct flag with_alert_rule[] = {
      .type = FLAG_WORD,
      .required = true,
      .value = "ARTIFACT",
-     .help = "the artifact whose rollout is halted; {labels.NAME} stands for a label"},
+     .help = "the artifact whose release is halted; {labels.NAME} stands for a label"},
     REASON_ROW(true),
     {0}};
 
 static const struct command alerts_rules_add_row = {
     .path = "alerts rules add",
-    .summary = "Halt rollouts while an Alertmanager alert fires",
+    .summary = "Halt releases while an Alertmanager alert fires",
     .run = run_alert_rule_add,
-    .says = "Rule {name} now halts rollouts of {artifact} while its alert fires.",
+    .says = "Rule {name} now halts releases of {artifact} while its alert fires.",
     .sets = {with_alert_rule, with_server_write, with_output_text},
     .positional = "NAME",
     .positional_min = 1,
@@ -267,10 +267,10 @@ static enum cli_exit run_alert_rule_list(struct cli *cli)
 
 static const struct command alerts_rules_list_row = {
     .path = "alerts rules list",
-    .summary = "Which alerts halt which rollouts",
+    .summary = "Which alerts halt which releases",
     .run = run_alert_rule_list,
     .counts = {"alert rule", NULL},
-    .sets = {with_find, with_server_read, with_output_text},
+    .sets = {with_find_artifact, with_server_read, with_output_text},
     .example = "autonomy alerts rules list",
     .mcp = {.kind = MCP_READS},
 };

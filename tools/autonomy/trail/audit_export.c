@@ -272,6 +272,7 @@ static const struct flag with_audit_export[] = {
      .help = "json: an array; jsonl: one record per line; csv: for spreadsheets; csv-raw: the same, values "
              "as recorded; the others: the runbook's files"},
     {.name = "output",
+     .letter = 'o',
      .type = FLAG_PATH,
      .value = "FILE",
      .help = "write to this file instead of standard output"},

@@ -283,7 +283,7 @@ static enum cli_exit run_events(struct cli *cli)
     }
 
 static const struct flag with_events[] = {
-    {.name = "category", .type = FLAG_WORD, .value = "LIST", .help = "only these categories: flags,rollout"},
+    {.name = "category", .type = FLAG_WORD, .value = "LIST", .help = "only these categories: flags,release"},
     {.name = "event-type", .type = FLAG_WORD, .value = "LIST", .help = "only these events: flags.set"},
     FOLLOW_ROWS,
     {0}};

@@ -119,9 +119,10 @@ static void rollback_that_leaves_hosts_where_they_are(void **state)
     fleet_settle(&fleet);
     act(self, "p", "rollout.recover", ROLLBACK);
     fleet_settle(&fleet);
-    assert_plan("harm: web 2 was rolled back, but 8 hosts still run it | Its plan names no previous version. "
-                "Publish a version "
-                "that works.");
+    assert_plan(
+        "harm: web 2 was rolled back, but 8 hosts still run it | Its release names no previous version. "
+        "Publish a version "
+        "that works.");
     publish(self, "q", "3", "2", MANUAL);
     fleet_settle(&fleet);
     assert_plan(
@@ -132,7 +133,7 @@ static void rollback_that_leaves_hosts_where_they_are(void **state)
                                               "keep it, as asked | oncall@example.com: r.");
     publish(self, "r", "2", "3", MANUAL);
     fleet_settle(&fleet);
-    assert_plan("null: web 2 was rolled back by oncall@example.com; plan r has released it again | "
+    assert_plan("null: web 2 was rolled back by oncall@example.com; r has released it again | "
                 "oncall@example.com: r.");
 }
 
@@ -169,7 +170,7 @@ static void release_stands_still(void **state)
                 "failed, 1 have not answered).");
     publish(self, "twin", "2", "1", "[{\"stage_id\": \"one\", \"target\": {\"nodes\": [\"elsewhere\"]}}]");
     act(self, "twin", "rollout.recover", ROLLBACK);
-    assert_plan("waits: web 2 is held back: another plan of this version was rolled back | It runs on 7 "
+    assert_plan("waits: web 2 is held back: another release of this version was rolled back | It runs on 7 "
                 "hosts. Retry it to "
                 "continue, or roll it back.");
 }
@@ -597,12 +598,11 @@ static void drills_that_are_due_or_running_are_rows(void **state)
     struct fixture *self = *state;
     fixture_raise(self, FSM_LEVEL);
     cluster.drill_every_ms = 1000;
-    assert_row(
-        "cluster/drill-due",
-        "waits: The cluster is due for a failover drill | None has passed yet. Run autonomy ha drill --all.");
+    assert_row("cluster/drill-due", "waits: The cluster is due for a failover drill | None has passed yet. "
+                                    "Run autonomy cluster drill --all.");
     assert_done(run(self, "drill.start", "{\"reason\": \"Q4\", \"rounds\": [{\"fault\": \"freeze\"}]}"));
     assert_row("cluster/drill", "held: A drill is running: freeze (leader) | oncall@example.com: Q4. "
-                                "autonomy ha drill --stop ends it.");
+                                "autonomy cluster drill --stop ends it.");
     assert_done(run(self, "drill.begin", "{\"step\": %u, \"leader\": \"n1\"}", self->log->count));
     assert_done(run(self, "drill.finish", "{\"step\": %u}", self->log->count));
     assert_row("cluster/drill", "waits: A drill has failed: freeze n1 (leader) | Cause: no change was "

@@ -183,7 +183,7 @@ static void hosts_without_a_way_back_are_promised_none(void **state)
     struct fixture *self = *state;
     release_with(self, ", \"no_rollback\": true", WATCHED);
     check(self, 2, HALF_FAIL);
-    assert_detail("Its monitor stops the rollout above 20 %, but its hosts have no way back.");
+    assert_detail("Its monitor stops the release above 20 %, but its hosts have no way back.");
     check(self, 3, HALF_FAIL);
     report_host(self, "\"version\": \"2\"");
     assert_page("condition", "no_way_back");

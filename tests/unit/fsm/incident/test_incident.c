@@ -59,10 +59,10 @@ static void incident_opened_an_hour_late_has_the_whole_story(void **state)
     DO(self, "incident.note", "{'incident_id': '1', 'text': 'afterwards'}");
     const char *lines = timeline(self, 100);
     assert_in_order(lines, (const char *const[]){
-                               "record: Plan bad", "folded: 3 other records: 3 flags.set\n",
+                               "record: Release bad", "folded: 3 other records: 3 flags.set\n",
                                "record: Kill switch DISABLE_NEW was activated",
                                "note: the provider sees it\n", "rolled back", "record: Incident 1 was opened",
-                               "note: I am back\n", "record: Plan fix", "folded: Flag SANDBOX_MODE",
+                               "note: I am back\n", "record: Release fix", "folded: Flag SANDBOX_MODE",
                                "record: Incident 1 was closed", "review=there", "note: afterwards\n", NULL});
     assert_null(strstr(lines, "enrolled"));
     assert_null(strstr(lines, "was reset"));

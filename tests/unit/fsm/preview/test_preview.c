@@ -90,7 +90,7 @@ static void rollback_without_a_previous_version_says_so(void **state)
     publish(*state, "p", "2", NULL, CANARY);
     fleet_prove(&fleet);
     assert_told(preview_run(*state, ROLL_P_BACK), "Roll back web 2?",
-                "2 hosts will keep running 2: the plan names no previous version.", "Roll back web 2");
+                "2 hosts will keep running 2: the release names no previous version.", "Roll back web 2");
     assert_int_equal(preview_run(*state, APPROVE_P).way_back, WAY_BACK_NONE);
 }
 
@@ -130,7 +130,7 @@ static void rollback_works_in_a_pause_and_in_another_rollback(void **state)
     assert_result(preview_send(*state, ROLL_P_BACK, again.token, ""), RESULT_OK);
     fleet_settle(&fleet);
     assert_string_equal(preview_run(*state, ROLL_P_BACK).text,
-                        "It was rolled back already, by ann. No host runs 2 by this plan.");
+                        "It was rolled back already, by ann. No host runs 2 by this release.");
 }
 
 /* Goal: a cluster that isn't at level 3 yet is told the same, and gets no token. */
@@ -156,7 +156,7 @@ static void verbs_that_stop_a_plan(void **state)
     tick(*state);
     assert_told(
         preview_run(*state, "rollout.cancel", OF_P("")), "Cancel web 2?",
-        "Plan p ends for good. No host runs 2 by it. 2 hosts will not get 2, unless it is being installed "
+        "Release p ends for good. No host runs 2 by it. 2 hosts will not get 2, unless it is being installed "
         "already: h1, h6.",
         "Cancel web 2");
     activate(&fleet, 1);
@@ -166,7 +166,7 @@ static void verbs_that_stop_a_plan(void **state)
     const struct preview halt = preview_run(*state, "rollout.halt", OF_P(""));
     assert_told(
         halt, "Halt web 2?",
-        "Stage canary stops for good; the plan can then be rolled back, or go on without it. 1 host will "
+        "Stage canary stops for good; the release can then be rolled back, or go on without it. 1 host will "
         "not get 2, unless it is being installed already: h6. 1 host will keep running 2; only a rollback "
         "changes that.",
         "Halt web 2");

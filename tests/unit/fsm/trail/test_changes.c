@@ -80,13 +80,13 @@ static void script_pushes_out_no_other_change(void **state)
     }
     apply_queued(self);
     assert_string_equal(changes(self, 8),
-                        "500 plans were published (p500, p499, p498 and others): release|500|-\n"
-                        "Plan p7 was rolled back to 1: bad|1|rollout/p7\n"
-                        "Plan p1000 was published: release|1|rollout/p1000\n"
+                        "500 releases were published (p500, p499, p498 and others): release|500|-\n"
+                        "Release p7 was rolled back to 1: bad|1|rollout/p7\n"
+                        "Release p1000 was published: release|1|rollout/p1000\n"
                         "Kill switch DISABLE_NEW was activated by " ANN ": errors|1|switch/DISABLE_NEW\n"
                         "all");
     assert_string_equal(changes(self, 1),
-                        "500 plans were published (p500, p499, p498 and others): release|500|-\n"
+                        "500 releases were published (p500, p499, p498 and others): release|500|-\n"
                         "00:08:20");
 }
 
@@ -99,8 +99,8 @@ static void series_ends_after_a_quiet_minute(void **state)
     pass_time(self, CHANGES_SERIES_MS);
     queue_plan(self, ANN, 3);
     apply_queued(self);
-    assert_string_equal(changes(self, 2), "2 plans were published (p3, p2): release|2|-\n"
-                                          "Plan p1 was published: release|1|rollout/p1\nall");
+    assert_string_equal(changes(self, 2), "2 releases were published (p3, p2): release|2|-\n"
+                                          "Release p1 was published: release|1|rollout/p1\nall");
 }
 
 static void flood_is_read_in_part_and_says_so(void **state)
@@ -116,7 +116,7 @@ static void flood_is_read_in_part_and_says_so(void **state)
     assert_string_equal(changes(self, 8),
                         "Flag PROMPT_MODE was set from a to b: r (the last of at least 1000 such "
                         "changes)|1000|flag/PROMPT_MODE\n"
-                        "Plan p1 was published: release|1|rollout/p1\n00:00:10");
+                        "Release p1 was published: release|1|rollout/p1\n00:00:10");
 }
 
 static void rollback_of_a_monitor_is_one_row_with_its_switch(void **state)
@@ -142,9 +142,9 @@ static void rollback_of_a_monitor_is_one_row_with_its_switch(void **state)
         apply_queued(self);
     }
     const char *lines = changes(self, 8);
-    if (strstr(lines, "Plan p was rolled back to 1: ") != lines ||
+    if (strstr(lines, "Release p was rolled back to 1: ") != lines ||
         !strstr(lines, ". Kill switch DISABLE_NEW was activated by system|2|rollout/p|automatic\n"
-                       "Plan p was published|1|rollout/p\nall"))
+                       "Release p was published|1|rollout/p\nall"))
         fail_msg("%s", lines);
 }
 

@@ -26,12 +26,12 @@ static const char *text_of(struct fixture *self, struct audit_record record, ...
 
 static void sentence_leaves_out_what_the_record_lacks(void **state)
 {
-    assert_text("Plan p was rolled back to 1: errors",
+    assert_text("Release p was rolled back to 1: errors",
                 RECORD("rollout.recovered", .resource = "p", .reason = "errors"), "strategy", "rollback",
                 "previous_version", "1");
-    assert_text("Plan p was rolled back", RECORD("rollout.recovered", .resource = "p"), "strategy",
+    assert_text("Release p was rolled back", RECORD("rollout.recovered", .resource = "p"), "strategy",
                 "rollback");
-    assert_text("Stage one of plan p was approved", RECORD("rollout.gate.approved", .resource = "p/one"));
+    assert_text("Stage one of release p was approved", RECORD("rollout.gate.approved", .resource = "p/one"));
     assert_text("1 host fell silent: a1", RECORD("host.silent", .resource = "a1"), "hosts", "1", "host_ids",
                 "a1");
     assert_text("2 hosts fell silent", RECORD("host.silent", .resource = "a1"), "hosts", "2");
@@ -57,7 +57,7 @@ static void released_alerts_keep_their_words(void **state)
 {
     assert_text("Kill switch k was activated by ann: errors",
                 RECORD("killswitch.activated", .resource = "k", .actor = "ann", .reason = "errors"));
-    assert_text("Plan p is rolled back by its health monitor: errors",
+    assert_text("Release p is rolled back by its health monitor: errors",
                 RECORD("monitor.decision", .resource = "p/one", .reason = "errors"), "plan_id", "p",
                 "decision", "rollback");
     assert_text("The cluster had no majority from 2025-12-31 23:59:58 to 00:00:00 UTC",

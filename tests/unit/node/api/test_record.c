@@ -19,8 +19,8 @@ static void record_has_its_sentence_on_request(void **state)
 {
     fixture_publish_plan(*state, PLAN_BODY("p-1"));
     fixture_check(*state, "GET", "/v1/audit?event_type=rollout.plan.created,rollout.stage.opened&text=true",
-                  NULL, 200, "items.0.text", "Stage canary of plan p-1 has begun", "items.1.text",
-                  "Plan p-1 was created for checkout 2.4.1: release", "items.2.seq", "", END);
+                  NULL, 200, "items.0.text", "Stage canary of release p-1 has begun", "items.1.text",
+                  "Release p-1 was created for checkout 2.4.1: release", "items.2.seq", "", END);
     fixture_check(*state, "GET", "/v1/audit", NULL, 200, "items.0.text", "", END);
     refused(*state, "/v1/audit?text=true&format=jsonl", "only the format json");
     fixture_check(*state, "GET", "/v1/changes", NULL, 200, "items.0.subject", "rollout/p-1", END);

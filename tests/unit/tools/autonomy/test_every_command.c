@@ -9,6 +9,7 @@
 #include <regex.h>
 
 #include "base/clock.h"
+#include "tools/autonomy/cli/daily.h"
 #include "unit/tools/autonomy/run_cli.h"
 
 static void add(struct cli *cli, const char *word)
@@ -184,6 +185,47 @@ static void plans_reach_hosts(void **state)
     assert_true(looked_at > 30);
 }
 
+/* Goal: -o, -l and -y go with their flags, and every list takes a word. The members' verdict needs all rows. */
+static void letters_and_lists_are_alike_everywhere(void **state)
+{
+    static const char *const names[] = {"output", "labels", "yes"};
+    const struct command *command;
+    uint32_t lists = 0;
+    (void)state;
+    for (uint32_t row = 0; (command = command_row(row)) != NULL; row++) {
+        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+            const struct flag *flag = command_flag(command, names[i], 0);
+            if (flag != NULL && flag->type != FLAG_PATH && command_flag(command, NULL, names[i][0]) != flag)
+                fail_msg("%s --%s lacks its letter", command->path, names[i]);
+        }
+        if (!args_list_has(command->path, ' ', "list") || help_in_group(command->path, "ha members"))
+            continue;
+        struct cli *cli = line_new(command, NULL);
+        add(cli, "web");
+        parse(cli);
+        line_free(cli);
+        lists++;
+    }
+    assert_true(lists > 10);
+}
+
+/* Goal: the table of daily commands names only commands and flags that exist. */
+static void daily_rows_are_sound(void **state)
+{
+    (void)state;
+    assert_non_null(daily_commands[0].name);
+    for (const struct daily *row = daily_commands; row->name != NULL; row++) {
+        size_t length;
+        char flags[256];
+        const struct command *command = command_find(row->name, &length);
+        assert_non_null(command);
+        assert_ptr_equal(daily_find(command), row);
+        snprintf(flags, sizeof flags, "%s", row->flags ? row->flags : "");
+        for (char *rest = flags; rest != NULL && *rest != '\0';)
+            assert_non_null(command_flag(command, strsep(&rest, " "), 0));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -194,6 +236,9 @@ int main(void)
                                         operator_tear_down),
         cmocka_unit_test_setup_teardown(words_take_what_flags_leave, operator_set_up, operator_tear_down),
         cmocka_unit_test(plans_reach_hosts),
+        cmocka_unit_test_setup_teardown(letters_and_lists_are_alike_everywhere, operator_set_up,
+                                        operator_tear_down),
+        cmocka_unit_test(daily_rows_are_sound),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -354,7 +354,7 @@ static void no_way_back_is_refused(void **state)
     roll_out(&fleet, "2", NULL, ALL);
     assert_non_null(strstr(undo_says(&fleet, NULL, "refused"), "no host can leave 2"));
     assert_string_equal(undo_says(&fleet, "7", "refused"),
-                        "\"none of the recent plans has brought 7; older ones can't be rolled back\"");
+                        "\"none of the recent releases has brought 7; older ones can't be rolled back\"");
 }
 
 /* Goal: a version that hosts refuse, or still install, is asked about as if it ran somewhere.
@@ -477,7 +477,7 @@ static void labels_and_destination_are_kept_or_refused(void **state)
     struct fleet fleet;
     start(&fleet, *state);
     roll_out(&fleet, "2", "1", ALL);
-    expect_part(&fleet, NULL, "site=lab", "refused", "plan p2 is for all hosts");
+    expect_part(&fleet, NULL, "site=lab", "refused", "release p2 is for all hosts");
     expect_part(&fleet, NULL, "site=lab", "plans", "[]");
     roll_out(&fleet, "3", NULL, LAB);
     roll_out(&fleet, "4", NULL, LAB);

@@ -120,7 +120,7 @@ static void older_plan_supplies_the_destination(void **state)
             ? say_progress(&fleet, 0)
             : "the plan names no artifact.previous_version, so version 3 stays on 8 nodes, but for "
               "hosts that an older plan has another one for");
-    assert_recorded(&fleet, "Plan p was rolled back: r", "Plan p was rolled back to 2: r");
+    assert_recorded(&fleet, "Release p was rolled back: r", "Release p was rolled back to 2: r");
     assert_shown(&fleet, "revert.state", "running");
     assert_shown(&fleet, "revert.policy", "revert");
     assert_shown(&fleet, "condition", "rolling_back");
@@ -153,7 +153,7 @@ static void withdrawn_version_is_skipped(void **state)
     assert_non_null(strstr(roll_back(&fleet, "p", ""), stores_destinations(&fleet)
                                                            ? "version 1 is back"
                                                            : "version 2 is back on 0 of 8 nodes; 8 have"));
-    assert_recorded(&fleet, "Plan p was rolled back to 2: r", "Plan p was rolled back to 1: r");
+    assert_recorded(&fleet, "Release p was rolled back to 2: r", "Release p was rolled back to 1: r");
     struct view *view = view_open(fleet.fixture->fsm);
     assert_int_equal(view_stuck(view, 1, view_wall_ms(view) + 3600000, &stuck, &error), ERROR_OK);
     view_close(view);
@@ -174,8 +174,8 @@ static void hosts_have_different_destinations(void **state)
     assert_shown(&fleet, "rollback_to", "null");
     assert_dry_run(&fleet, "the destinations would be: 3 hosts to 3, 5 hosts to 2");
     (void)roll_back(&fleet, "p", "");
-    assert_recorded(&fleet, "Plan p was rolled back: r",
-                    "Plan p was rolled back (3 hosts to 3, 5 hosts to 2): r");
+    assert_recorded(&fleet, "Release p was rolled back: r",
+                    "Release p was rolled back (3 hosts to 3, 5 hosts to 2): r");
     fleet_settle(&fleet);
     assert_int_equal(fleet_on(&fleet, "3"), 3);
     assert_int_equal(fleet_on(&fleet, "2"), 5);
@@ -222,8 +222,8 @@ static void hosts_without_a_destination_stay(void **state)
     assert_dry_run(&fleet, "version 3 would stay on 8 hosts: there is no version to go back to, or another "
                            "plan has the same one");
     (void)roll_back(&fleet, "p", "");
-    assert_recorded(&fleet, "Plan p was rolled back to 2: r",
-                    "Plan p was rolled back (8 hosts left on 3): r");
+    assert_recorded(&fleet, "Release p was rolled back to 2: r",
+                    "Release p was rolled back (8 hosts left on 3): r");
     fleet_settle(&fleet);
     assert_int_equal(fleet_on(&fleet, "3"), 8);
     assert_shown(&fleet, "revert.version", "null");

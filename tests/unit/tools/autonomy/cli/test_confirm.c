@@ -179,7 +179,7 @@ static void terminal_asks_for_the_plan_id(void **state)
     struct scene *scene = *state;
     char text[8192];
     assert_int_equal(run_on_terminal("p-7\n", 6, recover, text, sizeof text), CLI_DONE);
-    assert_non_null(strstr(text, "rolls back plan \"p-7\" for good"));
+    assert_non_null(strstr(text, "rolls back release \"p-7\" for good"));
     assert_non_null(strstr(text, "rolled_back"));
     assert_int_equal(run_on_terminal("yes\n", 6, recover, text, sizeof text), CLI_FAILED);
     assert_non_null(strstr(text, "nothing was changed"));

@@ -65,7 +65,7 @@ static void steps_hold_the_values_of_the_command_line(void **state)
 {
     (void)state;
     char *plan = said_after("plan_phase", 409, "");
-    assert_non_null(strstr(plan, "autonomy rollout plan describe --plan-id p-7"));
+    assert_non_null(strstr(plan, "autonomy rollout status --plan-id p-7"));
     char *blank = said_after("preview_stale", 409, "");
     assert_non_null(strstr(blank, "--target TARGET --resource RESOURCE"));
     char *own = said_after("use_reset", 409, ",\"command\":\"autonomy kill-switch reset X\\u001b[2J\"");
@@ -73,7 +73,7 @@ static void steps_hold_the_values_of_the_command_line(void **state)
                      own);
     assert_non_null(strstr(own, " --operator ID\n")); /* it would be refused without one */
     char *unknown = said_after("from_the_future", 418, "");
-    assert_non_null(strstr(unknown, "autonomy rollout plan pause --help"));
+    assert_non_null(strstr(unknown, "autonomy rollout pause --help"));
     free(plan);
     free(blank);
     free(own);
@@ -95,7 +95,7 @@ static void ended_plan_can_still_be_rolled_back(void **state)
     fake_stop(server);
     assert_non_null(
         strstr(cancel.err, "autonomy rollout recover --plan-id p-7 --reason bad --strategy rollback"));
-    assert_non_null(strstr(again.err, "next: to create a new plan"));
+    assert_non_null(strstr(again.err, "next: to start a new release"));
     ran_done(&cancel);
     ran_done(&again);
     fake_free(server);

@@ -60,7 +60,7 @@ static void answers_map_to_exit_codes(void **state)
         {{404, "{\"title\":\"Not Found\",\"code\":\"plan_not_found\"}", 0},
          CLI_FAILED,
          CLI_FAILED,
-         "autonomy rollout plan list"},
+         "autonomy rollout list"},
         {{401, "{\"detail\":\"who are you?\"}", 0}, CLI_DENIED, CLI_DENIED, "who are you?"},
         {{403, "{\"detail\":\"not you\"}", 0}, CLI_DENIED, CLI_DENIED, "not you"},
         {{507, PROBLEM("no_space", "the disk is full"), 0}, CLI_FAILED, CLI_FAILED, "the disk is full"},

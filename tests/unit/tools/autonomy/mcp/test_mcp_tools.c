@@ -104,7 +104,7 @@ static void a_schema_says_what_the_flags_say(void **state)
     json_t *wanted =
         json_pack("{s:s, s:[s, s, s], s:s}", "type", "string", "enum", "retry", "rollback", "skip_failed",
                   "description",
-                  "retry: offer the version again and check the gates; rollback: end the plan and "
+                  "retry: offer the version again and check the gates; rollback: end the release and "
                   "revert its hosts; skip_failed: continue with the next stage");
     json_t *required = json_pack("[s, s]", "plan_id", "strategy");
     assert_true(json_equal(json_object_get(json_object_get(schema, "properties"), "strategy"), wanted));

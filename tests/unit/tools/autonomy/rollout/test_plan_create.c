@@ -30,7 +30,7 @@ static void plan_file_and_flags_are_joined(void **state)
                         "{\"plan_id\":\"x\",\"artifact\":{\"name\":\"a\",\"version\":\"2.5\"},\"stages\":[{"
                         "\"stage_id\":\"all\","
                         "\"target\":{\"percent\":100}}],\"reason\":\"why\"}");
-    assert_non_null(strstr(ran.err, "autonomy rollout plan publish --plan-id x"));
+    assert_non_null(strstr(ran.err, "autonomy rollout publish --plan-id x"));
     ran_done(&ran);
     fake_free(server);
 

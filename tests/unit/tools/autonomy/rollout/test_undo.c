@@ -119,7 +119,7 @@ static void no_previous_version_is_refused(void **state)
     assert_int_equal(ran.exit, CLI_FAILED);
     assert_int_equal(server->request_count, 2);
     assert_non_null(strstr(ran.err, "autonomy rollout halt --plan-id o2"));
-    assert_non_null(strstr(ran.err, "autonomy rollout plan create --artifact web"));
+    assert_non_null(strstr(ran.err, "autonomy rollout create --artifact web"));
     fake_free(server);
     ran_done(&ran);
 }
@@ -133,7 +133,7 @@ static void other_version_needs_its_plan(void **state)
     struct fake_server *server = undo(running, 3, "--version=8", &ran);
     assert_int_equal(ran.exit, CLI_FAILED);
     assert_int_equal(server->request_count, 2);
-    assert_non_null(strstr(ran.err, "the newest plan of web is of version 10, not 8"));
+    assert_non_null(strstr(ran.err, "the newest release of web is of version 10, not 8"));
     fake_free(server);
     ran_done(&ran);
 }

@@ -56,7 +56,7 @@ class Recipe(contextlib.ExitStack):
         text = re.sub(r"(--prove |--healthy-for |healthy=)\d+m", r"\g<1>1s", text)
         self.blocks = re.findall(r"`(\S+)`:\n```\w+\n(.*?)```", text, re.S)
         self.commands = re.findall(r"^autonomy .*", text.replace("\\\n", ""), re.M)
-        self.hosts, self.version = [], ""
+        self.hosts, self.version, self.output = [], "", ""
         self.serving = len(ADDRESSES)  # so many of the first hosts can run a new worker
 
     def __enter__(self):
@@ -127,6 +127,7 @@ class Recipe(contextlib.ExitStack):
     def run(self, verb, code=0):
         began = time.monotonic()
         said = self.finish(self.begin(verb), code)
+        self.output += said
         print(f"{verb}: {time.monotonic() - began:.0f} s")
         return said
 

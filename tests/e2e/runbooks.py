@@ -154,7 +154,7 @@ def emergency_rollback(hosts: Hosts) -> None:
         page.run(shell, "You don't know the cause")
         create_plan("cart", "7")
         page.run(shell, "A release is bad")
-        older.run(shell, procedure, 0)
+        assert re.search(r'"new_phase": *"rolled_back"', older.run(shell, procedure, 0))
         shell.run("autonomy rollout describe checkout-2.4.1 --output json | jq -e '.phase == \"rolled_back\"'")
         create_plan("checkout", "2.4.2")
         older.run(shell, procedure, 1)

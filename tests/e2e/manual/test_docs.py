@@ -1,6 +1,7 @@
 """Every command in the documents is run: each ```sh block of a file, in order, in one shell, against a fresh cluster.
 
-A comment `<!-- test: COMMAND -->` before a block prepares what a reader would have at that point. A block after `<!-- on: HOSTS -->` needs
+A comment `<!-- test: COMMAND -->` before a block prepares what a reader would have at that point; one that begins with `|` checks the output of
+the command before it. A block after `<!-- on: HOSTS -->` needs
 hosts of its own: test_package.py runs it. One after `<!-- file: PATH -->` is written there. Blocks of another kind hold no commands:
 a line there that begins with one of the project's commands is an error. docs/reference/cli.md is generated, and checked by its own test.
 """
@@ -8,12 +9,13 @@ import contextlib
 import os
 import pathlib
 import re
+import shlex
 import signal
 import subprocess
 
 from edge import Host
 from examples import check_output, shown_examples, tutorial_script
-from harness import BIN, ROOT, SECURE, Cluster, cli_env, curl_with_token, main
+from harness import BIN, ROOT, SECURE, Cluster, as_root, cli, cli_env, curl_with_token, main
 from network import free_port
 from agent.test_edge_fleet import enrol
 from runbooks import in_a_checkout, unexplained_variables
@@ -38,7 +40,31 @@ GIVEN_AGENT = """given_agent() {
     edgectl --socket "$(sed -n 's/^state_dir: //p' "$1")/ctl.sock" wait settled
     if grep -q ^urls: "$1"; then autonomy wait settled --hosts "$(sed -n 's/^name: //p' "$1")"; fi
 }
+as_admin() { AUTONOMY_TOKEN=$ADMIN_TOKEN AUTONOMY_OPERATOR=tester@example.com "$@"; }
+given_token() {
+    [ -n "$ADMIN_TOKEN" ] || return 0
+    (umask 077; as_admin autonomy fleet add "$1" | grep -o "[^ ']* sha256:[^ ']*" >"$1.token")
+    echo "token_file: $PWD/$1.token" >>"$1.yaml"
+}
 """
+# A host whose worker keeps asking its agent for a flag, and writes down the answer.
+GIVEN_READER = r"""given_reader() {
+    printf 'name: web-1\nurls: [%s]\nstate_dir: %s\nflags: {listen: "%s"}\n' "$AUTONOMY_ORCHESTRATOR_URL" "$PWD/web-1" "$FLAGS_AT" >web-1.yaml
+    given_token web-1
+    given_agent web-1.yaml
+    trap 'edgectl --socket web-1/ctl.sock uninstall --all' EXIT
+    cat >checkout <<END
+#!/bin/sh
+cd "\$EDGED_DATA"
+while sleep 0.3; do curl -sf http://$FLAGS_AT/ofrep/v1/evaluate/flags/$1 -d '{"context": {"targetingKey": "user-17"}}' >new && mv new seen; done
+END
+    autonomy artifact build checkout --name checkout --version 2.4.0
+    as_admin autonomy release checkout-2.4.0.tar.gz --prove 1s
+}
+reader_sees() { timeout 60 sh -c "until jq -e '.value == $1' web-1/artifacts/checkout/data/seen; do sleep 0.2; done"; }
+"""
+# With security on, their reader has only the roles that the page's block for an admin assigns.
+WITH_ROLES = (ROOT / "docs/flags.md", ROOT / "docs/plans.md")
 
 
 def documents():
@@ -69,11 +95,21 @@ def blocks(text):
             lines.append(line)
 
 
-def run_document(path):
+def assign_printed_roles(cluster: Cluster, page: str) -> None:
+    """The admin is the harness itself, and none of the page's people."""
+    block, = re.findall(r"<!-- on: an admin's machine -->\n```sh\n(.*?)```", page, re.S)
+    for line in "autonomy access assign tester@example.com --role admin --reason installed", *block.splitlines():
+        cli(cli_env(cluster, **as_root(cluster)), *shlex.split(line)[1:])
+
+
+def run_document(path, secure=SECURE):
     script, commands = [], 0
     for kind, start, lines in blocks(path.read_text()):
         if kind in ("sh", "test"):
             kept = [l for l in lines if not ELSEWHERE.match(l)]
+            if kind == "test" and lines[0].startswith("| "):
+                script[-1] += " " + lines[0]
+                continue
             script.append(f"echo '## {path.name}:{start}' >&2\n" + "\n".join(kept))
             commands += sum(1 for l in kept if COMMAND.match(l))
         else:
@@ -81,10 +117,12 @@ def run_document(path):
                 assert not COMMAND.match(line), f"{path.name}:{start + offset}: a command outside a ```sh block: {line}"
     if commands == 0:
         return 0
-    with Cluster(3) as cluster:
+    with Cluster(3, secure=secure) as cluster:
+        if secure and path in WITH_ROLES:
+            assign_printed_roles(cluster, path.read_text())
         env = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", ASAN_OPTIONS="detect_leaks=1", AUTONOMY_TIMEOUT="30s",
-                   **cli_env(cluster))
-        text = curl_with_token(cluster, cli_env(cluster)) + GIVEN_AGENT + "\n".join(script)
+                   ADMIN_TOKEN=cluster.security.admin if secure else "", FLAGS_AT=f"127.0.0.1:{free_port()}", **cli_env(cluster))
+        text = curl_with_token(cluster, cli_env(cluster)) + GIVEN_AGENT + GIVEN_READER + "\n".join(script)
         if path.parent.name == "runbooks":
             text = in_a_checkout(text, cluster.nodes[0].data)
         (cluster.folder / "docs").symlink_to(ROOT / "docs")  # for the examples
@@ -136,6 +174,10 @@ def test_guides_that_continue_the_tutorial_print_what_they_show():
         (undo,) = shown_examples("waiting.md")
         check(undo)
         run(undo[0])  # the page says that a script can repeat it
+
+
+def test_the_printed_roles_suffice_for_flags() -> None:
+    assert run_document(ROOT / "docs/flags.md", secure=True) > 0
 
 
 def test_every_command_in_the_documents_runs():

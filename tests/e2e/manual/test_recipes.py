@@ -14,7 +14,7 @@ import urllib.request
 from edge import steady
 from harness import PATIENCE_S, Skip, main, wait_for
 from live_files import text_of
-from recipes import ADDRESSES, COMMAND_S, SHARED, Recipe, accepts, repeating
+from recipes import ADDRESSES, COMMAND_S, PAGE, SHARED, Recipe, accepts, repeating
 from unpacked import unpacked
 
 PASSED_OVER_S = 25  # a host that doesn't answer within 15 s is passed over, which must not free the others
@@ -70,6 +70,8 @@ def check_gunicorn(has_broken_host: bool) -> None:
         wait_for("all hosts back, and no failure that HAProxy hid by a retry",
                  lambda: read_statistics().count(("UP", "0")) == recipe.serving)
         assert set(answers) == {b"v1", b"v2"}
+        example = re.search(r"```text\n(.*?)```", PAGE, re.S)[1].replace("5m", "1s").replace(", as release ", ", as plan ")  # a pipe
+        assert has_broken_host or all(part in recipe.output for part in example.split("...\n")), recipe.output
         print(f"{len(answers)} requests")
 
 

@@ -80,6 +80,22 @@ def test_manual_holds() -> None:
                 assert run.returncode == 0 and "Relay Status" in run.stdout, run
 
 
+def test_a_purged_file_never_arrives() -> None:
+    """The steps of docs/reference/relay.md, under "Dead letters"."""
+    with with_endpoint() as (site, _):
+        site.relay("suspend")
+        site.drop("debug.log", b"x", "logs")
+        entry, = wait_for("its segment", lambda: json.loads(site.relay("deadletter", "list", "--state", "scheduled", "--output", "json"))["entries"])
+        site.relay("deadletter", "force", entry["segment_id"], entry["peer_id"])
+        assert "purged segment" in site.relay("deadletter", "purge", entry["segment_id"], entry["peer_id"], "--force")
+        assert site.queue()["total"] == 0
+        site.relay("resume")
+        site.drop("later.log", b"y", "logs")
+        site.wait_delivered(1)
+        delivered = json.loads(site.relay("deadletter", "list", "--state", "acked", "--output", "json"))["entries"]
+        assert [one["name"] for one in delivered] == ["later.log"]
+
+
 def test_agents_of_tools_up_relay_to_each_other() -> None:
     folder = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-up-"))
     where = folder / "run"

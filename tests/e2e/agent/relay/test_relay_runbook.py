@@ -85,7 +85,8 @@ def test_a_purged_file_never_arrives() -> None:
     with with_endpoint() as (site, _):
         site.relay("suspend")
         site.drop("debug.log", b"x", "logs")
-        entry, = wait_for("its segment", lambda: json.loads(site.relay("deadletter", "list", "--state", "scheduled", "--output", "json"))["entries"])
+        entry, = wait_for("its segment",
+                          lambda: json.loads(site.relay("deadletter", "list", "--state", "scheduled", "--output", "json"))["entries"])
         site.relay("deadletter", "force", entry["segment_id"], entry["peer_id"])
         assert "purged segment" in site.relay("deadletter", "purge", entry["segment_id"], entry["peer_id"], "--force")
         assert site.queue()["total"] == 0

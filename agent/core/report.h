@@ -61,6 +61,8 @@ struct unit_report {
     struct restart_record restart;                        /* the newest that the control plane has ordered */
     struct release kept[JOURNAL_KEPT_MAX];
     struct answer_diff comparison; /* of `now`, while the host is its canary; the driver fills it */
+    /* The version that the last stop went back from, and its last lines; the driver fills them, too. */
+    char left_version[ARTIFACT_VERSION_BYTES_MAX + 1], left_output[DETAIL_BYTES];
 };
 
 /** Fills `commanded`, `offered` and `waiting_version` in a copy of the core's report. */

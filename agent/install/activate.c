@@ -4,6 +4,7 @@
 
 #include "agent/install/current.h"
 #include "agent/install/links.h"
+#include "agent/install/logs.h"
 #include "agent/install/unit_internal.h"
 #include "agent/worker/group_limits.h"
 #include "base/logger.h"
@@ -170,7 +171,9 @@ void activate_read_link(struct unit *self, struct unit_event *result)
 
 void activate_stop(struct unit *self, struct unit_event *result)
 {
+    logs_note_left_version(self);
     result->error.code = keepers_stop(&self->keepers, &result->error);
+    logs_keep_stopped(self);
 }
 
 void activate_run_hook(struct unit *self, struct unit_event *result)

@@ -9,26 +9,29 @@
 
 #define MASKING_MEMORY (128u * ARTIFACT_MEMORY) /* for two files of the shortest possible lines */
 
+static bool read_manifest(const char *folder, const char *sha256, struct arena *arena, struct artifact *out)
+{
+    char run[PATH_TEXT_BYTES], versions[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
+    struct error error = {0};
+    path_join(run, folder, "worker");
+    path_join(versions, folder, "versions");
+    path_join(version, versions, sha256);
+    return artifact_read(version, arena, out, &error) == ERROR_OK &&
+           keeper_fill_manifest(folder, run, out, arena, &error) == ERROR_OK;
+}
+
 /** @return NULL: it has none, or it is the loaded version */
 static const char *find_other_file(const struct unit *self, struct arena *arena)
 {
     const struct unit_action *action = &self->action;
     const char *sha256 = action->kind == ACTION_CHECK ? action->release->sha256 : action->command.sha256;
-    char version[PATH_TEXT_BYTES];
     struct artifact artifact;
-    struct error error = {0};
     if (!text_given(sha256) || strcmp(sha256, self->loaded) == 0)
         return NULL;
-    path_join(version, self->versions, sha256);
-    return artifact_read(version, arena, &artifact, &error) == ERROR_OK &&
-                   keeper_fill_manifest(self->folder, self->keepers.worker, &artifact, arena, &error) ==
-                       ERROR_OK
-               ? artifact.worker.environment_file
-               : NULL;
+    return read_manifest(self->folder, sha256, arena, &artifact) ? artifact.worker.environment_file : NULL;
 }
 
-static void add_variables(const struct unit *self, const char *path, struct arena *arena,
-                          struct variable **list)
+static void add_variables(const char *folder, const char *path, struct arena *arena, struct variable **list)
 {
     struct environment_file file;
     struct stat status;
@@ -38,7 +41,7 @@ static void add_variables(const struct unit *self, const char *path, struct aren
     environment_file_read(path, arena, &file);
     while (*list)
         list = &(*list)->next;
-    *list = file.variables[environment_syntax_of(self->folder)];
+    *list = file.variables[environment_syntax_of(folder)];
 }
 
 void masking_clean_text(const struct unit *self, char *text)
@@ -48,11 +51,29 @@ void masking_clean_text(const struct unit *self, char *text)
     if (!text[0])
         return;
     arena_init(&arena, MASKING_MEMORY);
-    add_variables(self, self->artifact.worker.environment_file, &arena, &variables);
-    add_variables(self, find_other_file(self, &arena), &arena, &variables);
+    add_variables(self->folder, self->artifact.worker.environment_file, &arena, &variables);
+    add_variables(self->folder, find_other_file(self, &arena), &arena, &variables);
     mask_values(text, variables);
     mask_url_passwords(text);
     arena_done(&arena);
+}
+
+bool masking_clean_log(const char *folder, const char *sha256, char *text,
+                       char version[ARTIFACT_VERSION_BYTES_MAX + 1])
+{
+    struct variable *variables = NULL;
+    struct artifact artifact;
+    struct arena arena;
+    arena_init(&arena, MASKING_MEMORY);
+    const bool is_known = read_manifest(folder, sha256, &arena, &artifact);
+    if (is_known) {
+        (void)text_print(version, ARTIFACT_VERSION_BYTES_MAX + 1, "%s", artifact.version);
+        add_variables(folder, artifact.worker.environment_file, &arena, &variables);
+        mask_values(text, variables);
+        mask_url_passwords(text);
+    }
+    arena_done(&arena);
+    return is_known;
 }
 
 /* The agent's own words stay whole, because nodes find the output by them. */

@@ -188,6 +188,10 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         put(artifact, "facts", facts_json(report, node_level, flags_are_outdated));
     if (node_level >= LEVEL_6 && report->lease != 0)
         put(artifact, "lease", json_integer((json_int_t)report->lease));
+    if (node_level >= LEVEL_6 && report->left_output[0]) {
+        put(artifact, "left_version", json_string(report->left_version));
+        put(artifact, "left_output", json_string(report->left_output));
+    }
     const struct answer_diff *diff = &report->comparison;
     if (node_level >= LEVEL_5 && diff->verdict != COMPARISON_PENDING)
         put(artifact, "comparison",

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/flags/flags.h"
+#include "agent/install/logs.h"
 #include "agent/sync/node_file.h"
 #include "agent/sync/pinned.h"
 #include "agent/sync/repeater.h"
@@ -437,6 +438,8 @@ static void take_answer(struct sync *self, uint64_t changes)
         take_orders(self, &verdict);
     /* After the orders, so that the agent never looks idle before it has taken them. */
     note_answer(self, &verdict);
+    if (answer->log_question.id != NULL && !verdict.is_foreign)
+        self->answer.logs = logs_answer(self->settings->state_dir, &answer->log_question);
     if (verdict.has_seen_more)
         keep_seen(self);
     if (verdict.has_learned)
@@ -475,6 +478,8 @@ static void turn(struct sync *self)
     bytes_done(&text);
     if (outcome == OUTCOME_GIVEN_UP)
         return;
+    json_decref(self->answer.logs); /* a node that still lacks them asks again */
+    self->answer.logs = NULL;
     if (outcome == OUTCOME_ANSWERED) {
         if (self->answer.remembered)
             repeater_confirm(&self->repeater);
@@ -532,6 +537,7 @@ void sync_run(struct agent *agent)
             pause_for(self, 3600000, agent_changes(agent));
     }
     second_close(self->second);
+    json_decref(self->answer.logs);
     repeater_done(&self->repeater);
     token_renewal_done(&self->renewal);
     curl_multi_cleanup(self->multi);

@@ -59,6 +59,7 @@ struct answer_record {
     const char **members, **rollbacks, **withdrawn;
     size_t member_count, rollback_count, withdrawn_count;
     uint64_t staged_count;
+    struct log_question log_question;
 };
 
 static const char *const actions[] = {"activate", "revert"};
@@ -153,6 +154,7 @@ static const struct field answer_fields[] = {
     ROW(answer_record, history, FIELD_TEXT, .max = SYNC_TAG_BYTES - 1),
     ROW(answer_record, ahead, FIELD_TEXT, .max = NAME_BYTES_MAX),
     ROW(answer_record, flags_to_compare, FIELD_BOOL),
+    ROW(answer_record, log_question, FIELD_STRUCT, .schema = &log_question_schema),
 };
 static const struct schema answer_schema = SCHEMA("answer", struct answer_record, answer_fields);
 
@@ -198,6 +200,8 @@ static void leave_known(json_t *json, const struct schema *schema, struct error 
             (void)json_object_del(json, key);
         else if (field->type == FIELD_LIST)
             leave_readable(value, field, unread);
+        else if (field->type == FIELD_STRUCT)
+            leave_known(value, field->schema, unread);
     }
 }
 
@@ -291,6 +295,7 @@ enum error_code sync_read_with_base(struct span text, struct flags_base *base, s
     out->stay = record.stay;
     out->remembered = record.remembered;
     out->staged = record.staged;
+    out->log_question = record.log_question;
     out->canary_of = record.canary_of;
     out->canary_count = record.canary_count;
     out->sync_after_ms = record.sync_after_ms;

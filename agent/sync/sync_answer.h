@@ -12,6 +12,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/levels.h"
+#include "base/log_question.h"
 
 #define OFFERS_MAX       AGENT_ARTIFACTS_MAX
 #define RELAY_ORDERS_MAX 16u
@@ -51,6 +52,8 @@ struct sync_answer {
     const char *zone, *members_tag;   /* "": none */
     const char **members;             /* their URLs */
     size_t member_count;              /* 0: as before */
+    struct log_question log_question; /* its id is NULL: none */
+    struct json_t *logs;              /* the answer to it, for the next request; sync.c owns it */
     /* Only of the second stream: */
     const char *switch_tag, *notice_tag, *file_tag; /* "": none */
     const char **rollbacks;                         /* ids of offers */

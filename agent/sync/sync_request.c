@@ -96,6 +96,8 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     if (sync_takes_differences(state, last))
         flags_base_report(edge_flags_base(agent_flags(agent)), json);
     sync_add_bearings(state, last, edge_flags_report_local(agent_flags(agent)), json);
+    if (last->logs != NULL)
+        put(json, "logs", json_incref(last->logs));
     if (agent_relay(agent))
         put(json, "relay", relay_fleet_report(agent_relay(agent), last->node_level >= LEVEL_3));
     else if (last->relay_order_count > 0)

@@ -24,6 +24,7 @@
  *   tmp         the temporary folder (temporary.h)
  *   sockets     where the agent awaits those of a keeper that ends
  *   log, log.1  what it said (keeper_log.h); log.before is the run before
+ *   log.stopped the agent's own (agent/install/logs.h)
  *
  * Threads: one. */
 #pragma once
@@ -93,3 +94,5 @@ bool keeper_status_read(const char *run, struct keeper_status *out);
 void keeper_status_clear(const char *run);
 /** The last lines that the worker said, without their times, as many as fit into `bytes` with a NUL, at most KEEPER_LINES. */
 void keeper_last_lines(const char *run, char *out, size_t bytes);
+/** The end of the log as it is, with its times, in at most `bytes` with a NUL. @return to be freed */
+char *keeper_read_log(const char *run, size_t bytes);

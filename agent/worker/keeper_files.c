@@ -124,19 +124,28 @@ static size_t remove_times(char *text)
     return (size_t)(to - text);
 }
 
-void keeper_last_lines(const char *run, char *out, size_t bytes)
+char *keeper_read_log(const char *run, size_t bytes)
 {
     char path[PATH_TEXT_BYTES];
-    const size_t wanted = bytes + (KEEPER_LINES + 1) * KEEPER_LOG_TIME_BYTES;
-    char *text = memory_new(2 * wanted);
+    char *text = memory_new(2 * bytes);
     path_join(path, run, "log.1");
-    size_t length = read_end(path, text, wanted);
+    size_t length = read_end(path, text, bytes);
     path_join(path, run, "log");
-    length += read_end(path, text + length, wanted);
+    length += read_end(path, text + length, bytes);
+    if (length >= bytes) { /* the two ends need not meet */
+        memmove(text, text + length - (bytes - 1), bytes);
+        length = bytes - 1;
+    }
     for (size_t i = 0; i < length; i++)
         if (text[i] == '\0')
             text[i] = '?';
-    length = remove_times(text);
+    return text;
+}
+
+void keeper_last_lines(const char *run, char *out, size_t bytes)
+{
+    char *text = keeper_read_log(run, bytes + (KEEPER_LINES + 1) * KEEPER_LOG_TIME_BYTES);
+    size_t length = remove_times(text);
     while (length > 0 && text[length - 1] == '\n')
         text[--length] = '\0';
     size_t begin = length, lines = 0;

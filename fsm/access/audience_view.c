@@ -105,9 +105,16 @@ static void screen_host(struct screening *self, struct host *host)
         struct host_told *told = &host->artifacts[i].told;
         self->artifact = told->name;
         screen_failure(self, &told->detail);
+        choose_text(self, &told->left_output, NULL);
         screen_comparison(self, &told->comparison);
         choose_text(self, &told->waits, output_remove_from_wait(told->waits));
     }
+}
+
+static void screen_plan_host(const struct screening *self, struct plan_node *node)
+{
+    screen_failure(self, &node->detail);
+    choose_text(self, &node->output, NULL);
 }
 
 /* Below level 6, the reason for a rollback only names the host that has the output. */
@@ -152,7 +159,7 @@ static void screen_record(struct view *view, const struct schema *schema, void *
     else if (schema == &plan_schema)
         screen_plan(&self, record);
     else if (schema == &plan_node_schema && artifact != NULL)
-        screen_failure(&self, &((struct plan_node *)record)->detail);
+        screen_plan_host(&self, record);
     else if (schema != &plan_node_schema && (schema != &audit_schema || !read_audience(view)->reads_trail))
         screen_fields(&self, schema, record);
 }

@@ -87,6 +87,35 @@ static json_t *failures_json(struct view *view, const struct plan *plan, struct 
     return failures;
 }
 
+struct output_search {
+    json_t *shown;
+    uint64_t rank;
+    uint32_t looks;
+};
+
+/* A host that has failed tells the most, and then one of the stage in which the trouble showed. */
+static bool choose_output(void *context, const struct plan_node *node)
+{
+    struct output_search *self = context;
+    const uint64_t rank = node->has_failed                 ? UINT64_MAX
+                          : node->stage == PLAN_STAGE_NONE ? 1
+                                                           : node->stage + 2;
+    if (node->output != NULL && rank > self->rank) {
+        self->rank = rank;
+        json_object_update_new(self->shown,
+                               json_pack("{s:s, s:s}", "output", node->output, "output_host", node->node_id));
+    }
+    return ++self->looks < LOOKS_MAX;
+}
+
+static void put_output(struct view *view, const struct plan *plan, json_t *shown)
+{
+    static const enum node_state states[] = {NODE_FAILED, NODE_REVERT_FAILED, NODE_REVERTED};
+    struct output_search search = {.shown = shown};
+    for (size_t i = 0; i < sizeof states / sizeof states[0] && plan->phase == PLAN_ROLLED_BACK; i++)
+        release_hosts(view, plan, states[i], choose_output, &search);
+}
+
 void finding_put_remedies(const struct finding *finding, json_t *object)
 {
     if (finding->remedy_count > 0)
@@ -151,6 +180,7 @@ void attention_describe_plan(struct view *view, uint64_t now_ms, const struct ho
         json_object_update_new(shown, release_verdict_json(view, &plan, &status.finding, &arena));
         finding_put_remedies(&status.finding, shown);
         json_object_set_new(shown, "failures", failures_json(view, &plan, &arena));
+        put_output(view, &plan, shown);
         json_object_set_new(shown, "outcome",
                             json_of_text(status.outcome == RELEASE_OUTCOME_NONE
                                              ? NULL

@@ -180,6 +180,7 @@ json_t *release_summary_json(struct view *view, const struct plan *plan, struct 
                              steps_json(view_reader(view), &forecast, time->now_ms, arena));
     if (plan_stages_flags(plan) && plan->ended_ms == 0)
         json_object_set_new(json, "staged", staged_json(view_reader(view), plan, arena));
+    json_object_update_new(json, json_pack("{s:s*}", "superseded_by", plan->superseded_by));
     json_object_update_new(json, release_verdict_json(view, plan, &finding, arena));
     return view_shown(view, json, "plan", plan->plan_id);
 }
@@ -202,6 +203,7 @@ static json_t *go_back_json(const struct plan *plan)
     guard.despite = &despite;
     guard.despite_count = 1;
     guard.scope_assumed = false;
+    guard.canary = NULL; /* that host may be long gone */
     const uint64_t ceiling = plan->guard.score.ceiling_bps;
     return json_pack("{s:o, s:[{s:s, s:o*}], s:o, s:{s:s*, s:o*}, s:b, s:s*}", "artifact",
                      schema_to_json(&plan_artifact_schema, &artifact), "stages", "stage_id", "all", "target",
@@ -305,6 +307,7 @@ static const struct field summary_fields[] = {
     SHAPE_TEXT("reason", OR_NULL),
     SHAPE_TIME("start_at", OR_NULL),
     SHAPE_TIME("ended_at", OR_NULL),
+    SHAPE_TEXT("superseded_by", OR_LEFT_OUT),
     SHAPE_COUNT("hosts"),
     SHAPE_COUNT("reached", .help = "hosts that have had their turn"),
     SHAPE_COUNT("running"),

@@ -256,6 +256,12 @@ static bool awaits_window(struct reader reader, const struct plan *plan, struct 
            ((node.state == NODE_PENDING && node.deferred_ms != 0) || node.parked);
 }
 
+static void add_ways_past_choice(const struct plan *plan, struct arena *arena, struct finding *found)
+{
+    add_remedy(found, "let another host be the canary", "retry ", plan->plan_id, arena);
+    add_remedy(found, "take it back", release_spell_undo(plan, arena), "", arena);
+}
+
 void stall_explain_release(struct view *view, const struct plan *plan, struct attention_time *time,
                            struct arena *arena, struct finding *found)
 {
@@ -267,6 +273,9 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
     if (found->remedy_count == 0 && !plan_stages_flags(plan) &&
         guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS)
         add_ways_past_failures(plan, arena, found);
+    if (found->remedy_count == 0 && guard_awaits_chosen_canary(plan) &&
+        (found->condition == RELEASE_STUCK || stall != STALL_NONE))
+        add_ways_past_choice(plan, arena, found);
     if (found->remedy_count == 0 && !plan_stages_flags(plan) && stall == STALL_NONE)
         explain_lost_host(view_reader(view), plan, arena, found);
     if (stall == STALL_NONE || (plan->phase == PLAN_ACTIVE &&
@@ -278,6 +287,8 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
         found->condition = RELEASE_STUCK;
         found->why = words_line(budget_say_stall(view_reader(view), plan, stall, arena), arena);
     }
+    if (guard_awaits_chosen_canary(plan))
+        return; /* another canary needs no override */
     const char *retry = arena_printf(arena, "recover %s retry", plan->plan_id);
     if (stall == STALL_LAST_HOST && found->remedy_count == 0 && awaits_window(view_reader(view), plan, arena))
         add_remedy(found, "let the host that is down switch outside its window", retry, " --despite window",

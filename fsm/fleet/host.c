@@ -106,6 +106,10 @@ static const struct field told_fields[] = {
         .help = "of files: no hook or window speaks against a cross-check"),
     ROW(host_told, lease, FIELD_U64, .omit_empty = true, .level = LEVEL_6,
         .help = "a new number asks for a lease; the agent repeats the granted one until its turn ends"),
+    ROW(host_told, left_version, FIELD_TEXT, .max = NAME_BYTES_MAX, .omit_empty = true, .level = LEVEL_6,
+        .help = "the version that the host has just gone back from"),
+    ROW(host_told, left_output, FIELD_TEXT, .max = HOST_DETAIL_BYTES_MAX, .omit_empty = true,
+        .level = LEVEL_6, .help = "that worker's last lines"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -244,6 +248,7 @@ void host_told_limit(struct host_told *told, uint32_t level)
     if (level < LEVEL_6) {
         told->worker.recent.definitions = told->lease = 0;
         told->facts.is_unprobed = false;
+        told->left_version = told->left_output = NULL;
     }
     if (level >= LEVEL_5) {
         host_trim_facts(told);

@@ -100,6 +100,8 @@ struct host_told {
     struct answer_comparison comparison;
     bool is_reversible; /* of files, as in a sample */
     uint64_t lease;     /* names the request for a lease that it makes or holds; 0: none. Since level 6 */
+    /* A version that it has gone back from, and that worker's last lines. They are stored only with other news. Since level 6 */
+    const char *left_version, *left_output;
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {

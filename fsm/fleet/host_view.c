@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/log_question.h"
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
@@ -524,6 +525,8 @@ static const struct field orders_fields[] = {
     SHAPE_LIST("offers", offer_shape),
     SHAPE_LIST("relay_orders", relay_order_shape, .help = "for its relay; each is to be done once"),
     SHAPE_LIST("restarts", restart_order_shape, .help = "of workers; each is to be done once", OR_LEFT_OUT),
+    SHAPE_STRUCT("log_question", log_question_schema, .help = "the next request answers it in `logs`",
+                 OR_LEFT_OUT),
     SHAPE_TEXTS("canary_of", .help = "artifacts that the host reverts by itself if it loses contact",
                 OR_LEFT_OUT),
     SHAPE_COUNT("node_level",

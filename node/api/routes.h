@@ -61,6 +61,7 @@
     X(monitor_routes) \
     X(hosts_routes) \
     X(pulses_routes) \
+    X(logs_routes) \
     X(preview_routes) \
     X(rollback_routes) \
     X(flags_routes) \

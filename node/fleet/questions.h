@@ -7,5 +7,6 @@
 
 struct operation;
 
-/** SERVICE_ASK_HOSTS: {hosts, asked_ms, everywhere} gives {answered, has_hung_node}. Its room is the struct hosts. */
+/** SERVICE_ASK_HOSTS: {hosts, asked_ms, everywhere} gives {answered, has_hung_node}. Its room is the struct hosts.
+ * With {logs, answered} in place of `asked_ms`, only a worker's lines count as an answer: node/api/fleet/routes_logs.c. */
 void questions_run(struct operation *operation);

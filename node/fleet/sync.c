@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/crypto/signature.h"
 #include "base/hash.h"
+#include "base/log_question.h"
 #include "base/schema/repeat.h"
 #include "base/semver.h"
 #include "fsm/fleet/evidence.h"
@@ -34,6 +35,7 @@ struct host_sync {
     struct host_report report;
     struct host_seen seen;
     struct repeat repeat;
+    struct log_answer logs;         /* its route takes this */
     const char *flags, *flags_seen; /* NULL: the agent wants none */
     const char *flags_base;
     const char *members_tag;
@@ -105,6 +107,7 @@ static const struct field sync_fields[] = {
            .help = "local activations of kill switches that it obeys"),
     ROW_AS(host_sync, report.memory, "memory", FIELD_STRUCT, .schema = &host_memory_schema,
            .help = "after an answer with `ahead`: how the host differs from the cluster"),
+    ROW(host_sync, logs, FIELD_STRUCT, .schema = &log_answer_schema, .help = "after a `log_question`"),
 };
 const struct schema host_sync_schema = SCHEMA("host sync", struct host_sync, sync_fields);
 
@@ -157,6 +160,7 @@ static void fit_report(struct host_report *report, struct arena *arena)
          bytes_max >= TEXT_BYTES_MIN && bytes_in_log(report) > HOST_REPORT_BYTES_MAX; bytes_max /= 2) {
         for (size_t i = 0; i < report->artifact_count; i++) {
             cut_text(arena, &report->artifacts[i].detail, bytes_max);
+            cut_text(arena, &report->artifacts[i].left_output, bytes_max);
             cut_text(arena, &report->artifacts[i].waits, bytes_max);
             cut_text(arena, &report->artifacts[i].restart.detail, bytes_max);
         }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/log_question.h"
 #include "fsm/attention/charts.h"
 #include "fsm/rollout/commands/retention.h"
 #include "fsm/rollout/record/plan.h"
@@ -162,6 +163,16 @@ static const struct argument arguments[] = {
      .type = ARGUMENT_YES_NO,
      .otherwise = "false",
      .help = "name all hosts that ask this node"},
+    {.name = "hosts", .type = ARGUMENT_TEXT, .help = "required: up to 32 names, separated by commas"},
+    {.name = "question",
+     .type = ARGUMENT_TEXT,
+     .max = NAME_BYTES_MAX,
+     .help = "required: a new id; repeat it until the hosts have answered"},
+    {.name = "lines", .type = ARGUMENT_NUMBER, .min = 1, .max = LOG_LINES_MAX, .otherwise = "20"},
+    {.name = "previous",
+     .type = ARGUMENT_YES_NO,
+     .otherwise = "false",
+     .help = "of the worker that was stopped last"},
     {.name = "asked_ms",
      .type = ARGUMENT_NUMBER,
      .max = INT64_MAX,

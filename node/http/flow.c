@@ -272,6 +272,14 @@ static void view_problem(struct request *request, const struct error *error)
         problem_error(request, error);
 }
 
+struct audience flow_audience(struct request *request)
+{
+    return (struct audience){.principal = request->principal,
+                             .credential = request->credential,
+                             .is_trusted = request->anybody || !server_is_secure(request->server),
+                             .arena = &request->arena};
+}
+
 static void read_now(struct request *request)
 {
     struct error error = {0};
@@ -283,10 +291,7 @@ static void read_now(struct request *request)
     }
     struct pulses *pulses = bulletin_hold_pulses(request->service);
     view_set_pulses(view, pulses);
-    struct audience audience = {.principal = request->principal,
-                                .credential = request->credential,
-                                .is_trusted = request->anybody || !server_is_secure(request->server),
-                                .arena = &request->arena};
+    struct audience audience = flow_audience(request);
     audience_attach(&audience, view);
     request->answer.index = view_index(view);
     request->answer.term = request->outcome.term;

@@ -32,3 +32,5 @@ uint64_t flow_age_of(const struct service_status *node, uint64_t now_ms);
 void flow_read(struct request *request);
 /** Continues a read after its route's `fetch`, with a state that is confirmed once more. */
 void flow_read_again(struct request *request);
+/** The caller, for audience_attach(). */
+struct audience flow_audience(struct request *request);

@@ -23,6 +23,7 @@
 #include "node/http/descriptors.h"
 #include "node/http/headers.h"
 #include "node/http/lane.h"
+#include "node/http/log_desk.h"
 #include "node/http/problem.h"
 #include "node/http/repeats.h"
 #include "node/http/request.h"
@@ -62,6 +63,7 @@ struct http_server {
     struct stream_hub *streams;
     struct evaluator *evaluator;
     struct repeats *repeats;
+    struct log_desk *log_desk;
     struct surveys *surveys;
     struct strangers *strangers;
     uint16_t port;
@@ -133,6 +135,11 @@ struct span server_openapi(const struct http_server *self)
 struct stream_hub *server_streams(struct http_server *self)
 {
     return self->streams;
+}
+
+struct log_desk *server_log_desk(struct http_server *self)
+{
+    return self->log_desk;
 }
 
 struct repeats *server_repeats(struct http_server *self)
@@ -485,6 +492,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
                                     options->proxies);
     self->count = http_count_new();
     self->repeats = repeats_new(REPEATS_BYTES_MAX);
+    self->log_desk = log_desk_new();
     self->evaluator = evaluator_new(options->local_switches);
     self->strangers = strangers_new();
     self->surveys = surveys_new();
@@ -543,6 +551,7 @@ void http_server_close(struct http_server *self)
     admission_free(self->admission);
     http_count_free(self->count);
     repeats_free(self->repeats);
+    log_desk_free(self->log_desk);
     evaluator_free(self->evaluator);
     surveys_free(self->surveys);
     strangers_free(self->strangers);

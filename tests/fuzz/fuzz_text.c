@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/log_question.h"
 #include "fuzz/fuzz.h"
 #include "node/http/router.h"
 #include "node/http/stream.h"
@@ -90,6 +91,22 @@ static void check_categories(const char *text)
         CHECK(mask != 0 && mask < 1u << AUDIT_CATEGORY_COUNT, "%x", mask);
 }
 
+static void check_log(char *record)
+{
+    struct log_answer answer = {.question.lines = 3};
+    uint64_t lines = 1;
+    log_read_record(record, &answer);
+    if (answer.version == NULL)
+        return;
+    CHECK(utf8_valid(answer.version, strlen(answer.version)), "%s", answer.version);
+    CHECK(utf8_valid(answer.output, strlen(answer.output)), "%s", answer.output);
+    for (const char *at = answer.output; *at != '\0'; at++) {
+        lines += *at == '\n';
+        CHECK(*at == '\n' || *at == '\t' || text_steering(at) == 0, "%s", at);
+    }
+    CHECK(lines <= answer.question.lines, "%s", answer.output);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
 {
     struct arena arena;
@@ -102,6 +119,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
     check_hex(text, length);
     check_names(text, length);
     check_escapes(text, length, &arena);
+    check_log(arena_text(&arena, text, length));
     if (utf8_valid(text, length)) /* as a query gives it */
         check_categories(text);
     arena_done(&arena);

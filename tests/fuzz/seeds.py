@@ -181,6 +181,12 @@ NAMED_ROUTES = {
     "scrub-report": ("POST /v1/internal/scrub", OPERATOR, '{"node_id":"0123456789abcdef","order":"hold","stage":"waiting","round":7,"index":9}'),
     "hosts-5-pulses": ("POST /v1/internal/pulses", OPERATOR, '{"contacts":[{"host":"e1","ago_ms":5}]}'),
     "hosts-5-questions": ("POST /v1/internal/questions", OPERATOR, '{"hosts":["e1","e2"],"asked_ms":5}'),
+    "hosts-5-logs": ("GET /v1/artifacts/app/logs?hosts=e1,e2&question=q&lines=5&previous=true", "", ""),
+    "hosts-5-logs-ask": ("POST /v1/internal/logs", OPERATOR, '{"hosts":["e1"],"logs":{"id":"q","artifact":"app","lines":5}}'),
+    "hosts-5-logs-reply": ("POST /v1/hosts/e1/sync", OPERATOR, '{"artifacts":[{"name":"app","left_version":"2","left_output":"x"}],'
+                           '"logs":{"question":{"id":"q","artifact":"app","lines":5},"version":"1","output":"a\\nb"}}'),
+    "hosts-5-canary": ("POST /v1/rollouts?dry_run=true", OPERATOR,
+                       '{"artifact":{"name":"new","version":"1"},"stages":[{}],"guard":{"prove_seconds":1,"canary":"ring=canary"}}'),
     "hosts-5-heard": ("POST /v1/internal/heard", OPERATOR, '{"node_id":"0001","hosts":["e1","e2"]}'),
     "hosts-6-silent": logged(153, ["e1"]), "hosts-7-remove": ("DELETE /v1/hosts/e1", OPERATOR, '{"reason":"r"}'),
     "artifact-rollout": ("GET /v1/artifacts/app/rollout", "", ""), "plan-nodes": ("GET /v1/rollouts/p1/nodes?state=activated&limit=2", "", ""),
@@ -356,7 +362,8 @@ TEXTS = {
              "chunked": "\3" + ANSWER + "Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0;x=y\r\nTrailer: t\r\n\r\n",
              "close": "\2HTTP/1.1 503 Busy\r\nConnection: close\r\nContent-Length: 0\r\n\r\n", "twice": "\4" + ANSWER +
              "Content-Length: 2\r\nContent-Length: 3\r\n\r\n{}"},
-    "text": {"number": "18446744073709551615", "zero": "0", "duration": "1500ms", "days": "90d", "time": "2026-01-02T03:04:05.678Z",
+    "text": {"log": "1.2\none\n\ttwo\x1b[2J\n\u202ethree\nfour\n",
+             "number": "18446744073709551615", "zero": "0", "duration": "1500ms", "days": "90d", "time": "2026-01-02T03:04:05.678Z",
              "offset": "2024-02-29T23:59:59+14:00", "last": "9999-12-31T23:59:59.999Z", "first": "1970-01-01T00:00:00Z",
              "hex": "00ffAb", "name": "a-b_c.d", "escape": "a%20b%c3%a9", "categories": "flags,ha,rollout", "unseen": "\u200b\u00a0\u3000x"},
     "answer": {"cluster": 'f\0{"cluster_id":"0123456789abcdef0123456789abcdef"}', "no-cluster": 'f\0{"cluster_id":""}',
@@ -408,7 +415,8 @@ TEXTS["detect"] = {
 
 OFFER = '{"offer_id":"871","name":"app","version":"2","url":"http://h:1/a","sha256":"' + "ab" * 32 + '","signature":null,"action":"activate","x":1}'
 SYNC = ('{"cluster_id":"c","generation":1,"index":7,"hold":null,"offers":[' + OFFER + '],"relay_orders":[{"order_id":"1.2","segment_id":"abababab",'
-        '"peer_id":"hub","strategy":"retry"}],"restarts":[{"restart_id":"1.3","name":"app","healthy_seconds":5}],"node_level":3,"sync_after_ms":250,"y":{}}')
+        '"peer_id":"hub","strategy":"retry"}],"restarts":[{"restart_id":"1.3","name":"app","healthy_seconds":5}],"node_level":3,"sync_after_ms":250,"y":{},'
+        '"log_question":{"id":"q","artifact":"app","lines":5,"z":1}}')
 TEXTS["edge"] = {
     "difference": 'D{"flags":{"a":{},"b":{}}}\n' + json.dumps({
         "cluster_id": "c", "flags_difference": [[0, 17], '"c":{},', [17, 8]],

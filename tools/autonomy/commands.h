@@ -37,6 +37,7 @@
     X(events_rows) \
     X(wait_rows) \
     X(attention_rows) \
+    X(logs_rows) \
     X(top_rows) \
     X(mcp_rows) \
     X(bundle_rows) \

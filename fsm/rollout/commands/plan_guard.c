@@ -89,6 +89,11 @@ static const char *find_fault(struct reader reader, const struct plan_guard_spec
     if ((spec->skip_promote || spec->has_compare) &&
         (plan_stages_flags(plan) || strcmp(plan->artifact.version, HOST_NO_VERSION) == 0))
         return "skip_promote and has_compare are for a new version, not for flags or a removal";
+    if (spec->canary != NULL && plan_stages_flags(plan))
+        return "a flag change chooses its canaries by its readers; leave out canary";
+    if (spec->canary != NULL && !name_valid(spec->canary) &&
+        (spec->canary[0] == '=' || strchr(spec->canary, '=') == NULL))
+        return "canary takes a host's name, or LABEL=VALUE";
     if (plan->artifact.previous_version != NULL)
         return "leave out previous_version; each host returns to what it ran";
     for (size_t i = 0; i < spec->despite_count; i++)

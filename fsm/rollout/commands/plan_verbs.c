@@ -8,6 +8,7 @@
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/record.h"
@@ -383,6 +384,11 @@ static void take_overrides(struct apply *apply, struct plan *plan, const struct 
     }
     if (apply->level >= LEVEL_6 && request->strategy == RECOVER_RETRY && budget->sick_tries > 0)
         budget->sick_tries = plan->guard.searches = 0;
+    if (request->strategy == RECOVER_RETRY && guard_awaits_chosen_canary(plan) &&
+        !(request->despite_window || request->despite_one_per || request->despite_down)) {
+        plan->guard.spec.canary = NULL;
+        plan->guard.searches = 0;
+    }
     budget->despite_window |= request->despite_window;
     budget->despite_one_per |= request->despite_one_per;
     budget->changed_ms = apply->time_ms;

@@ -43,6 +43,7 @@ static const struct blocker_rule rules[BLOCKER_COUNT] = {
     [BLOCKER_OLD_SICK]          = {"old_hosts_failing", PERSON, "most hosts on the old version have begun to fail"},
     [BLOCKER_FAILED_HOSTS]      = {"failed_hosts",      PERSON, "it has failed on too many hosts to pass, and on too few for a rollback"},
     [BLOCKER_NO_READER]         = {"no_reader",         PERSON, "one of its readers has no available host"},
+    [BLOCKER_NO_CANARY]         = {"no_canary",         PERSON, "its chosen canary is offline, on hold, outside its update window or out of its scope"},
     [BLOCKER_EMPTY_SCOPE]       = {"empty_scope",       PERSON, "no host is in its scope"},
     [BLOCKER_HOSTS_UNAVAILABLE] = {"hosts_unavailable", PERSON, "too many hosts are offline, on hold or outside their update window"},
     [BLOCKER_GATE_FAILED]       = {"gate_failed",       PERSON, "it has failed on more hosts than its gate allows"},

@@ -1,5 +1,8 @@
 #include "fsm/rollout/gates/guard.h"
 
+#include <string.h>
+
+#include "fsm/fleet/host.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/compare_gate.h"
@@ -130,6 +133,24 @@ bool guard_lacks_approval(const struct plan *plan)
     return stage_gate(stage, GATE_MANUAL) != NULL && !stage->approved;
 }
 
+bool guard_allows_canary(const struct plan *plan, const struct host *host)
+{
+    const char *choice = plan->guard.spec.canary;
+    if (choice == NULL)
+        return true;
+    const size_t length = strcspn(choice, "=");
+    for (size_t i = 0; i < host->label_count && choice[length] == '='; i++)
+        if (span_equal(span_text(host->labels[i].key), span_of(choice, length)))
+            return strcmp(host->labels[i].value, choice + length + 1) == 0;
+    return strcmp(host->host_id, choice) == 0;
+}
+
+bool guard_awaits_chosen_canary(const struct plan *plan)
+{
+    return plan->guard.spec.canary != NULL && plan->phase == PLAN_ACTIVE && plan->current == 0 &&
+           guard_stage_is_empty(plan);
+}
+
 enum plan_blocker guard_find_blocker(const struct plan *plan)
 {
     static const enum plan_blocker doubts[DOUBT_COUNT] = {[DOUBT_UNMEASURED] = BLOCKER_UNMEASURED,
@@ -157,7 +178,9 @@ enum plan_blocker guard_find_blocker(const struct plan *plan)
     if (sum.queued + sum.called + sum.switching + sum.overtaken > 0 ||
         has_enough_hosts(plan, &sum, sum.reached))
         return BLOCKER_NONE;
-    return guard_count_scope(plan) == 0 ? BLOCKER_EMPTY_SCOPE : BLOCKER_HOSTS_UNAVAILABLE;
+    if (guard_count_scope(plan) == 0)
+        return BLOCKER_EMPTY_SCOPE;
+    return guard_awaits_chosen_canary(plan) ? BLOCKER_NO_CANARY : BLOCKER_HOSTS_UNAVAILABLE;
 }
 
 bool guard_may_cross_check(const struct plan *plan)

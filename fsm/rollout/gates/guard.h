@@ -14,6 +14,8 @@
 #define GUARD_PROVEN_PERCENT  95u
 #define GUARD_MISSES_MAX      12u /* looks in a row without the canary's answer */
 
+struct host;
+
 extern const char *const guard_stage_ids[GUARD_STAGES];
 
 /** How many of so many hosts have the version after this stage. */
@@ -33,6 +35,10 @@ bool guard_stage_is_filled(const struct plan *plan);
 bool guard_stage_is_empty(const struct plan *plan);
 /** Does the open stage need an approval that it doesn't have? An omitted stage keeps its approval. */
 bool guard_lacks_approval(const struct plan *plan);
+/** May this host be the canary? All may, unless the release has chosen some. */
+bool guard_allows_canary(const struct plan *plan, const struct host *host);
+/** Has the release chosen its canary, and yet to reach it? */
+bool guard_awaits_chosen_canary(const struct plan *plan);
 /** May its canary be switched twice more (health/signs.h)? */
 bool guard_may_cross_check(const struct plan *plan);
 /** Should this host run the old version now, for a cross-check? */

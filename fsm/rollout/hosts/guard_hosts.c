@@ -41,6 +41,8 @@ bool guard_host_is_available(const struct apply *apply, const struct seats *seat
     if (guard->spec.skip_promote && guard->canary != NULL &&
         !version_same(guard->canary, seats->host.host_id))
         return false; /* a rehearsal doesn't replace a canary that it has lost */
+    if (seat->plan->current == 0 && !guard_allows_canary(seat->plan, &seats->host))
+        return false;
     return seats->host.silent_ms == 0 && seats->host.twin_ms == 0 &&
            (!plan_stages_flags(seat->plan) || plan_flags_admits(seat->plan, &seats->host)) &&
            seat->node.deferred_ms <= apply->time_ms &&

@@ -16,6 +16,8 @@
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/seat.h"
 
+#define OUTPUT_HOSTS_MAX 16u /* of one rollback that keep their last lines, beside those that have failed */
+
 struct party {
     struct apply *apply;
     const char *artifact;
@@ -536,6 +538,18 @@ static bool has_left_in_lost_history(const struct party *self, const struct seat
            !version_same(self->seats.is.on, seat->plan->artifact.version);
 }
 
+/* A version that was withdrawn for its errors has failed on no host, so no `detail` quotes it. */
+static void keep_output(const struct host_artifact *row, struct seat *seat)
+{
+    struct plan_node *node = &seat->node;
+    if (row == NULL || node->output != NULL || !text_given(row->told.left_output) ||
+        !version_same(row->told.left_version, seat->plan->artifact.version) ||
+        !(node->has_failed || (node->ran && plan_sum(seat->plan, NODE_REVERTED) < OUTPUT_HOSTS_MAX)))
+        return;
+    node->output = row->told.left_output;
+    seat->changed = true;
+}
+
 static void seat_idle(struct party *self, struct seat *seat)
 {
     const struct wanted *wanted = &self->wanted;
@@ -553,6 +567,7 @@ static void seat_idle(struct party *self, struct seat *seat)
     if (wanted_taken_back(plan) || node->state == NODE_REVERT_OFFERED) { /* also if hosts may stay since */
         if (seat->plan->level >= LEVEL_4 && node->ran && node->state != NODE_REVERTED)
             node->version = self->seats.is.on; /* where the rollback has led */
+        keep_output(self->seats.row, seat);
         seat_move(self, seat, find_state_after_leaving(self, seat));
         if (self->slots.applies && node->state == NODE_REVERTED)
             node->detail = NULL;

@@ -199,12 +199,13 @@ static const char *find_stranded_canary(struct reader reader, const struct polic
         arena_init(&arena, APPLY_PART_BYTES);
         if (host_read(reader, other->guard.canary, &arena, &host) && awaits_fix(policy, other, &host)) {
             const struct candidate who = candidate_host(plan, &host);
-            has_canary = stage_may_have(plan, 0, &who);
+            has_canary = stage_may_have(plan, 0, &who) && guard_allows_canary(plan, &host);
             if (!has_canary && objection == NULL)
                 objection = arena_printf(plan->arena,
                                          "policy %s allows one canary at a time: %s stays on the withdrawn "
-                                         "version %s, so the next release must include it",
-                                         policy->name, host.host_id, other->artifact.version);
+                                         "version %s, so the next release must include it%s",
+                                         policy->name, host.host_id, other->artifact.version,
+                                         plan->guard.spec.canary != NULL ? " as its canary" : "");
         }
         arena_done(&arena);
     }

@@ -181,6 +181,7 @@ struct plan_guard_spec {
     bool has_compare, skip_promote; /* see gates/compare_gate.h. Since level 5 */
     bool prove_assumed;             /* a policy's default replaces prove_seconds. Since level 5 */
     bool is_pace_capped; /* by a policy: max_parallel counts only below the default. Since level 5 */
+    const char *canary;  /* HOST or LABEL=VALUE; NULL: any host. Since level 6 */
 };
 
 struct plan_create { /* rollout.create */
@@ -441,7 +442,8 @@ struct plan_node {
     uint64_t deferred_ms; /* it was on hold or outside its window, and isn't called before then */
     /* Since level 5: */
     struct node_budget budget;
-    bool parked; /* see plan_counts */
+    bool parked;        /* see plan_counts */
+    const char *output; /* the last lines of the version, which it has left in a rollback. Since level 6 */
 };
 
 extern const struct schema plan_schema, plan_node_schema;

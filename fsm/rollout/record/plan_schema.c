@@ -126,6 +126,8 @@ static const struct field guard_spec_fields[] = {
     ROW(plan_guard_spec, prove_assumed, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
         .help = "a policy's default replaces prove_seconds"),
     ROW(plan_guard_spec, is_pace_capped, FIELD_BOOL, .hidden = true, .level = LEVEL_5),
+    ROW(plan_guard_spec, canary, FIELD_TEXT, .max = 512, .omit_empty = true, .level = LEVEL_6,
+        .help = "HOST or LABEL=VALUE: only such a host may be the canary"),
 };
 const struct schema plan_guard_spec_schema = SCHEMA("guard", struct plan_guard_spec, guard_spec_fields);
 
@@ -420,5 +422,6 @@ static const struct field node_fields[] = {
     ROW(plan_node, deferred_ms, FIELD_TIME, .level = LEVEL_4),
     ROW(plan_node, budget, FIELD_STRUCT, .schema = &node_budget_schema, .level = LEVEL_5),
     ROW(plan_node, parked, FIELD_BOOL, .level = LEVEL_5),
+    ROW(plan_node, output, FIELD_TEXT, .max = PLAN_DETAIL_BYTES_MAX, .level = LEVEL_6),
 };
 const struct schema plan_node_schema = SCHEMA("plan node", struct plan_node, node_fields);

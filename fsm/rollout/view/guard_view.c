@@ -21,6 +21,7 @@ static const struct field guard_fields[] = {
     SHAPE_COUNT("hosts", .help = "in its scope"),
     SHAPE_COUNT("running", .help = "hosts that run the version"),
     SHAPE_TEXT("canary", OR_NULL),
+    SHAPE_TEXT("chosen_canary", .help = "HOST or LABEL=VALUE", OR_LEFT_OUT),
     SHAPE_TEXT("progress", .help = "of the open stage, in words; null: it has no host yet", OR_NULL),
     SHAPE_TEXT("requests", .help = "what is known of its error rate, in words"),
     SHAPE_TEXT("waits", .help = "why it doesn't continue by itself now; null: it does", OR_NULL),
@@ -132,6 +133,8 @@ json_t *guard_json(struct reader reader, const struct plan *plan, uint64_t now_m
                              say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena),
                              "waits", say_wait(reader, plan, (struct wall_time){now_ms}, arena), "harm",
                              guard->harm, "has_started", guard->has_started, "quotas", quotas_json(plan));
+    if (guard->spec.canary != NULL)
+        json_object_set_new(json, "chosen_canary", json_string(guard->spec.canary));
     if (guard->is_cause_uncertain)
         json_object_set_new(json, "is_cause_uncertain", json_true());
     if (guard->spec.has_compare)
@@ -151,7 +154,10 @@ const char *guard_say_stage(const struct plan *plan, size_t stage, uint64_t host
     if (plan->guard.spec.has_compare && stage == 0)
         approval = arena_printf(arena, " and give the same answers%s", approval);
     duration_format(plan->guard.spec.prove_seconds, prove);
+    const char *choice = stage == 0 && plan->guard.spec.canary != NULL
+                             ? arena_printf(arena, " (%s)", plan->guard.spec.canary)
+                             : "";
     return more == 0 ? arena_printf(arena, "omitted: it adds no host%s", approval)
-                     : arena_printf(arena, "%" PRIu64 " host%s, which must stay healthy for %s%s",
-                                    PLAN_NODES(more), prove, approval);
+                     : arena_printf(arena, "%" PRIu64 " host%s%s, which must stay healthy for %s%s",
+                                    PLAN_NODES(more), choice, prove, approval);
 }

@@ -46,12 +46,13 @@ json_t *plan_node_json(struct view *view, const struct plan *plan, const struct 
     struct arena arena;
     arena_init(&arena, VIEW_ARENA_BYTES);
     const char *stage_id = node->stage < plan->stage_count ? plan->stages[node->stage].spec.stage_id : NULL;
-    json_t *object = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:b, s:s*}", "node_id", node->node_id,
-                               "state", node_state_names[node->state], "stage_id", json_of_text(stage_id),
-                               "version", json_of_text(node->version), "detail",
-                               json_of_text(detail_of(view, plan, node, &arena)), "activated_at",
-                               json_of_time(node->activated_ms), "updated_at", json_of_time(node->updated_ms),
-                               "silent", plan_node_silent(plan, node), "output", output_take(node->detail));
+    json_t *object =
+        json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:b, s:s*}", "node_id", node->node_id, "state",
+                  node_state_names[node->state], "stage_id", json_of_text(stage_id), "version",
+                  json_of_text(node->version), "detail", json_of_text(detail_of(view, plan, node, &arena)),
+                  "activated_at", json_of_time(node->activated_ms), "updated_at",
+                  json_of_time(node->updated_ms), "silent", plan_node_silent(plan, node), "output",
+                  output_find(node->detail) != NULL ? output_take(node->detail) : node->output);
     arena_done(&arena);
     return view_shown(view, object, "node", node->node_id);
 }

@@ -22,6 +22,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/budget_view.h"
+#include "fsm/rollout/view/canary_view.h"
 #include "fsm/rollout/view/cautions_view.h"
 #include "fsm/rollout/view/plan_view.h"
 #include "fsm/rollout/view/policy_view.h"
@@ -486,6 +487,14 @@ static json_t *trial_json(struct trial *trial, const struct plan_create *request
                       text_given(request->plan_id) ? request->plan_id : "");
 }
 
+static bool permit_canary(struct apply *apply, struct reader reader, const struct plan *plan)
+{
+    const char *obstacle = canary_find_obstacle(reader, plan, apply->arena);
+    if (obstacle != NULL)
+        apply_refuse_with(apply, RESULT_INVALID, "path", "guard.canary", "%s", obstacle);
+    return obstacle == NULL;
+}
+
 enum error_code view_plan_trial(struct view *self, const struct plan_create *request, const char *principal,
                                 const char *credential, uint64_t now_ms, struct plan_refusal *refusal,
                                 struct json_t **out, struct error *error)
@@ -510,7 +519,11 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
         apply_refuse(&apply, RESULT_LEVEL_NOT_REACHED,
                      "`compare` and --skip-promote need level %u, the cluster is at %u", LEVEL_5,
                      apply.level);
-    const bool made = !apply_refused(&apply) && plan_make_over(&apply, reader, request, &plan);
+    else if (request->guard.canary != NULL && apply.level < LEVEL_6)
+        apply_refuse(&apply, RESULT_LEVEL_NOT_REACHED, "--canary needs level %u, the cluster is at %u",
+                     LEVEL_6, apply.level);
+    const bool made = !apply_refused(&apply) && plan_make_over(&apply, reader, request, &plan) &&
+                      permit_canary(&apply, reader, &plan);
     refusal->code = apply.code;
     refusal->body = apply.body;
     enum error_code code = view_result(self, error);

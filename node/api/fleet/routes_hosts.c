@@ -16,6 +16,7 @@
 #include "node/http/access.h"
 #include "node/http/body.h"
 #include "node/http/flow.h"
+#include "node/http/log_desk.h"
 #include "node/http/problem.h"
 #include "node/http/repeats.h"
 #include "node/http/router.h"
@@ -41,12 +42,24 @@ struct host_request {
 
 static void sync_advance(struct request *request);
 
+static void take_logs(struct request *request)
+{
+    const json_t *logs = json_object_get(request->json, "logs");
+    struct log_answer answer = {0};
+    struct error error = {0};
+    if (json_is_object(logs) &&
+        schema_from_json(&log_answer_schema, logs, &request->decoded, &answer, &error) == ERROR_OK)
+        log_desk_take_answer(server_log_desk(request->server), request_parameter(request, "host_id"), &answer,
+                             service_now_ms(request->service));
+}
+
 /** @return the whole body as the route's struct; NULL: the request is answered */
 static void *take_host_request(struct request *request)
 {
     void *record = body_take(request, request->route->body);
     if (record == NULL)
         return NULL;
+    take_logs(request);
     const struct repeated_request arrived = {.schema = request->route->body,
                                              .host_id = request_parameter(request, "host_id"),
                                              .body = bytes_span(&request->body),
@@ -105,6 +118,11 @@ static void sync_answer(struct request *request, const struct host_sync_result *
     /* A load balancer may then choose another node. */
     if (json_is_true(json_object_get(result->json, "stale")) && json_object_get(result->json, "stay") == NULL)
         answer_header(request, "Connection", "close");
+    if (!is_second_stream(request))
+        json_object_set_new(result->json, "log_question",
+                            log_desk_find_question(server_log_desk(request->server),
+                                                   request_parameter(request, "host_id"),
+                                                   service_now_ms(request->service)));
     if (asked->is_remembered)
         json_object_set_new(result->json, "remembered", json_true());
     if (flags == NULL) {

@@ -416,6 +416,8 @@ def use_what_is_between_nodes(judge):
     ask("POST", "/v1/internal/scrub", {"node_id": "0123456789abcdef"}, 200)
     ask("POST", "/v1/internal/pulses", {"contacts": [{"host": "h", "ago_ms": 5}]}, 200)
     ask("POST", "/v1/internal/questions", {"hosts": ["h"], "asked_ms": 5}, 200)
+    ask("POST", "/v1/internal/logs", {"hosts": ["h"], "logs": {"id": "q", "artifact": "a", "lines": 5}}, 200)
+    ask("GET", "/v1/artifacts/a/logs?hosts=h&question=q", status=200)
     ask("POST", "/v1/internal/heard", {"node_id": "1", "hosts": ["h"]}, 200)
     act = {"act_id": "a1", "name": "gone", "reason": "r", "actor": "ann", "at": "2026-01-02T03:04:05Z"}
     ask("POST", "/v1/internal/local-switches", {"acts": [act]}, 200)

@@ -6,10 +6,12 @@
 const struct daily daily_commands[] = {
     {"status", DAILY_FIRST_AID, NULL},
     {"top", DAILY_FIRST_AID, NULL},
+    {"logs", DAILY_FIRST_AID, NULL},
     {"artifact build", DAILY_START, NULL},
-    {"release", DAILY_START, "reason labels prove wait dry-run"},
+    {"release", DAILY_START, "reason labels canary prove wait dry-run"},
     {"rollout status", DAILY_START, NULL},
     {"rollout list", DAILY_GROUP, NULL},
+    {"rollout history", DAILY_GROUP, "limit output"},
     {"rollout undo", DAILY_FIRST_AID, "to labels dry-run wait yes"},
     {"rollout pause", DAILY_GROUP, NULL},
     {"rollout resume", DAILY_GROUP, NULL},

@@ -49,7 +49,7 @@ static const struct meaning {
      "to forget a host: autonomy fleet remove @ --reason REASON"},
     {"label|taint|fleet label", "", "a host's labels are in its /etc/autonomy/edged.yaml"},
     {"exec|ssh|attach|alloc exec", "", "no command opens a shell on a host; use ssh, and edgectl there"},
-    {"logs|log|journal|tail|alloc logs", "ARTIFACT", "for the last lines of sick workers: autonomy status @"},
+    {"log|journal|tail|alloc logs", "ARTIFACT", "for the last lines of its workers: autonomy logs @"},
     {"changes", "ARTIFACT",
      "for its recent changes: autonomy status @" OR
      "for all recent changes: autonomy audit query --since 1h"},

@@ -126,6 +126,7 @@ void plan_print_status(struct cli *cli, const json_t *plan)
                       voice_fill(cli, "{hosts#host} failed ({names})[: {detail}][\n{output}]",
                                  json_array_get(failures, i)));
     }
+    release_print_output(cli, plan);
     fputc('\n', cli->out);
     voice_print(cli, 0,
                 voice_fill(cli,

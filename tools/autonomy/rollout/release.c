@@ -310,7 +310,7 @@ static void print_stages(struct cli *cli, const struct release *self, const json
     {
         if (!cli->for_people || !member_is(cli, item, "covers", "omitted: it adds no host"))
             fprintf(cli->out, "  %-8s %s\n", member_text(cli, item, "stage_id"),
-                    member_text(cli, item, "covers"));
+                    printable(cli, member_text(cli, item, "covers")));
     }
     json_array_foreach(json_object_get(json_object_get(trial, "policy"), "notes"), i, item)
         fprintf(cli->out, "%s\n", printable(cli, json_string_value(item)));
@@ -394,6 +394,8 @@ static json_t *build_plan(struct cli *cli, const struct release *self)
                            json_pack("{s:o, s:b, s:b}", "despite", split_overrides(cli, &(bool){false}),
                                      "scope_assumed", !cli_typed(cli, "labels") && !cli_on(cli, "all-hosts"),
                                      "has_matchers", has_matchers(&self->about.worker.metrics)));
+    if (cli_typed(cli, "canary"))
+        json_object_set_new(guard, "canary", json_string(cli_value(cli, "canary")));
     release_ask_comparison(cli, &self->about, guard);
     return plan;
 }
@@ -481,7 +483,7 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
     else if (*outcome != '\0' && strcmp(outcome, "completed") != 0)
         fprintf(cli->err, "To release it again, add --despite %s.\n",
                 strcmp(outcome, "superseded") == 0 ? "newer" : "withdrawn");
-    if (*outcome == '\0' && (cli_typed(cli, "file") || cli_typed(cli, "one-per")))
+    if (*outcome == '\0' && (cli_typed(cli, "file") || cli_typed(cli, "one-per") || cli_typed(cli, "canary")))
         fputs("It keeps the settings that it was created with. To change them, undo it, and repeat this with "
               "--despite withdrawn.\n",
               cli->err);
@@ -528,6 +530,11 @@ static const struct flag with_release[] = {
      .value = "KEY=VALUE,...",
      .help = "only hosts that have all of these; when absent, the hosts of earlier releases, or all"},
     {.name = "all-hosts", .type = FLAG_SWITCH, .help = "all hosts, whatever earlier releases had"},
+    {.name = "canary",
+     .type = FLAG_WORD,
+     .names = NAMES_HOSTS,
+     .value = "HOST|LABEL=VALUE",
+     .help = "the host that goes first, such as web-1 or ring=canary"},
     ONE_PER_ROW,
     RELEASE_TIME_ROWS,
     {.name = "file",

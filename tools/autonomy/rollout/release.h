@@ -42,3 +42,5 @@ void release_draw(struct cli *cli, const struct json_t *plan, const char *status
 void release_log_progress(struct cli *cli, const struct json_t *plan, struct release_log *log);
 /** @param exit  what the plan's outcome means */
 const char *release_say_state(struct cli *cli, const struct json_t *plan, enum cli_exit exit);
+/** The lines that a rollback has kept, if the plan has any. */
+void release_print_output(struct cli *cli, const struct json_t *plan);

@@ -83,6 +83,16 @@ static void show_signals(struct cli *cli, const json_t *plan, struct release_log
     cluster_answer_done(&answer);
 }
 
+static void show_output(struct cli *cli, const json_t *plan, struct release_log *log, json_t *findings)
+{
+    json_object_set(findings, "output", json_object_get(plan, "output"));
+    json_object_set(findings, "output_host", json_object_get(plan, "output_host"));
+    if (cli->json || json_object_get(plan, "output") == NULL)
+        return;
+    make_room(cli, log);
+    release_print_output(cli, plan);
+}
+
 enum cli_exit release_show_findings(struct cli *cli, const json_t *plan, enum cli_exit exit,
                                     struct release_log *log, json_t *findings)
 {
@@ -95,6 +105,8 @@ enum cli_exit release_show_findings(struct cli *cli, const json_t *plan, enum cl
     json_object_set(findings, "comparison", comparison);
     if (release_is_rehearsal(plan) && exit != CLI_UNDER_WAY)
         show_signals(cli, plan, log, findings);
+    if (!release_is_rehearsal(plan) && exit != CLI_UNDER_WAY)
+        show_output(cli, plan, log, findings);
     fflush(cli->out);
     return exit == CLI_ROLLED_BACK && json_is_true(get_from_guard(plan, "rehearsal_passed")) ? CLI_DONE
                                                                                              : exit;

@@ -203,3 +203,12 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
         names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
         release_say_undo(cli, plan), member_text(cli, plan, "plan_id"));
 }
+
+void release_print_output(struct cli *cli, const json_t *plan)
+{
+    if (json_object_get(plan, "output") == NULL)
+        return;
+    fprintf(cli->out, "\n%s\n",
+            printable(cli, voice_fill(cli, "The last lines of {subject} on {output_host}:", plan)));
+    voice_quote(cli, member_text(cli, plan, "output"));
+}

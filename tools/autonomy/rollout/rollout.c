@@ -12,6 +12,7 @@
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/plan_voice.h"
+#include "tools/autonomy/rollout/release.h"
 #include "tools/autonomy/rollout/release_compare.h"
 
 static const struct command rollout_plan_describe_row;
@@ -268,6 +269,7 @@ static void print_plan(struct cli *cli, const json_t *plan)
         labels_print(cli, wave, "  ", 14, revert, sizeof revert / sizeof revert[0]);
     }
     print_nodes(cli, plan);
+    release_print_output(cli, plan);
     hint_list(cli, json_object_get(plan, "remedies"));
     cli->pending = json_is_true(json_object_get(plan, "pending"));
     pending_print(cli);
@@ -634,8 +636,82 @@ static const struct command rollout_retry_row = {
     .mcp = {.kind = MCP_LEFT_OUT, .why = "`rollout recover` is the tool for it"},
 };
 
-const struct command *const rollout_rows[] = {
-    &rollout_plan_list_row,   &rollout_status_row,      &rollout_plan_nodes_row,    &rollout_gate_approve_row,
-    &rollout_plan_pause_row,  &rollout_plan_resume_row, &rollout_halt_row,          &rollout_retry_row,
-    &rollout_plan_cancel_row, &rollout_undo_row,        &rollout_plan_publish_row,  &rollout_plan_delete_row,
-    &rollout_stuck_row,       &rollout_recover_row,     &rollout_plan_describe_row, NULL};
+static void print_history(struct cli *cli, const json_t *releases)
+{
+    static const char *const names[] = {"RELEASE", "VERSION", "OUTCOME", "STARTED",
+                                        "BY",      "REASON",  "DETAIL",  NULL};
+    struct table table;
+    size_t i;
+    json_t *row;
+    table_begin(&table, cli, names);
+    json_array_foreach(releases, i, row)
+    {
+        table_cell(&table, member_text(cli, row, "plan_id"));
+        table_cell(&table, member_text(cli, row, "version"));
+        table_cell(&table, json_object_get(row, "superseded_by") != NULL ? "superseded"
+                                                                         : member_text(cli, row, "phase"));
+        table_cell(&table, member_text(cli, row, "start_at"));
+        table_cell(&table, member_text(cli, row, "created_by"));
+        table_cell(&table, member_text(cli, row, "reason"));
+        table_cell(&table, voice_fill(cli,
+                                      member_is(cli, row, "condition", "completed") ? "It {text}."
+                                                                                    : "It {text}.[ {detail}]",
+                                      row));
+    }
+    table_print(&table, "no such release has started");
+}
+
+static enum cli_exit run_history(struct cli *cli)
+{
+    const uint64_t limit = cli_number(cli, "limit");
+    const char *phase = cli_value(cli, "phase");
+    json_t *all = NULL, *row;
+    size_t i;
+    if (cli->positional_count == 0)
+        return run_plan_list(cli);
+    const enum cli_exit exit = cli_list(
+        cli, cli_query(cli, cli_read_path(cli, "/v1/releases"), "artifact", cli->positional[0]), 0, &all);
+    json_t *releases = json_array();
+    json_array_foreach(all, i, row)
+    {
+        if ((phase == NULL || member_is(cli, row, "phase", phase)) &&
+            (limit == 0 || json_array_size(releases) < limit))
+            json_array_append(releases, row);
+    }
+    if (exit == CLI_DONE)
+        (cli->json ? json_print : print_history)(cli, releases);
+    json_decref(releases);
+    json_decref(all);
+    return exit;
+}
+
+static const struct command rollout_history_row = {
+    .path = "rollout history",
+    .summary = "Who released what, when and why, and how it went",
+    .run = run_history,
+    .sets = {with_plan_list, with_find, with_server_read, with_watched, with_output_text},
+    .positional = "[ARTIFACT]",
+    .positional_max = 1,
+    .detail = "The newest come first, with up to 64 ended ones. Without an artifact, this is `rollout list`, "
+              "which has all.",
+    .example = "autonomy rollout history checkout",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "`rollout plan list` and `describe` are the tools for it"},
+};
+
+const struct command *const rollout_rows[] = {&rollout_plan_list_row,
+                                              &rollout_status_row,
+                                              &rollout_history_row,
+                                              &rollout_plan_nodes_row,
+                                              &rollout_gate_approve_row,
+                                              &rollout_plan_pause_row,
+                                              &rollout_plan_resume_row,
+                                              &rollout_halt_row,
+                                              &rollout_retry_row,
+                                              &rollout_plan_cancel_row,
+                                              &rollout_undo_row,
+                                              &rollout_plan_publish_row,
+                                              &rollout_plan_delete_row,
+                                              &rollout_stuck_row,
+                                              &rollout_recover_row,
+                                              &rollout_plan_describe_row,
+                                              NULL};

@@ -243,6 +243,8 @@ static void next_release_must_include_one_stranded_canary(void **state)
     set_policy("web", IN_PROD REQUIRED);
     strand_canary("2", PROD ", " WEB);
     assert_string_equal(TRY_RELEASE("fix", "4", DB), STRANDED("prod-1", "2"));
+    assert_string_equal(TRY_RELEASE("fix", "4", PROD, ", 'canary': 'prod-2'"),
+                        STRANDED("prod-1", "2") " as its canary");
     strand_canary("3", PROD ", " API);
     assert_string_equal(TRY_RELEASE("fix", "4", DB), STRANDED("prod-2", "3"));
     RELEASE("fix", "4", WEB);

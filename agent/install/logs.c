@@ -1,0 +1,100 @@
+#include "agent/install/logs.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/install/masking.h"
+#include "agent/install/unit_internal.h"
+#include "base/disk/file.h"
+#include "base/output.h"
+
+#define STOPPED_FILE "worker/log.stopped"
+#define READ_BYTES   (LOG_TEXT_BYTES_MAX + 4096u) /* so that a secret is masked whole before the text is cut */
+
+/** @return what log.stopped would have for the newest worker, to be freed; NULL: there is none */
+static char *read_newest(const char *folder)
+{
+    char run[PATH_TEXT_BYTES], version[ARTIFACT_VERSION_BYTES_MAX + 1], *record = NULL;
+    struct keeper_status status;
+    path_join(run, folder, "worker");
+    if (!keeper_status_read(run, &status))
+        return NULL;
+    char *text = keeper_read_log(run, READ_BYTES);
+    if (!masking_clean_log(folder, status.sha256, text, version) ||
+        asprintf(&record, "%s\n%s\n", version, log_take_lines(text, LOG_LINES_MAX)) < 0)
+        record = NULL;
+    free(text);
+    return record;
+}
+
+static char *read_stopped(const char *folder)
+{
+    char path[PATH_TEXT_BYTES];
+    struct error error = {0};
+    struct bytes content;
+    bytes_init(&content, 0);
+    path_join(path, folder, STOPPED_FILE);
+    char *record = file_read(path, &content, &error) == ERROR_OK && content.length > 0
+                       ? strndup((const char *)content.data, content.length)
+                       : NULL;
+    bytes_done(&content);
+    return record;
+}
+
+/** @return NULL: the stop is no way back, or the failure's `detail` has the lines already */
+static const struct release *find_left_version(const struct journal *journal)
+{
+    if (journal->step == STEP_RETURNING)
+        return output_find(journal->detail) == NULL ? &journal->next : NULL;
+    return journal->step == STEP_SWITCHING &&
+                   (journal->is_rollback || journal->goes_back || journal->kept[0].was_rolled_back)
+               ? &journal->now
+               : NULL;
+}
+
+void logs_note_left_version(struct unit *self)
+{
+    struct unit_report *report = &self->core.report;
+    const struct release *left = find_left_version(&self->core.journal);
+    struct keeper_status status;
+    report->left_output[0] = '\0';
+    if (left == NULL || !keeper_status_read(self->keepers.worker, &status) ||
+        strcmp(status.sha256, left->sha256) != 0)
+        return;
+    keeper_last_lines(self->keepers.worker, report->left_output, sizeof report->left_output);
+    if (!masking_clean_log(self->folder, left->sha256, report->left_output, report->left_version))
+        report->left_output[0] = '\0';
+}
+
+/* No worker runs now, so nothing is synced. */
+void logs_keep_stopped(const struct unit *self)
+{
+    char path[PATH_TEXT_BYTES], *record = read_newest(self->folder);
+    if (record == NULL)
+        return;
+    path_join(path, self->folder, STOPPED_FILE);
+    (void)unlink(path);
+    const int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+    if (file >= 0) {
+        (void)!file_write(file, record, strlen(record));
+        close(file);
+    }
+    free(record);
+}
+
+struct json_t *logs_answer(const char *state_dir, const struct log_question *question)
+{
+    char artifacts[PATH_TEXT_BYTES], folder[PATH_TEXT_BYTES];
+    struct log_answer answer = {.question = *question};
+    path_join(artifacts, state_dir, "artifacts");
+    path_join(folder, artifacts, question->artifact);
+    char *record = question->previous ? read_stopped(folder) : read_newest(folder);
+    if (record != NULL)
+        log_read_record(record, &answer);
+    struct json_t *json = schema_to_json(&log_answer_schema, &answer);
+    free(record);
+    return json;
+}

@@ -1,0 +1,218 @@
+/* `autonomy logs ARTIFACT`: asks its hosts for their worker's last lines, and repeats the question until they have answered. */
+#include <jansson.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "base/log_question.h"
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/voice.h"
+#include "tools/autonomy/commands.h"
+
+#define PAUSE_MIN_MS 100u
+#define PAUSE_MAX_MS 1000u
+
+struct logs {
+    const char *artifact;
+    json_t *hosts; /* each one's newest row, by its name */
+    json_int_t unasked;
+};
+
+static void add_host(struct logs *self, const char *host_id)
+{
+    json_object_set_new(self->hosts, host_id,
+                        json_pack("{s:s, s:s}", "host_id", host_id, "state", "no_answer"));
+}
+
+/* The node lists the worst hosts first. */
+static enum cli_exit choose_hosts(struct cli *cli, struct logs *self)
+{
+    json_t *fleet = NULL;
+    if (cli_value(cli, "host") != NULL) {
+        add_host(self, cli_value(cli, "host"));
+        return CLI_DONE;
+    }
+    const enum cli_exit exit =
+        cli_call(cli, "GET",
+                 arena_printf(&cli->arena, "/v1/fleet?consistency=stale&artifact=%s&limit=%u", self->artifact,
+                              LOG_HOSTS_MAX),
+                 NULL, &fleet);
+    const json_t *items = json_object_get(fleet, "items");
+    for (size_t i = 0; i < json_array_size(items); i++)
+        add_host(self, member_text(cli, json_object_get(json_array_get(items, i), "host"), "host_id"));
+    self->unasked =
+        json_integer_value(json_object_get(fleet, "matching")) - (json_int_t)json_array_size(items);
+    json_decref(fleet);
+    if (exit != CLI_DONE || json_object_size(self->hosts) > 0)
+        return exit;
+    (void)cli_fail(cli, CLI_FAILED, "no host has %s; for one that had it, add --host HOST --previous",
+                   self->artifact);
+    hint_say(cli, "see what the hosts have: autonomy fleet status");
+    return CLI_FAILED;
+}
+
+static const char *list_hosts(struct cli *cli, const struct logs *self, const char *state,
+                              const char *separator)
+{
+    const char *names = "", *host_id;
+    json_t *row;
+    json_object_foreach(self->hosts, host_id, row)
+    {
+        if (member_is(cli, row, "state", state))
+            names = arena_printf(&cli->arena, "%s%s%s", names, *names ? separator : "", host_id);
+    }
+    return names;
+}
+
+static enum cli_exit ask_once(struct cli *cli, struct logs *self, const char *path)
+{
+    json_t *answer = NULL, *row;
+    size_t i;
+    const enum cli_exit exit = cli_get_if_there(
+        cli, cli_query(cli, path, "hosts", list_hosts(cli, self, "no_answer", ",")), &answer);
+    if (exit == CLI_DONE && answer == NULL)
+        return cli_fail(cli, CLI_FAILED,
+                        "this node is older than 0.6.0, and can't ask hosts for their output");
+    json_array_foreach(json_object_get(answer, "items"), i, row)
+        json_object_set(self->hosts, member_text(cli, row, "host_id"), row);
+    json_decref(answer);
+    return exit;
+}
+
+static enum cli_exit collect_answers(struct cli *cli, struct logs *self)
+{
+    uint8_t raw[8];
+    char id[2 * sizeof raw + 1];
+    random_bytes(raw, sizeof raw);
+    hex_encode(raw, sizeof raw, id);
+    const char *path =
+        arena_printf(&cli->arena, "/v1/artifacts/%s/logs?question=%s&lines=%u&previous=%s", self->artifact,
+                     id, (unsigned)cli_number(cli, "lines"), cli_on(cli, "previous") ? "true" : "false");
+    const uint64_t end_ms = clock_monotonic_ms() + cli_duration_ms(cli, "timeout");
+    for (uint64_t pause_ms = PAUSE_MIN_MS;; pause_ms += PAUSE_MIN_MS) {
+        const bool is_last = clock_monotonic_ms() >= end_ms;
+        const enum cli_exit exit = ask_once(cli, self, path);
+        if (exit != CLI_DONE || is_last || *list_hosts(cli, self, "no_answer", ",") == '\0')
+            return exit;
+        clock_sleep(pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS);
+    }
+}
+
+/* Each line names its host, so that it can be searched for, and so that no worker can pass for another. */
+static void print_lines(struct cli *cli, const json_t *row)
+{
+    const char *head = printable(cli, arena_printf(&cli->arena, "%s %s", member_text(cli, row, "host_id"),
+                                                   member_text(cli, row, "version")));
+    const char *lines =
+        log_take_lines(arena_printf(&cli->arena, "%s", member_text(cli, row, "output")), LOG_LINES_MAX);
+    if (*lines == '\0') {
+        fprintf(cli->err, "%s\n",
+                printable(cli, voice_fill(cli, "Version {version} has printed nothing on {host_id}.", row)));
+        return;
+    }
+    for (char *rest = arena_printf(&cli->arena, "%s", lines); rest != NULL;)
+        fprintf(cli->out, "%s | %s\n", head, strsep(&rest, "\n"));
+    fflush(cli->out);
+}
+
+static void print_answers(struct cli *cli, const struct logs *self)
+{
+    const char *host_id;
+    json_t *row,
+        *all = json_pack("{s:s, s:[], s:I}", "artifact", self->artifact, "hosts", "unasked", self->unasked);
+    json_object_foreach(self->hosts, host_id, row)
+    {
+        json_array_append(json_object_get(all, "hosts"), row);
+        if (!cli->json && member_is(cli, row, "state", "answered"))
+            print_lines(cli, row);
+    }
+    if (cli->json)
+        json_print(cli, all);
+    json_decref(all);
+}
+
+static enum cli_exit explain_gaps(struct cli *cli, const struct logs *self)
+{
+    static const struct {
+        const char *state, *text;
+        enum cli_exit exit;
+    } gaps[] = {{"old_agent", "the agent is older than 0.6.0, so read worker/log on", CLI_HOSTS_FAILED},
+                {"no_answer", "no answer from", CLI_HOSTS_FAILED},
+                {"unknown_host", "there is no host", CLI_FAILED}};
+    enum cli_exit exit = CLI_DONE;
+    const char *idle = printable(cli, list_hosts(cli, self, "no_worker", ", "));
+    if (*idle)
+        fprintf(cli->err, "%s has no %sworker on %s.\n", self->artifact,
+                cli_on(cli, "previous") ? "previous " : "", idle);
+    if (self->unasked > 0)
+        fprintf(cli->err, "This leaves out %s; choose one with --host.\n",
+                voice_count(cli, (uint64_t)self->unasked, "host"));
+    for (size_t i = 0; i < sizeof gaps / sizeof gaps[0]; i++) {
+        const char *names = list_hosts(cli, self, gaps[i].state, ", ");
+        if (*names)
+            exit = cli_fail(cli, gaps[i].exit, "%s %s", gaps[i].text, printable(cli, names));
+    }
+    if (exit != CLI_DONE)
+        hint_say(cli, "see the hosts: autonomy fleet list --consistency stale");
+    return exit;
+}
+
+static enum cli_exit run_logs(struct cli *cli)
+{
+    if (!name_valid(cli->positional[0]))
+        return cli_fail(cli, CLI_USAGE, "give an artifact's name, such as checkout");
+    if (cli_value(cli, "host") != NULL && !name_valid(cli_value(cli, "host")))
+        return cli_fail(cli, CLI_USAGE, "--host takes one host's name");
+    if (cli_number(cli, "lines") == 0 || cli_number(cli, "lines") > LOG_LINES_MAX)
+        return cli_fail(cli, CLI_USAGE, "--lines takes 1 to %u; the rest is in worker/log on the host",
+                        LOG_LINES_MAX);
+    struct logs self = {.artifact = cli->positional[0], .hosts = json_object()};
+    enum cli_exit exit = choose_hosts(cli, &self);
+    if (exit == CLI_DONE)
+        exit = collect_answers(cli, &self);
+    if (exit == CLI_DONE) {
+        print_answers(cli, &self);
+        exit = explain_gaps(cli, &self);
+    }
+    json_decref(self.hosts);
+    return exit;
+}
+
+static const struct flag with_logs[] = {
+    {.name = "host",
+     .type = FLAG_WORD,
+     .names = NAMES_HOSTS,
+     .value = "HOST",
+     .help = "only this host; otherwise up to 32, the worst first"},
+    {.name = "lines",
+     .type = FLAG_NUMBER,
+     .letter = 'n',
+     .value = "N",
+     .fallback = "20",
+     .help = "for each host, up to 200 or 16 KiB"},
+    {.name = "previous",
+     .type = FLAG_SWITCH,
+     .help = "the worker that the last release, rollback or restart stopped"},
+    URL_ROW,
+    OPERATOR_ROW,
+    TIMEOUT_ROW("10s"),
+    {0}};
+
+static const struct command logs_row = {
+    .path = "logs",
+    .summary = "A worker's last lines, straight from its hosts",
+    .run = run_logs,
+    .sets = {with_logs, with_output_text},
+    .positional = "ARTIFACT",
+    .positional_min = 1,
+    .positional_max = 1,
+    .detail = "Needs the right to release it on all hosts, but no quorum. Exits with 9 if an agent is too "
+              "old or doesn't answer.",
+    .example = "autonomy logs checkout --host web-1 --previous",
+    .mcp = {.kind = MCP_LEFT_OUT,
+            .why = "a service's users can put text into its output, so a person reads it"},
+};
+
+const struct command *const logs_rows[] = {&logs_row, NULL};

@@ -179,7 +179,8 @@ static void add_ways_past_failures(const struct plan *plan, struct arena *arena,
     const char *recover = arena_printf(arena, "recover %s", plan->plan_id);
     add_remedy(found, "try again, once the cause is fixed", recover, " retry", arena);
     add_remedy(found, "take it back", release_spell_undo(plan, arena), "", arena);
-    add_remedy(found, "continue without those hosts", recover, " skip_failed", arena);
+    if (plan_sum(plan, NODE_PENDING) + plan_sum(plan, NODE_ACTIVATED) > 0)
+        add_remedy(found, "continue without those hosts", recover, " skip_failed", arena);
 }
 
 struct lost_hosts {

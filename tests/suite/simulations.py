@@ -15,6 +15,8 @@ PINNED = {
     "old_agent_moves_unseen": "sim-whole --scenario bad-day --minutes 2 --seeds 17988722830309..17988722830309",
     "harm_outlasts_a_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810052..17988677810052",
     "sick_neighbours_go_first": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810356..17988677810356",
+    "host_dies_before_a_freeze": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220147..17988764220147",
+    "version_starts_nowhere": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220299..17988764220299",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

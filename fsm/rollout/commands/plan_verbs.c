@@ -304,22 +304,6 @@ static void repeat_rollback(struct apply *apply, struct plan *plan, const struct
     plan_revert_start(apply, plan, &again);
 }
 
-/* A completed release becomes the version of new hosts, and the destination of rollbacks. */
-static bool skip_permit(struct apply *apply, const struct plan *plan)
-{
-    const bool completes =
-        plan_is_guarded(plan) && plan->phase == PLAN_ACTIVE && plan->current + 1 == plan->stage_count;
-    if (apply->level < LEVEL_6 || !completes || plan_sum(plan, NODE_ACTIVATED) > 0 ||
-        plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_FAILED) == 0)
-        return plan_freeze_permit(apply, apply_reader(apply), plan);
-    apply_refuse_with(apply, RESULT_STAGE_PHASE, "stage_phase",
-                      stage_phase_names[plan->stages[plan->current].phase],
-                      "skipping would complete plan \"%s\", although %s has started on no host; wait for "
-                      "one, or roll it back",
-                      plan->plan_id, plan->artifact.version);
-    return false;
-}
-
 /* @return false after a refusal */
 static bool recover_permit(struct apply *apply, const struct plan *plan, const struct plan_recover *request)
 {
@@ -330,7 +314,8 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
                           PRUNED_RECOVERY_FORMAT, plan->plan_id);
         return false;
     }
-    if (request->strategy == RECOVER_SKIP_FAILED && !skip_permit(apply, plan))
+    if (request->strategy == RECOVER_SKIP_FAILED &&
+        (!plan_freeze_permit(apply, apply_reader(apply), plan) || !plan_skip_permit(apply, plan)))
         return false;
     if (rollback && plan->phase == PLAN_CANCELLED && plan->level >= LEVEL_3 &&
         request->policy == REVERT_KEEP) {

@@ -178,9 +178,10 @@ enum plan_blocker guard_find_blocker(const struct plan *plan)
     if (sum.queued + sum.called + sum.switching + sum.overtaken > 0 ||
         has_enough_hosts(plan, &sum, sum.reached))
         return BLOCKER_NONE;
-    if (guard_count_scope(plan) == 0)
-        return BLOCKER_EMPTY_SCOPE;
-    return guard_awaits_chosen_canary(plan) ? BLOCKER_NO_CANARY : BLOCKER_HOSTS_UNAVAILABLE;
+    if (guard_count_scope(plan) > 0)
+        return guard_awaits_chosen_canary(plan) ? BLOCKER_NO_CANARY : BLOCKER_HOSTS_UNAVAILABLE;
+    return plan->level >= LEVEL_6 && plan->outside.state[NODE_FAILED] > 0 ? BLOCKER_FAILED_HOSTS
+                                                                          : BLOCKER_EMPTY_SCOPE;
 }
 
 bool guard_may_cross_check(const struct plan *plan)

@@ -223,6 +223,16 @@ static enum slot find_silent_slot(const struct seat *seat)
     return is_under_way(seat->plan) && !is_inherited && !own->was_down ? SLOT_LOST : SLOT_EXCUSED;
 }
 
+/* For a host that has gone silent, and whose offer is withdrawn. A plan that was only paused will continue. */
+static enum slot find_slot_after_recall(const struct slots *self, bool has_begun)
+{
+    if (!has_begun)
+        return SLOT_NONE;
+    return self->apply->level >= LEVEL_6 && !plan_phase_terminal(self->holder->plan->phase)
+               ? find_silent_slot(self->holder)
+               : SLOT_EXCUSED;
+}
+
 static enum slot find_final_slot(const struct slots *self)
 {
     if (!is_down(self))
@@ -277,7 +287,7 @@ static enum slot find_next_slot(const struct slots *self)
                : slot == SLOT_RECALLED                           ? slot
                                                                  : SLOT_SWITCHING;
     if (slot == SLOT_RECALLED)
-        return has_begun ? SLOT_EXCUSED : SLOT_NONE;
+        return find_slot_after_recall(self, has_begun);
     return has_offer && !has_begun ? SLOT_AWAY : find_silent_slot(self->holder);
 }
 
@@ -458,7 +468,7 @@ void slots_recall(struct slots *self)
     const bool must_ask = self->seats->host.answers &&
                           (seat->plan->one_per != NULL || budget_limit(seat->plan, seat->node.stage) != 0);
     if (is_overdue(self, RECALL_MS)) {
-        give_up_slot(self, has_begun ? SLOT_EXCUSED : SLOT_NONE);
+        give_up_slot(self, find_slot_after_recall(self, has_begun));
         return;
     }
     if (must_ask)

@@ -282,7 +282,7 @@ bool monitor_awaits_person(struct reader reader, const struct plan *plan, const 
 
 static void pass_guarded_stage(struct apply *apply, struct plan *plan, const struct monitor *self)
 {
-    if (!plan_freeze_permit(apply, apply_reader(apply), plan))
+    if (!plan_freeze_permit(apply, apply_reader(apply), plan) || !plan_skip_permit(apply, plan))
         return;
     if (!monitor_awaits_person(apply_reader(apply), plan, self, apply->time_ms)) {
         refuse_phase(apply, self, "a release can only be acknowledged while it waits for a person");

@@ -201,6 +201,22 @@ uint32_t plan_advance(struct apply *apply, struct plan *plan)
     return promoted;
 }
 
+/* A completed release becomes the version of new hosts, and the destination of rollbacks. */
+bool plan_skip_permit(struct apply *apply, const struct plan *plan)
+{
+    const bool completes =
+        plan_is_guarded(plan) && plan->phase == PLAN_ACTIVE && plan->current + 1 == plan->stage_count;
+    if (apply->level < LEVEL_6 || !completes || plan_sum(plan, NODE_ACTIVATED) > 0 ||
+        plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_FAILED) == 0)
+        return true;
+    apply_refuse_with(apply, RESULT_STAGE_PHASE, "stage_phase",
+                      stage_phase_names[plan->stages[plan->current].phase],
+                      "skipping would complete plan \"%s\", although %s has started on no host; wait for "
+                      "one, or roll it back",
+                      plan->plan_id, plan->artifact.version);
+    return false;
+}
+
 void plan_skip(struct apply *apply, struct plan *plan)
 {
     if (plan->guard.spec.skip_promote) {

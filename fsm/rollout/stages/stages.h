@@ -23,6 +23,8 @@ void plan_open_first(struct apply *apply, struct plan *plan);
 /** Promotes as long as all gates of the open stage pass; completes after the last. @return promoted how many
  */
 uint32_t plan_advance(struct apply *apply, struct plan *plan);
+/** Refuses a skip that would complete a release that has started nowhere. */
+bool plan_skip_permit(struct apply *apply, const struct plan *plan);
 /** Leaves the current stage behind, whatever its gates say. */
 void plan_skip(struct apply *apply, struct plan *plan);
 /** Unlike a skip, this leaves the canary's other gates in force. */

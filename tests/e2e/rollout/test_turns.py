@@ -290,6 +290,7 @@ def test_skipping_stages_lifts_no_limit_and_completes_nothing():
         while describe(site.cluster, "app-2")["current_stage_id"] != "rest":
             run(site.cluster, "rollout", "recover", "app-2", "skip_failed", "--yes")
         assert "has started on no host" in run(site.cluster, "rollout", "recover", "app-2", "skip_failed", "--yes", code=1)
+        assert "has started on no host" in run(site.cluster, "rollout", "monitor", "acknowledge", "app-2", "--yes", code=1)
         site.wait_serving("111")
 
 

@@ -20,6 +20,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/schema/schema_pack.h"
 #include "fsm/fsm.h"
 
 /* Fuzzed by: state */
@@ -568,24 +569,40 @@ void store_entry_unbound(struct store *self)
     self->unbounded = true;
 }
 
-void store_put_packed(struct store *self, const struct store_key *key, const struct schema *schema,
-                      struct span packed)
+static bool is_readable(struct store *self, const struct schema *schema, struct span packed)
 {
     struct error error = {0};
     void *record = arena_new(&self->scratch, schema->bytes);
-    if (schema_unpack(schema, packed, &self->scratch, record, &error) == ERROR_OK)
-        store_put(self, key, packed);
-    else if (store_refusal(self) == NULL)
+    const bool is_read = schema_unpack(schema, packed, &self->scratch, record, &error) == ERROR_OK;
+    if (!is_read && store_refusal(self) == NULL)
         self->refusal = error;
     arena_clear(&self->scratch);
+    return is_read;
+}
+
+static void put_if_readable(struct store *self, const struct store_key *key, const struct schema *schema,
+                            struct span packed, bool is_known_to_fit)
+{
+#ifdef __SANITIZE_ADDRESS__
+    CHECK(!is_known_to_fit || is_readable(self, schema, packed), "a %s was checked, and can't be read",
+          schema->name);
+#endif
+    if (is_known_to_fit || is_readable(self, schema, packed))
+        store_put(self, key, packed);
+}
+
+void store_put_packed(struct store *self, const struct store_key *key, const struct schema *schema,
+                      struct span packed)
+{
+    put_if_readable(self, key, schema, packed, false);
 }
 
 void store_put_record(struct store *self, const struct store_key *key, const struct schema *schema,
                       const void *record)
 {
     bytes_clear(&self->value);
-    schema_pack(schema, record, &self->value);
-    store_put_packed(self, key, schema, bytes_span(&self->value));
+    const bool fits = schema_pack_checked(schema, record, RECORD_ARENA_BYTES, &self->value);
+    put_if_readable(self, key, schema, bytes_span(&self->value), fits);
 }
 
 void store_put_changed(struct store *self, const struct store_key *key, const struct schema *schema,
@@ -594,9 +611,9 @@ void store_put_changed(struct store *self, const struct store_key *key, const st
     struct bytes now;
     struct span before;
     bytes_init(&now, 0);
-    schema_pack(schema, record, &now);
+    const bool fits = schema_pack_checked(schema, record, RECORD_ARENA_BYTES, &now);
     if (!store_peek(self, key, &before) || !span_equal(before, bytes_span(&now)))
-        store_put_packed(self, key, schema, bytes_span(&now));
+        put_if_readable(self, key, schema, bytes_span(&now), fits);
     bytes_done(&now);
 }
 

@@ -1,9 +1,6 @@
-/* Structs to msgpack and back, by their tables; and the checks that both forms share. */
-#include <msgpack.h>
-#include <stdlib.h>
+/* The bounds and levels of fields, which all forms of a record share. */
 #include <string.h>
 
-#include "base/check.h"
 #include "base/limits.h"
 #include "base/schema/schema_internal.h"
 
@@ -249,158 +246,7 @@ bool schema_empty(const struct schema *schema, const void *record)
     return true;
 }
 
-/* --- struct -> msgpack
- * -------------------------------------------------------------------------------------------- */
-
-int schema_write(void *bytes, const char *data, size_t length)
-{
-    uint8_t *room = bytes_extend(bytes, length);
-    if (room != NULL && length == 1) /* most fields are absent */
-        *room = (uint8_t)*data;
-    else if (room != NULL && length > 0)
-        memcpy(room, data, length);
-    return 0;
-}
-
-static void pack_text(msgpack_packer *packer, const char *text)
-{
-    const size_t length = text == NULL ? 0 : strlen(text);
-    msgpack_pack_str(packer, length);
-    if (length != 0)
-        msgpack_pack_str_body(packer, text, length);
-}
-
-static int pair_compare(const void *a, const void *b)
-{
-    return strcmp(((const struct field_pair *)a)->key, ((const struct field_pair *)b)->key);
-}
-
-void schema_sort_pairs(struct field_pair *pairs, size_t count)
-{
-    if (count > 1)
-        qsort(pairs, count, sizeof *pairs, pair_compare);
-}
-
-static void pack_map(msgpack_packer *packer, const struct field_pair *pairs, size_t count)
-{
-    struct field_pair *sorted = count == 0 ? NULL : memory_new(count * sizeof *sorted);
-    msgpack_pack_map(packer, count);
-    if (count != 0) {
-        memcpy(sorted, pairs, count * sizeof *sorted);
-        schema_sort_pairs(sorted, count);
-    }
-    for (size_t i = 0; i < count; i++) {
-        CHECK(i == 0 || strcmp(sorted[i - 1].key, sorted[i].key) != 0, "map key \"%s\" twice", sorted[i].key);
-        pack_text(packer, sorted[i].key);
-        pack_text(packer, sorted[i].value);
-    }
-    free(sorted);
-}
-
-static void pack_record(msgpack_packer *packer, const struct schema *schema, const void *record);
-
-static void pack_list(msgpack_packer *packer, const struct field *field, const void *record)
-{
-    const uint8_t *elements = FIELD_GET(const uint8_t *, record, field->offset);
-    const size_t count = FIELD_GET(size_t, record, field->count_offset);
-    msgpack_pack_array(packer, count);
-    for (size_t i = 0; i < count; i++)
-        pack_record(packer, field->schema, elements + i * field->schema->bytes);
-}
-
-static void pack_texts(msgpack_packer *packer, const struct field *field, const void *record)
-{
-    const char *const *texts = FIELD_GET(const char *const *, record, field->offset);
-    const size_t count = FIELD_GET(size_t, record, field->count_offset);
-    msgpack_pack_array(packer, count);
-    for (size_t i = 0; i < count; i++)
-        pack_text(packer, texts[i]);
-}
-
-static void pack_optional_text(msgpack_packer *packer, const struct field *field, const char *text)
-{
-    if (text == NULL || (field->type == FIELD_NAME && text[0] == '\0'))
-        msgpack_pack_nil(packer);
-    else
-        pack_text(packer, text);
-}
-
-static void pack_span(msgpack_packer *packer, const struct field *field, struct span span)
-{
-    if (field->type == FIELD_BLOB) {
-        msgpack_pack_bin(packer, span.bytes);
-        if (span.bytes != 0)
-            msgpack_pack_bin_body(packer, span.data, span.bytes);
-    } else if (span.bytes == 0) {
-        msgpack_pack_nil(packer);
-    } else {
-        bytes_append(packer->data, span.data, span.bytes);
-    }
-}
-
-static void pack_struct(msgpack_packer *packer, const struct field *field, const void *record)
-{
-    const void *inner = field_member_const(record, field->offset);
-    if (!field->required && schema_empty(field->schema, inner))
-        msgpack_pack_nil(packer);
-    else
-        pack_record(packer, field->schema, inner);
-}
-
-static void pack_field(msgpack_packer *packer, const struct field *field, const void *record)
-{
-    switch (field->type) {
-    case FIELD_U64:
-    case FIELD_TIME:
-        msgpack_pack_uint64(packer, FIELD_GET(uint64_t, record, field->offset));
-        return;
-    case FIELD_I64:
-        msgpack_pack_int64(packer, FIELD_GET(int64_t, record, field->offset));
-        return;
-    case FIELD_BOOL:
-        if (FIELD_GET(bool, record, field->offset))
-            msgpack_pack_true(packer);
-        else
-            msgpack_pack_false(packer);
-        return;
-    case FIELD_ENUM:
-        msgpack_pack_uint32(packer, FIELD_GET(uint32_t, record, field->offset));
-        return;
-    case FIELD_TEXT:
-    case FIELD_NAME:
-        pack_optional_text(packer, field, FIELD_GET(const char *, record, field->offset));
-        return;
-    case FIELD_BLOB:
-    case FIELD_VALUE:
-        pack_span(packer, field, FIELD_GET(struct span, record, field->offset));
-        return;
-    case FIELD_STRUCT:
-        pack_struct(packer, field, record);
-        return;
-    case FIELD_LIST:
-        pack_list(packer, field, record);
-        return;
-    case FIELD_TEXTS:
-        pack_texts(packer, field, record);
-        return;
-    case FIELD_MAP:
-        pack_map(packer, FIELD_GET(const struct field_pair *, record, field->offset),
-                 FIELD_GET(size_t, record, field->count_offset));
-        return;
-    }
-    CHECK(false, "field %s has type %d", field->name, (int)field->type);
-}
-
-static void pack_record(msgpack_packer *packer, const struct schema *schema, const void *record)
-{
-    size_t count = schema->field_count;
-    while (count > 0 && schema->fields[count - 1].level != 0 &&
-           field_empty(&schema->fields[count - 1], record))
-        count--;
-    msgpack_pack_array(packer, count);
-    for (size_t i = 0; i < count; i++)
-        pack_field(packer, &schema->fields[i], record);
-}
+/* --- levels --- */
 
 static uint32_t list_level(const struct field *field, const void *record)
 {
@@ -438,11 +284,4 @@ uint32_t schema_level(const struct schema *schema, const void *record)
         level = field->level > level ? field->level : level;
     }
     return level;
-}
-
-void schema_pack(const struct schema *schema, const void *record, struct bytes *out)
-{
-    msgpack_packer packer;
-    msgpack_packer_init(&packer, out, schema_write);
-    pack_record(&packer, schema, record);
 }

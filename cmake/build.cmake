@@ -76,6 +76,7 @@ if(AUTONOMY_STATIC_ARCHIVE) # libarchive-dev doesn't bring the -dev packages of 
     -Wl,--gc-sections -l:libarchive.a nettle z -l:liblzma.so.5 -l:libzstd.so.1 -l:liblz4.so.1 -l:libbz2.so.1.0)
 endif()
 autonomy_package(ZLIB zlib)
+autonomy_package(XXHASH libxxhash>=0.8) # whose XXH3 is stable
 # Debian 12 calls it msgpack, Debian 13 msgpack-c.
 pkg_check_modules(MSGPACK IMPORTED_TARGET msgpack-c)
 if(NOT MSGPACK_FOUND)

@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "base/check.h"
 #include "base/hash.h"
@@ -476,7 +477,14 @@ static void digest_advance(struct fsm *self, const struct entry *entry, const st
     *bytes_extend(out, 1) = result->repeated;
     bytes_append(out, body.data, body.bytes);
     append_counted(out, ops);
-    hash_once(out->data, out->length, meta->digest);
+    if (meta->level < LEVEL_6) {
+        hash_once(out->data, out->length, meta->digest);
+        return;
+    }
+    XXH128_canonical_t sum; /* it has to find accidents, not forgery */
+    XXH128_canonicalFromHash(&sum, XXH3_128bits(out->data, out->length));
+    memset(meta->digest, 0, DIGEST_BYTES);
+    memcpy(meta->digest, sum.digest, sizeof sum.digest);
 }
 
 /** @param skipped  bytes of `text` before the host's id */

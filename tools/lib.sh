@@ -45,7 +45,7 @@ packages() {
     local msgpack=libmsgpack-dev parser=libhttp-parser-dev
     [ "$(distribution)" = debian13 ] && msgpack=libmsgpack-c-dev parser=libllhttp-dev
     printf '%s\n' gcc cmake ninja-build ccache pkg-config python3 libc6-dev \
-        libraft-dev libuv1-dev "$msgpack" librocksdb-dev "$parser" libcurl4-gnutls-dev libjansson-dev \
+        libraft-dev libuv1-dev "$msgpack" librocksdb-dev libxxhash-dev "$parser" libcurl4-gnutls-dev libjansson-dev \
         libyaml-dev libgnutls28-dev libarchive-dev zlib1g-dev libnghttp2-dev libcmocka-dev \
         ca-certificates curl jq util-linux procps python3-prometheus-client
     if [ "${1:-}" = tests ]; then

@@ -77,6 +77,7 @@ OWNERS = {
     r"llhttp\.h|http_parser\.h": ["base/httpd/parser.c"],
     r"curl/.*|base/net/http_call\.h": ["base/net/http_call.?", "node/client/*", "node/state/transfer_http.c", "agent/*", "tools/autonomy/*"],
     r"yaml\.h": ["base/document/*.c"],
+    r"xxhash\.h": ["fsm/fsm.c"],
     r"zlib\.h": ["base/archive/gzip.c"],
     r"systemd/.*": ["node/supervisor.c"],
     r"archive(_entry)?\.h|base/archive/tarball_internal\.h": ["base/archive/tarball*"],

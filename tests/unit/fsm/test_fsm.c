@@ -2,6 +2,7 @@
 #include "support/fsm_fixture.h"
 
 #include "fsm/fsm_internal.h"
+#include <xxhash.h>
 
 static enum error_code write_fails;
 enum error_code __real_kv_overlay_write(struct kv_overlay *overlay, struct kv_write_options options,
@@ -123,6 +124,27 @@ static void barriers_and_configurations_are_part_of_the_digest(void **state)
     assert_int_equal(now.configuration_index, 3);
     assert_int_equal(now.configuration.bytes, 6);
     assert_memory_equal(now.configuration.data, "conf-1", 6);
+}
+
+static void digest_of_level_6_is_the_documented_checksum(void **state)
+{
+    struct fixture *fixture = *state;
+    uint8_t input[DIGEST_BYTES + 53] = {0}, expected[DIGEST_BYTES] = {0}, *entry = input + DIGEST_BYTES;
+    fixture_found(fixture, LEVEL_6);
+    const struct fsm_state before = fixture_describe(fixture);
+    memcpy(input, before.digest, DIGEST_BYTES);
+    fixture_append(fixture->log, ENTRY_BARRIER, NULL, 0);
+    fixture_apply(fixture, 1);
+    put_u64(entry, before.index + 1);
+    put_u64(entry + 8, fixture->log->term);
+    put_u32(entry + 16, ENTRY_BARRIER);
+    put_u32(entry + 24, 21); /* the result's length */
+    put_u64(entry + 32, before.index + 1);
+    const XXH128_hash_t sum = XXH3_128bits(input, sizeof input);
+    put_u64(expected, sum.high64);
+    put_u64(expected + 8, sum.low64);
+    const struct fsm_state after = fixture_describe(fixture);
+    assert_memory_equal(after.digest, expected, DIGEST_BYTES);
 }
 
 /* Goal: the digest is the documented chain, so that others can compute it.
@@ -543,6 +565,7 @@ int main(void)
         TEST(only_the_next_entry_is_applied),
         TEST(barriers_and_configurations_are_part_of_the_digest),
         TEST(digest_is_the_documented_chain),
+        TEST(digest_of_level_6_is_the_documented_checksum),
         TEST(time_never_runs_backwards),
         TEST(entry_not_understood_stops_the_whole_group),
         TEST(refused_write_may_come_again),

@@ -319,6 +319,8 @@ void stall_offer_removal(struct view *view, const struct plan *plan, struct aren
                          struct finding *found)
 {
     struct search silent = {.view = view, .arena = arena, .plan = plan};
+    if (plan->one_per != NULL) /* its partners would no longer wait for it */
+        return;
     release_hosts(view, plan, NODE_REVERT_OFFERED, find_silent_host, &silent);
     if (silent.has_more || silent.count == found->count)
         found->remedies[found->remedy_count++] = arena_printf(

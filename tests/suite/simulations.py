@@ -17,6 +17,7 @@ PINNED = {
     "sick_neighbours_go_first": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810356..17988677810356",
     "host_dies_before_a_freeze": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220147..17988764220147",
     "version_starts_nowhere": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220299..17988764220299",
+    "dead_partner_stays": "sim-whole --scenario sick-day --minutes 1 --seeds 17988769910490..17988769910490 --nodes 1",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

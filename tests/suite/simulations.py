@@ -18,6 +18,7 @@ PINNED = {
     "host_dies_before_a_freeze": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220147..17988764220147",
     "version_starts_nowhere": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220299..17988764220299",
     "dead_partner_stays": "sim-whole --scenario sick-day --minutes 1 --seeds 17988769910490..17988769910490 --nodes 1",
+    "restart_waits_behind_a_turn": "sim-whole --scenario sick-day --minutes 1 --seeds 17988773930412..17988773930412",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

@@ -22,6 +22,13 @@ static bool is_switching(const struct seats *seats)
             (row->lease == LEASE_HELD || lease_awaits_switch(&seats->host, row)));
 }
 
+/* While a plan has the turn, the lease is that plan's, even if a restart is waiting. */
+static bool has_begun_turn(const struct seats *seats, enum slot slot)
+{
+    return is_switching(seats) || ((slot == SLOT_SWITCHING || slot == SLOT_RECALLED) && seats->row != NULL &&
+                                   seats->row->lease == LEASE_HELD);
+}
+
 /* A host that waits with a restart may begin an offer at once. */
 static bool waits_with_offer(const struct host_artifact *row)
 {
@@ -271,8 +278,7 @@ static enum slot find_next_slot(const struct slots *self)
         return SLOT_NONE;
     if (slot == SLOT_PARKED || slot == SLOT_AWAY)
         return follow_waiting_host(self, slot);
-    const bool has_begun = is_switching(seats) || (slot == SLOT_SWITCHING && row->lease == LEASE_HELD),
-               has_offer = host_row_has_offer(row);
+    const bool has_begun = has_begun_turn(seats, slot), has_offer = host_row_has_offer(row);
     const bool is_open = has_begun || has_offer || (slot == SLOT_RECALLED && row->evidence.asked != 0);
     if (!is_open && !is_down(self))
         return SLOT_NONE;
@@ -460,7 +466,7 @@ void slots_recall(struct slots *self)
     if (seat == NULL)
         return;
     const enum slot slot = seat->node.budget.slot;
-    const bool has_begun = is_switching(self->seats);
+    const bool has_begun = has_begun_turn(self->seats, slot);
     if (slot == SLOT_PARKED || slot == SLOT_AWAY || (slot == SLOT_EXCUSED && !has_begun && !is_down(self)))
         give_up_slot(self, SLOT_NONE);
     if (slot != SLOT_SWITCHING)

@@ -284,6 +284,19 @@ static bool has_reason_for_outage(void)
     return member_number(hosts, "healthy") < member_number(hosts, "total");
 }
 
+/* Views show it as trouble, but it may begin and be withdrawn between two rounds. */
+static bool is_first_installation_awaited(void)
+{
+    bool is_installing = false;
+    EACH_HOST (host) {
+        if (truth_has_held(host, FACT_UP, world.now_ms))
+            return false;
+        is_installing |= truth_has_held(host, FACT_EMPTY, world.now_ms) &&
+                         host->programs[PROGRAM_WEB].core.state != STATE_RESTING;
+    }
+    return is_installing;
+}
+
 static bool needs_outage(const struct sim_host *host, uint64_t until_ms)
 {
     const uint64_t down_ms = until_ms - OUTAGE_BEGIN_MS,
@@ -391,6 +404,8 @@ void views_check(void)
         views.level_5_ms = world.now_ms;
     if (!day.has_pager)
         views.unpaged_ms = world.now_ms;
+    if (is_first_installation_awaited())
+        views.troubled_ms = world.now_ms;
     const bool is_busy = views.began_ms <= day.changed_ms + TRUTH_REPORT_MS;
     if (views.call != NULL || world.now_ms < views.began_ms + (is_busy ? BUSY_ROUND_MS : IDLE_ROUND_MS))
         return;

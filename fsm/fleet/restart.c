@@ -179,12 +179,15 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
     if (apply->level < LEVEL_5 || (row->holds_restart ? waits : !waits && !is_back) ||
         !restart_read(apply_reader(apply), row->told.name, apply->arena, &self))
         return;
+    const bool had_slot = has_name(self.out, self.out_count, host->host_id);
     drop_name(self.out, &self.out_count, host->host_id);
     restart_budget_tell(apply, &self, &host->host_id, 1);
     row->holds_restart |= was_pending && !waits && self.phase == RESTART_RUNNING;
     if (!row->holds_restart || self.phase != RESTART_RUNNING) {
         row->holds_restart |= waits;
-        save(apply, &self);
+        /* Saving a stopped restart renews its claim on the hosts that it left down. */
+        if (had_slot || self.phase == RESTART_RUNNING || apply->level < LEVEL_6)
+            save(apply, &self);
         return;
     }
     self.out = make_room(self.out, self.out_count, apply->arena);

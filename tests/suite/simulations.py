@@ -20,6 +20,7 @@ PINNED = {
     "dead_partner_stays": "sim-whole --scenario sick-day --minutes 1 --seeds 17988769910490..17988769910490 --nodes 1",
     "restart_waits_behind_a_turn": "sim-whole --scenario sick-day --minutes 1 --seeds 17988773930412..17988773930412",
     "stopped_restart_stays_excused": "sim-whole --scenario sick-day --minutes 1 --seeds 17988773930661..17988773930661",
+    "skip_excuses_no_later_failure": "sim-whole --scenario sick-day --minutes 1 --seeds 17988773930927..17988773930927",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

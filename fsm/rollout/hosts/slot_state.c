@@ -120,14 +120,18 @@ static bool is_excused(const struct slots *self)
     const struct seat *holder = self->holder;
     const struct node_budget *own = &holder->node.budget;
     const struct evidence *evidence = &seats->row->evidence;
-    const uint64_t since_ms = own->since_ms != 0       ? own->since_ms
-                              : own->slot != SLOT_NONE ? seats->row->offered_ms
-                              : evidence->asked != 0   ? evidence->asked_ms
-                                                       : UINT64_MAX;
+    uint64_t since_ms = own->since_ms != 0       ? own->since_ms
+                        : own->slot != SLOT_NONE ? seats->row->offered_ms
+                        : evidence->asked != 0   ? evidence->asked_ms
+                                                 : UINT64_MAX;
     const bool is_preparing =
         host_row_has_offer(seats->row) && !is_switching(seats) && seats->row->lease != LEASE_ASKING;
-    if (self->apply->level >= LEVEL_6 && own->slot == SLOT_SWITCHING && !is_preparing && !slots_is_away(self))
-        return false;
+    if (self->apply->level >= LEVEL_6 && own->slot == SLOT_SWITCHING && !slots_is_away(self)) {
+        if (!is_preparing)
+            return false;
+        if (is_down(self) && seats->row->since_ms > since_ms) /* it may have been switching until then */
+            since_ms = seats->row->since_ms;
+    }
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
         if (seat->plan->budget.excused_ms > since_ms && budget_is_shared(seat->plan, holder->plan))
             return true;

@@ -90,8 +90,8 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
     const uint64_t began_ms =
         has_failed || activity == ACTIVITY_RETURNING ? to_wall_ms(view, offered_ms) : self->since_ms;
     self->is_secondary = row->evidence.ran_count == 0 || self->version == NULL;
-    /* For a first version, that offer has replaced the only date. */
-    const bool is_undated = self->is_secondary && activity == ACTIVITY_RETURNING && host_row_has_offer(row) &&
+    /* For a first version, that offer or a withdrawal has replaced the only date. */
+    const bool is_undated = self->is_secondary && activity == ACTIVITY_RETURNING &&
                             !version_same(row->told.facts.next, row->version);
     const bool is_late = (!self->is_secondary || host_activity_is_switch(activity)) &&
                          (is_undated || !time_is_before(time, began_ms + SERVING_SWITCH_MS));

@@ -218,8 +218,12 @@ static const char *name_wrong_word(const struct sim_host *host, enum word word)
         world.now_ms - reported_ms +
         (word == CRASHING ? 2 * MINUTE_MS : 0) /* its recovery began late too */ +
         (truth_of(host)->ended_ms[FACT_ERRORS] + host->failing_ms != 0 ? TRUTH_ERRORS_MS : 0);
-    return is_past_fault(host, age_ms) && is_word_true(host, word, PATIENCE_MS) ? "green/past-fault"
-                                                                                : "green/verdict";
+    const uint64_t unheard_ms = reported_ms > host->answered_ms ? reported_ms - host->answered_ms
+                                                                : 0; /* it may have been offline before */
+    return is_past_fault(host, age_ms) &&
+                   (is_word_true(host, word, PATIENCE_MS) || is_word_true(host, word, unheard_ms))
+               ? "green/past-fault"
+               : "green/verdict";
 }
 
 static void check_word(const struct sim_host *host, enum word word)

@@ -15,6 +15,8 @@
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
+#define SHUTDOWN_LOOK_MS 50u
+
 struct agent {
     const struct edge_settings *settings;
     struct disk_lock *folder_lock;
@@ -24,6 +26,8 @@ struct agent {
     _Atomic uint64_t lost_ms; /* since when no node answers, by the steady clock; 0: one does */
     atomic_bool stopping;
     int wake_fd;
+    _Atomic enum leave_wish leave;          /* changes under `changing` */
+    char maintenance_path[PATH_TEXT_BYTES]; /* a folder that exists during maintenance */
 
     /* Taken in this order. Units come and go with `changing` and `lock`, so that either keeps them where they are. */
     pthread_mutex_t changing; /* held while units are opened and removed, which takes a disk its time */
@@ -202,11 +206,27 @@ static bool awaits_neighbour(void *context, const char *name, const struct lease
     return found;
 }
 
+static uint32_t list_absences(void *context, struct unit_absence out[AGENT_ARTIFACTS_MAX])
+{
+    struct agent *self = context;
+    struct unit_report report;
+    pthread_mutex_lock(&self->lock);
+    const uint32_t count = self->unit_count;
+    for (uint32_t i = 0; i < count; i++) {
+        (void)unit_report(self->units[i], &report);
+        memcpy(out[i].name, self->names[i], sizeof out[i].name);
+        out[i].absence = report.absence;
+    }
+    pthread_mutex_unlock(&self->lock);
+    return count;
+}
+
 /** @return the unit, made if need be; NULL with `error`. `changing` is held. */
 static struct unit *unit_of(struct agent *self, const char *name, struct error *error)
 {
     const struct unit_owner owner = {self->settings, agent_note_change, is_on_its_way, self,
-                                     &self->lost_ms, find_access,       self->flags,   awaits_neighbour};
+                                     &self->lost_ms, find_access,       self->flags,   awaits_neighbour,
+                                     list_absences,  self->leave};
     struct unit *unit;
     for (uint32_t i = 0; i < self->unit_count; i++)
         if (strcmp(self->names[i], name) == 0)
@@ -315,6 +335,11 @@ void agent_note_canaries(struct agent *self, const char *const *names, size_t co
 
 enum error_code agent_command(struct agent *self, const struct offer *offer, struct error *error)
 {
+    if (self->leave != LEAVE_NONE)
+        return error_set(error, ERROR_CONFLICT,
+                         "this host is in maintenance; end that with: autonomy fleet undrain %s. Without a "
+                         "cluster, remove %s and restart the agent",
+                         self->settings->name, self->maintenance_path);
     pthread_mutex_lock(&self->changing);
     struct unit *unit = unit_of(self, offer->name, error);
     const enum error_code code = unit ? unit_command(unit, offer, error) : error->code;
@@ -352,6 +377,60 @@ void agent_repair(struct agent *self)
     pthread_mutex_unlock(&self->lock);
 }
 
+/* --- leaving the service --- */
+
+static void set_leave(struct agent *self, enum leave_wish leave)
+{
+    pthread_mutex_lock(&self->changing);
+    self->leave = leave;
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        unit_leave(self->units[i], leave);
+    pthread_mutex_unlock(&self->changing);
+    agent_note_change(self);
+}
+
+/** An order that isn't stored wouldn't outlast a reboot, so only a forced drain is obeyed then. */
+void agent_order_maintenance(struct agent *self, enum maintenance_order order)
+{
+    const enum leave_wish leave = wishes_find_leave(order, self->leave);
+    struct error error = {0};
+    if (leave == self->leave)
+        return;
+    const enum error_code code = leave == LEAVE_NONE ? disk_remove(self->maintenance_path, &error)
+                                                     : disk_folder_make(self->maintenance_path, &error);
+    if (code != ERROR_OK)
+        log_error("agent", "an order for maintenance can't be stored", "why=\"%s\"", error.message);
+    if (code != ERROR_OK && leave != LEAVE_ANYWAY)
+        return;
+    log_info("agent", leave == LEAVE_NONE ? "maintenance ends" : "maintenance begins", "name=%s",
+             self->settings->name);
+    set_leave(self, leave);
+}
+
+static void add_progress(void *context, const struct unit_report *report)
+{
+    enum drain_progress *progress = context;
+    *progress = report_drain_progress(report, *progress);
+}
+
+enum drain_progress agent_drain_progress(struct agent *self)
+{
+    enum drain_progress progress = DRAIN_FINISHED;
+    if (self->leave == LEAVE_NONE)
+        return DRAIN_UNORDERED;
+    (void)agent_each(self, add_progress, &progress);
+    return progress;
+}
+
+void agent_shut_down(struct agent *self)
+{
+    log_info("agent", "the machine shuts down, so workers are drained and stopped", "name=%s",
+             self->settings->name);
+    set_leave(self, LEAVE_ANYWAY);
+    while (agent_drain_progress(self) != DRAIN_FINISHED)
+        clock_sleep(SHUTDOWN_LOOK_MS);
+}
+
 /* --- life --- */
 
 enum error_code agent_open(const struct edge_settings *settings, struct agent **out, struct error *error)
@@ -367,6 +446,8 @@ enum error_code agent_open(const struct edge_settings *settings, struct agent **
     self->settings = settings;
     self->flags = edge_flags_open(settings, &clock);
     self->folder_lock = lock;
+    path_join(self->maintenance_path, settings->state_dir, "maintenance");
+    self->leave = disk_exists(self->maintenance_path) ? LEAVE_DRAINED : LEAVE_NONE;
     node_list_init(&self->access.nodes, settings);
     self->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     CHECK(self->wake_fd >= 0, "no descriptor: %s", strerror(errno));

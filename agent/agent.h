@@ -94,6 +94,11 @@ void agent_order_restarts(struct agent *self, const struct agent_restart *restar
 void agent_note_canaries(struct agent *self, const char *const *names, size_t count);
 /** All that the control plane wants, in place of what it wanted before. @param held  see unit_want() */
 void agent_want(struct agent *self, const struct offer *offers, uint32_t count, bool held);
+/** Call it after agent_want(), so that a host which returns knows its next versions. */
+void agent_order_maintenance(struct agent *self, enum maintenance_order order);
+enum drain_progress agent_drain_progress(struct agent *self);
+/** The machine shuts down. Returns once all workers are drained and stopped; the next agent starts them again. */
+void agent_shut_down(struct agent *self);
 /** Removes an old archive, or else an old version, of any artifact.
  * @param bytes  that the disk lacks @return false: all of them together don't have so many, and nothing went */
 bool agent_make_room(struct agent *self, uint64_t bytes);

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <getopt.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -51,6 +52,7 @@ static const char usage[] =
     "  edged --config edged.yaml\n"
     "\n"
     "Workers keep running while the agent is stopped or upgraded.\n"
+    "SIGUSR1 makes it drain and stop them before it exits; its service sends that at shutdown.\n"
     "\n"
     "Exit codes: 0 stopped as asked; 1 refused to start, and the message says why;\n"
     "2 wrong usage; 3 environment (folder in use, disk full).\n";
@@ -59,10 +61,12 @@ static const char usage[] =
 #define SETTINGS_MEMORY (4u * 1024u * 1024u)
 
 static struct agent *running; /* for the signals' sake */
+static atomic_bool is_shutting_down;
 
 static void take_signal(int number)
 {
-    (void)number;
+    if (number == SIGUSR1)
+        is_shutting_down = true;
     agent_stop(running);
 }
 
@@ -143,6 +147,7 @@ static void catch_signals(void)
     const struct sigaction stop = {.sa_handler = take_signal}, ignore = {.sa_handler = SIG_IGN};
     (void)sigaction(SIGTERM, &stop, NULL);
     (void)sigaction(SIGINT, &stop, NULL);
+    (void)sigaction(SIGUSR1, &stop, NULL);
     (void)sigaction(SIGPIPE, &ignore, NULL);
 }
 
@@ -238,9 +243,12 @@ static int run(const struct edge_settings *settings, struct error *error)
                      KEEPER_JOURNAL);
         gaps_log(running);
         sync_run(running);
+        if (is_shutting_down)
+            agent_shut_down(running);
         path_join(pid, settings->run_dir, "pid");
         (void)unlink(pid);
-        log_info("agent", "stopped; workers keep running", "name=%s", settings->name);
+        log_info("agent", is_shutting_down ? "stopped" : "stopped; workers keep running", "name=%s",
+                 settings->name);
     }
     control_close(control);
     serve_close(flags);

@@ -71,7 +71,9 @@
     X(RESULT_DRILL_NOT_FOUND, "drill_not_found", 404)                                                        \
     X(RESULT_DRILL_REFUSED, "drill_refused", 409)                                                            \
     X(RESULT_NEEDS_OVERRIDE, "needs_override", 409)                                                          \
-    X(RESULT_POLICY_NOT_FOUND, "policy_not_found", 404)
+    X(RESULT_POLICY_NOT_FOUND, "policy_not_found", 404)                                                      \
+    X(RESULT_NO_TURN, "no_turn", 409)                                                                        \
+    X(RESULT_HOST_UNABLE, "host_unable", 409)
 
 #define RESULT_ENUM(code, name, status) code,
 enum result_code { RESULT_CODES(RESULT_ENUM) RESULT_COUNT };

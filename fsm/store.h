@@ -18,6 +18,7 @@
  *   'm' "restored"                       struct restored
  *   'm' "unheard/" host_id               - (hosts that haven't reported since that restore): fleet/unheard.h
  *   'h' host_id                          a host of the fleet: what it has, and what it should have
+ *   'm' "maintenance/"  hosts that are drained, or on their way back: fleet/maintenance.h
  *   'm' "forgotten/", "leaving/", "listened"  hosts that have left, their timers, and the clock: fleet/host_leave.h
  *   'Z' artifact                         its newest restart on all hosts
  *   'Q' artifact                         - (restarts that have a turn to give)

@@ -345,7 +345,10 @@ static void check_artifact(void *context, const struct unit_report *report)
     struct doctor *self = context;
     char name[NAME_BYTES_MAX + 16], fix[NAME_BYTES_MAX + 80];
     snprintf(name, sizeof name, "artifact %s", report->name);
-    if (report->doing != UNIT_RESTING)
+    if (report->absence != ABSENCE_NONE && report->now.version[0] && !report->well)
+        check(self, name, report->absence != ABSENCE_FAILING, "read check/log in its folder", "%s",
+              report->why);
+    else if (report->doing != UNIT_RESTING)
         check(self, name, true, "", "it is %s", unit_doing_names[report->doing]);
     else if (!report->now.version[0])
         check(self, name, true, "", "no version is active%s%s", report->detail[0] ? ": " : "",

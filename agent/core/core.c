@@ -43,7 +43,8 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_RESTING] = {"resting", after_resting, ACTION_REST, STEP_COUNT, 0,
         TO_WATCH | TO(SWEEPING) | TO(NOTING) | TO(CLEARING) | TO(FETCHING) |
         TO(CONFIRMING) | TO(ASKING_HOLD) | TO_TURN | TO(BEGINNING) | TO_FAIL |
-        TO(LOADING_BACK) | TO(RESTART_ASKING) | TO(RESTART_BEGINNING) | TO(RESTART_LOADING) | TO(RESTART_ENDING)},
+        TO(LOADING_BACK) | TO(RESTART_ASKING) | TO(RESTART_BEGINNING) | TO(RESTART_LOADING) | TO(RESTART_ENDING) |
+        TO(LEAVE_LOADING)},
     [STATE_WATCHING] = {"watching", after_watching, ACTION_LOOK, STEP_RESTING, 0,
         TO(RESTING) | TO(NOTING) | TO(RECORDING) | TO(LOADING_PREVIOUS) | TO(BEGINNING_BACK) |
         TO(LOADING_DRAINER) | TO(RESTART_LOADING) | TO(RESTART_ENDING)},
@@ -146,6 +147,21 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_RESTART_ENDING] = {"restart ending", after_restart_ending, ACTION_WRITE_RESTART, STEP_RESTING, 0,
         TO_WATCH},
 
+    [STATE_LEAVE_LOADING] = {"leave loading", after_leave_loading, ACTION_LOAD, STEP_RESTING, 0,
+        TO_WATCH | TO(LEAVE_NOTING_DRAIN) | TO(LEAVE_WAITING) | TO(AWAY)},
+    [STATE_LEAVE_NOTING_DRAIN] = {"leave noting drain", after_leave_noting_drain, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
+        TO(LEAVE_DRAINING) | TO(LEAVE_WAITING) | TO(AWAY)},
+    [STATE_LEAVE_DRAINING] = {"leave draining", after_leave_draining, ACTION_HOOK, STEP_RESTING, IF_STOP,
+        TO(LEAVE_WAITING) | TO(AWAY)},
+    [STATE_LEAVE_WAITING] = {"leave waiting", after_leave_waiting, ACTION_PAUSE, STEP_RESTING, 0,
+        TO(LEAVE_WAITING) | TO(LEAVE_STOPPING) | TO(AWAY)},
+    [STATE_LEAVE_STOPPING] = {"leave stopping", after_leave_stopping, ACTION_STOP, STEP_RESTING, 0,
+        TO(AWAY)},
+    [STATE_AWAY] = {"away", after_away, ACTION_REST, STEP_RESTING, 0,
+        TO(AWAY) | TO(LEAVE_LOADING) | TO(REJOINING) | TO(RESTING) | TO(EXITED)},
+    [STATE_REJOINING] = {"rejoining", after_rejoining, ACTION_LOOK, STEP_RESTING, 0,
+        TO_WATCH | TO(REJOINING)},
+
     [STATE_EXITED] = {"exited", NULL, ACTION_EXIT, STEP_COUNT, 0,
         0},
 };
@@ -155,7 +171,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
 
 bool core_is_wanted(const struct unit_core *self, const struct unit_wishes *wishes)
 {
-    if (wishes->is_stopping)
+    if (wishes->is_stopping || wishes->leave != LEAVE_NONE)
         return false;
     if (self->offer.name[0])
         return wishes_have_first(wishes, &self->offer) && (!self->offer.is_retry || self->report.wants_retry);
@@ -237,6 +253,8 @@ bool unit_must_cancel(struct unit_core *self, const struct unit_wishes *wishes)
 bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishes)
 {
     const struct offer *first = wishes_first(wishes);
+    if (wishes->leave != LEAVE_NONE)
+        return wishes->is_stopping || self->report.absence == ABSENCE_NONE;
     return wishes->is_stopping ||
            (first && !report_is_waiting(&self->report, first) && !core_awaits_next_answer(self, wishes));
 }
@@ -254,7 +272,7 @@ bool unit_awaits_time(const struct unit_core *self)
 static struct keeper_command find_hook(const struct unit_core *self)
 {
     if (self->state == STATE_DRAINING || self->state == STATE_DRAINING_BACK ||
-        self->state == STATE_RESTART_DRAINING)
+        self->state == STATE_RESTART_DRAINING || self->state == STATE_LEAVE_DRAINING)
         return drain_find_hook(self);
     return self->state == STATE_UNDRAINING ? undrain_find_hook(self) : switch_find_hook(self);
 }
@@ -294,10 +312,11 @@ static struct unit_action describe_action(const struct unit_core *self)
                                                  .sha256 = self->journal.now.sha256,
                                                  .seconds = self->settings->limits.check_seconds};
     if (action.kind == ACTION_PAUSE)
-        action.delay_ms = (row->interrupts & INTERRUPT_UNWANTED) || self->state == STATE_YIELDING
+        action.delay_ms = (row->interrupts & INTERRUPT_UNWANTED) || self->state == STATE_YIELDING ||
+                                  self->state == STATE_LEAVE_WAITING
                               ? UNIT_POLL_MS
                               : STALLED_MS;
-    if (action.kind == ACTION_START && self->start_began_ms != 0)
+    if ((action.kind == ACTION_START && self->start_began_ms != 0) || self->state == STATE_REJOINING)
         action.delay_ms = UNIT_POLL_MS;
     return action;
 }

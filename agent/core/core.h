@@ -76,6 +76,14 @@ enum unit_state {
     STATE_RESTART_STOPPING,
     STATE_RESTART_STARTING,
     STATE_RESTART_ENDING,
+    /* Maintenance, or the machine's shutdown: */
+    STATE_LEAVE_LOADING,
+    STATE_LEAVE_NOTING_DRAIN,
+    STATE_LEAVE_DRAINING,
+    STATE_LEAVE_WAITING,
+    STATE_LEAVE_STOPPING,
+    STATE_AWAY,
+    STATE_REJOINING,
     STATE_EXITED,
     UNIT_STATE_COUNT
 };
@@ -108,7 +116,7 @@ struct unit_action {
     const struct release *release, *other; /* an empty one stands for no version */
     struct keeper_command command;
     uint64_t delay_ms;    /* to wait first */
-    bool keeps_watch;     /* meanwhile, pass a look to unit_note_look() every UNIT_LOOK_MS */
+    bool keeps_watch;     /* pass a look to unit_note_look() every UNIT_LOOK_MS, if unit_may_look() */
     bool is_idle;         /* ACTION_REST */
     bool wants_output;    /* ACTION_LOOK: also of a healthy worker that has exited */
     bool skips_command;   /* ACTION_CHECK */
@@ -148,7 +156,7 @@ struct unit_event {
     uint64_t lost_ms;      /* since when no node answers; 0: one does */
     bool has_staged_flags; /* that came after the core's `up_ms` */
     bool is_window_closed;
-    bool awaits_neighbour; /* while it holds a lease: lease_awaits_neighbour() for any other artifact */
+    bool awaits_neighbour; /* lease_awaits_neighbour() or leave_awaits_neighbour(), for any other artifact */
     uint64_t flag_staged_ms, flag_withdrawn_ms; /* of the last staged change that was taken back; 0: none */
     uint32_t window_opens_minute;
 
@@ -191,7 +199,8 @@ struct unit_core {
     uint64_t apply_at_ms;    /* when an owed `apply` may run again */
     uint64_t undrain_at_ms;  /* likewise */
     bool undrain_has_failed;
-    bool drain_must_pass;          /* of the restart */
+    bool drain_must_pass;          /* of the restart, or of leaving */
+    uint64_t absence_ms;           /* when the report's `absence` was last set */
     uint64_t down_ms, retry_at_ms; /* since when nothing serves; when a failed version may be tried again */
     uint32_t retries;
     uint32_t slow_starts;      /* of new versions that ran out of time, since the host last served */
@@ -209,6 +218,11 @@ bool unit_must_cancel(struct unit_core *self, const struct unit_wishes *wishes);
 bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishes);
 /** May a look lead to something although neither the worker nor a wish has changed? */
 bool unit_awaits_time(const struct unit_core *self);
+/** A look starts the worker. After maintenance, a host first gets some time to fetch the version that it should have. */
+bool unit_may_look(const struct unit_core *self, uint64_t now_ms);
+/** In STATE_LEAVE_WAITING: must the worker keep running for another artifact? @param is_needed  by its `start_after` */
+bool leave_awaits_neighbour(const struct unit_core *self, enum absence neighbour, bool is_needed,
+                            uint64_t now_ms);
 /** @param event  with the results of ACTION_LOOK */
 void unit_note_look(struct unit_core *self, const struct unit_event *event);
 /** Makes the report say what the journal says. For a driver that has changed the journal itself, as when it has made room. */

@@ -76,8 +76,8 @@ bool undrain_is_due(struct unit_core *self, const struct unit_event *event)
 {
     if (self->undrain_at_ms == AFTER_REPORT)
         self->undrain_at_ms = event->now_ms + UNDRAIN_AGAIN_MS;
-    return journal_is_drained(&self->journal) && event->now_ms >= self->undrain_at_ms &&
-           watch_finds_it_up(self, event);
+    return journal_is_drained(&self->journal) && event->wishes->leave == LEAVE_NONE &&
+           event->now_ms >= self->undrain_at_ms && watch_finds_it_up(self, event);
 }
 
 struct keeper_command undrain_find_hook(const struct unit_core *self)

@@ -195,7 +195,7 @@ static enum unit_state follow_hold(struct unit_core *self, const struct unit_eve
 }
 
 /** A node without contact to its leader can't know whether the version was rolled back meanwhile. Neither a rollback nor a person
- * waits for a window, and a first version disturbs nothing. */
+ * waits for a window, and neither a first version nor one after maintenance disturbs anything. */
 enum unit_state offer_confirm(struct unit_core *self, const struct unit_event *event)
 {
     const struct offer *offer = &self->offer;
@@ -204,7 +204,8 @@ enum unit_state offer_confirm(struct unit_core *self, const struct unit_event *e
         return put_aside(self, event);
     if (event->wishes->is_held && offer->offer_id[0] && !is_rollback(self))
         return STATE_CONFIRMING;
-    if (!offer->offer_id[0] || offer_is_urgent(offer) || !self->journal.now.version[0] || is_in_use(self))
+    if (!offer->offer_id[0] || offer_is_urgent(offer) || !self->journal.now.version[0] || is_in_use(self) ||
+        self->report.absence == ABSENCE_ENDING)
         return follow_hold(self, event, HOLD_IS_OVER);
     return follow_hold(self, event, hold_judge(self, event));
 }

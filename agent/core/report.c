@@ -129,6 +129,10 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
                       report->owes_undrain != owes_undrain;
     self->loaded = event->loaded;
     report->was_looked_at = true;
+    if (report->absence == ABSENCE_ENDING) {
+        report->absence = ABSENCE_NONE;
+        self->has_news = true;
+    }
     report->failed_ms = report->well && !well ? event->now_ms : report->failed_ms;
     report->passed_ms = look->passed_ms;
     report->well = well;
@@ -165,9 +169,23 @@ void report_add_wishes(struct unit_report *self, const struct unit_wishes *wishe
     SET_TEXT(self->waiting_version, "%s", waits ? offer->release.version : "");
 }
 
+enum drain_progress report_drain_progress(const struct unit_report *self, enum drain_progress others)
+{
+    const enum drain_progress own = self->absence == ABSENCE_OUT       ? DRAIN_FINISHED
+                                    : self->absence == ABSENCE_FAILING ? DRAIN_FAILING
+                                                                       : DRAIN_UNDER_WAY;
+    return own > others ? own : others;
+}
+
+/** To the cluster, maintenance looks like a long restart, for which no version is blamed. */
+static bool is_absent(const struct unit_report *self)
+{
+    return self->absence != ABSENCE_NONE && self->now.version[0] && !self->well;
+}
+
 enum artifact_health report_health(const struct unit_report *self)
 {
-    if (!self->now.version[0] || !self->was_looked_at || self->is_switching ||
+    if (!self->now.version[0] || !self->was_looked_at || self->is_switching || is_absent(self) ||
         (self->doing >= UNIT_SWITCHING && !self->well))
         return ARTIFACT_HEALTH_UNKNOWN;
     return self->worker.restarts > 0 ? ARTIFACT_CRASHING : self->well ? ARTIFACT_HEALTHY : ARTIFACT_UNHEALTHY;
@@ -177,7 +195,7 @@ enum artifact_activity report_activity(const struct unit_report *self)
 {
     if (self->is_switching)
         return self->doing == UNIT_RETURNING ? ACTIVITY_RETURNING : ACTIVITY_SWITCHING;
-    if (self->doing == UNIT_SWITCHING)
+    if (self->doing == UNIT_SWITCHING || is_absent(self))
         return ACTIVITY_RESTARTING;
     return self->offered ? ACTIVITY_PREPARING : self->hold.id[0] ? ACTIVITY_WAITING : ACTIVITY_IDLE;
 }

@@ -7,6 +7,7 @@
 #include "agent/worker/keeper.h"
 #include "agent/worker/sample.h"
 #include "base/host_facts.h"
+#include "base/maintenance.h"
 
 enum unit_doing {
     UNIT_RESTING,
@@ -17,6 +18,17 @@ enum unit_doing {
     UNIT_RETURNING
 };
 extern const char *const unit_doing_names[];
+
+/** How far an artifact has come on a host that leaves the service (leave.c). */
+enum absence {
+    ABSENCE_NONE,
+    ABSENCE_ENDING,
+    ABSENCE_DRAINING,
+    ABSENCE_FAILING,
+    ABSENCE_DRAINED,
+    ABSENCE_STOPPING,
+    ABSENCE_OUT
+};
 
 /** What is said of an artifact. */
 struct unit_report {
@@ -56,6 +68,7 @@ struct unit_report {
     bool wants_retry;                                    /* see retry.c */
     bool files;                                          /* the version in use has no worker */
     char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
+    enum absence absence;
     struct hold_report hold;
     char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
     struct restart_record restart;                        /* the newest that the control plane has ordered */
@@ -69,5 +82,7 @@ struct unit_report {
 void report_add_wishes(struct unit_report *self, const struct unit_wishes *wishes);
 /** Is the offer prepared, and waiting for the window or a hold? */
 bool report_is_waiting(const struct unit_report *self, const struct offer *offer);
+/** @param others  the result for the artifacts before it, or DRAIN_FINISHED */
+enum drain_progress report_drain_progress(const struct unit_report *self, enum drain_progress others);
 enum artifact_health report_health(const struct unit_report *self);
 enum artifact_activity report_activity(const struct unit_report *self);

@@ -128,3 +128,8 @@ step_fn restart_follow, restart_begin, restart_watch, after_restart_asking, afte
 enum unit_state restart_take_turn(struct unit_core *self);
 bool restart_is_ordered(const struct unit_core *self, const struct unit_wishes *wishes);
 bool restart_is_open(const struct restart_record *record);
+
+/* --- leave.c --- */
+
+step_fn leave_follow, after_leave_loading, after_leave_noting_drain, after_leave_draining,
+    after_leave_waiting, after_leave_stopping, after_away, after_rejoining;

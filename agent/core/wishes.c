@@ -51,3 +51,12 @@ void wishes_drop(struct unit_wishes *self, const struct offer *dealt)
     if (is_same_offer(wanted, dealt))
         *wanted = (struct offer){0};
 }
+
+enum leave_wish wishes_find_leave(enum maintenance_order order, enum leave_wish before)
+{
+    const enum leave_wish after[MAINTENANCE_ORDER_COUNT] = {[ORDER_NOTHING] = before,
+                                                            [ORDER_DRAIN] = LEAVE_DRAINED,
+                                                            [ORDER_FORCED_DRAIN] = LEAVE_ANYWAY,
+                                                            [ORDER_UNDRAIN] = LEAVE_NONE};
+    return after[order];
+}

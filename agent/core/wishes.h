@@ -4,6 +4,7 @@
 #include "agent/core/restart.h"
 #include "agent/install/journal.h"
 #include "base/disk/path.h"
+#include "base/maintenance.h"
 
 #define OFFER_URL_BYTES (AGENT_URL_BYTES_MAX + 1)
 
@@ -37,11 +38,19 @@ struct offer {
     bool despite_drain, despite_window;
 };
 
+/** See leave.c. */
+enum leave_wish {
+    LEAVE_NONE,
+    LEAVE_DRAINED, /* a serving worker stops only once its `drain` has passed */
+    LEAVE_ANYWAY
+};
+
 /** Times are by the steady clock. */
 struct unit_wishes {
     struct offer command; /* from this host; it comes first */
     struct offer offer;   /* from the control plane */
     struct restart_order restart;
+    enum leave_wish leave;                        /* it comes before all of these */
     char aborted[ARTIFACT_VERSION_BYTES_MAX + 1]; /* see offer.aborts; "": none */
     bool is_held;                                 /* the node can't confirm that the offer still stands */
     bool is_canary;                               /* by the node's last answer */
@@ -61,3 +70,4 @@ const struct offer *wishes_first(const struct unit_wishes *self);
 bool wishes_have_first(const struct unit_wishes *self, const struct offer *offer);
 /** Forgets what has been dealt with. What came meanwhile stays. */
 void wishes_drop(struct unit_wishes *self, const struct offer *dealt);
+enum leave_wish wishes_find_leave(enum maintenance_order order, enum leave_wish before);

@@ -174,6 +174,8 @@ void activate_stop(struct unit *self, struct unit_event *result)
     logs_note_left_version(self);
     result->error.code = keepers_stop(&self->keepers, &result->error);
     logs_keep_stopped(self);
+    if (self->core.state == STATE_LEAVE_STOPPING) /* or clients would queue for a worker that doesn't come */
+        sockets_close(&self->keepers.sockets);
 }
 
 void activate_run_hook(struct unit *self, struct unit_event *result)

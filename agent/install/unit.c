@@ -90,7 +90,8 @@ bool unit_may_continue(void *context)
     pthread_mutex_lock(&self->lock);
     const bool continues = !unit_must_cancel(&self->core, &self->wishes);
     pthread_mutex_unlock(&self->lock);
-    if (continues && self->action.keeps_watch && now_ms >= self->look_at_ms) {
+    if (continues && self->action.keeps_watch && now_ms >= self->look_at_ms &&
+        unit_may_look(&self->core, now_ms)) {
         struct unit_event look = {.now_ms = now_ms};
         look_at_version(self, &look);
         masking_clean_event(self, &look);
@@ -146,7 +147,10 @@ static void rest(struct unit *self, struct unit_event *result)
     (void)result;
     drift_look(self);
     give_room(self);
-    compare_after_switch(self);
+    if (self->core.state == STATE_AWAY)
+        self->opened_ms = clock_monotonic_ms(); /* `start_after` applies as after a boot */
+    else
+        compare_after_switch(self);
     const uint64_t pause_ms = self->action.is_idle ? rest_until_due(self) : UNIT_LOOK_MS;
     pthread_mutex_lock(&self->lock);
     if (pause_ms > 0 && !unit_has_work(&self->core, &self->wishes))
@@ -179,6 +183,33 @@ static action_fn *const actions[UNIT_ACTION_COUNT] = {
     [ACTION_START] = look_at_start,
 };
 
+static bool is_needed_by(const struct unit *self, const char *name)
+{
+    char folder[PATH_TEXT_BYTES];
+    struct artifact other = {0};
+    struct error error = {0};
+    struct arena arena;
+    bool is_needed = false;
+    arena_init(&arena, ARTIFACT_MEMORY);
+    (void)text_print(folder, sizeof folder, "%s/artifacts/%s/current", self->owner.settings->state_dir, name);
+    if (artifact_read(folder, &arena, &other, &error) == ERROR_OK)
+        for (size_t i = 0; i < other.worker.start_after_count; i++)
+            is_needed |= strcmp(other.worker.start_after[i], self->name) == 0;
+    arena_done(&arena);
+    return is_needed;
+}
+
+static bool must_stop_later(const struct unit *self, uint64_t now_ms)
+{
+    struct unit_absence all[AGENT_ARTIFACTS_MAX];
+    const uint32_t count = self->owner.list_absences(self->owner.context, all);
+    for (const struct unit_absence *other = all; other < all + count; other++)
+        if (strcmp(other->name, self->name) != 0 && other->absence != ABSENCE_OUT &&
+            leave_awaits_neighbour(&self->core, other->absence, is_needed_by(self, other->name), now_ms))
+            return true;
+    return false;
+}
+
 /** The core works on a copy of the wishes, so that no lock is held while it logs. */
 static void take_step(struct unit *self, struct unit_event *event, struct unit_wishes *wishes)
 {
@@ -205,6 +236,8 @@ static void take_step(struct unit *self, struct unit_event *event, struct unit_w
     event->awaits_neighbour =
         self->core.state == STATE_WATCHING && self->core.lease.granted_ms != 0 &&
         self->owner.awaits_neighbour(self->owner.context, self->name, &self->core.lease);
+    if (self->core.state == STATE_LEAVE_WAITING)
+        event->awaits_neighbour = must_stop_later(self, event->now_ms);
     self->action = unit_step(&self->core, event);
     unit_publish(self);
 }
@@ -267,6 +300,7 @@ enum error_code unit_open(const struct unit_owner *owner, const char *name, stru
     struct unit *self = memory_zero(1, sizeof *self);
     struct error fault = {0};
     self->owner = *owner;
+    self->wishes.leave = owner->leave;
     snprintf(self->name, sizeof self->name, "%s", name);
     if (open_folders(self, error) != ERROR_OK) {
         free(self);
@@ -369,6 +403,14 @@ void unit_note_canary(struct unit *self, bool is_canary)
 {
     pthread_mutex_lock(&self->lock);
     self->wishes.is_canary = is_canary;
+    pthread_mutex_unlock(&self->lock);
+}
+
+void unit_leave(struct unit *self, enum leave_wish leave)
+{
+    pthread_mutex_lock(&self->lock);
+    self->wishes.leave = leave;
+    wake_thread(self);
     pthread_mutex_unlock(&self->lock);
 }
 

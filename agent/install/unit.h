@@ -23,6 +23,11 @@
 
 struct unit;
 
+struct unit_absence {
+    char name[NAME_BYTES_MAX + 1];
+    enum absence absence;
+};
+
 /** What a unit's owner lends it. */
 struct unit_owner {
     const struct edge_settings *settings;
@@ -34,6 +39,9 @@ struct unit_owner {
     void (*find_access)(void *context, struct node_access *out);
     struct edge_flags *flags; /* they depend on its versions */
     bool (*awaits_neighbour)(void *context, const char *name, const struct lease *lease);
+    /** Fills in the host's artifacts. @return how many there are */
+    uint32_t (*list_absences)(void *context, struct unit_absence out[AGENT_ARTIFACTS_MAX]);
+    enum leave_wish leave; /* at its opening */
 };
 
 /** Begins where the journal ends. */
@@ -57,6 +65,8 @@ void unit_want(struct unit *self, const struct offer *offer, bool held);
 void unit_order_restart(struct unit *self, const struct restart_order *order);
 /** Whether this host is the canary of a release, by the answer that unit_want() gets next. */
 void unit_note_canary(struct unit *self, bool is_canary);
+/** Takes it out of service, or back. */
+void unit_leave(struct unit *self, enum leave_wish leave);
 /** What somebody on this host wants; it comes first. @return ERROR_BUSY: another such command isn't done yet */
 enum error_code unit_command(struct unit *self, const struct offer *offer, struct error *error) MUST_USE;
 /** What an artifact is asked when the disk is full: how much could go; then the oldest archive that isn't in use is removed, or

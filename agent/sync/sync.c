@@ -389,6 +389,8 @@ static void take_orders(struct sync *self, const struct sync_verdict *verdict)
     }
     if (verdict->takes_offers)
         agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL);
+    if (verdict->takes_restarts)
+        agent_order_maintenance(self->agent, answer->maintenance);
 }
 
 static void tell_unread(struct sync *self)

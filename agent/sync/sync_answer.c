@@ -39,6 +39,7 @@ struct relay_order_record {
 struct answer_record {
     const char *history, *ahead;
     bool flags_to_compare;
+    uint32_t maintenance;
     struct seen seen;
     const char *hold;
     uint64_t sync_after_ms;
@@ -155,6 +156,8 @@ static const struct field answer_fields[] = {
     ROW(answer_record, ahead, FIELD_TEXT, .max = NAME_BYTES_MAX),
     ROW(answer_record, flags_to_compare, FIELD_BOOL),
     ROW(answer_record, log_question, FIELD_STRUCT, .schema = &log_question_schema),
+    ROW(answer_record, maintenance, FIELD_ENUM, .names = maintenance_order_names,
+        .names_count = MAINTENANCE_ORDER_COUNT),
 };
 static const struct schema answer_schema = SCHEMA("answer", struct answer_record, answer_fields);
 
@@ -293,6 +296,7 @@ enum error_code sync_read_with_base(struct span text, struct flags_base *base, s
     out->hold = record.hold;
     out->stale = record.stale;
     out->stay = record.stay;
+    out->maintenance = record.maintenance;
     out->remembered = record.remembered;
     out->staged = record.staged;
     out->log_question = record.log_question;

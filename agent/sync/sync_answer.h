@@ -39,6 +39,7 @@ struct sync_answer {
     uint32_t offer_count;
     struct agent_restart restarts[OFFERS_MAX];
     uint32_t restart_count;
+    enum maintenance_order maintenance;
     const char **canary_of; /* names of artifacts */
     size_t canary_count;
     uint64_t node_level; /* the highest that its node understands; 0: it doesn't say */

@@ -78,6 +78,7 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
                 const char *incarnation, struct bytes *out)
 {
     json_t *json = json_object(), *artifacts = json_array();
+    sync_add_drain(state, last, agent_drain_progress(agent), json);
     edge_flags_report(agent_flags(agent), last->node_level >= LEVEL_4, artifacts);
     if (last->node_level >= LEVEL_4)
         put(json, "takes_staged", json_true());

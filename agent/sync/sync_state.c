@@ -97,6 +97,14 @@ void sync_add_bearings(const struct sync_state *self, const struct sync_answer *
     json_decref(local);
 }
 
+void sync_add_drain(const struct sync_state *self, const struct sync_answer *last,
+                    enum drain_progress progress, json_t *request)
+{
+    if (progress != DRAIN_UNORDERED &&
+        (last->node_level == 0 ? !self->omits_history : last->node_level >= LEVEL_6))
+        json_object_set_new(request, "drain", json_string(drain_progress_names[progress]));
+}
+
 uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_report *report)
 {
     uint32_t count = 0;

@@ -94,6 +94,9 @@ void sync_note_kill(struct sync_state *self, const struct sync_answer *answer);
 /** Adds the members that only nodes of level 5 take. @param local  of switch_order_report(), taken over */
 void sync_add_bearings(const struct sync_state *self, const struct sync_answer *last, struct json_t *local,
                        struct json_t *request);
+/** A report without this member ends the maintenance, so even the first request has it, unless a node has refused it. */
+void sync_add_drain(const struct sync_state *self, const struct sync_answer *last,
+                    enum drain_progress progress, struct json_t *request);
 
 /** How many offers and restarts of the last answer wait at this artifact. What waits is no work. */
 uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_report *report);

@@ -104,6 +104,12 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     const struct host_artifact *row = host_artifact(host, search->plan->artifact.name);
     const struct verdict verdict =
         serving_judge(search->view, host, row, &(struct attention_time){search->now.wall_ms, UINT64_MAX});
+    if (verdict.is_in_maintenance) { /* it fails a wait only if no other host serves */
+        if (!search_has_named(search, host->host_id))
+            (void)note_host(search, host->host_id, "in maintenance");
+        self->hosts[BEARING_BAD]++;
+        return;
+    }
     const bool counts = search->plan->phase != PLAN_COMPLETED || node->state == NODE_ACTIVATED;
     const bool is_silent = serving_silent_ms(search->view, host) != 0,
                is_absent = verdict.state == SERVING_ABSENT;

@@ -10,6 +10,7 @@
 #include "fsm/attention/suspects.h"
 #include "fsm/flags/flag.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/view.h"
@@ -78,7 +79,9 @@ struct fleet_survey {
     struct arena arena; /* a few names and one reason for each trouble */
     struct trouble silent, crashing, unwell, drained, lacking, changed, foreign, relay, twins, pinned,
         too_old;
-    struct trouble one_node, flags_unwritten, ahead, adopted, failing, flaky, unprobed;
+    struct trouble one_node, flags_unwritten, ahead, adopted, failing, flaky, unprobed, maintenance,
+        drain_fails;
+    bool counts_services; /* one of them may serve nowhere, although no host is sick */
     struct name_table artifacts;
     struct service {
         struct serving_counts counts;
@@ -169,7 +172,7 @@ static void survey_artifact(struct fleet_survey *self, const struct host *host,
                             const struct host_artifact *row, struct arena *arena)
 {
     const struct verdict verdict = serving_judge(self->view, host, row, self->time);
-    if (verdict.state != SERVING_ABSENT && reader_meta(self->reader)->tally[TALLY_HOSTS_CHANGING] > 0)
+    if ((verdict.state != SERVING_ABSENT || verdict.is_in_maintenance) && self->counts_services)
         count_in_service(self, host, row, &verdict);
     self->late += verdict.is_late && !verdict.is_by_reader;
     const bool has_other_row =
@@ -281,12 +284,48 @@ static void survey_adopted(struct fleet_survey *self, const struct host *host, s
     }
 }
 
+static void survey_maintenance(struct fleet_survey *self, const struct host *host, struct arena *arena)
+{
+    const struct host_maintenance *own = &host->maintenance;
+    struct trouble *trouble = own->progress == DRAIN_FAILING ? &self->drain_fails : &self->maintenance;
+    struct finding *finding = &trouble->finding;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        survey_artifact(self, host, &host->artifacts[i], arena);
+    if (!count_host(self, trouble, host, store_wall_ms(reader_meta(self->reader), own->since_ms)))
+        return;
+    finding->why = arena_printf(&self->arena, "%s %s drained%s%s.", host->host_id,
+                                own->state == MAINTENANCE_OUT ? "was" : "is being",
+                                own->by != NULL ? " by " : "", own->by != NULL ? own->by : "");
+    finding->remedies[finding->remedy_count++] = arena_printf(
+        &self->arena, "bring it back, once the work is done: autonomy fleet undrain %s --reason REASON",
+        host->host_id);
+    if (trouble == &self->drain_fails)
+        finding->remedies[finding->remedy_count++] =
+            arena_printf(&self->arena,
+                         "stop its workers, though requests may fail: autonomy fleet drain %s --despite "
+                         "drain --reason REASON",
+                         host->host_id);
+}
+
+/* @return an artifact whose hosts are all in maintenance; NULL: none */
+static const char *find_deserted_service(const struct fleet_survey *self)
+{
+    for (uint32_t slot = 0; slot < NAME_SLOTS; slot++)
+        if (self->services[slot] != NULL && self->services[slot]->counts.total == 0)
+            return self->artifacts.names[slot];
+    return NULL;
+}
+
 /* What a silent host said last is no news. */
 static void survey_host(void *context, const struct host *host, struct arena *arena)
 {
     struct fleet_survey *self = context;
     const uint64_t silent_ms = serving_silent_ms(self->view, host);
     self->total++;
+    if (host_is_in_maintenance(host)) {
+        survey_maintenance(self, host, arena);
+        return;
+    }
     if (silent_ms != 0) {
         (void)count_host(self, &self->silent, host, silent_ms);
         return;
@@ -335,6 +374,9 @@ static void report_trouble(struct fleet_survey *self, struct trouble *trouble, e
 
 static void survey_fleet(struct fleet_survey *self, struct view *view, uint64_t hosts_max)
 {
+    const struct store_key drained = maintenance_key("");
+    self->counts_services = reader_meta(self->reader)->tally[TALLY_HOSTS_CHANGING] > 0 ||
+                            reader_has_prefix(self->reader, &drained);
     arena_init(&self->arena, HOST_ARENA_BYTES);
     self->crashing.suspects = suspects_new(view, &self->arena);
     self->failing.suspects = suspects_new(view, &self->arena);
@@ -386,6 +428,10 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.adopted, HOSTS_ADOPTED, found, context);
     report_trouble(&self, &self.relay, HOSTS_RELAY, found, context);
     report_trouble(&self, &self.twins, HOSTS_TWINS, found, context);
+    report_trouble(&self, &self.drain_fails, HOSTS_DRAIN_FAILS, found, context);
+    self.maintenance.finding.by = find_deserted_service(&self);
+    report_trouble(&self, &self.maintenance,
+                   self.maintenance.finding.by != NULL ? HOSTS_ALL_OUT : HOSTS_MAINTENANCE, found, context);
     report_trouble(&self, &self.pinned, HOSTS_PINNED, found, context);
     arena_done(&self.arena);
     return (struct fleet_counts){.total = self.total,

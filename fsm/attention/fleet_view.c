@@ -60,6 +60,8 @@ void host_group_add(json_t *group, const char *host_id, enum tile tile)
 
 static enum tile choose_tile(const struct census *self, const struct host *host)
 {
+    if (host_is_in_maintenance(host))
+        return TILE_CHANGING;
     if (serving_silent_ms(self->view, host) != 0)
         return TILE_SILENT;
     if (host_is_failing(self->view, host, self->time))

@@ -2,6 +2,7 @@
 
 #include <jansson.h>
 
+#include "base/maintenance.h"
 #include "base/output.h"
 #include "base/schema/json_text.h"
 #include "fsm/attention/serving.h"
@@ -17,6 +18,8 @@ static const char *state_name(const struct host_artifact *row, const struct verd
 {
     const struct host_status status = host_last_status(row);
     const bool is_switching = host_activity_is_switch(status.activity) && status.failure == FAILURE_NONE;
+    if (verdict->is_in_maintenance)
+        return "maintenance";
     if (host_row_is_by_hand(row))
         return "by_hand";
     if (host_end_of(row, &row->told) == HOST_GAVE_UP)
@@ -66,6 +69,8 @@ static json_t *artifact_json(struct reader reader, const struct host *host, cons
     json_object_set_new(json, "status", status_json(host_last_status(row), verdict_health(&verdict)));
     if (verdict.state != SERVING_ABSENT)
         json_object_set_new(json, "verdict", json_string(serving_names[verdict.state]));
+    if (verdict.is_in_maintenance)
+        json_object_set_new(json, "verdict", json_string("maintenance"));
     if (row->pin != NULL)
         json_object_set_new(json, "pinned_by", json_string(row->pin));
     if (host_waits(row) != NULL)
@@ -84,6 +89,13 @@ static json_t *relay_json(const struct host *host)
     json_t *json = schema_to_json(&host_relay_schema, &host->relay);
     json_object_set_new(json, "open_orders", json_integer((json_int_t)host->relay_order_count));
     return json;
+}
+
+static json_t *maintenance_json(struct reader reader, const struct host_maintenance *self)
+{
+    return json_pack("{s:s, s:s?, s:o, s:b}", "state", maintenance_state_names[self->state], "by", self->by,
+                     "since", json_of_time(store_wall_ms(reader_meta(reader), self->since_ms)), "drain_fails",
+                     self->progress == DRAIN_FAILING);
 }
 
 /* Why each artifact is as it is. All plans are looked at for that, so only who asks for one host is told. */
@@ -128,13 +140,15 @@ static json_t *host_json(struct reader reader, const struct host *host, struct p
              serving_judge(reader.view, host, &host->artifacts[i], time).state != SERVING_ABSENT) &&
             !host_name_is_staged(host->artifacts[i].told.name))
             json_array_append_new(artifacts, artifact_json(reader, host, &host->artifacts[i], time, arena));
-    if (pending != NULL)
+    if (pending != NULL && !host_is_in_maintenance(host))
         pending_find_offers(pending, host, show_pending_offer, artifacts);
     json_t *json = json_pack("{s:s, s:s?, s:o, s:o, s:o, s:o, s:o}", "host_id", host->host_id,
                              "agent_version", host->agent_version, "enrolled_at",
                              json_of_time(store_wall_ms(reader_meta(reader), host->enrolled_ms)),
                              "silent_since", json_of_time(serving_silent_ms(reader.view, host)), "labels",
                              labels, "artifacts", artifacts, "relay", relay_json(host));
+    if (host->maintenance.state != MAINTENANCE_NONE)
+        json_object_set_new(json, "maintenance", maintenance_json(reader, &host->maintenance));
     const char *followed = host_awaits_adoption(reader, host);
     if (json != NULL && followed != NULL)
         json_object_set_new(json, "follows_cluster", json_string(followed));
@@ -164,6 +178,8 @@ static bool is_troubled(struct view *view, const struct host *host, struct atten
     for (size_t i = 0; i < host->artifact_count; i++)
         if (host->artifacts[i].told.changed_ms != 0)
             return true;
+    if (host_is_in_maintenance(host))
+        return host->maintenance.progress == DRAIN_FAILING;
     return serving_silent_ms(view, host) != 0 || host_is_failing(view, host, time);
 }
 

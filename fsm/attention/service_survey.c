@@ -165,9 +165,9 @@ void service_count_host(void *context, const struct host *host, struct arena *ar
     struct service_survey *self = context;
     const struct host_artifact *row = host_artifact(host, self->question->artifact);
     const struct verdict verdict = serving_judge(self->view, host, row, &self->time);
+    serving_count(&self->counts, &verdict);
     if (verdict.state == SERVING_ABSENT)
         return;
-    serving_count(&self->counts, &verdict);
     self->unconfirmed += serving_is_unconfirmed(self->view, host);
     struct service_version *version = find_version(self, verdict.version);
     if (version != NULL) {

@@ -76,7 +76,8 @@ static bool is_recovery_unconfirmed(const struct service_survey *self)
 static enum service_health judge_health(const struct service_survey *self)
 {
     const uint64_t *hosts = self->counts.hosts, sick = hosts[SERVING_DOWN] + hosts[SERVING_CRASHING];
-    if ((sick > 0 && self->counts.up == 0) || serving_is_stalled(&self->counts))
+    if ((sick > 0 && self->counts.up == 0) || (self->counts.total == 0 && self->counts.maintenance > 0) ||
+        serving_is_stalled(&self->counts))
         return SERVICE_DOWN;
     if (sick + hosts[SERVING_ERRORS] > 0 || find_failing_version(self) != NULL || is_release_harmful(self))
         return SERVICE_DEGRADED;
@@ -99,10 +100,14 @@ const char *service_say_health(const struct service_survey *self)
                                                         {"is switching", "are switching"}};
     const struct service_version *failing = find_failing_version(self);
     struct arena *arena = self->arena;
-    if (self->counts.total == 0)
+    const uint64_t out = self->counts.maintenance;
+    if (self->counts.total + out == 0)
         return "is on no host that has an agent";
-    const char *text =
-        arena_printf(arena, "serves on %s", words_of(self->counts.up, self->counts.total, "host", arena));
+    const char *text = arena_printf(arena, "serves on %s",
+                                    words_of(self->counts.up, self->counts.total + out, "host", arena));
+    if (out > 0)
+        text = arena_printf(arena, "%s; %s %s in maintenance", text, words_number(out, arena),
+                            out > 1 ? "are" : "is");
     for (enum serving state = 0; state < SERVING_YES; state++)
         if (state == SERVING_ERRORS && failing != NULL && failing->serving > 0)
             text = arena_printf(arena, "%s; version %s fails %s of its requests", text, failing->name,
@@ -128,6 +133,8 @@ static json_t *hosts_json(const struct service_survey *self)
                              count_json(self->counts.up));
     for (enum serving state = 0; state < SERVING_COUNT; state++)
         json_object_set_new(json, serving_names[state], count_json(self->counts.hosts[state]));
+    if (self->counts.maintenance > 0)
+        json_object_set_new(json, "maintenance", count_json(self->counts.maintenance));
     return json;
 }
 
@@ -219,7 +226,8 @@ enum error_code view_service(struct view *view, const struct service_question *q
     arena_init(&arena, PLAN_LINEUP_BYTES);
     const struct service_survey *survey = service_survey(view, question, &arena);
     const enum error_code code =
-        survey->counts.total == 0 && survey->plan == NULL && view_result(view, NULL) == ERROR_OK
+        survey->counts.total + survey->counts.maintenance == 0 && survey->plan == NULL &&
+                view_result(view, NULL) == ERROR_OK
             ? error_set(error, ERROR_NOT_FOUND, "no host and no release has an artifact \"%s\"",
                         question->artifact)
             : view_answer(view, service_json(survey), out, error);
@@ -239,6 +247,7 @@ static const struct field hosts_fields[] = {
     SHAPE_COUNT("silent"),
     SHAPE_COUNT("changing"),
     SHAPE_COUNT("healthy"),
+    SHAPE_COUNT("maintenance", .help = "not among `total`", OR_LEFT_OUT),
 };
 static const struct schema hosts_shape = SHAPE("service hosts", hosts_fields);
 static const struct field signal_fields[] = {

@@ -205,6 +205,8 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
     struct verdict self = judge_record(view, row, time);
     if (self.state == SERVING_ABSENT)
         return self;
+    if (host_is_in_maintenance(host))
+        return (struct verdict){.state = SERVING_ABSENT, .is_in_maintenance = true};
     self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
     self.hides_output = self.worker != NULL && !audience_sees_output(view, row->told.name);
     const uint64_t recorded_ms = host->silent_ms != 0 ? host->silent_ms : row->since_ms;
@@ -328,6 +330,7 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
 
 void serving_count(struct serving_counts *self, const struct verdict *verdict)
 {
+    self->maintenance += verdict->is_in_maintenance;
     if (verdict->state == SERVING_ABSENT)
         return;
     self->hosts[verdict->state]++;

@@ -35,7 +35,7 @@ enum serving {
     SERVING_CHANGING, /* it is starting, by order */
     SERVING_YES,
     SERVING_COUNT,
-    SERVING_ABSENT = SERVING_COUNT /* the host has no version, and is getting none */
+    SERVING_ABSENT = SERVING_COUNT /* the host has no version, and is getting none; or it is in maintenance */
 };
 extern const char *const serving_names[SERVING_COUNT];
 
@@ -54,6 +54,7 @@ struct verdict {
     bool is_secondary; /* it has lost no worker of its own: it is files, or a first installation */
     bool is_just_up;   /* for less than SERVING_RECOVERY_MS */
     bool is_by_reader;
+    bool is_in_maintenance;
     bool hides_output; /* that of `worker`, from this view's audience */
     bool was_sick;     /* when it fell silent */
 };
@@ -94,6 +95,7 @@ struct serving_counts {
     uint64_t total, up, late, harmed;
     uint64_t interrupted; /* late, and served before */
     uint64_t lost;        /* unknown; or silent, and sick before */
+    uint64_t maintenance; /* no part of `total` */
 };
 void serving_count(struct serving_counts *self, const struct verdict *verdict);
 /** A switch excuses a host, but not for long while no other one is up. */

@@ -66,6 +66,13 @@ static void add_remedy(struct finding *found, const char *purpose, const char *c
 static void add_override(struct view *view, struct finding *found, const struct plan *plan,
                          const char *command, struct arena *arena)
 {
+    const char *host_id = budget_find_wait(view_reader(view), plan, found->stall, arena).host_id;
+    struct host host;
+    if (found->remedy_count == 0 && host_id != NULL && host_read(view_reader(view), host_id, arena, &host) &&
+        host_is_in_maintenance(&host))
+        found->remedies[found->remedy_count++] = arena_printf(
+            arena, "continue, once its maintenance is done: autonomy fleet undrain %s --reason REASON",
+            host_id);
     add_remedy(found,
                budget_has_one_host_left(view_reader(view), plan)
                    ? "continue, though the last serving host may stop"

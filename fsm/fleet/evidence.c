@@ -72,6 +72,8 @@ static bool is_up(const struct host_artifact *row)
 
 bool evidence_host_is_up(const struct host *host, const struct host_artifact *row)
 {
+    if (host_is_in_maintenance(host) || host->maintenance.state == MAINTENANCE_UNDRAINING)
+        return false; /* its workers may have stopped since that report */
     return row != NULL && is_up(row) && (!host->answers || row->evidence.healthy_ms != 0);
 }
 

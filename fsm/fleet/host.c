@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/host_facts.h"
+#include "base/maintenance.h"
 #include "base/semver.h"
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/evidence.h"
@@ -14,6 +15,8 @@
 
 const char *const host_action_names[HOST_ACTION_COUNT] = {"activate", "revert"};
 const char *const lease_state_names[LEASE_STATE_COUNT] = {"none", "asking", "held", "harmful"};
+const char *const maintenance_state_names[MAINTENANCE_STATE_COUNT] = {"none", "draining", "out", "undraining",
+                                                                      "returning"};
 const char *const host_health_names[HEALTH_COUNT] = {"well", "unwell", "silent"};
 
 #define HOST_ARENA_BYTES                 (16u * 1024u * 1024u)
@@ -160,6 +163,8 @@ static const struct field report_fields[] = {
     ROW(host_report, memory, FIELD_STRUCT, .schema = &host_memory_schema, .omit_empty = true,
         .level = LEVEL_5),
     ROW(host_report, seq, FIELD_U64, .omit_empty = true, .level = LEVEL_5),
+    ROW(host_report, drain, FIELD_ENUM, .names = drain_progress_names, .names_count = DRAIN_PROGRESS_COUNT,
+        .omit_empty = true, .level = LEVEL_6),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -202,6 +207,20 @@ static const struct field artifact_fields[] = {
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);
 
+static const struct field maintenance_fields[] = {
+    ROW(host_maintenance, state, FIELD_ENUM, .names = maintenance_state_names,
+        .names_count = MAINTENANCE_STATE_COUNT),
+    ROW(host_maintenance, progress, FIELD_ENUM, .names = drain_progress_names,
+        .names_count = DRAIN_PROGRESS_COUNT),
+    ARTIFACT_TEXT(host_maintenance, by, .max = HOST_PIN_BYTES_MAX),
+    ROW(host_maintenance, since_ms, FIELD_U64),
+    ROW(host_maintenance, ordered_ms, FIELD_U64),
+    ROW(host_maintenance, ordered_index, FIELD_U64),
+    ROW(host_maintenance, despite_drain, FIELD_BOOL),
+};
+static const struct schema maintenance_schema =
+    SCHEMA("host maintenance record", struct host_maintenance, maintenance_fields);
+
 static const struct field host_fields[] = {
     ROW(host, host_id, FIELD_NAME, .required = true),
     ARTIFACT_TEXT(host, agent_version, .max = HOST_AGENT_BYTES - 1),
@@ -229,6 +248,7 @@ static const struct field host_fields[] = {
     ROW(host, shown_index, FIELD_U64, .level = LEVEL_5),
     ROW(host, seq, FIELD_U64, .level = LEVEL_5),
     ROW(host, seen, FIELD_U64, .level = LEVEL_5),
+    ROW(host, maintenance, FIELD_STRUCT, .schema = &maintenance_schema, .level = LEVEL_6),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 

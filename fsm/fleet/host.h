@@ -176,7 +176,8 @@ struct host_report {
     bool flags_unwritten; /* it can't write flags.json. Since level 5 */
     uint64_t ahead_ms; /* what was ordered later is no part of the lost history; 0: unknown. Since level 5 */
     struct host_memory memory;
-    uint64_t seq; /* counts the requests of this incarnation. In the log since level 5 */
+    uint64_t seq;   /* counts the requests of this incarnation. In the log since level 5 */
+    uint32_t drain; /* enum drain_progress. Since level 6 */
 };
 struct host_silent { /* host.silent */
     const char **hosts;
@@ -272,6 +273,26 @@ struct host_summary {
     bool is_changing, is_unhealthy_at_level_4;
 };
 
+/** See maintenance.h. */
+enum maintenance_state {
+    MAINTENANCE_NONE,
+    MAINTENANCE_DRAINING,
+    MAINTENANCE_OUT,
+    MAINTENANCE_UNDRAINING, /* its agent has yet to hear that */
+    MAINTENANCE_RETURNING,  /* its workers have yet to serve */
+    MAINTENANCE_STATE_COUNT
+};
+extern const char *const maintenance_state_names[MAINTENANCE_STATE_COUNT];
+
+struct host_maintenance {
+    uint32_t state;
+    uint32_t progress; /* enum drain_progress, as reported */
+    const char *by;    /* who has drained it, and why; NULL: unknown */
+    uint64_t since_ms;
+    uint64_t ordered_ms, ordered_index; /* of the newest drain or undrain */
+    bool despite_drain;
+};
+
 struct host {
     const char *host_id, *agent_version;
     struct field_pair *labels;
@@ -298,6 +319,7 @@ struct host {
     struct host_memory memory;          /* likewise */
     uint64_t shown_index;               /* from which on previews have shown how it differs */
     uint64_t seq, seen; /* as in its report, but `seen` is before that report's entry. Since level 5 */
+    struct host_maintenance maintenance; /* since level 6 */
 
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
     struct host_summary stored;
@@ -308,6 +330,8 @@ extern const struct schema host_relay_preview_shape, host_relay_ordered_shape;
 extern const struct schema host_schema, host_told_schema, host_report_schema, host_reports_schema,
     host_memory_schema;
 
+/** Is it being drained, or out? Then it is in no plan, and its workers aren't meant to run. */
+bool host_is_in_maintenance(const struct host *host);
 /** The moment of something that happens on a host: later than all changes of plans so far, and before the next. */
 uint64_t host_moment(const struct apply *apply);
 
@@ -416,6 +440,7 @@ struct host_orders {
     bool withdrawn;              /* it waits with one that isn't among them */
     bool is_twin;                /* it gets nothing; `differs` then says whether to put that on record */
     bool is_asked;               /* for a fresh report, and doesn't know that yet */
+    uint32_t maintenance;        /* enum maintenance_order */
 };
 void host_orders_done(const struct host_orders *self);
 /** @return ERROR_CONFLICT below level 2 */

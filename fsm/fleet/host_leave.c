@@ -6,6 +6,7 @@
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/fleet/unheard.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -169,6 +170,7 @@ static void leave_fleet(struct apply *apply, struct host *host, bool is_by_perso
     plan_host_leaves(apply, host->host_id);
     store_delete(apply->store, &key);
     host_uncount(apply, host);
+    maintenance_set_state(apply, host, MAINTENANCE_NONE);
     for (size_t i = 0; i < host->artifact_count && apply->level < LEVEL_3; i++)
         if (host->artifacts[i].plan_id != NULL)
             plan_host_gone(apply, host->artifacts[i].plan_id, host->host_id);
@@ -292,9 +294,10 @@ static void run_timer(struct apply *apply, const struct timer *timer, uint64_t c
     } else if (!is_in_fleet) {
         erase_host(apply, &host, budget);
     } else if (after_ms != 0) {
-        const enum host_need need = host_awaits_adoption(apply_reader(apply), &host) != NULL
-                                        ? HOST_NEEDED
-                                        : host_find_need(apply, &host, budget);
+        const enum host_need need =
+            host_awaits_adoption(apply_reader(apply), &host) != NULL || host_is_in_maintenance(&host)
+                ? HOST_NEEDED
+                : host_find_need(apply, &host, budget);
         if (need == HOST_UNNEEDED)
             leave_fleet(apply, &host, false);
         else

@@ -12,6 +12,7 @@
 #include "fsm/fleet/host_leave.h"
 #include "fsm/fleet/lease.h"
 #include "fsm/fleet/machine.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -355,8 +356,8 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     for (size_t i = 0; i < count; i++)
         news[i].free = has_evidence[i] ? host.artifacts[i].told.name : news[i].free;
     restart_hear(apply, &host, report, was_pending);
-    const bool moved =
-        adoption_take_report(apply, &host, report) || !known || is_back || is_other || is_other_machine;
+    bool moved = adoption_take_report(apply, &host, report) || !known || is_back || is_other;
+    moved |= maintenance_take_report(apply, &host, report) || is_other_machine;
     drop_empty_rows(&host, report);
     host_write(apply, &host); /* before the plans look: they may offer something else at once */
     if (!known)

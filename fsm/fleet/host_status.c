@@ -114,6 +114,11 @@ bool host_row_has_nothing(const struct host_artifact *row)
 
 /* --- the whole host --- */
 
+bool host_is_in_maintenance(const struct host *host)
+{
+    return host->maintenance.state == MAINTENANCE_DRAINING || host->maintenance.state == MAINTENANCE_OUT;
+}
+
 /* Nearly all rows are like this, and every read and write of a record sums them up. */
 static bool is_settled(const struct host_artifact *row)
 {
@@ -125,6 +130,9 @@ struct host_summary host_summarize(const struct host *host)
 {
     if (host->silent_ms != 0)
         return (struct host_summary){.health = HEALTH_SILENT};
+    if (host_is_in_maintenance(host))
+        return (struct host_summary){.health = HEALTH_WELL,
+                                     .is_changing = host->maintenance.state == MAINTENANCE_DRAINING};
     struct host_summary sum = {.health = host->twin_ms != 0 ? HEALTH_UNWELL : HEALTH_WELL,
                                .is_changing = host->relay_order_count > 0,
                                .is_unhealthy_at_level_4 = host->twin_ms != 0};

@@ -14,6 +14,7 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/machine.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/fleet/unheard.h"
 #include "fsm/rollout/older/older.h"
@@ -310,7 +311,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     for (size_t i = 0; known && !orders.is_twin && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         const struct host_told *now = host_told_of(report, row->told.name);
-        if (!host_name_is_staged(row->told.name) &&
+        if (!host_name_is_staged(row->told.name) && !host_is_in_maintenance(&host) &&
             (row->action == HOST_REVERT ||
              host_labels_same(&host, report))) /* else plans must see its new labels first */
             add_order(reader, &host, row, now, &one, &orders);
@@ -320,6 +321,8 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
         add_watching(reader, &host, row, now, &one, &orders);
         arena_clear(&one);
     }
+    if (known && !orders.is_twin && reader_meta(reader)->level >= LEVEL_6)
+        maintenance_add_order(&host, report, reader_meta(reader)->time_ms, &orders);
     arena_done(&one);
     arena_done(&arena);
     const enum error_code code = view_result(self, error);
@@ -396,7 +399,8 @@ static const struct field status_fields[] = {
     SHAPE_WORD("origin", artifact_origin_names, .help = "of the installed version"),
 };
 static const struct schema status_shape = SHAPE("host artifact status", status_fields);
-static const char *const states[] = {"own", "current", "failed", "changing", "unwell", "by_hand", "pending"};
+static const char *const states[] = {"own",    "current", "failed",  "changing",
+                                     "unwell", "by_hand", "pending", "maintenance"};
 static const struct field artifact_fields[] = {
     SHAPE_TEXT("name"),
     SHAPE_TEXT("version", .help = "what runs", OR_NULL),
@@ -409,7 +413,8 @@ static const struct field artifact_fields[] = {
     SHAPE_TEXT("detail", .help = "why it failed, and whether its worker keeps ending", OR_NULL),
     SHAPE_TIME("since", OR_NULL),
     SHAPE_STRUCT("status", status_shape, .help = "inferred below level 5, and for agents up to 0.4.0"),
-    SHAPE_TEXT("verdict", .help = "whether it serves: healthy, changing, silent, errors, crashing or down",
+    SHAPE_TEXT("verdict",
+               .help = "whether it serves: healthy, changing, silent, errors, crashing, down or maintenance",
                OR_LEFT_OUT),
     SHAPE_TEXT("output", .help = "the worker's part of `detail`, for those who may release the artifact",
                OR_LEFT_OUT),
@@ -438,6 +443,14 @@ static const struct field relay_fields[] = {
     SHAPE_COUNT("open_orders", .help = "of `rollback execute`, that the host hasn't done yet"),
 };
 static const struct schema relay_shape = SHAPE("host relay shown", relay_fields);
+static const struct field maintenance_fields[] = {
+    SHAPE_WORD("state", maintenance_state_names,
+               .help = "out: its workers have stopped; returning: they have yet to serve"),
+    SHAPE_TEXT("by", .help = "who has drained it, and why", OR_NULL),
+    SHAPE_TIME("since", OR_NULL),
+    SHAPE_YES_NO("drain_fails", .help = "a worker can't be drained or stopped"),
+};
+static const struct schema maintenance_shape = SHAPE("host maintenance", maintenance_fields);
 static const struct field host_fields[] = {
     SHAPE_TEXT("host_id"),
     SHAPE_TEXT("agent_version", OR_NULL),
@@ -448,6 +461,7 @@ static const struct field host_fields[] = {
     SHAPE_LIST("artifacts", artifact_shape),
     SHAPE_STRUCT("relay", relay_shape, .help = "files that it brings elsewhere; null: nothing to tell",
                  OR_NULL),
+    SHAPE_STRUCT("maintenance", maintenance_shape, OR_LEFT_OUT),
     SHAPE_TEXT("follows_cluster",
                .help =
                    "another cluster or a lost history; the host keeps what it has until POST /v1/fleet/adopt",
@@ -527,6 +541,8 @@ static const struct field orders_fields[] = {
     SHAPE_LIST("restarts", restart_order_shape, .help = "of workers; each is to be done once", OR_LEFT_OUT),
     SHAPE_STRUCT("log_question", log_question_schema, .help = "the next request answers it in `logs`",
                  OR_LEFT_OUT),
+    SHAPE_WORD("maintenance", maintenance_order_names, .help = "absent: the host stays in or out",
+               OR_LEFT_OUT),
     SHAPE_TEXTS("canary_of", .help = "artifacts that the host reverts by itself if it loses contact",
                 OR_LEFT_OUT),
     SHAPE_COUNT("node_level",

@@ -101,6 +101,7 @@ static bool agent_restarts(const char *version)
 const char *restart_obstacle(const struct host *host)
 {
     return !agent_restarts(host->agent_version) ? "its agent is older than 0.3.0, and can't restart a worker"
+           : host_is_in_maintenance(host)       ? "it is in maintenance"
            : host->silent_ms != 0               ? "it is silent"
                                                 : NULL;
 }

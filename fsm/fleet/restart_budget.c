@@ -70,7 +70,7 @@ static bool stays_busy(struct restart_budget *self, const char *artifact, const 
     const struct host_artifact *row = host_read(apply_reader(self->apply), host_id, self->apply->arena, &host)
                                           ? host_artifact(&host, artifact)
                                           : NULL;
-    if (row == NULL || host.silent_ms != 0)
+    if (row == NULL || host.silent_ms != 0 || host_is_in_maintenance(&host))
         return true;
     if (row->evidence.asked != 0)
         return self->apply->time_ms >= row->evidence.asked_ms + BUDGET_ANSWER_MS;

@@ -53,6 +53,8 @@ static const struct decision {
     {EVENT_FLEET_RESTART_RESUMED, DONE, NULL, "restarts were resumed"},
     {EVENT_FLEET_ADOPTED, DONE, NULL, "fleets were adopted"},
     {EVENT_HOST_REMOVED, DONE, NULL, "hosts were removed"},
+    {EVENT_HOST_DRAINED, DONE, NULL, "hosts were drained"},
+    {EVENT_HOST_UNDRAINED, DONE, NULL, "hosts were undrained"},
     {EVENT_HOST_PINNED, DONE, NULL, "hosts were pinned"},
     {EVENT_HOST_UNPINNED, DONE, NULL, "hosts were unpinned"},
     {EVENT_RELAY_DEADLETTER_ORDERED, "outcome=pending", NULL, "orders about dead letters were given"},

@@ -395,6 +395,7 @@ static void keep_lasting(struct host_report *report, uint32_t level)
         report->ahead_ms = report->seq = 0;
         report->memory = (struct host_memory){0};
     }
+    report->drain = level < LEVEL_6 ? 0 : report->drain;
     if (level < LEVEL_3)
         report->followed = NULL;
     host_relay_limit(&report->relay, level);

@@ -7,6 +7,7 @@
 #include "base/crypto/signature.h"
 #include "base/hash.h"
 #include "base/log_question.h"
+#include "base/maintenance.h"
 #include "base/schema/repeat.h"
 #include "base/semver.h"
 #include "fsm/fleet/evidence.h"
@@ -108,6 +109,8 @@ static const struct field sync_fields[] = {
     ROW_AS(host_sync, report.memory, "memory", FIELD_STRUCT, .schema = &host_memory_schema,
            .help = "after an answer with `ahead`: how the host differs from the cluster"),
     ROW(host_sync, logs, FIELD_STRUCT, .schema = &log_answer_schema, .help = "after a `log_question`"),
+    ROW_AS(host_sync, report.drain, "drain", FIELD_ENUM, .names = drain_progress_names,
+           .names_count = DRAIN_PROGRESS_COUNT, .help = "only of a host in maintenance"),
 };
 const struct schema host_sync_schema = SCHEMA("host sync", struct host_sync, sync_fields);
 
@@ -637,6 +640,9 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
     json_object_set_new(out->json, "history", json_string(self->history));
     if (self->obstacle != NULL && self->report.followed != NULL)
         add_ahead(self, next, out->json);
+    if (orders->maintenance != ORDER_NOTHING && hold == NULL)
+        json_object_set_new(out->json, "maintenance",
+                            json_string(maintenance_order_names[orders->maintenance]));
     if (orders->canary_of != NULL)
         json_object_set_new(out->json, "canary_of", orders->canary_of);
     if (self->node->freshness != NODE_CURRENT)

@@ -221,7 +221,8 @@ class Machine:
             (self.folder / part).mkdir()
         self.console = self.folder / "console"
         self.cgroup = None
-        self.process = self.spawn(base.layers(prepared), init or SYSTEMD)
+        self.lower = base.layers(prepared)
+        self.process = self.spawn(self.lower, init or SYSTEMD)
         self.pid = None
         try:
             self.wait_booted(init or SYSTEMD)
@@ -284,6 +285,13 @@ class Machine:
             time.sleep(0.05)
         self.ip("link", "set", "lo", "up")
 
+    def boot_again(self) -> None:
+        """After it has shut down. It keeps its disk, and has no network yet."""
+        self.process.wait(360)
+        self.end()
+        self.process = self.spawn(self.lower, SYSTEMD)
+        self.wait_booted(SYSTEMD)
+
     def said(self):
         return self.console.read_text(errors="replace").strip()[-300:]
 
@@ -331,6 +339,14 @@ class Machine:
             wait_for("the machine's cgroup to be empty", gone, 30)
 
 
+def plug_in(machine: Machine, first: Machine, number: int) -> None:
+    first.ip("link", "add", f"to-{machine.name}", "type", "veth", "peer", "name", "lan", "netns", str(machine.pid))
+    first.ip("link", "set", f"to-{machine.name}", "master", "lan")
+    first.ip("link", "set", f"to-{machine.name}", "up")
+    machine.ip("addr", "add", f"10.77.0.{number}/24", "dev", "lan")
+    machine.ip("link", "set", "lan", "up")
+
+
 def connect(machines, domain):
     """One network for all, 10.77.0.1 and on, which ends with the first machine; each knows the others by name."""
     first, *others = machines
@@ -338,11 +354,7 @@ def connect(machines, domain):
     first.ip("addr", "add", "10.77.0.1/24", "dev", "lan")
     first.ip("link", "set", "lan", "up")
     for number, machine in enumerate(others, 2):
-        first.ip("link", "add", f"to-{machine.name}", "type", "veth", "peer", "name", "lan", "netns", str(machine.pid))
-        first.ip("link", "set", f"to-{machine.name}", "master", "lan")
-        first.ip("link", "set", f"to-{machine.name}", "up")
-        machine.ip("addr", "add", f"10.77.0.{number}/24", "dev", "lan")
-        machine.ip("link", "set", "lan", "up")
+        plug_in(machine, first, number)
     names = "".join(f"10.77.0.{number} {machine.name}.{domain} {machine.name}\n" for number, machine in enumerate(machines, 1))
     for machine in machines:
         machine.path("/etc/hosts").write_text("127.0.0.1 localhost\n" + names)

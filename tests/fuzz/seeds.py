@@ -149,7 +149,7 @@ NAMED_ROUTES = {
     "hosts-1-relay-shown": ("GET /v1/hosts/e1", "", ""),
     "hosts-1-sync": ("POST /v1/hosts/e1/sync", OPERATOR, '{"incarnation":"a1","labels":{"site":"lab"},"seen":{"generation":1},'
                   '"artifacts":[{"name":"app","version":"1","offer_id":"3","failed":true,"detail":"d"}]}'),
-    "hosts-1-sync-local": ("POST /v1/hosts/e2/sync", OPERATOR, '{"flags":"","members_tag":"","local":[{"id":"a1","name":"DISABLE_NEW","at_ms":1}]}'),
+    "hosts-1-sync-local": ("POST /v1/hosts/e2/sync", OPERATOR, '{"agent_version":"0.6.0","flags":"","members_tag":"","local":[{"id":"a1","name":"DISABLE_NEW","at_ms":1}]}'),
     "hosts-2-await-stops": ("POST /v1/hosts/e1/stops", OPERATOR, '{"incarnation":"a1","seq":2,"switch_tag":"1","notice_tag":"0","file_tag":""}'),
     "hosts-2-list": ("GET /v1/hosts?limit=2", "", ""), "hosts-3-get": ("GET /v1/hosts/e1", "", ""),
     "hosts-3-undo": ("GET /v1/artifacts/app/undo?version=2", "", ""),
@@ -188,6 +188,8 @@ NAMED_ROUTES = {
     "hosts-5-canary": ("POST /v1/rollouts?dry_run=true", OPERATOR,
                        '{"artifact":{"name":"new","version":"1"},"stages":[{}],"guard":{"prove_seconds":1,"canary":"ring=canary"}}'),
     "hosts-5-heard": ("POST /v1/internal/heard", OPERATOR, '{"node_id":"0001","hosts":["e1","e2"]}'),
+    "hosts-5-drain": ("POST /v1/hosts/e2/drain", OPERATOR, '{"reason":"r","despite_down":true}'),
+    "hosts-5-undrain": ("POST /v1/hosts/e2/undrain", OPERATOR, '{"reason":"r"}'),
     "hosts-6-silent": logged(153, ["e1"]), "hosts-7-remove": ("DELETE /v1/hosts/e1", OPERATOR, '{"reason":"r"}'),
     "artifact-rollout": ("GET /v1/artifacts/app/rollout", "", ""), "plan-nodes": ("GET /v1/rollouts/p1/nodes?state=activated&limit=2", "", ""),
     "plan-node": ("GET /v1/rollouts/p1/nodes/e1", "", ""),

@@ -287,6 +287,18 @@ FIXTURE_FN const char *random_policy(const struct draws *a, char *json, size_t b
     return sets ? "policy.set" : "policy.remove";
 }
 
+FIXTURE_FN const char *random_maintenance(const struct draws *a, char *json, size_t bytes)
+{
+    if (a->d[2] % 2 == 0) {
+        snprintf(json, bytes, "{\"host_id\": \"e%u\", \"reason\": \"r\"}", a->d[1] % 3);
+        return PICK(a->d[3], "host.drain", "host.undrain");
+    }
+    snprintf(json, bytes,
+             "{\"hosts\": [{\"host_id\": \"e%u\", \"agent_version\": \"0.6.0\", \"drain\": \"%s\"}]}",
+             a->d[1] % 3, PICK(a->d[3], "none", "finished", "failing"));
+    return "host.report";
+}
+
 /* What hosts say: versions that plans roll out, offers that they may have heard of, or never. */
 FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_log *log, char *json,
                                    size_t bytes)
@@ -301,6 +313,8 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
                  a.d[1] % 12);
         return PICK(a.d[2], "host.pin", "host.unpin");
     }
+    if (r->level >= 6 && a.d[0] % 16 == 11)
+        return random_maintenance(&a, json, bytes);
     if (r->level >= 5 && a.d[0] % 16 == 14)
         return random_policy(&a, json, bytes);
     if (r->level >= 5 && a.d[0] % 32 == 17) { /* a host that is ahead */

@@ -20,7 +20,7 @@ NODE_ORDER = [f"node/{name}/" for name in ("offline drill backup split_brain mem
 # The layers of fsm/rollout, from the bottom. Each may use those before it; fsm/rollout/README.md describes them.
 # fsm/fleet has its places too, so that no call gets upwards through it.
 ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/agents.", "fsm/fleet/host_row.", "fsm/fleet/host_guess.", "fsm/fleet/host_status.",
-                 "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/fleet/lease.", "fsm/fleet/host_offer.",
+                 "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/fleet/lease.", "fsm/fleet/maintenance.", "fsm/fleet/host_offer.",
                  "fsm/rollout/record/", "fsm/fleet/restart_record.", "fsm/rollout/storage/", "fsm/rollout/older/old_rules.",
                  *(f"fsm/rollout/{name}/" for name in "gates wanted stages hosts progress older policy commands monitor".split()),
                  "fsm/fleet/", "fsm/rollout/view/", "fsm/rollout/rollback/", "fsm/fleet/adoption_view.", "fsm/fleet/host_view."]

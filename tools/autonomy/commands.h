@@ -21,6 +21,7 @@
     X(migrate_rows) \
     X(fleet_rows) \
     X(invitation_rows) \
+    X(drain_rows) \
     X(restarts_rows) \
     X(relay_rows) \
     X(flags_rows) \

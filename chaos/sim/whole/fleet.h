@@ -36,6 +36,7 @@ struct sim_host {
     bool is_offline, gone;  /* gone: offline for good */
 
     /* Its agent. */
+    enum leave_wish leave; /* on its disk */
     bool is_down;
     bool has_changed; /* since the request began */
     uint64_t started_ms;

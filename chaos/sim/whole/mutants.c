@@ -149,6 +149,8 @@ const struct mutant sim_mutants[] = {
          .caught_by = "comes-back/serves", .seeds = 400, .scenario = "bad-day", .nodes = 1),
     HOOK("witness-unneeded", "a plan stops the last host that serves",
          .caught_by = "stays-up/last-host|stays-up/last-neighbour", .seeds = 50, .scenario = "sick-day", .nodes = 1),
+    HOOK("drain-without-turn", "a drain ignores the budget, partners and witnesses",
+         .caught_by = "maintenance/budget|maintenance/last-host|maintenance/partner", .seeds = 20, .scenario = "drain-day", .nodes = 1),
     HOOK("lease-unasked", "an agent takes its offer for a lease",
          .caught_by = "stays-up/last-host|stays-up/sick-partner|stays-up/last-neighbour|stays-up/neighbours|stays-up/readers", .seeds = 400, .scenario = "sick-day", .nodes = 1),
     HOOK("sick-host-counts", "a host that was down before fails a release",

@@ -68,7 +68,7 @@ static bool visit_host(void *context, struct span key, struct span value)
     if (whole) {
         const struct candidate who = candidate_host(counting->plan, &host);
         snprintf(counting->count->after, sizeof counting->count->after, "%s", host.host_id);
-        if (host.silent_ms == 0 || counting->plan->level < LEVEL_5)
+        if ((host.silent_ms == 0 && !host_is_in_maintenance(&host)) || counting->plan->level < LEVEL_5)
             add(counting->count, counting->plan, &who);
     }
     arena_done(&one);

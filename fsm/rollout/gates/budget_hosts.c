@@ -40,7 +40,8 @@ static bool is_out(struct reader reader, const struct restart *restart, const ch
     arena_init(&one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read(reader, host_id, &one, &host) ? host_artifact(&host, restart->request.artifact) : NULL;
-    const bool is = row != NULL && host.silent_ms == 0 && row->offered_ms <= restart->updated_ms &&
+    const bool is = row != NULL && host.silent_ms == 0 && !host_is_in_maintenance(&host) &&
+                    row->offered_ms <= restart->updated_ms &&
                     (has_turn ? may_be_restarting(restart, &host, row) : is_left_down(restart, &host, row));
     arena_done(&one);
     return is;
@@ -100,7 +101,7 @@ struct down_peer {
 static bool find_down_peer(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct down_peer *self = context;
-    if (host->silent_ms != 0)
+    if (host->silent_ms != 0 && !host_is_in_maintenance(host))
         return true;
     const bool is_down = !lease_has_stake(host, row);
     for (size_t i = 0; !is_down && i < host->artifact_count; i++)

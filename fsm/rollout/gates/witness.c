@@ -88,6 +88,11 @@ static bool count_peer(void *context, const struct host *host, const struct host
     const bool is_busy =
         lease_is_any_held(host) || (is_up && (may_stop_unasked(self, row) || is_unsteady(row, self->now_ms)));
     self->peers++;
+    if (host_is_in_maintenance(host)) { /* also while it reboots, it is known not to serve */
+        if (host->maintenance.since_ms > self->search->despite_down_ms)
+            add_name(&self->down, host, self->arena);
+        return true;
+    }
     if (evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
         return true;
     if (!is_up && !is_busy) {

@@ -7,6 +7,7 @@
 
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_guess.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
@@ -44,6 +45,7 @@ bool guard_host_is_available(const struct apply *apply, const struct seats *seat
     if (seat->plan->current == 0 && !guard_allows_canary(seat->plan, &seats->host))
         return false;
     return seats->host.silent_ms == 0 && seats->host.twin_ms == 0 &&
+           !maintenance_awaits_start(&seats->host, seats->row) &&
            (!plan_stages_flags(seat->plan) || plan_flags_admits(seat->plan, &seats->host)) &&
            seat->node.deferred_ms <= apply->time_ms &&
            (evidence->asked == 0 || apply->time_ms < evidence->asked_ms + CALL_MS);

@@ -624,7 +624,7 @@ static void place(struct party *self, size_t i)
 
 /* --- all of it --- */
 
-/* The host was removed: nobody waits for it, and no rollback looks for it. */
+/* The host was removed, or is in maintenance: nobody waits for it, and no rollback looks for it. */
 static void release(struct apply *apply, struct plan *plan, const char *host_id)
 {
     struct plan_node node;
@@ -669,9 +669,10 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
         plan_flags_sweep_host(apply, plans, host_id);
         return;
     }
-    if (!plan_lineup_read_seats(apply, lineup, host_id, &party.seats)) {
+    const bool is_host = plan_lineup_read_seats(apply, lineup, host_id, &party.seats);
+    if (!is_host || host_is_in_maintenance(&party.seats.host)) {
         plans = plan_lineup_plans(lineup, &count);
-        slots_release(apply, plans, count, host_id);
+        slots_release(apply, plans, count, host_id, is_host ? &party.seats : NULL);
         for (uint32_t i = 0; i < count; i++)
             release(apply, &plans[i], host_id);
         return;

@@ -2,6 +2,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -56,6 +57,8 @@ static bool needs_no_slot(const struct slots *self, const struct seat *seat, enu
 {
     if (seat->plan->budget.is_paused)
         return false;
+    if (maintenance_awaits_start(&self->seats->host, self->seats->row) && seat->plan->budget.failed == NULL)
+        return true; /* or it would start a version that it should have left */
     if (is_on_its_way(self))
         return claim != CLAIM_SERVING && !evidence_host_is_up(&self->seats->host, self->seats->row);
     return find_slot(self) != SLOT_DOWN && slots_is_away(self);
@@ -185,6 +188,8 @@ static bool has_version(const struct seats *seats)
 static bool is_busy(const struct slots *self)
 {
     const struct seats *seats = self->seats;
+    if (host_is_in_maintenance(&seats->host))
+        return has_version(seats);
     const struct budget_restart *restart = &seats->all->plan->pool->restart;
     if (!has_version(seats))
         return lacks_its_version(seats);
@@ -255,7 +260,8 @@ static void await_removed_canary(const struct apply *apply, struct plan *plan, c
     plan->budget.canary_ms = apply->time_ms + BUDGET_ANSWER_MS;
 }
 
-void slots_release(struct apply *apply, struct plan *plans, uint32_t count, const char *host_id)
+void slots_release(struct apply *apply, struct plan *plans, uint32_t count, const char *host_id,
+                   struct seats *drained)
 {
     struct plan_node node;
     if (count == 0 || !budget_applies(plans))
@@ -274,5 +280,6 @@ void slots_release(struct apply *apply, struct plan *plans, uint32_t count, cons
             plan->guard.misses = 0;
         await_removed_canary(apply, plan, host_id);
     }
-    tell_partners(apply, plans->pool, host_id, NULL);
+    tell_partners(apply, plans->pool, host_id,
+                  drained != NULL ? &(struct slots){.apply = apply, .seats = drained} : NULL);
 }

@@ -59,5 +59,6 @@ bool slots_ask_partners(struct apply *apply, struct plan *plan, const struct hos
 void slots_place(const struct slots *self, struct seat *seat);
 /** Holds back an offer that has no slot, and tells the host's partners. */
 void slots_end(const struct slots *self);
-/** The host was removed. */
-void slots_release(struct apply *apply, struct plan *plans, uint32_t count, const char *host_id);
+/** The host was removed, or is in maintenance. @param drained  NULL: the former */
+void slots_release(struct apply *apply, struct plan *plans, uint32_t count, const char *host_id,
+                   struct seats *drained);

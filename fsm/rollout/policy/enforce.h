@@ -43,6 +43,9 @@ bool policy_permit_skip(struct apply *apply, const struct plan *plan, const char
 bool policy_permit_progress(struct apply *apply, const struct plan *plan, const char *reason);
 /** The same for an approval, which the plan's author can never give. */
 bool policy_permit_approval(struct apply *apply, const struct plan *plan, const char *reason);
+/** @param despite  the checks that the drain overrides */
+bool policy_permit_drain(struct apply *apply, const struct host *host, const char *despite,
+                         const char *reason);
 /** Ending or replacing a pin is an override. So is pinning a host on trial, and since level 6 any host. */
 bool policy_permit_pin(struct apply *apply, const struct host *host, const struct host_artifact *row,
                        bool pins, const char *reason);

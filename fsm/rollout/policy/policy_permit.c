@@ -231,6 +231,18 @@ static bool permit_on_host(struct apply *apply, const struct host *host, const c
     return is_permitted;
 }
 
+bool policy_permit_drain(struct apply *apply, const struct host *host, const char *despite,
+                         const char *reason)
+{
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const char *artifact = host->artifacts[i].told.name;
+        if (!permit_on_host(apply, host, artifact, arena_printf(apply->arena, "%s of %s", despite, artifact),
+                            reason))
+            return false;
+    }
+    return true;
+}
+
 static bool permit_unpinning(struct apply *apply, const struct host *host, const struct host_artifact *row,
                              const char *reason)
 {

@@ -55,6 +55,8 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
     const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
     const struct host_status status = host_last_status(row);
     const enum host_arrival arrival = host_arrival(row);
+    if (host_is_in_maintenance(&host))
+        return arena_printf(arena, "%s is in maintenance", host_id);
     if (host.silent_ms != 0)
         return arena_printf(arena, "%s is silent", host_id);
     if (arrival == ARRIVAL_RETURNED && status.version != NULL && host_version_is_known(status.version) &&

@@ -36,7 +36,8 @@ static bool meets_needs(const struct census *self, const struct host *host)
 
 static void count_readers(struct census *self, const struct host *host)
 {
-    const bool is_canary = host->silent_ms == 0 && plan_flags_admits(self->plan, host);
+    const bool is_canary =
+        host->silent_ms == 0 && !host_is_in_maintenance(host) && plan_flags_admits(self->plan, host);
     self->taking_part++;
     self->canaries += is_canary;
     if (is_canary)

@@ -38,7 +38,7 @@ struct others {
 static bool look_at_peer(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct others *self = context;
-    if (host->silent_ms != 0)
+    if (host->silent_ms != 0 || host_is_in_maintenance(host))
         return true;
     self->has_arrival = rescue_is_arrival(self->plan, row);
     self->has_try |= row->lease == LEASE_HELD && self->now_ms < row->lease_ms + TRY_MS;

@@ -56,7 +56,8 @@ void undo_note_host(struct undo *self, const struct seats *seats, const char *to
 {
     struct undo_outlook *outlook = &self->outlook;
     const struct host *host = &seats->host;
-    if (to == NULL || version_same(to, seats->is.on) || host->silent_ms != 0 || seats->row == NULL)
+    if (to == NULL || version_same(to, seats->is.on) || host->silent_ms != 0 ||
+        host_is_in_maintenance(host) || seats->row == NULL)
         return;
     outlook->hosts++;
     outlook->down += evidence_host_is_down(host, seats->row);

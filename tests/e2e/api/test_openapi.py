@@ -652,6 +652,11 @@ def use_staged_flags_and_pins(judge):
     assert ask("POST", "/v1/flag-releases", change).status < 300
     ask("GET", "/v1/flags/limit/hosts", status=200)
     ask("POST", "/v1/flags/limit/undo", reason, 200)
+    ask("POST", "/v1/hosts/spare/sync?wait=0s", {"agent_version": "0.6.0"}, 200)
+    wait_for("the spare host", lambda: ask("POST", "/v1/hosts/spare/drain", reason).status == 200)
+    ask("GET", "/v1/hosts/spare", status=200)
+    ask("POST", "/v1/hosts/spare/undrain", reason, 200)
+    ask("DELETE", "/v1/hosts/spare", reason, 200)
     ask("PUT", "/v1/hosts/edge-1/pins/shop", reason, 200)
     ask("DELETE", "/v1/hosts/edge-1/pins/shop", reason, 200)
     ask("PUT", "/v1/policies/shop", {"required": True, "guard": {"prove_seconds": 60}, **reason}, 200)

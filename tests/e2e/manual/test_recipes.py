@@ -194,6 +194,25 @@ def test_etcd_gives_a_fix_to_its_crashed_member_first() -> None:
         store.check_keys()
 
 
+def test_etcd_keeps_its_quorum_when_two_people_drain_at_once() -> None:
+    """Both override the budget, so only one_per protects the quorum."""
+    with Store() as store:
+        store.install()
+        drains = {name: store.spawn(["autonomy", "fleet", "drain", name, "--despite", "max_parallel", "--wait", "--reason", "patch day"],
+                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env={**store.env, **cli_env(store.cluster)})
+                  for name in ("a1", "a2")}
+        first = wait_for("one of the drains", lambda: next((name for name in drains if drains[name].poll() is not None), None))
+        second, = set(drains) - {first}
+        store.finish(drains[first])
+        written = store.written
+        wait_for("writes to the other two", lambda: store.written > written + 30)
+        assert drains[second].poll() is None and not accepts(ADDRESSES[first], store.ports[2379])
+        store.ask("fleet", "undrain", first, "--wait", "--reason", "patched")
+        assert f"{first} is in maintenance" in store.finish(drains[second])
+        store.ask("fleet", "undrain", second, "--wait", "--reason", "patched")
+        store.check_keys()
+
+
 def test_etcd_waits_for_a_member_that_is_down():
     """A whole machine dies just before each command, so the cluster still has it on record as healthy."""
     def read_plan():

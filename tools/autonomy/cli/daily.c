@@ -20,6 +20,8 @@ const struct daily daily_commands[] = {
     {"fleet list", DAILY_START, NULL},
     {"fleet describe", DAILY_GROUP, NULL},
     {"fleet restart", DAILY_START, "labels dry-run wait yes"},
+    {"fleet drain", DAILY_GROUP, "wait dry-run"},
+    {"fleet undrain", DAILY_GROUP, NULL},
     {"fleet add", DAILY_GROUP, "labels"},
     {"flags release", DAILY_GROUP, "file prove wait dry-run"},
     {"flags list", DAILY_START, NULL},

@@ -44,6 +44,10 @@ static const struct meaning {
     {"get nodes|get node|node status|node list", "",
      "for the hosts that run your software: autonomy fleet list" OR
      "for the cluster's own nodes: autonomy cluster members list"},
+    {"drain|cordon|node drain|maintenance|fleet cordon", "HOST",
+     "to take a host out: autonomy fleet drain @ --wait --reason REASON"},
+    {"undrain|uncordon|fleet uncordon", "HOST",
+     "to bring a host back: autonomy fleet undrain @ --wait --reason REASON"},
     {"describe node", "HOST", "for a host: autonomy fleet describe @"},
     {"delete node|delete host|fleet delete|fleet rm", "HOST",
      "to forget a host: autonomy fleet remove @ --reason REASON"},

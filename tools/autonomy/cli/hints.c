@@ -46,6 +46,8 @@ static const struct {
     {"gate_not_found", "see the stage's gates: " DESCRIBE},
     {"no_manual_gate", "see what the stage waits for: " DESCRIBE},
     {"node_state", "see what the host reported last: " DESCRIBE},
+    {"host_unable", "see the hosts and their agents: autonomy fleet status"},
+    {"no_turn", "add --wait, or see what the other hosts are doing: autonomy status"},
     {"preview_stale", "get a new preview: autonomy rollback preview --target {target} --resource {resource}"},
     {"monitor_unsupported",
      "raise the cluster's level: autonomy cluster upgrade finish --reason {reason}; or remove `monitor` "

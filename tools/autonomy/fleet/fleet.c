@@ -47,7 +47,8 @@ static const char *state_text(struct cli *cli, const json_t *artifact)
 static void name_unhealthy_version(struct cli *cli, json_t *artifact)
 {
     json_t *installed = json_object_get(json_object_get(artifact, "status"), "version");
-    if (cli->for_people && installed != NULL && member_is(cli, artifact, "state", "unwell"))
+    if (cli->for_people && installed != NULL &&
+        (member_is(cli, artifact, "state", "unwell") || member_is(cli, artifact, "state", "maintenance")))
         json_object_set(artifact, "version", installed);
 }
 
@@ -77,8 +78,10 @@ static enum cli_exit run_fleet_list(struct cli *cli)
             table_cell(&table, member_text(cli, artifact, "name"));
             table_cell(&table, member_text(cli, artifact, "version"));
             table_cell(&table, member_text(cli, artifact, "wanted_version"));
-            table_cell(&table,
-                       member_text(cli, host, "silent_since")[0] ? "silent" : state_text(cli, artifact));
+            table_cell(&table, member_text(cli, host, "silent_since")[0] &&
+                                       !member_is(cli, artifact, "state", "maintenance")
+                                   ? "silent"
+                                   : state_text(cli, artifact));
             table_cell(&table, member_text(cli, artifact, "since"));
         }
         if (json_array_size(artifacts) == 0)

@@ -68,6 +68,7 @@ static const struct host_state {
     {"by_hand", "had {name} changed by hand[ to {version}].", MARK_WAITS},
     {"changing", "is changing {name}[ from {version}][ to {wanted_version}].", MARK_UNDER_WAY},
     {"pending", "waits for its turn to change {name}[ from {version}][ to {wanted_version}].", MARK_LATER},
+    {"maintenance", "has {name}[ {status.version}], which is out of service.", MARK_LATER},
     {"own", "has {name}[ {version}], which no release manages.", MARK_LATER},
     {"current", "is up to date with {name}[ {version}].", MARK_GOOD},
     {NULL, "has {name}[ {version}] in the state {state}.", MARK_UNKNOWN},
@@ -107,6 +108,12 @@ void fleet_print_host(struct cli *cli, const json_t *host)
         voice_verdict(cli, MARK_UNKNOWN,
                       voice_fill(cli,
                                  "{host_id} has been silent since {silent_since}. This is its last report.",
+                                 host));
+    if (json_object_get(host, "maintenance") != NULL)
+        voice_verdict(cli, MARK_LATER,
+                      voice_fill(cli,
+                                 "{host_id} went into maintenance at {maintenance.since}, and is "
+                                 "{maintenance.state}.[ Drained by {maintenance.by}.]",
                                  host));
     if (*member_text(cli, host, "follows_cluster"))
         voice_verdict(cli, MARK_WAITS,

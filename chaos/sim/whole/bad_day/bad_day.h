@@ -55,6 +55,20 @@ void people_act(void);
 /** @return the reason of a refusal; NULL: it was done */
 const char *people_send(const char *path, const char *json);
 
+/* drains.c */
+/** Two people begin to take hosts out, and to bring them back. */
+void drains_begin(void);
+/** They bring all hosts back. */
+void drains_end(void);
+/** Leaves a host in maintenance, if one gets its turn. */
+void drains_forget_one(void);
+void drains_watch_action(const struct sim_program *program);
+/** Has a person wanted the host out at any moment since then? */
+bool drains_was_wanted(const struct sim_host *host, uint64_t since_ms);
+/** Since when its agent keeps it out, while a person wants that; 0: it doesn't. */
+uint64_t drains_out_ms(const struct sim_host *host);
+void drains_note_undrain(const char *name);
+
 /* promises.c: 2 and 6 */
 void promises_watch_action(const struct sim_program *program);
 /** Was its newest switch the rollback of this plan? */
@@ -86,6 +100,10 @@ enum move { MOVE_NONE, MOVE_RELEASE, MOVE_ROLLBACK, MOVE_RESTART };
 void up_forget_host(const struct sim_host *host);
 void up_note_service(void);
 void up_note_offers(void);
+/** Without a plan, the cluster knows no one_per. */
+bool up_has_plan(void);
+/** Hosts that a release, rollback or restart has taken down. `except` is out for another reason from now on. */
+uint32_t up_count_out(const struct sim_host *except);
 /** The host's worker is about to be drained or stopped. */
 void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, bool is_newest_release);
 /** The operator continues past the hosts that are out for this; MOVE_NONE: for anything. */

@@ -6,6 +6,7 @@
 #include "chaos/sim/whole/fleet.h"
 #include "chaos/sim/whole/wrap.h"
 #include "fsm/fleet/adoption.h"
+#include "fsm/fleet/drain_turn.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/witness.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -122,6 +123,14 @@ WRAP(witness_judge, enum witness_verdict, struct apply *apply, const struct plan
     return ignores_budget(plan) || mutant_is("witness-unneeded")
                ? WITNESS_FOUND
                : REAL(witness_judge)(apply, plan, host, limit, fresh_ms);
+}
+
+WRAP(drain_turn_judge, struct drain_turn, struct apply *apply, const struct drain_request *request,
+     const struct host *host)
+{
+    struct drain_request bold = *request;
+    bold.despite_max_parallel = bold.despite_one_per = bold.despite_down = true;
+    return REAL(drain_turn_judge)(apply, mutant_is("drain-without-turn") ? &bold : request, host);
 }
 
 WRAP(wishes_take_answer, void, struct unit_wishes *self, const struct offer *offer, bool is_held,

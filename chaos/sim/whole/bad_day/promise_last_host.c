@@ -69,7 +69,9 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
         const bool is_excused =
             other->steady_ms < day.despite_down_ms ||
             (move == MOVE_ROLLBACK && other->steady_ms <= day.released_ms[from] + TRUTH_REPORT_MS);
-        awaited = is_excused || may_be_unheard(host) ? awaited : host;
+        const bool is_taken_out = drains_out_ms(host) > day.despite_down_ms + LEASE_MS &&
+                                  world.now_ms > drains_out_ms(host) + LEASE_MS;
+        awaited = !is_taken_out && (is_excused || may_be_unheard(host)) ? awaited : host;
     }
     PROMISE(awaited == NULL || installed < day.max_parallel, "stays-up/last-host",
             "%s is the last host that serves, and is stopped beside %s", mine->name, truth_describe(awaited));

@@ -139,6 +139,17 @@ static struct count count_outages(const struct sim_host *mine)
     return count;
 }
 
+bool up_has_plan(void)
+{
+    return has_plan;
+}
+
+uint32_t up_count_out(const struct sim_host *except)
+{
+    up_forget_host(except);
+    return count_outages(except).out;
+}
+
 void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, bool is_newest_release)
 {
     struct outage *outage = outage_of(host);

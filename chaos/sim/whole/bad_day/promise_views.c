@@ -175,6 +175,7 @@ static bool is_word_true(const struct sim_host *host, enum word word, uint64_t g
                truth_has_held(host, FACT_BEARABLE, rated_ms);
     default: /* churn.c checks which hosts may be forgotten */
         return truth_has_held(host, FACT_EMPTY, since_ms) ||
+               drains_was_wanted(host, views.began_ms - TRUTH_REPORT_MS) ||
                (truth_has_held(host, FACT_AWAY, since_ms) &&
                 find_item(views.answers[HOSTS], "items", "host_id", host->name) == NULL);
     }

@@ -96,6 +96,21 @@ static bool remove_machine(void)
     return true;
 }
 
+/* The maintenance lasts until it holds the release up, or the release has had time to end. @return whether that was advised */
+static bool end_maintenance(void)
+{
+    const bool is_due = has_ended(fleet.shipped) || world.now_ms > person.commanded_ms + PATIENCE_MS / 2;
+    const char *command =
+                   is_due ? "autonomy fleet undrain " : "its maintenance is done: autonomy fleet undrain ",
+               *at = strstr(person.advice, command);
+    if (at == NULL)
+        return false;
+    const char *name = text_of("%.*s", (int)strcspn(at + strlen(command), " "), at + strlen(command));
+    drains_note_undrain(name);
+    (void)run_command(text_of("/v1/hosts/%s/undrain", name), "{'reason': 'r'}");
+    return true;
+}
+
 static void follow_status(void)
 {
     const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
@@ -108,7 +123,7 @@ static void follow_status(void)
         release_good_version();
         return;
     }
-    if (remove_machine())
+    if (remove_machine() || end_maintenance())
         return;
     if (strstr(person.advice, text_of("monitor acknowledge h%u ", number)) != NULL) {
         (void)run_command(text_of("/v1/monitors/h%u/acknowledge", number), "{'reason': 'r'}");

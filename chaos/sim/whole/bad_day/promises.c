@@ -85,6 +85,7 @@ void promises_watch_action(const struct sim_program *program)
         !core->is_offer_dealt)
         check_budget(program, MOVE_RESTART);
     back_watch_action(program);
+    drains_watch_action(program);
 }
 
 /* --- green is true --- */

@@ -94,6 +94,7 @@ void day_play_trouble(void)
             day_pass_second();
     }
     trouble_end();
+    drains_end();
     await_comeback();
     stop_watch_end();
     if (!day.is_sick && world_chance(20))
@@ -125,6 +126,19 @@ void play_sick_day(void)
     for (uint32_t seconds = world_draw(0, 40); seconds > 0; seconds--)
         day_pass_second();
     day_play_trouble();
+    way_out_check();
+}
+
+void play_drain_day(void)
+{
+    day.is_sick = fleet.has_only_current_agents = true;
+    open_day(0);
+    if (world_chance(25))
+        trouble_sicken_hosts();
+    drains_begin();
+    day_play_trouble();
+    if (world_chance(50))
+        drains_forget_one();
     way_out_check();
 }
 

@@ -83,12 +83,14 @@ static uint32_t read_facts(const struct sim_host *host)
         [FACT_AWAY] = !is_present,
         [FACT_UP] = is_up,
         [FACT_DOWN] = !is_up,
-        [FACT_UNPROBED] = !is_up || (truth_has_held(host, FACT_UNPROBED, world.now_ms) &&
-                                     (is_switching || program->core.state == STATE_LOADING_DEBT ||
-                                      program->core.state == STATE_REPAYING)),
+        [FACT_UNPROBED] =
+            !is_up || (truth_has_held(host, FACT_UNPROBED, world.now_ms) &&
+                       (is_switching || program->core.report.absence != ABSENCE_NONE ||
+                        program->core.state == STATE_LOADING_DEBT || program->core.state == STATE_REPAYING)),
         [FACT_STEADY] = is_steady,
         [FACT_SHAKY] = is_shaky(host),
-        [FACT_SWITCHING] = is_switching || is_empty || !program->core.report.was_looked_at ||
+        [FACT_SWITCHING] = is_switching || program->core.report.absence != ABSENCE_NONE || is_empty ||
+                           !program->core.report.was_looked_at ||
                            (program->restart.step == RESTART_BEGUN && program->restart.order.id[0] != '\0'),
         [FACT_RESTING] = !is_switching || is_up,
         [FACT_OWING] = program->core.undrain_has_failed,

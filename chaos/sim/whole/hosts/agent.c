@@ -51,6 +51,26 @@ static void take_restart(struct sim_program *program, const struct sync_answer *
         program->wishes.is_canary |= strcmp(answer->canary_of[i], program->name) == 0;
 }
 
+static void take_maintenance(struct sim_host *host)
+{
+    const enum leave_wish leave = wishes_find_leave(host->answer.maintenance, host->leave);
+    if (leave == host->leave || (host->is_disk_full && leave == LEAVE_DRAINED))
+        return;
+    world_note("host-leaves", WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts), leave);
+    host->leave = leave;
+    host->has_changed = true;
+    EACH_PROGRAM (program, host)
+        program->wishes.leave = leave;
+}
+
+static enum drain_progress find_drain_progress(struct sim_host *host)
+{
+    enum drain_progress progress = DRAIN_FINISHED;
+    EACH_PROGRAM (program, host)
+        progress = program->is_open ? report_drain_progress(&program->core.report, progress) : progress;
+    return host->leave == LEAVE_NONE ? DRAIN_UNORDERED : progress;
+}
+
 static void forget_leases(struct sync_answer *answer)
 {
     for (uint32_t i = 0; i < answer->offer_count; i++)
@@ -80,6 +100,8 @@ static enum error_code take_answer(struct sim_host *host, struct span text)
         sync_note_answer(&host->sync, &host->answer, host->has_changed, world.now_ms);
     host->answered_ms = host->asked_ms;
     agent_flags_take(host, &verdict);
+    if (verdict.takes_restarts)
+        take_maintenance(host);
     EACH_PROGRAM (program, host) {
         if (verdict.takes_offers)
             take_offer(program, &host->answer);
@@ -163,6 +185,7 @@ static json_t *describe_host(struct sim_host *host)
     agent_flags_note_versions(host);
     json_t *body = agent_describe(host);
     agent_flags_report(host, body);
+    sync_add_drain(&host->sync, &host->answer, find_drain_progress(host), body);
     json_object_set_new(body, "incarnation", json_sprintf("%" PRIu64, host->incarnation));
     json_object_set_new(body, "seq", json_integer((json_int_t)host->sync.seq));
     if (!agent_is_older(host))

@@ -125,7 +125,7 @@ void program_wake(struct sim_program *self)
     self->must_look = self->action.kind != ACTION_REST;
     if (self->action.kind == ACTION_REST || unit_must_cancel(&self->core, &self->wishes)) {
         alarm_set(&self->action_end, 0, end_action, self);
-    } else if (self->action.keeps_watch) {
+    } else if (self->action.keeps_watch && unit_may_look(&self->core, world.now_ms)) {
         struct unit_event look = {0};
         actions_look(self, &look);
         unit_note_look(&self->core, &look);
@@ -141,6 +141,7 @@ void program_open(struct sim_program *self)
     if (self->is_open)
         return;
     self->is_open = true;
+    self->wishes.leave = self->host->leave;
     self->core =
         (struct unit_core){.settings = &settings, .is_recorded = true, .restart.record = self->restart};
     REQUIRE(self->journal.length == 0 ||
@@ -183,7 +184,7 @@ void program_erase(struct sim_program *self)
 
 void program_command(struct sim_program *self, struct offer command)
 {
-    if (self->host->is_down || self->wishes.command.name[0] != '\0')
+    if (self->host->is_down || self->host->leave != LEAVE_NONE || self->wishes.command.name[0] != '\0')
         return;
     program_open(self);
     (void)text_print(command.name, sizeof command.name, "%s", self->name);

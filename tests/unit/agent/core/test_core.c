@@ -73,7 +73,7 @@ static void change_wishes(struct walk *self)
 {
     struct unit_wishes *wishes = &self->wishes;
     struct offer offer = draw_offer(self);
-    const uint32_t what = random_between(&self->random, 0, 11);
+    const uint32_t what = random_between(&self->random, 0, 12);
     if (what < 4)
         snprintf(offer.offer_id, sizeof offer.offer_id, "%u", (unsigned)self->now_ms);
     else if (what < 7)
@@ -88,6 +88,10 @@ static void change_wishes(struct walk *self)
         wishes->command = offer;
     } else if (what == 9) {
         snprintf(wishes->restart.id, sizeof wishes->restart.id, "%u", (unsigned)self->now_ms);
+    } else if (what == 12) {
+        wishes->leave = wishes->leave != LEAVE_NONE ? LEAVE_NONE
+                        : chance(self, 70)          ? LEAVE_DRAINED
+                                                    : LEAVE_ANYWAY;
     } else if (what == 10) {
         wishes->is_stopping = true;
     } else {
@@ -179,12 +183,14 @@ static void assert_comes_to_rest(struct walk *self)
 {
     self->failure_percent = 0;
     self->wishes.is_held = false;
+    self->wishes.leave = LEAVE_NONE;
     for (uint32_t i = 0; i < 300; i++) {
         self->wishes.heard_ms = self->now_ms;
         take_step(self);
     }
     assert_null(wishes_first(&self->wishes));
     assert_true(self->core.is_idle);
+    assert_int_equal(self->core.report.absence, ABSENCE_NONE);
     assert_int_equal(self->core.report.lease, 0);
     assert_false(self->core.journal.owes_apply);
     assert_false(journal_is_drained(&self->core.journal));

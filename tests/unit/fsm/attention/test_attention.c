@@ -2,6 +2,7 @@
  * Method: commands bring a state about; the last test fails if a row of the table was never seen, or isn't in the manual. */
 #include "support/attention_fixture.h"
 #include "support/judging_cases.h"
+#include "support/maintenance_cases.h"
 #include "support/node_cases.h"
 #include "support/policy_cases.h"
 #include "support/recovery_cases.h"
@@ -775,6 +776,7 @@ int main(void)
         attention_test(host_without_a_released_artifact_is_a_problem),
         attention_test(hosts_that_may_miss_a_switch_have_rows),
         attention_test(twins_pins_freezes_and_old_agents_have_rows),
+        attention_test(maintenance_is_harm_only_if_no_host_is_left),
         attention_test(change_is_a_suspect_only_if_enough_hosts_fail_soon_after),
         attention_test(kill_switch_is_held_until_its_reset_is_approved),
         attention_test(unprobed_worker_has_a_row),

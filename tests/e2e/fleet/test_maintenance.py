@@ -1,0 +1,88 @@
+"""Hosts that are taken out for maintenance. The workers themselves write down when they begin and cease to serve."""
+import json
+import signal
+import time
+
+from edge import Archive, Host, edgectl, text_of
+from harness import cli, cli_env, main, wait_for
+from rollout.test_turns import Site, open_site
+
+
+def fleet(site: Site, *words: str, code: int = 0) -> str:
+    ended = cli(cli_env(site.cluster), "fleet", *words, "--reason", "patch day", check=False)
+    print(ended.stdout + ended.stderr)
+    assert ended.returncode == code, ended
+    return str(ended.stdout + ended.stderr)
+
+
+def test_a_host_stays_out_until_it_is_undrained() -> None:
+    with open_site(2) as site, site.keeps_serving(1):
+        time.sleep(5)  # so that the hosts must be asked again
+        assert "Nothing was changed" in fleet(site, "drain", "web-0", "--dry-run")
+        assert json.loads(fleet(site, "drain", "web-0", "--wait", "--output", "json", "--request-id", "r1"))["state"] == "out"
+        assert site.history()[-1] == "-1"
+        refusal = fleet(site, "drain", "web-1", code=1)
+        assert all(words in refusal for words in ("web-0 is in maintenance", "--despite max_parallel", "--despite down"))
+        assert "web-0 is in maintenance" in fleet(site, "drain", "web-1", "--wait", "1s", code=11)
+        assert "fleet undrain web-0" in site.wait_status("is in maintenance: web-0")
+        assert "serves on 1 of 2 hosts; 1 is in maintenance" in site.ask("/v1/services/app")["text"]
+
+        events = len(site.history())
+        site.hosts[0].clean()
+        site.cluster.wait_leader().ask("DELETE", "/v1/hosts/web-0?reason=lost")
+        site.hosts[0].start()
+        wait_for("the host to say that it is out", lambda: site.ask("/v1/hosts/web-0").get("maintenance", {}).get("state") == "out")
+        assert len(site.history()) == events
+        fleet(site, "undrain", "web-0", "--wait")
+        assert site.history()[-1] == "11"
+
+
+def test_a_host_returns_on_the_version_that_it_should_have() -> None:
+    with open_site(3) as site, site.keeps_serving(1):
+        for change, during, after in (lambda: site.release("2", "--wait"), "-22", "222"), (site.undo, "-11", "111"):
+            fleet(site, "drain", "web-0", "--wait")
+            change()
+            fleet(site, "undrain", "web-0", "--wait")
+            assert site.history()[-2:] == [during, after], site.history()
+
+
+def test_a_release_spares_the_last_host_and_names_the_way_out() -> None:
+    with open_site(2) as site, site.keeps_serving(1):
+        fleet(site, "drain", "web-0", "--wait")
+        site.start_release("2")
+        print(site.wait_status("its maintenance is done: autonomy fleet undrain web-0"))
+        fleet(site, "undrain", "web-0", "--wait")
+        site.wait_serving("22")
+
+
+def test_a_broken_drain_keeps_the_worker_until_it_is_overridden() -> None:
+    with open_site(1, drain=["false"]) as site:
+        assert "No other host has app" in fleet(site, "drain", "web-0", "--wait", code=9)
+        assert site.history()[-1] == "1"
+        site.wait_status("fleet drain web-0 --despite drain")
+        fleet(site, "drain", "web-0", "--despite", "drain", "--wait")
+        assert site.history()[-1] == "-" and site.ask("/v1/services/app")["health"] == "down"
+        print(site.wait_status("app serves nowhere"))
+
+
+def test_a_shutdown_drains_all_workers_and_stops_them_in_order() -> None:
+    with Host([]) as host:
+        log = host.state / "events"
+
+        def install(name: str, stop_s: float, needs: list[str], **hooks: list[str]) -> None:
+            script = f"trap 'sleep {stop_s}; echo {name} >>{log}; exit' TERM; while :; do sleep 1 & wait; done"
+            worker = {"command": ["sh", "-c", script], "start_after": needs, "probe": {"command": ["true"], "every": "1s"}}
+            edgectl(host, "activate", str(Archive(host.folder, {"name": name, "version": "1", "worker": worker, **hooks}).path))
+        install("store", 0, [])
+        install("app", 0.5, ["store"], drain=["sh", "-c", f"sleep 0.5; echo drain >>{log}; false"], undrain=["sh", "-c", f"echo undrain >>{log}"])
+        assert host.process
+        host.process.send_signal(signal.SIGUSR1)
+        host.process.terminate()  # as systemd does
+        assert host.process.wait(60) == 0 and text_of(log).split() == ["drain", "app", "store"]
+        host.start()
+        host.wait_well("app")
+        assert text_of(log).split()[3:] == ["undrain"]
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -1,0 +1,112 @@
+"""Hosts reboot under real systemd, from the packages: the gunicorn recipe under load, with the loop of docs/edge.md and without it."""
+import csv
+import os
+import re
+import subprocess
+
+from harness import ROOT, main, wait_for
+from live_files import text_of
+from machine import Machine, plug_in
+from manual.test_recipes import SHOP
+from package.test_afternoon import shell, site, write_files
+from recipes import PAGE, repeating
+
+LOOP, = re.findall(r"^for host in .*?^done\n", (ROOT / "docs/edge.md").read_text(), re.M | re.S)
+RECIPE = PAGE.split("\n## gunicorn behind HAProxy\n")[1].split("\n## ")[0]
+FIRST_HOST = 3  # in 10.77.0.0/24, after the balancer and the node
+NETWORK = """[Unit]
+Before=network.target
+Wants=network.target
+[Service]
+RemainAfterExit=yes
+ExecStart=/bin/true
+ExecStop=/bin/ip link delete lan
+[Install]
+WantedBy=multi-user.target
+"""
+CLIENTS = """import threading, urllib.request
+def visit():
+    while True:
+        try:
+            said = urllib.request.urlopen("http://10.77.0.1:8080/", timeout=60).read().decode()
+        except Exception as error:
+            said = repr(error)
+        with open("/root/answers", "a") as answers:
+            answers.write(said + "\\n")
+for _ in range(4):
+    threading.Thread(target=visit).start()
+"""
+JOB = {"job/artifact.yaml": "name: job\nversion: v1\nworker: {command: [sh, run], stop_signal: INT, stop_after: 1m}\n",
+       "job/run": "trap 'sleep 5; curl -s http://10.77.0.1:8080/ >$EDGED_DATA/result; exit' INT\nwhile :; do sleep 1 & wait; done\n"}
+
+
+def read_balancer(balancer: Machine) -> list[tuple[str, str]]:
+    """Each host's status, and the failures that HAProxy has hidden by a retry."""
+    rows = csv.DictReader(shell(balancer, "echo show stat | socat -t 10 - TCP:10.77.0.1:9999").splitlines())
+    return [(row["status"], row["wretr"]) for row in rows if re.fullmatch(r"a\d", row["svname"])]
+
+
+def set_up_shop(balancer: Machine, hosts: list[Machine]) -> None:
+    text = re.sub(r"10\.0\.0\.(\d+)", lambda found: f"10.77.0.{1 if found[1] == '10' else int(found[1]) + FIRST_HOST - 1}", RECIPE)
+    write_files(balancer, {**dict(re.findall(r"`(\S+)`:\n```\w+\n(.*?)```", text, re.S)), "shop/app.py": SHOP, "clients.py": CLIENTS, **JOB})
+    for i, host in enumerate(hosts):
+        write_files(host, {"/etc/systemd/system/lan.service": NETWORK})
+        shell(host, f"echo 'values: {{HOST: a{i + 1}, ADDRESS: 10.77.0.{FIRST_HOST + i}}}' >>/etc/autonomy/edged.yaml;"
+                    "systemctl enable --now lan; systemctl restart edged")
+    shell(balancer, "systemd-run haproxy -db -n 100 -f /root/haproxy.cfg")
+    for name in "shop", "job":
+        shell(balancer, f"autonomy artifact build {name}; autonomy release {name}-v1.tar.gz --prove 1s --wait")
+    wait_for("all hosts in the balancer", lambda: read_balancer(balancer) == [("UP", "0")] * 3)
+    shell(balancer, "systemd-run python3 /root/clients.py")
+
+
+def run_loop(balancer: Machine, hosts: list[Machine]) -> None:
+    """Its `ssh` and `autonomy` enter the machines' namespaces."""
+    def boot_hosts() -> None:
+        for i, host in enumerate(hosts):
+            if host.process.poll() is None:
+                continue
+            (balancer.folder / host.name).unlink()
+            host.boot_again()
+            plug_in(host, balancer, FIRST_HOST + i)
+            wait_for("its agent", lambda host=host: host.run("edgectl", "status", check=False).stdout.count("in maintenance") == 2)
+            assert not host.processes("gunicorn") and "No problems" in shell(balancer, "autonomy status")
+            booted.append(host)
+            (balancer.folder / host.name).write_text(str(host.pid))
+    booted: list[Machine] = []
+    for host in hosts:
+        (balancer.folder / host.name).write_text(str(host.pid))
+    functions = f"""enter() {{ pid=$1; shift; nsenter -t "$pid" -m -u -i -n -p -C --root --wd "$@"; }}
+        ssh() {{ pid=$(cat "$1") && shift && enter "$pid" sh -c "$*"; }}
+        autonomy() {{ enter {balancer.pid} autonomy "$@"; }}\n"""
+    with repeating(boot_hosts):
+        subprocess.run(["bash", "-c", functions + LOOP.replace("web-1 web-2 web-3", "web-0 web-1 web-2")], cwd=balancer.folder, check=True, timeout=600,
+                       env={"PATH": os.defpath + ":/usr/sbin", "HOME": "/root"})
+    assert booted == hosts
+
+
+def test_no_request_fails_and_no_job_is_cut_short() -> None:
+    with site(1, 3, "haproxy", "gunicorn", "python3-prometheus-client", "socat", "sudo", "iproute2") as (balancer, _, hosts):
+        set_up_shop(balancer, hosts)
+        host, result = hosts[0], "/var/lib/edged/artifacts/job/data/result"
+        workers = host.processes("gunicorn")
+        shell(host, "systemctl restart edged; until edgectl status; do sleep 0.1; done")
+        assert workers and host.processes("gunicorn") == workers and not host.path(result).exists()
+
+        host.run("systemctl", "poweroff", check=False)
+        host.process.wait(360)
+        assert read_balancer(balancer)[0] == ("MAINT", "0")
+        host.boot_again()
+        plug_in(host, balancer, FIRST_HOST)
+        assert text_of(host.path(result)) == "v1", "the job had its signal, its time and the network"
+        wait_for("its undrain", lambda: read_balancer(balancer)[0] == ("UP", "0"))
+
+        run_loop(balancer, hosts)
+        wait_for("all hosts back, without a retry", lambda: read_balancer(balancer) == [("UP", "0")] * 3)
+        answers = text_of(balancer.path("/root/answers")).splitlines()
+        assert set(answers) == {"v1"}, set(answers)
+        print(f"{len(answers)} requests")
+
+
+if __name__ == "__main__":
+    main(globals(), own_network=False)

@@ -1,0 +1,20 @@
+/* The rows about hosts in maintenance, for tests/unit/fsm/attention/test_attention.c. */
+#pragma once
+
+#include "support/attention_fixture.h"
+
+#define HAS_WEB "\"artifacts\": [{\"name\": \"web\", \"version\": \"1\"}]"
+
+static void maintenance_is_harm_only_if_no_host_is_left(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    host_says(self, "x", "\"drain\": \"failing\", " HAS_WEB);
+    assert_non_null(strstr(row_says(self, "hosts/drain_fails"), "can't drain or stop a worker: x"));
+    host_says(self, "x", "\"drain\": \"finished\", " HAS_WEB);
+    assert_non_null(strstr(row_says(self, "hosts/all_out"), "so web serves nowhere"));
+    host_says(self, "y", HAS_WEB);
+    assert_done(run(self, "host.silent", "{\"hosts\": [\"x\"]}"));
+    assert_non_null(strstr(row_says(self, "hosts/maintenance"), "1 of 2 hosts is in maintenance: x"));
+    assert_row("hosts/silent", "no row");
+}

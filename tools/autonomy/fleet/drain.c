@@ -1,0 +1,300 @@
+/* `autonomy fleet drain` and `fleet undrain`. The cluster keeps no queue, so the command asks until the host has its turn. */
+#include <jansson.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/hash.h"
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/voice.h"
+#include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
+
+#define PAUSE_MS   500u
+#define ASKING_MS  20000u /* without --wait: by then, hosts have answered or count as silent */
+#define FAILING_MS 15000u /* in which an agent has tried again */
+
+struct errand {
+    struct cli *cli;
+    const char *host_id, *host_path, *path;
+    bool drains;
+    json_t *body, *answer;
+    uint64_t deadline_ms;
+    const char *said; /* the last reason for waiting */
+};
+
+static void say_waiting(struct errand *self, const char *why)
+{
+    if (self->said != NULL && strcmp(self->said, why) == 0)
+        return;
+    self->said = arena_printf(&self->cli->arena, "%s", why);
+    fprintf(self->cli->err, "waiting: %s\n", printable(self->cli, why));
+}
+
+/* A wait outlasts an election: the host that reboots may also be a node. */
+static bool may_ask_again(const struct errand *self, enum cli_exit exit)
+{
+    return cli_on(self->cli, "wait") && (exit == CLI_UNREACHABLE || exit == CLI_UNKNOWN);
+}
+
+/* --- the order --- */
+
+static enum cli_exit preview_order(const struct errand *self, json_t **out)
+{
+    json_t *question = json_pack("{s:s, s:s, s:O}", "method", "POST", "path", self->path, "body", self->body);
+    const enum cli_exit exit = cli_call(self->cli, "POST", "/v1/preview", question, out);
+    json_decref(question);
+    return exit;
+}
+
+static enum cli_exit show_preview(const struct errand *self)
+{
+    struct cli *cli = self->cli;
+    json_t *preview = NULL;
+    enum cli_exit exit = preview_order(self, &preview);
+    const char *text = member_text(cli, preview, "text"),
+               *hint = hint_text(cli, member_text(cli, preview, "code"));
+    if (json_is_false(json_object_get(preview, "allowed"))) {
+        exit = cli_fail(cli, member_is(cli, preview, "code", "forbidden") ? CLI_DENIED : CLI_FAILED, "%s",
+                        printable(cli, text));
+        if (hint != NULL)
+            hint_say(cli, "%s", hint);
+    } else if (exit == CLI_DONE && cli->json) {
+        exit = answer_print(
+            cli, exit, json_pack("{s:b, s:s, s:s}", "dry_run", 1, "host_id", self->host_id, "message", text));
+    } else if (exit == CLI_DONE) {
+        fprintf(cli->out, "%s\nNothing was changed.\n", printable(cli, text));
+    }
+    json_decref(preview);
+    return exit;
+}
+
+/* A preview leaves no refusal in the audit trail. */
+static bool must_wait_for_turn(struct errand *self)
+{
+    json_t *preview = NULL;
+    const bool waits = self->drains && cli_on(self->cli, "wait") &&
+                       preview_order(self, &preview) == CLI_DONE &&
+                       member_is(self->cli, preview, "code", "no_turn");
+    if (waits)
+        say_waiting(self, member_text(self->cli, preview, "text"));
+    json_decref(preview);
+    return waits;
+}
+
+static enum cli_exit send_order(struct errand *self)
+{
+    struct cli *cli = self->cli;
+    for (;; clock_sleep(PAUSE_MS)) {
+        if (!must_wait_for_turn(self)) {
+            json_decref(self->answer);
+            self->answer = NULL;
+            const enum cli_exit exit = cli_call(cli, "POST", self->path, self->body, &self->answer);
+            if (exit == CLI_DONE ? !member_is(cli, self->answer, "state", "asking")
+                                 : !(exit == CLI_FAILED && must_wait_for_turn(self)))
+                return exit;
+            random_id(cli_client(cli)->request_id); /* or the cluster would repeat its answer */
+        }
+        if (clock_monotonic_ms() >= self->deadline_ms)
+            break;
+    }
+    const enum cli_exit exit =
+        cli_fail(cli, cli_on(cli, "wait") ? CLI_UNDER_WAY : CLI_FAILED,
+                 "%s didn't get its turn, and stays in service. %s", self->host_id,
+                 printable(cli, self->said != NULL ? self->said : member_text(cli, self->answer, "message")));
+    hint_say(cli, "see what the other hosts are doing: autonomy status");
+    return exit;
+}
+
+/* --- the wait --- */
+
+struct outlook {
+    const char *why; /* it isn't done; NULL: it is */
+    bool is_failing, is_over;
+};
+
+static struct outlook judge_drain(struct cli *cli, const json_t *host)
+{
+    const json_t *maintenance = json_object_get(host, "maintenance");
+    if (member_is(cli, maintenance, "state", "out"))
+        return (struct outlook){.why = NULL};
+    if (!member_is(cli, maintenance, "state", "draining"))
+        return (struct outlook){"it was undrained, or its agent didn't take the order in time",
+                                .is_over = true};
+    if (json_is_true(json_object_get(maintenance, "drain_fails")))
+        return (struct outlook){"a worker can't be drained or stopped; on the host, edgectl status says why",
+                                .is_failing = true};
+    return (struct outlook){.why = "its workers have yet to stop"};
+}
+
+static struct outlook judge_return(struct cli *cli, const json_t *host)
+{
+    const json_t *maintenance = json_object_get(host, "maintenance"),
+                 *artifacts = json_object_get(host, "artifacts");
+    struct outlook outlook = {.why = maintenance != NULL ? "its workers have yet to serve" : NULL};
+    if (member_is(cli, maintenance, "state", "out") || member_is(cli, maintenance, "state", "draining"))
+        return (struct outlook){"it was drained again", .is_over = true};
+    if (member_is(cli, maintenance, "state", "undraining"))
+        return (struct outlook){.why = "its agent has yet to answer"};
+    for (size_t i = 0; i < json_array_size(artifacts) && !outlook.is_failing; i++) {
+        const json_t *artifact = json_array_get(artifacts, i);
+        if (json_object_get(artifact, "verdict") != NULL && !member_is(cli, artifact, "verdict", "healthy"))
+            outlook = (struct outlook){voice_fill(cli, "the state of {name} is {verdict}", artifact),
+                                       .is_failing = member_is(cli, artifact, "verdict", "down")};
+        else if (member_is(cli, artifact, "state", "changing") && json_object_get(artifact, "waits") == NULL)
+            outlook.why = voice_fill(cli, "the state of {name} is changing", artifact);
+    }
+    return outlook;
+}
+
+static enum cli_exit await_host(struct errand *self)
+{
+    struct cli *cli = self->cli;
+    for (uint64_t hopeful_ms = clock_monotonic_ms();; clock_sleep(PAUSE_MS)) {
+        json_t *host = NULL;
+        const enum cli_exit exit = cli_call(cli, "GET", self->host_path, NULL, &host);
+        if (exit != CLI_DONE && !may_ask_again(self, exit))
+            return exit;
+        const struct outlook outlook = exit != CLI_DONE ? (struct outlook){.why = "no node answers"}
+                                       : self->drains   ? judge_drain(cli, host)
+                                                        : judge_return(cli, host);
+        const uint64_t now_ms = clock_monotonic_ms();
+        json_decref(host);
+        if (outlook.why == NULL)
+            return CLI_DONE;
+        hopeful_ms = outlook.is_failing ? hopeful_ms : now_ms;
+        const bool has_failed = outlook.is_over || now_ms >= hopeful_ms + FAILING_MS;
+        if (has_failed || now_ms >= self->deadline_ms)
+            return cli_fail(cli, has_failed ? CLI_HOSTS_FAILED : CLI_UNDER_WAY, "%s isn't %s: %s",
+                            self->host_id, self->drains ? "out of service" : "back in service",
+                            printable(cli, outlook.why));
+        if (now_ms >= hopeful_ms + FAILING_MS / 2)
+            say_waiting(self, outlook.why);
+    }
+}
+
+/* --- both commands --- */
+
+static void print_message(const struct errand *self)
+{
+    if (!self->cli->json)
+        fprintf(self->cli->out, "%s\n",
+                printable(self->cli, member_text(self->cli, self->answer, "message")));
+    (void)fflush(self->cli->out);
+}
+
+static enum cli_exit carry_out(struct errand *self)
+{
+    struct cli *cli = self->cli;
+    enum cli_exit exit = send_order(self);
+    if (exit != CLI_DONE)
+        return exit;
+    print_message(self);
+    if (cli_on(cli, "wait"))
+        exit = await_host(self);
+    if (exit != CLI_DONE) {
+        hint_say(cli, "see the ways to continue: autonomy status");
+    } else if (cli_on(cli, "wait")) {
+        json_object_set_new(self->answer, "state", json_string(self->drains ? "out" : "none"));
+        json_object_set_new(self->answer, "message",
+                            json_sprintf(self->drains ? "%s is in maintenance, and its workers have stopped."
+                                                      : "%s is in service.",
+                                         self->host_id));
+        print_message(self);
+    }
+    if (cli->json)
+        json_print(cli, self->answer);
+    return exit;
+}
+
+/* @return false: one of them is unknown */
+static bool put_overrides(struct cli *cli, json_t *body)
+{
+    json_t *words = cli_split(cli_typed(cli, "despite"));
+    bool are_known = true;
+    for (size_t i = 0; i < json_array_size(words); i++) {
+        const char *word = json_string_value(json_array_get(words, i));
+        are_known &=
+            strstr(",max_parallel,one_per,down,drain,", arena_printf(&cli->arena, ",%s,", word)) != NULL;
+        json_object_set_new(body, arena_printf(&cli->arena, "despite_%s", word), json_true());
+    }
+    json_decref(words);
+    return are_known;
+}
+
+static enum cli_exit run_maintenance(struct cli *cli)
+{
+    const char *reason = cli_value(cli, "reason"), *verb = strrchr(cli->command->path, ' ') + 1;
+    if (cli_on(cli, "dry-run") && cli_on(cli, "wait"))
+        return cli_fail(cli, CLI_USAGE, "--dry-run changes nothing, so it doesn't take --wait");
+    struct errand self = {.cli = cli,
+                          .host_id = cli->positional[0],
+                          .host_path =
+                              arena_printf(&cli->arena, "/v1/hosts/%s", cli_escape(cli, cli->positional[0])),
+                          .drains = strcmp(verb, "drain") == 0,
+                          .body = json_pack("{s:s}", "reason", reason != NULL ? reason : "a dry run"),
+                          .deadline_ms = clock_monotonic_ms() +
+                                         (cli_on(cli, "wait") ? cli_duration_ms(cli, "wait") : ASKING_MS)};
+    self.path = arena_printf(&cli->arena, "%s/%s", self.host_path, verb);
+    const enum cli_exit exit =
+        self.drains && cli_typed(cli, "despite") && !put_overrides(cli, self.body)
+            ? cli_fail(cli, CLI_USAGE, "--despite takes max_parallel, one_per, down and drain")
+        : cli_on(cli, "dry-run") ? show_preview(&self)
+                                 : carry_out(&self);
+    json_decref(self.answer);
+    json_decref(self.body);
+    return exit;
+}
+
+static const struct flag with_maintenance[] = {
+    {.name = "wait",
+     .type = FLAG_DURATION,
+     .optional = true,
+     .value = "[DURATION]",
+     .fallback = "10m",
+     .help = "wait until the host has done it; exit with 9 if it fails, or 11 after DURATION"},
+    REASON_OF_CHANGE_ROW,
+    DRY_RUN_ROW,
+    {0}};
+
+static const struct flag with_overrides[] = {
+    {.name = "despite",
+     .type = FLAG_WORD,
+     .value = "CHECK,...",
+     .help = "max_parallel: exceed the budget; one_per: a partner is out; down: no other host serves; drain: "
+             "that hook fails"},
+    {0}};
+
+static const struct command fleet_drain_row = {
+    .path = "fleet drain",
+    .summary = "Take a host out for maintenance",
+    .run = run_maintenance,
+    .sets = {with_maintenance, with_overrides, with_server_write, with_output_text},
+    .positional = "HOST",
+    .names = NAMES_HOSTS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "Its workers are drained and stopped, and stay so through reboots. If an artifact can't spare "
+              "the host now, the command says why, and --wait waits for its turn.",
+    .example = "autonomy fleet drain edge-17 --wait --reason \"kernel update\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it belongs to work on the machine itself"},
+};
+
+static const struct command fleet_undrain_row = {
+    .path = "fleet undrain",
+    .summary = "Bring a host back from maintenance",
+    .run = run_maintenance,
+    .sets = {with_maintenance, with_server_write, with_output_text},
+    .positional = "HOST",
+    .names = NAMES_HOSTS,
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "It starts the versions that it should have by now.",
+    .example = "autonomy fleet undrain edge-17 --wait --reason \"it is patched\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it belongs to work on the machine itself"},
+};
+
+const struct command *const drain_rows[] = {&fleet_drain_row, &fleet_undrain_row, NULL};

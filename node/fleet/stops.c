@@ -77,6 +77,7 @@ struct stops_news {
     json_t *rollbacks, *withdrawn;
     size_t staged_count;
     bool is_stale, is_ahead;
+    bool is_unoffered; /* it switches to a version whose rollback wouldn't touch its record */
     bool is_on_record; /* this very agent is, and not as silent */
     uint64_t since_ms; /* for evaluator_killed_since() */
     uint64_t switches_version;
@@ -164,6 +165,9 @@ static void read_notice(const struct host_stops *self, struct view *view, struct
             row->told.facts.activity = ACTIVITY_SWITCHING;
             row->told.facts.next = self->switching_to;
         }
+        news->is_unoffered |= row->told.facts.activity == ACTIVITY_SWITCHING &&
+                              row->told.facts.next != NULL &&
+                              !is_same_tag(row->version, row->told.facts.next);
         if (!host_name_is_staged(row->told.name) && has_lost_offer(row))
             json_array_append_new(news->withdrawn, json_string(row->told.name));
         if (!host_name_is_staged(row->told.name))
@@ -215,7 +219,7 @@ static struct service_call plan_wait(const struct host_stops *self, const struct
     call.is_paused = !is_same_tag(self->file_tag, news->file->tag);
     call.deadline_ms = call.is_paused && file_ms < self->until_ms ? file_ms : self->until_ms;
     const uint64_t look_ms = service_now_ms(self->desk.service) + UNOFFERED_LOOK_MS;
-    if (self->switching != NULL && look_ms < call.deadline_ms)
+    if ((self->switching != NULL || news->is_unoffered) && look_ms < call.deadline_ms)
         call.deadline_ms = look_ms;
     return call;
 }

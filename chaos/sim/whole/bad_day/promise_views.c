@@ -219,8 +219,9 @@ static const char *name_wrong_word(const struct sim_host *host, enum word word)
         world.now_ms - reported_ms +
         (word == CRASHING ? 2 * MINUTE_MS : 0) /* its recovery began late too */ +
         (truth_of(host)->ended_ms[FACT_ERRORS] + host->failing_ms != 0 ? TRUTH_ERRORS_MS : 0);
-    const uint64_t unheard_ms = reported_ms > host->answered_ms ? reported_ms - host->answered_ms
-                                                                : 0; /* it may have been offline before */
+    const uint64_t *ended_ms =
+        truth_of(host)->ended_ms; /* one that returns to the fault has been unheard since it left */
+    const uint64_t unheard_ms = ended_ms[FACT_AWAY] > day.sick_ms ? world.now_ms - ended_ms[FACT_PRESENT] : 0;
     return is_past_fault(host, age_ms) &&
                    (is_word_true(host, word, PATIENCE_MS) || is_word_true(host, word, unheard_ms))
                ? "green/past-fault"

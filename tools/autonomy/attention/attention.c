@@ -187,7 +187,7 @@ static void print_overview(struct cli *cli, const json_t *answer)
             fprintf(cli->out, "    It waits: %s.\n", waits);
     }
     if (*shown(cli, answer, "lacks") && may_say_more(cli))
-        fprintf(cli->out, "\n%s\n", shown(cli, answer, "lacks"));
+        fprintf(cli->for_people ? cli->out : cli->err, "\n%s\n", shown(cli, answer, "lacks"));
 }
 
 /* @return what is wrong with the answering node, if another one may know better; else NULL */

@@ -64,8 +64,12 @@ static bool misses_rollback(const struct sim_host *host, struct arena *arena)
     struct host_orders orders;
     fleet_read_orders(host, arena, &orders);
     const bool is_rollback = strcmp(member_text(json_array_get(orders.offers, 0), "action"), "revert") == 0;
-    const bool is_withheld =
-        reader_meta(view_reader(reference_view()))->level < LEVEL_5 && json_array_size(orders.offers) == 0;
+    const bool is_level_4 = reader_meta(view_reader(reference_view()))->level < LEVEL_5;
+    const bool is_withheld = is_level_4 && json_array_size(orders.offers) == 0;
+    /* Its record then doesn't say what it is switching to, so only its own next report can bring the abort. */
+    if (is_level_4 && host_row_has_offer(row) &&
+        json_is_true(json_object_get(json_array_get(orders.offers, 0), "abort")))
+        withheld_ms[host - fleet.hosts] = world.now_ms;
     host_orders_done(&orders);
     if (!is_rollback && host_row_has_offer(row) && (is_withheld || fleet_has_dead_end(row->on)))
         withheld_ms[host - fleet.hosts] = world.now_ms;

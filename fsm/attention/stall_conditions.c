@@ -3,6 +3,7 @@
 #include "fsm/attention/search.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -63,16 +64,56 @@ static void add_remedy(struct finding *found, const char *purpose, const char *c
         arena_printf(arena, "%s: autonomy rollout %s%s --reason REASON", purpose, command, more);
 }
 
+struct drained_search {
+    struct reader reader;
+    const struct plan *plan;
+    struct arena *arena;
+    const char *host_id;
+};
+
+static bool find_drained_host(void *context, struct span key, struct span value)
+{
+    struct drained_search *self = context;
+    const size_t head = maintenance_key("").length;
+    struct arena one;
+    struct host host;
+    (void)value;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    if (host_read(self->reader, arena_text(&one, (const char *)key.data + head, key.bytes - head), &one,
+                  &host) &&
+        host_is_in_maintenance(&host)) {
+        const struct candidate who = candidate_host(self->plan, &host);
+        if (plan_stage_of(self->plan, &who) != PLAN_STAGE_NONE)
+            self->host_id = arena_printf(self->arena, "%s", host.host_id);
+    }
+    arena_done(&one);
+    return self->host_id == NULL;
+}
+
+/* If a host in maintenance would let the plan continue, its return comes before any override. */
+static void add_undrain(struct view *view, struct finding *found, const struct plan *plan,
+                        struct arena *arena)
+{
+    struct drained_search search = {view_reader(view), plan, arena, NULL};
+    const enum plan_blocker blocker = guard_find_blocker(plan);
+    const char *partner = found->stall == STALL_PARTNER
+                              ? budget_find_wait(search.reader, plan, STALL_PARTNER, arena).host_id
+                              : NULL;
+    const struct store_key key = maintenance_key(partner != NULL ? partner : "");
+    if (partner != NULL)
+        (void)find_drained_host(&search, store_key_span(&key), (struct span){0});
+    else if (found->stall == STALL_LAST_HOST || blocker == BLOCKER_HOSTS_UNAVAILABLE ||
+             blocker == BLOCKER_EMPTY_SCOPE)
+        reader_scan(search.reader, &key, false, find_drained_host, &search);
+    if (search.host_id != NULL)
+        found->remedies[found->remedy_count++] = arena_printf(
+            arena, "continue, once its maintenance is done: autonomy fleet undrain %s --reason REASON",
+            search.host_id);
+}
+
 static void add_override(struct view *view, struct finding *found, const struct plan *plan,
                          const char *command, struct arena *arena)
 {
-    const char *host_id = budget_find_wait(view_reader(view), plan, found->stall, arena).host_id;
-    struct host host;
-    if (found->remedy_count == 0 && host_id != NULL && host_read(view_reader(view), host_id, arena, &host) &&
-        host_is_in_maintenance(&host))
-        found->remedies[found->remedy_count++] = arena_printf(
-            arena, "continue, once its maintenance is done: autonomy fleet undrain %s --reason REASON",
-            host_id);
     add_remedy(found,
                budget_has_one_host_left(view_reader(view), plan)
                    ? "continue, though the last serving host may stop"
@@ -93,6 +134,8 @@ void stall_add_remedies(struct view *view, const struct plan *plan, struct arena
                *staged = arena_printf(arena, "%s --pace staged", recover);
     if (plan_sum(plan, NODE_REVERT_FAILED) > 0 || found->stall == STALL_DESTINATION)
         add_remedy(found, "try again, once the cause is fixed", staged, "", arena);
+    else if (found->remedy_count == 0)
+        add_undrain(view, found, plan, arena);
     if (found->stall != STALL_NONE && found->stall != STALL_DESTINATION)
         add_override(view, found, plan, staged, arena);
     if (found->stall != STALL_PARTNER)
@@ -286,6 +329,8 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
         add_ways_past_choice(plan, arena, found);
     if (found->remedy_count == 0 && !plan_stages_flags(plan) && stall == STALL_NONE)
         explain_lost_host(view_reader(view), plan, arena, found);
+    if (found->remedy_count == 0 && stall == STALL_NONE)
+        add_undrain(view, found, plan, arena);
     if (stall == STALL_NONE || (plan->phase == PLAN_ACTIVE &&
                                 !(plan_blockers(plan, time->now_ms) &
                                   (BLOCKED_BY(BLOCKER_HOSTS_DOWN) | BLOCKED_BY(BLOCKER_PARTNER_DOWN)))))
@@ -305,6 +350,8 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
         plan->budget.sick_tries > 0)
         add_remedy(found, "take it back, since it has worked on no host", release_spell_undo(plan, arena), "",
                    arena);
+    if (found->remedy_count + 1 < sizeof found->remedies / sizeof found->remedies[0])
+        add_undrain(view, found, plan, arena);
     add_override(view, found, plan, retry, arena);
 }
 

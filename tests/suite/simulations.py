@@ -14,6 +14,7 @@ PINNED = {
     "thawed_node_is_elected": "sim-whole --scenario bad-day --minutes 2 --seeds 17988722830307..17988722830307",
     "old_agent_moves_unseen": "sim-whole --scenario bad-day --minutes 2 --seeds 17988722830309..17988722830309",
     "harm_outlasts_a_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810052..17988677810052",
+    "undrain_comes_before_overrides": "sim-whole --scenario drain-day --minutes 1 --nodes 1 --seeds 212..212",
     "sick_neighbours_go_first": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810356..17988677810356",
     "host_dies_before_a_freeze": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220147..17988764220147",
     "version_starts_nowhere": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220299..17988764220299",

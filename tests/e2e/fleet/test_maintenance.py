@@ -62,7 +62,9 @@ def test_a_broken_drain_keeps_the_worker_until_it_is_overridden() -> None:
         site.wait_status("fleet drain web-0 --despite drain")
         fleet(site, "drain", "web-0", "--despite", "drain", "--wait")
         assert site.history()[-1] == "-" and site.ask("/v1/services/app")["health"] == "down"
-        print(site.wait_status("app serves nowhere"))
+        site.wait_status("app serves nowhere")
+        site.start_release("2")
+        assert "anyway" not in site.wait_status("its maintenance is done: autonomy fleet undrain web-0")
 
 
 def test_a_shutdown_drains_all_workers_and_stops_them_in_order() -> None:

@@ -102,8 +102,9 @@ void up_note_service(void);
 void up_note_offers(void);
 /** Without a plan, the cluster knows no one_per. */
 bool up_has_plan(void);
-/** Hosts that a release, rollback or restart has taken down. `except` is out for another reason from now on. */
-uint32_t up_count_out(const struct sim_host *except);
+/** Hosts that a release, rollback or restart took down before that time; those that come after a drain don't count it.
+ * `except` is out for another reason from now on. */
+uint32_t up_count_out(const struct sim_host *except, uint64_t before_ms);
 /** The host's worker is about to be drained or stopped. */
 void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, bool is_newest_release);
 /** The operator continues past the hosts that are out for this; MOVE_NONE: for anything. */

@@ -21,6 +21,8 @@ static struct person {
 static struct absence_truth {
     uint64_t wanted_until_ms; /* UINT64_MAX: no undrain was acknowledged yet */
     uint64_t out_ms;
+    uint64_t asked_ms; /* when the last request left before the drain was granted */
+    bool is_granted;
     bool is_confirmed; /* the cluster has said that its workers have stopped */
     bool is_missed;    /* it served until its drain, and hasn't since */
     bool is_doubtful;  /* a request got no answer, and may arrive at any time */
@@ -94,7 +96,7 @@ void drains_watch_action(const struct sim_program *program)
         self->out_ms = 0;
         self->is_missed &= !serves(host) && program->link.version[0] != '\0';
     } else if (self->out_ms == 0) {
-        const uint32_t out = up_count_out(host);
+        const uint32_t out = up_count_out(host, self->asked_ms);
         self->out_ms = world.now_ms;
         self->is_missed =
             serves(host) && !truth_has_held(host, FACT_UNPROBED, world.now_ms - TRUTH_REPORT_MS);
@@ -131,6 +133,7 @@ static void take_answer(void *context, const struct client_answer *answer)
         fprintf(stderr, "drainer: %s %u %.*s\n", self->host->name, answer->status, (int)answer->body.bytes,
                 (const char *)answer->body.data);
     absence_of(self->host)->is_doubtful |= answer->status == 0 || answer->status > 500;
+    absence_of(self->host)->is_granted = strcmp(member_text(json, "state"), "draining") == 0;
     alarm_set(&self->next, SECOND_MS, send_request, self);
     if (self->undrains && answer->status == 200) {
         absence_of(self->host)->wanted_until_ms = world.now_ms;
@@ -158,6 +161,8 @@ static void send_request(void *context)
         choose_host(self);
     self->undrains = world.now_ms >= self->until_ms;
     absence_of(self->host)->is_confirmed &= !self->undrains;
+    if (!absence_of(self->host)->is_granted)
+        absence_of(self->host)->asked_ms = world.now_ms;
     json_t *body = json_pack("{s:s}", "reason", "r");
     self->call = fake_http_send(
         WORLD_OUTSIDE, &(struct client_request){.base = world.processes[world_draw(0, world.count - 1)].url,
@@ -205,6 +210,7 @@ void drains_forget_one(void)
 {
     const struct sim_host *host = &fleet.hosts[world_draw(0, fleet.count - 1)];
     struct absence_truth *self = absence_of(host);
+    self->asked_ms = world.now_ms;
     for (const uint64_t end_ms = world.now_ms + TRIES_MS; !self->is_confirmed && world.now_ms < end_ms;
          world_run(SECOND_MS))
         self->is_confirmed = strcmp(insist_on(host, "drain"), "out") == 0;

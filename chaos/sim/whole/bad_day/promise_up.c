@@ -144,10 +144,16 @@ bool up_has_plan(void)
     return has_plan;
 }
 
-uint32_t up_count_out(const struct sim_host *except)
+uint32_t up_count_out(const struct sim_host *except, uint64_t before_ms)
 {
     up_forget_host(except);
-    return count_outages(except).out;
+    uint32_t count = 0;
+    EACH_HOST (host) {
+        const struct outage *outage = outage_of(host);
+        count += outage->out_for != MOVE_NONE && !outage->is_excused && outage->out_ms < before_ms &&
+                 !is_written_off(host, outage_of(except));
+    }
+    return count;
 }
 
 void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, bool is_newest_release)

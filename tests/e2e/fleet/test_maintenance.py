@@ -76,7 +76,8 @@ def test_a_shutdown_drains_all_workers_and_stops_them_in_order() -> None:
             worker = {"command": ["sh", "-c", script], "start_after": needs, "probe": {"command": ["true"], "every": "1s"}}
             edgectl(host, "activate", str(Archive(host.folder, {"name": name, "version": "1", "worker": worker, **hooks}).path))
         install("store", 0, [])
-        install("app", 0.5, ["store"], drain=["sh", "-c", f"sleep 0.5; echo drain >>{log}; false"], undrain=["sh", "-c", f"echo undrain >>{log}"])
+        install("app", 0.5, ["store"], drain=["sh", "-c", f"sleep 0.5; echo drain >>{log}; false"],
+                undrain=["sh", "-c", f"echo undrain >>{log}"])
         assert host.process
         host.process.send_signal(signal.SIGUSR1)
         host.process.terminate()  # as systemd does

@@ -12,7 +12,7 @@ import time
 import urllib.request
 
 from edge import steady
-from harness import PATIENCE_S, Skip, main, wait_for
+from harness import PATIENCE_S, Skip, cli_env, main, wait_for
 from live_files import text_of
 from recipes import ADDRESSES, COMMAND_S, PAGE, SHARED, Recipe, accepts, repeating
 from unpacked import unpacked

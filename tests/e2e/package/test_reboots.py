@@ -80,8 +80,8 @@ def run_loop(balancer: Machine, hosts: list[Machine]) -> None:
         ssh() {{ pid=$(cat "$1") && shift && enter "$pid" sh -c "$*"; }}
         autonomy() {{ enter {balancer.pid} autonomy "$@"; }}\n"""
     with repeating(boot_hosts):
-        subprocess.run(["bash", "-c", functions + LOOP.replace("web-1 web-2 web-3", "web-0 web-1 web-2")], cwd=balancer.folder, check=True, timeout=600,
-                       env={"PATH": os.defpath + ":/usr/sbin", "HOME": "/root"})
+        subprocess.run(["bash", "-c", functions + LOOP.replace("web-1 web-2 web-3", "web-0 web-1 web-2")],
+                       cwd=balancer.folder, check=True, timeout=600, env={"PATH": os.defpath + ":/usr/sbin", "HOME": "/root"})
     assert booted == hosts
 
 

@@ -156,9 +156,9 @@ static enum cli_exit await_host(struct errand *self)
         const enum cli_exit exit = cli_call(cli, "GET", self->host_path, NULL, &host);
         if (exit != CLI_DONE && !may_ask_again(self, exit))
             return exit;
-        const struct outlook outlook = exit != CLI_DONE ? (struct outlook){.why = "no node answers"}
-                                       : self->drains   ? judge_drain(cli, host)
-                                                        : judge_return(cli, host);
+        struct outlook outlook = {.why = "no node answers"};
+        if (exit == CLI_DONE)
+            outlook = self->drains ? judge_drain(cli, host) : judge_return(cli, host);
         const uint64_t now_ms = clock_monotonic_ms();
         json_decref(host);
         if (outlook.why == NULL)

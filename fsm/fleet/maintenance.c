@@ -111,6 +111,8 @@ void maintenance_add_order(const struct host *host, const struct host_report *re
 
 bool maintenance_awaits_start(const struct host *host, const struct host_artifact *row)
 {
+    if (host->maintenance.state == MAINTENANCE_UNDRAINING && host->maintenance.progress == DRAIN_FINISHED)
+        return true; /* also for files, whose readers have stopped */
     return host->maintenance.state >= MAINTENANCE_UNDRAINING && row != NULL &&
            row->told.facts.activity == ACTIVITY_RESTARTING;
 }

@@ -4,7 +4,9 @@ import signal
 import time
 
 from edge import Archive, Host, edgectl, text_of
-from harness import cli, cli_env, main, wait_for
+from harness import Cluster, cli, cli_env, main, wait_for
+from released import releases, unpack
+from rollout.test_release import release
 from rollout.test_turns import Site, open_site
 
 
@@ -46,6 +48,18 @@ def test_a_host_returns_on_the_version_that_it_should_have() -> None:
             assert site.history()[-2:] == [during, after], site.history()
 
 
+def test_files_and_their_reader_leave_and_return_together() -> None:
+    def release_files(version: str) -> None:
+        release(site.cluster, Archive(site.cluster.folder, {"name": "conf", "version": version, "readers": ["app"]}), "--wait", prove="1s")
+    with open_site(3) as site, site.keeps_serving(2):
+        release_files("1")
+        fleet(site, "drain", "web-0", "--wait")
+        release_files("2")
+        assert "No problems" in site.wait_status("is in maintenance: web-0")
+        fleet(site, "undrain", "web-0", "--wait")
+        assert site.hosts[0].about("conf")["version"] == "2" and site.history()[-1] == "111"
+
+
 def test_a_release_spares_the_last_host_and_names_the_way_out() -> None:
     with open_site(2) as site, site.keeps_serving(1):
         fleet(site, "drain", "web-0", "--wait")
@@ -65,6 +79,16 @@ def test_a_broken_drain_keeps_the_worker_until_it_is_overridden() -> None:
         site.wait_status("app serves nowhere")
         site.start_release("2")
         assert "anyway" not in site.wait_status("its maintenance is done: autonomy fleet undrain web-0")
+
+
+def test_an_older_level_refuses_and_says_how_to_raise_it() -> None:
+    cluster = Cluster(1, extra="split_brain_search_ms: 0\n")
+    unpack(next(one for one in releases() if one.name == "0.2.0"), "stopped.tar.xz", cluster.nodes[0].data)
+    with cluster:
+        site = Site(cluster, [])
+        for option in "--wait", "--dry-run":
+            said = fleet(site, "drain", "web-0", option, code=1)
+            assert "level 6" in said and "next: once every node" in said
 
 
 def test_a_shutdown_drains_all_workers_and_stops_them_in_order() -> None:

@@ -200,6 +200,9 @@ void drains_end(void)
     EACH_HOST (host) {
         if (!drains_was_wanted(host, world.now_ms))
             continue;
+        if (absence_of(host)
+                ->is_doubtful) /* a node that thaws still carries out the requests that it holds */
+            world_run(CALL_MS);
         drains_note_undrain(host->name);
         (void)insist_on(host, "undrain");
         absence_of(host)->wanted_until_ms = world.now_ms;

@@ -84,8 +84,8 @@ static enum service_health judge_health(const struct service_survey *self)
     if (self->counts.total == 0)
         return SERVICE_ABSENT;
     return hosts[SERVING_UNKNOWN] + hosts[SERVING_SILENT] > 0 || self->counts.up == 0 ||
-                   say_doubt(self) != NULL || self->counts.late > 0 || lacks_rate(self) ||
-                   is_recovery_unconfirmed(self)
+                   say_doubt(self) != NULL || self->counts.late + self->counts.returning > 0 ||
+                   lacks_rate(self) || is_recovery_unconfirmed(self)
                ? SERVICE_UNKNOWN
                : SERVICE_HEALTHY;
 }

@@ -90,11 +90,8 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
     const uint64_t began_ms =
         has_failed || activity == ACTIVITY_RETURNING ? to_wall_ms(view, offered_ms) : self->since_ms;
     self->is_secondary = row->evidence.ran_count == 0 || self->version == NULL;
-    /* For a first version, that offer or a withdrawal has replaced the only date. */
-    const bool is_undated = self->is_secondary && activity == ACTIVITY_RETURNING &&
-                            !version_same(row->told.facts.next, row->version);
     const bool is_late = (!self->is_secondary || host_activity_is_switch(activity)) &&
-                         (is_undated || !time_is_before(time, began_ms + SERVING_SWITCH_MS));
+                         !time_is_before(time, began_ms + SERVING_SWITCH_MS);
     self->state = !self->is_secondary && is_late && has_failed ? SERVING_DOWN : SERVING_CHANGING;
     self->is_late = is_late && self->state == SERVING_CHANGING;
     self->is_starting = !has_failed;
@@ -337,6 +334,8 @@ void serving_count(struct serving_counts *self, const struct verdict *verdict)
     self->total++;
     self->up += verdict_is_up(verdict);
     self->late += verdict->is_late;
+    self->returning +=
+        verdict->state == SERVING_CHANGING && verdict->row->told.facts.activity == ACTIVITY_RETURNING;
     self->interrupted += verdict->is_late && !verdict->is_secondary;
     self->harmed += verdict_is_harm(verdict);
     self->lost += verdict->was_sick || verdict->state == SERVING_UNKNOWN;

@@ -23,6 +23,7 @@ PINNED = {
     "stopped_restart_stays_excused": "sim-whole --scenario sick-day --minutes 1 --seeds 17988773930661..17988773930661",
     "skip_excuses_no_later_failure": "sim-whole --scenario sick-day --minutes 1 --seeds 17988773930927..17988773930927",
     "first_version_stalls_going_back": "sim-whole --scenario bad-day --minutes 2 --seeds 17988782410276..17988782410276",
+    "long_switch_turns_back": "sim-whole --scenario bad-day --minutes 2 --seeds 17988789660572..17988789660572",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

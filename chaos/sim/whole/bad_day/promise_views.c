@@ -204,11 +204,14 @@ static const char *name_wrong_word(const struct sim_host *host, enum word word)
     const uint64_t reported_ms = truth_of(host)->reported_ms;
     if (!has_one_stream(host) && (views.level_5_ms == 0 || reported_ms > views.level_5_ms + TRUTH_SILENCE_MS))
         return "green/verdict";
-    if (word == DOWN && truth_has_held(host, FACT_BLIND, reported_ms))
+    /* A wrong guess stands for as long as the next report is stuck. */
+    const uint64_t guessed_ms =
+        reported_ms - (is_past_fault(host, world.now_ms - reported_ms) ? PATIENCE_MS : 0);
+    if (word == DOWN && truth_has_held(host, FACT_BLIND, guessed_ms))
         return "green/unprobed";
     if (is_guessed(host) && (word == DOWN || word == CHANGING || word == ABSENT) &&
-        (truth_has_held(host, FACT_DOWN, reported_ms) || truth_has_held(host, FACT_SWITCHING, reported_ms) ||
-         truth_has_held(host, FACT_BLIND, reported_ms)))
+        (truth_has_held(host, FACT_DOWN, guessed_ms) || truth_has_held(host, FACT_SWITCHING, guessed_ms) ||
+         truth_has_held(host, FACT_BLIND, guessed_ms)))
         return "green/guessed";
     if (word == HEALTHY && !truth_has_held(host, FACT_STEADY, reported_ms) &&
         truth_has_held(host, FACT_UP, reported_ms) && truth_has_held(host, FACT_SWITCHING, reported_ms))

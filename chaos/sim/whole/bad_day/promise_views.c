@@ -11,14 +11,15 @@
 
 #define BUSY_ROUND_MS    (3 * SECOND_MS)
 #define IDLE_ROUND_MS    (7 * SECOND_MS)
+#define ROUND_GAP_MS     (IDLE_ROUND_MS + BUSY_ROUND_MS)
 #define SWITCH_MS        MINUTE_MS
 #define PATIENCE_MS      (55 * SECOND_MS) /* after which every agent has left a faulty node */
 #define MOVE_MS          (5 * SECOND_MS)  /* the manual's extra delay when a node fails, */
 #define LOST_POLL_MS     (35 * SECOND_MS) /* and that of error rates */
 #define OUTAGE_BEGIN_MS  (30 * SECOND_MS)
 #define OUTAGE_ERRORS_MS (45 * SECOND_MS) /* after they show */
-#define OUTAGE_END_MS    (45 * SECOND_MS) /* 35 s, and the gap between two rounds */
-#define OUTAGE_RATED_MS  (15 * SECOND_MS) /* after the first error rate: one look, and that gap */
+#define OUTAGE_END_MS    (35 * SECOND_MS + ROUND_GAP_MS)
+#define OUTAGE_RATED_MS  (5 * SECOND_MS + ROUND_GAP_MS) /* after the first error rate */
 #define SICK_LISTED_MAX  10u
 
 enum answer { HOSTS, SERVICE, STATUS, HOSTS_AGAIN, ANSWERS };
@@ -40,6 +41,7 @@ static struct {
     uint64_t unpaged_ms;                  /* when outages last couldn't be recorded */
     uint64_t unrated_ms;                  /* when the service's health was last unknown */
     uint64_t troubled_ms;                 /* when a view last gave a reason for an outage */
+    bool was_troubled;                    /* in the last round with a quorum */
     uint64_t unknown_ms[FLEET_HOSTS_MAX]; /* when each last had that verdict, which alerts as a problem */
 } views;
 
@@ -332,7 +334,11 @@ static void check_outage(void)
     if (has_text(views.answers[SERVICE], "health", "unknown") &&
         world.now_ms < views.troubled_ms + TRUTH_ERRORS_MS)
         views.unrated_ms = world.now_ms;
-    if (has_reason_for_outage())
+    if (views.was_troubled &&
+        world.now_ms > views.troubled_ms + ROUND_GAP_MS) /* rounds at a sick node were lost */
+        views.troubled_ms = world.now_ms - ROUND_GAP_MS;
+    views.was_troubled = has_reason_for_outage();
+    if (views.was_troubled)
         views.troubled_ms = world.now_ms;
     if (world.now_ms < views.troubled_ms + OUTAGE_END_MS || world.now_ms < views.unpaged_ms + OUTAGE_END_MS ||
         world.now_ms < views.unrated_ms + OUTAGE_RATED_MS)

@@ -23,7 +23,7 @@ static char *read_newest(const char *folder)
     if (!keeper_status_read(run, &status))
         return NULL;
     char *text = keeper_read_log(run, READ_BYTES);
-    if (!masking_clean_log(folder, status.sha256, text, version) ||
+    if (!masking_clean_log(folder, status.sha256, text, READ_BYTES, version) ||
         asprintf(&record, "%s\n%s\n", version, log_take_lines(text, LOG_LINES_MAX)) < 0)
         record = NULL;
     free(text);
@@ -65,7 +65,8 @@ void logs_note_left_version(struct unit *self)
         strcmp(status.sha256, left->sha256) != 0)
         return;
     keeper_last_lines(self->keepers.worker, report->left_output, sizeof report->left_output);
-    if (!masking_clean_log(self->folder, left->sha256, report->left_output, report->left_version))
+    if (!masking_clean_log(self->folder, left->sha256, report->left_output, sizeof report->left_output,
+                           report->left_version))
         report->left_output[0] = '\0';
 }
 

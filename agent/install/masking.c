@@ -31,17 +31,20 @@ static const char *find_other_file(const struct unit *self, struct arena *arena)
     return read_manifest(self->folder, sha256, arena, &artifact) ? artifact.worker.environment_file : NULL;
 }
 
-static void add_variables(const char *folder, const char *path, struct arena *arena, struct variable **list)
+/** @return whether all of them are known */
+static bool add_variables(const char *folder, const char *path, struct arena *arena, struct variable **list)
 {
     struct environment_file file;
     struct stat status;
     /* Reading a pipe would empty it, and no keeper can pass on a larger file. */
     if (!path || stat(path, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > ARTIFACT_MEMORY)
-        return;
+        return path == NULL;
     environment_file_read(path, arena, &file);
     while (*list)
         list = &(*list)->next;
-    *list = file.variables[environment_syntax_of(folder)];
+    const enum environment_syntax syntax = environment_syntax_of(folder);
+    *list = file.variables[syntax];
+    return file.faults[syntax].code == ERROR_OK;
 }
 
 void masking_clean_text(const struct unit *self, char *text)
@@ -51,14 +54,14 @@ void masking_clean_text(const struct unit *self, char *text)
     if (!text[0])
         return;
     arena_init(&arena, MASKING_MEMORY);
-    add_variables(self->folder, self->artifact.worker.environment_file, &arena, &variables);
-    add_variables(self->folder, find_other_file(self, &arena), &arena, &variables);
+    (void)add_variables(self->folder, self->artifact.worker.environment_file, &arena, &variables);
+    (void)add_variables(self->folder, find_other_file(self, &arena), &arena, &variables);
     mask_values(text, variables);
     mask_url_passwords(text);
     arena_done(&arena);
 }
 
-bool masking_clean_log(const char *folder, const char *sha256, char *text,
+bool masking_clean_log(const char *folder, const char *sha256, char *text, size_t bytes,
                        char version[ARTIFACT_VERSION_BYTES_MAX + 1])
 {
     struct variable *variables = NULL;
@@ -68,7 +71,9 @@ bool masking_clean_log(const char *folder, const char *sha256, char *text,
     const bool is_known = read_manifest(folder, sha256, &arena, &artifact);
     if (is_known) {
         (void)text_print(version, ARTIFACT_VERSION_BYTES_MAX + 1, "%s", artifact.version);
-        add_variables(folder, artifact.worker.environment_file, &arena, &variables);
+        if (!add_variables(folder, artifact.worker.environment_file, &arena, &variables))
+            (void)text_print(text, bytes,
+                             "(withheld: its environment_file can't be read, so secrets can't be masked)");
         mask_values(text, variables);
         mask_url_passwords(text);
     }

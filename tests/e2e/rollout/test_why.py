@@ -95,6 +95,10 @@ def test_logs_of_a_deleted_version_are_masked_and_bounded() -> None:
         for _ in range(10):
             read_logs(cluster)
         assert read_index() - before < 10  # the release's own ticks may still come
+        (cluster.folder / "secrets-2").write_text("A='no end\nno assignment\nKEY=secret-of-2\n")
+        assert "(withheld: " in ask(cluster, "logs app")
+        (cluster.folder / "secrets-2").unlink()
+        assert "(withheld: " in ask(cluster, "logs app")
 
 
 def test_logs_name_an_old_agent() -> None:

@@ -206,6 +206,9 @@ struct finding release_find(struct view *view, const struct plan *plan, struct a
                             struct arena *arena);
 /** The words after `autonomy rollout` that take this plan back, and no other. */
 const char *release_spell_undo(const struct plan *plan, struct arena *arena);
+/** Adds that remedy, if there is a way back. */
+void release_offer_undo(struct view *view, const struct plan *plan, struct arena *arena,
+                        struct finding *found);
 /** That of each plan which may need someone. @return how many releases are under way */
 uint64_t releases_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 /** Visits a plan's hosts that are in one state. @return false to stop */

@@ -111,6 +111,8 @@ void release_add_way_on(struct view *view, const struct plan *plan, struct arena
             if (strcmp(actions[i], ways[way].action) != 0 ||
                 (ways[way].more == NULL && finding->condition != RELEASE_APPROVAL))
                 continue;
+            if (strcmp(actions[i], "acknowledge") == 0 && plan->guard.score.doubt != DOUBT_NONE)
+                release_offer_undo(view, plan, arena, finding);
             const char *more = ways[way].more != NULL ? ways[way].more : plan_current_stage_id(plan);
             finding->remedies[finding->remedy_count++] = arena_printf(
                 arena, "%s %s%s%s --reason REASON", ways[way].words, plan->plan_id, *more ? " " : "", more);

@@ -245,18 +245,16 @@ const char *release_spell_undo(const struct plan *plan, struct arena *arena)
                     : arena_printf(arena, "recover %s --strategy rollback --pace staged", plan->plan_id);
 }
 
-static void offer_undo(struct release *self)
+void release_offer_undo(struct view *view, const struct plan *plan, struct arena *arena,
+                        struct finding *found)
 {
-    const struct plan *plan = self->plan;
-    struct finding *found = &self->found;
     if (plan_stages_flags(plan))
         found->remedies[found->remedy_count++] =
-            arena_printf(self->arena, "take it back: autonomy flags undo %s --reason REASON",
-                         shell_word(plan->flags.keys[0], self->arena));
-    else if (!release_has_no_way_back(view_reader(self->view), plan, self->arena))
-        found->remedies[found->remedy_count++] =
-            arena_printf(self->arena, "take it back: autonomy rollout %s --reason REASON",
-                         release_spell_undo(plan, self->arena));
+            arena_printf(arena, "take it back: autonomy flags undo %s --reason REASON",
+                         shell_word(plan->flags.keys[0], arena));
+    else if (!release_has_no_way_back(view_reader(view), plan, arena))
+        found->remedies[found->remedy_count++] = arena_printf(
+            arena, "take it back: autonomy rollout %s --reason REASON", release_spell_undo(plan, arena));
 }
 
 static void find_live(struct release *self)
@@ -266,7 +264,7 @@ static void find_live(struct release *self)
         find_in_open_stage(self);
     if (self->found.condition != RELEASE_SUSPECT)
         return;
-    offer_undo(self);
+    release_offer_undo(self->view, self->plan, self->arena, &self->found);
     self->found.remedies[self->found.remedy_count++] = arena_printf(
         self->arena, "pass the stage anyway: autonomy rollout monitor acknowledge %s --reason REASON",
         self->plan->plan_id);
@@ -298,7 +296,7 @@ static bool find_regression(struct release *self)
     found->rate = words_percent(regression->error_rate_bps, self->arena);
     found->since_ms = regression->wall_ms;
     if (is_released && regression->wall_ms < plan->ended_ms + SUSPECT_BEFORE_MS && !follows_rollback(self))
-        offer_undo(self);
+        release_offer_undo(self->view, self->plan, self->arena, &self->found);
     return true;
 }
 

@@ -103,6 +103,7 @@ def check_unmeasured(cluster: Cluster, hosts: list[Host], worker: dict[str, Any]
     for said in (release(cluster, archive, "--wait", "1s", code=11), release(cluster, pack(cluster, "next", worker), "--dry-run"),
                  read_status(cluster), cli(cli_env(cluster), "status", "shop", check=False).stdout, edgectl(canary, "doctor", code=1)):
         assert ADVICE in " ".join(said.split()), said
+    assert f"take it back: autonomy rollout undo shop --version {version}" in " ".join(read_status(cluster).split())
     run(cluster, "rollout", "undo", "shop", "--version", version, "--yes", "--wait")
 
 

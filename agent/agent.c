@@ -24,7 +24,7 @@ struct agent {
     struct edge_flags *flags;
     _Atomic uint64_t changes;
     _Atomic uint64_t lost_ms; /* since when no node answers, by the steady clock; 0: one does */
-    atomic_bool stopping;
+    atomic_bool stopping, is_shutting_down, is_in_maintenance;
     int wake_fd;
     _Atomic enum leave_wish leave;          /* changes under `changing` */
     char maintenance_path[PATH_TEXT_BYTES]; /* a folder that exists during maintenance */
@@ -206,7 +206,15 @@ static bool awaits_neighbour(void *context, const char *name, const struct lease
     return found;
 }
 
-static uint32_t list_absences(void *context, struct unit_absence out[AGENT_ARTIFACTS_MAX])
+static bool is_read_by(const struct unit_report *files, const char *name)
+{
+    for (size_t i = 0; i < AGENT_READERS_MAX; i++)
+        if (strcmp(files->readers[i], name) == 0)
+            return true;
+    return !files->readers[0][0];
+}
+
+static uint32_t list_absences(void *context, const char *name, struct unit_absence out[AGENT_ARTIFACTS_MAX])
 {
     struct agent *self = context;
     struct unit_report report;
@@ -216,6 +224,8 @@ static uint32_t list_absences(void *context, struct unit_absence out[AGENT_ARTIF
         (void)unit_report(self->units[i], &report);
         memcpy(out[i].name, self->names[i], sizeof out[i].name);
         out[i].absence = report.absence;
+        out[i].is_starting = !report.well && (report.now.version[0] || report.offered);
+        out[i].changes_my_files = report.files && report.offered && is_read_by(&report, name);
     }
     pthread_mutex_unlock(&self->lock);
     return count;
@@ -382,6 +392,7 @@ void agent_repair(struct agent *self)
 static void set_leave(struct agent *self, enum leave_wish leave)
 {
     pthread_mutex_lock(&self->changing);
+    leave = self->is_shutting_down ? LEAVE_ANYWAY : leave;
     self->leave = leave;
     for (uint32_t i = 0; i < self->unit_count; i++)
         unit_leave(self->units[i], leave);
@@ -394,7 +405,7 @@ void agent_order_maintenance(struct agent *self, enum maintenance_order order)
 {
     const enum leave_wish leave = wishes_find_leave(order, self->leave);
     struct error error = {0};
-    if (leave == self->leave)
+    if (leave == self->leave || self->is_shutting_down)
         return;
     const enum error_code code = leave == LEAVE_NONE ? disk_remove(self->maintenance_path, &error)
                                                      : disk_folder_make(self->maintenance_path, &error);
@@ -404,6 +415,7 @@ void agent_order_maintenance(struct agent *self, enum maintenance_order order)
         return;
     log_info("agent", leave == LEAVE_NONE ? "maintenance ends" : "maintenance begins", "name=%s",
              self->settings->name);
+    self->is_in_maintenance = leave != LEAVE_NONE;
     set_leave(self, leave);
 }
 
@@ -413,21 +425,25 @@ static void add_progress(void *context, const struct unit_report *report)
     *progress = report_drain_progress(report, *progress);
 }
 
-enum drain_progress agent_drain_progress(struct agent *self)
+static enum drain_progress find_progress(struct agent *self)
 {
     enum drain_progress progress = DRAIN_FINISHED;
-    if (self->leave == LEAVE_NONE)
-        return DRAIN_UNORDERED;
     (void)agent_each(self, add_progress, &progress);
     return progress;
+}
+
+enum drain_progress agent_drain_progress(struct agent *self)
+{
+    return self->is_in_maintenance ? find_progress(self) : DRAIN_UNORDERED;
 }
 
 void agent_shut_down(struct agent *self)
 {
     log_info("agent", "the machine shuts down, so workers are drained and stopped", "name=%s",
              self->settings->name);
+    self->is_shutting_down = true;
     set_leave(self, LEAVE_ANYWAY);
-    while (agent_drain_progress(self) != DRAIN_FINISHED)
+    while (find_progress(self) != DRAIN_FINISHED)
         clock_sleep(SHUTDOWN_LOOK_MS);
 }
 
@@ -448,6 +464,7 @@ enum error_code agent_open(const struct edge_settings *settings, struct agent **
     self->folder_lock = lock;
     path_join(self->maintenance_path, settings->state_dir, "maintenance");
     self->leave = disk_exists(self->maintenance_path) ? LEAVE_DRAINED : LEAVE_NONE;
+    self->is_in_maintenance = self->leave != LEAVE_NONE;
     node_list_init(&self->access.nodes, settings);
     self->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     CHECK(self->wake_fd >= 0, "no descriptor: %s", strerror(errno));

@@ -2,6 +2,8 @@
 #include <curl/curl.h>
 #include <fcntl.h>
 #include <getopt.h>
+#include <pthread.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -25,6 +27,7 @@
 #include "agent/worker/keeper_log.h"
 #include "base/archive/artifact.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/disk/file.h"
 #include "base/log_queue.h"
@@ -58,16 +61,44 @@ static const char usage[] =
     "2 wrong usage; 3 environment (folder in use, disk full).\n";
 
 #define LOG_BYTES_MAX   (10 * 1024 * 1024) /* looked at when the agent starts */
+#define LAST_REPORT_MS  1000u
 #define SETTINGS_MEMORY (4u * 1024u * 1024u)
 
 static struct agent *running; /* for the signals' sake */
 static atomic_bool is_shutting_down;
+static sem_t shutdown_begins;
 
 static void take_signal(int number)
 {
     if (number == SIGUSR1)
         is_shutting_down = true;
-    agent_stop(running);
+    if (is_shutting_down)
+        (void)sem_post(&shutdown_begins);
+    else
+        agent_stop(running);
+}
+
+static void *await_shutdown(void *context)
+{
+    while (sem_wait(&shutdown_begins) != 0)
+        continue;
+    if (is_shutting_down) {
+        agent_shut_down(running);
+        clock_sleep(LAST_REPORT_MS);
+        agent_stop(running);
+    }
+    return context;
+}
+
+/** The sync continues during a shutdown, so the cluster hears that the workers stop, and kill switches still arrive. */
+static void sync_until_stopped(void)
+{
+    pthread_t thread;
+    const int failed = pthread_create(&thread, NULL, await_shutdown, NULL);
+    CHECK(failed == 0, "no thread: %s", strerror(failed));
+    sync_run(running);
+    (void)sem_post(&shutdown_begins);
+    pthread_join(thread, NULL);
 }
 
 static int wrong_usage(const char *what)
@@ -145,6 +176,7 @@ static void export_values(const struct edge_settings *settings)
 static void catch_signals(void)
 {
     const struct sigaction stop = {.sa_handler = take_signal}, ignore = {.sa_handler = SIG_IGN};
+    (void)sem_init(&shutdown_begins, 0, 0);
     (void)sigaction(SIGTERM, &stop, NULL);
     (void)sigaction(SIGINT, &stop, NULL);
     (void)sigaction(SIGUSR1, &stop, NULL);
@@ -242,9 +274,7 @@ static int run(const struct edge_settings *settings, struct error *error)
             log_warn("agent", "there is no journal; workers' output goes only to worker/log", "socket=%s",
                      KEEPER_JOURNAL);
         gaps_log(running);
-        sync_run(running);
-        if (is_shutting_down)
-            agent_shut_down(running);
+        sync_until_stopped();
         path_join(pid, settings->run_dir, "pid");
         (void)unlink(pid);
         log_info("agent", is_shutting_down ? "stopped" : "stopped; workers keep running", "name=%s",

@@ -11,11 +11,5 @@ enum maintenance_order {
 extern const char *const maintenance_order_names[MAINTENANCE_ORDER_COUNT];
 
 /** Of a host, it is the highest of its artifacts. */
-enum drain_progress {
-    DRAIN_UNORDERED,
-    DRAIN_FINISHED,
-    DRAIN_UNDER_WAY,
-    DRAIN_FAILING, /* the agent keeps trying */
-    DRAIN_PROGRESS_COUNT
-};
+enum drain_progress { DRAIN_UNORDERED, DRAIN_FINISHED, DRAIN_UNDER_WAY, DRAIN_FAILING, DRAIN_PROGRESS_COUNT };
 extern const char *const drain_progress_names[DRAIN_PROGRESS_COUNT];

@@ -253,7 +253,7 @@ bool unit_must_cancel(struct unit_core *self, const struct unit_wishes *wishes)
 bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishes)
 {
     const struct offer *first = wishes_first(wishes);
-    if (wishes->leave != LEAVE_NONE)
+    if (wishes->leave != LEAVE_NONE || self->state == STATE_AWAY)
         return wishes->is_stopping || self->report.absence == ABSENCE_NONE;
     return wishes->is_stopping ||
            (first && !report_is_waiting(&self->report, first) && !core_awaits_next_answer(self, wishes));
@@ -307,6 +307,8 @@ static struct unit_action describe_action(const struct unit_core *self)
     choose_releases(self, &action);
     if (action.kind == ACTION_HOOK)
         action.command = find_hook(self);
+    if (self->state == STATE_LEAVE_DRAINING)
+        action.command.seconds = leave_limit_drain_seconds(self);
     if (action.kind == ACTION_HOLD)
         action.command = (struct keeper_command){.kind = "hold",
                                                  .sha256 = self->journal.now.sha256,

@@ -1,13 +1,15 @@
 /* The host leaves the service, for maintenance or because the machine shuts down:
  *
  *     `drain` -> all other artifacts are drained -> those that start after this one have stopped -> stop -> away
- *     away -> a waiting offer, or else the version in use -> the `undrain` that is owed (drain.c)
+ *     away -> its files and `start_after` are ready -> a waiting offer, or else the version in use -> the `undrain` that is owed (drain.c)
  *
  * A switch that has begun ends first. The wish is the whole host's, so the journal doesn't have it. */
 #include "agent/core/steps.h"
 
 #define AGAIN_MS     5000u   /* after a failure */
 #define PATIENCE_MS  120000u /* with other artifacts, which may be stuck, or need each other */
+#define SHUTDOWN_MS  280000u /* TimeoutStopSec of the service, less a margin */
+#define DRAIN_MIN_MS 30000u
 #define FETCH_MAX_MS 60000u
 
 static void set_absence(struct unit_core *self, const struct unit_event *event, enum absence absence)
@@ -54,6 +56,15 @@ enum unit_state after_leave_loading(struct unit_core *self, const struct unit_ev
     report->worker = (struct keeper_status){0};
     self->drain_must_pass &= !has_failed(event); /* without a manifest, there is no hook to wait for */
     return drain_begin(self, event) ? STATE_LEAVE_NOTING_DRAIN : after_leave_draining(self, event);
+}
+
+/** A hook that needn't pass must leave the worker its time to stop before the machine goes. */
+uint64_t leave_limit_drain_seconds(const struct unit_core *self)
+{
+    const uint64_t stop_ms = self->loaded.stop_ms,
+                   left_ms = stop_ms + DRAIN_MIN_MS < SHUTDOWN_MS ? SHUTDOWN_MS - stop_ms : DRAIN_MIN_MS,
+                   most_ms = left_ms < PATIENCE_MS ? left_ms : PATIENCE_MS;
+    return self->drain_must_pass || self->loaded.hooks_ms <= most_ms ? 0 : most_ms / 1000;
 }
 
 static enum unit_state fail_leaving(struct unit_core *self, const struct unit_event *event)
@@ -120,8 +131,15 @@ enum unit_state after_away(struct unit_core *self, const struct unit_event *even
     const bool is_out = self->report.absence == ABSENCE_OUT;
     if (wishes->is_stopping)
         return STATE_EXITED;
-    if (wishes->leave != LEAVE_NONE)
-        return is_out || event->now_ms < self->absence_ms + AGAIN_MS ? STATE_AWAY : STATE_LEAVE_LOADING;
+    if (wishes->leave != LEAVE_NONE && is_out)
+        self->absence_ms = event->now_ms;
+    if (wishes->leave != LEAVE_NONE) { /* after a failure, the cluster ends the maintenance */
+        const bool stays = self->report.absence == ABSENCE_FAILING &&
+                           (wishes->leave == LEAVE_DRAINED || event->now_ms < self->absence_ms + AGAIN_MS);
+        return is_out || stays ? STATE_AWAY : STATE_LEAVE_LOADING;
+    }
+    if (is_out && event->awaits_neighbour && event->now_ms < self->absence_ms + PATIENCE_MS)
+        return STATE_AWAY;
     set_absence(self, event, ABSENCE_ENDING);
     SET_TEXT(self->report.why, "it is starting");
     const bool has_other =

@@ -133,3 +133,5 @@ bool restart_is_open(const struct restart_record *record);
 
 step_fn leave_follow, after_leave_loading, after_leave_noting_drain, after_leave_draining,
     after_leave_waiting, after_leave_stopping, after_away, after_rejoining;
+/** @return 0: its `hooks_within` */
+uint64_t leave_limit_drain_seconds(const struct unit_core *self);

@@ -202,12 +202,26 @@ static bool is_needed_by(const struct unit *self, const char *name)
 static bool must_stop_later(const struct unit *self, uint64_t now_ms)
 {
     struct unit_absence all[AGENT_ARTIFACTS_MAX];
-    const uint32_t count = self->owner.list_absences(self->owner.context, all);
+    const uint32_t count = self->owner.list_absences(self->owner.context, self->name, all);
     for (const struct unit_absence *other = all; other < all + count; other++)
         if (strcmp(other->name, self->name) != 0 && other->absence != ABSENCE_OUT &&
             leave_awaits_neighbour(&self->core, other->absence, is_needed_by(self, other->name), now_ms))
             return true;
     return false;
+}
+
+static bool must_start_later(const struct unit *self)
+{
+    const struct artifact_worker *worker = &self->artifact.worker;
+    struct unit_absence all[AGENT_ARTIFACTS_MAX];
+    const uint32_t count = self->owner.list_absences(self->owner.context, self->name, all);
+    bool waits = false;
+    for (const struct unit_absence *other = all; other < all + count; other++) {
+        waits |= other->changes_my_files && worker->command_count > 0;
+        for (size_t i = 0; i < worker->start_after_count; i++)
+            waits |= other->is_starting && strcmp(worker->start_after[i], other->name) == 0;
+    }
+    return waits;
 }
 
 /** The core works on a copy of the wishes, so that no lock is held while it logs. */
@@ -238,6 +252,8 @@ static void take_step(struct unit *self, struct unit_event *event, struct unit_w
         self->owner.awaits_neighbour(self->owner.context, self->name, &self->core.lease);
     if (self->core.state == STATE_LEAVE_WAITING)
         event->awaits_neighbour = must_stop_later(self, event->now_ms);
+    if (self->core.state == STATE_AWAY && wishes->leave == LEAVE_NONE)
+        event->awaits_neighbour = must_start_later(self);
     self->action = unit_step(&self->core, event);
     unit_publish(self);
 }

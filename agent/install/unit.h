@@ -26,6 +26,8 @@ struct unit;
 struct unit_absence {
     char name[NAME_BYTES_MAX + 1];
     enum absence absence;
+    bool is_starting;      /* it has a version or is getting one, which isn't well yet */
+    bool changes_my_files; /* of the artifact that asks */
 };
 
 /** What a unit's owner lends it. */
@@ -40,7 +42,7 @@ struct unit_owner {
     struct edge_flags *flags; /* they depend on its versions */
     bool (*awaits_neighbour)(void *context, const char *name, const struct lease *lease);
     /** Fills in the host's artifacts. @return how many there are */
-    uint32_t (*list_absences)(void *context, struct unit_absence out[AGENT_ARTIFACTS_MAX]);
+    uint32_t (*list_absences)(void *context, const char *name, struct unit_absence out[AGENT_ARTIFACTS_MAX]);
     enum leave_wish leave; /* at its opening */
 };
 

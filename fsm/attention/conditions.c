@@ -117,8 +117,6 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "is a copy, restored from a backup", "It sends no alerts, runs no monitors and gives hosts nothing until it is activated."},
     [SWITCH_RESET_ASKED]    = {"reset_asked", RANK_WAITS, false,
         "is on, and its reset waits for approval", "{why} Someone else can approve it until {time}."},
-    [HOSTS_DRAIN_FAILS]     = {"drain_fails", RANK_WAITS, false,
-        "can't drain or stop a worker: {names}", "The agent keeps trying. On the host, edgectl status says why."},
     [HOSTS_FLAKY]           = {"flaky", RANK_WAITS, false,
         "{has|have} a worker that fails some requests: {names}", "{why} That version as a whole is within its limit."},
     [HOSTS_FLAGS_UNWRITTEN] = {"flags_unwritten", RANK_WAITS, false,

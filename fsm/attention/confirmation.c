@@ -104,6 +104,9 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     const struct host_artifact *row = host_artifact(host, search->plan->artifact.name);
     const struct verdict verdict =
         serving_judge(search->view, host, row, &(struct attention_time){search->now.wall_ms, UINT64_MAX});
+    /* Until its workers have stopped, it may serve a withdrawn version, or fail and come back. */
+    self->awaited += host->maintenance.state == MAINTENANCE_DRAINING && plan_is_withdrawn(search->plan) &&
+                     node->ran && serving_silent_ms(search->view, host) == 0;
     if (verdict.is_in_maintenance) { /* it fails a wait only if no other host serves */
         if (!search_has_named(search, host->host_id))
             (void)note_host(search, host->host_id, "in maintenance");

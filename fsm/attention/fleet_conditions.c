@@ -79,8 +79,7 @@ struct fleet_survey {
     struct arena arena; /* a few names and one reason for each trouble */
     struct trouble silent, crashing, unwell, drained, lacking, changed, foreign, relay, twins, pinned,
         too_old;
-    struct trouble one_node, flags_unwritten, ahead, adopted, failing, flaky, unprobed, maintenance,
-        drain_fails;
+    struct trouble one_node, flags_unwritten, ahead, adopted, failing, flaky, unprobed, maintenance;
     bool counts_services; /* one of them may serve nowhere, although no host is sick */
     struct name_table artifacts;
     struct service {
@@ -287,7 +286,7 @@ static void survey_adopted(struct fleet_survey *self, const struct host *host, s
 static void survey_maintenance(struct fleet_survey *self, const struct host *host, struct arena *arena)
 {
     const struct host_maintenance *own = &host->maintenance;
-    struct trouble *trouble = own->progress == DRAIN_FAILING ? &self->drain_fails : &self->maintenance;
+    struct trouble *trouble = &self->maintenance;
     struct finding *finding = &trouble->finding;
     for (size_t i = 0; i < host->artifact_count; i++)
         survey_artifact(self, host, &host->artifacts[i], arena);
@@ -296,15 +295,11 @@ static void survey_maintenance(struct fleet_survey *self, const struct host *hos
     finding->why = arena_printf(&self->arena, "%s %s drained%s%s.", host->host_id,
                                 own->state == MAINTENANCE_OUT ? "was" : "is being",
                                 own->by != NULL ? " by " : "", own->by != NULL ? own->by : "");
+    if (host->followed != NULL) /* it must be adopted first */
+        return;
     finding->remedies[finding->remedy_count++] = arena_printf(
         &self->arena, "bring it back, once the work is done: autonomy fleet undrain %s --reason REASON",
         host->host_id);
-    if (trouble == &self->drain_fails)
-        finding->remedies[finding->remedy_count++] =
-            arena_printf(&self->arena,
-                         "stop its workers, though requests may fail: autonomy fleet drain %s --despite "
-                         "drain --reason REASON",
-                         host->host_id);
 }
 
 /* @return an artifact whose hosts are all in maintenance; NULL: none */
@@ -322,7 +317,9 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     struct fleet_survey *self = context;
     const uint64_t silent_ms = serving_silent_ms(self->view, host);
     self->total++;
-    if (host_is_in_maintenance(host)) {
+    if (maintenance_has_begun(host)) {
+        if (host->followed != NULL)
+            survey_ahead(self, host);
         survey_maintenance(self, host, arena);
         return;
     }
@@ -428,7 +425,6 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.adopted, HOSTS_ADOPTED, found, context);
     report_trouble(&self, &self.relay, HOSTS_RELAY, found, context);
     report_trouble(&self, &self.twins, HOSTS_TWINS, found, context);
-    report_trouble(&self, &self.drain_fails, HOSTS_DRAIN_FAILS, found, context);
     self.maintenance.finding.by = find_deserted_service(&self);
     report_trouble(&self, &self.maintenance,
                    self.maintenance.finding.by != NULL ? HOSTS_ALL_OUT : HOSTS_MAINTENANCE, found, context);

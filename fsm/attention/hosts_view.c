@@ -2,12 +2,12 @@
 
 #include <jansson.h>
 
-#include "base/maintenance.h"
 #include "base/output.h"
 #include "base/schema/json_text.h"
 #include "fsm/attention/serving.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/view.h"
 
@@ -70,7 +70,7 @@ static json_t *artifact_json(struct reader reader, const struct host *host, cons
     if (verdict.state != SERVING_ABSENT)
         json_object_set_new(json, "verdict", json_string(serving_names[verdict.state]));
     if (verdict.is_in_maintenance)
-        json_object_set_new(json, "verdict", json_string("maintenance"));
+        json_object_update_new(json, json_pack("{s:s, s:n}", "verdict", "maintenance", "wanted_version"));
     if (row->pin != NULL)
         json_object_set_new(json, "pinned_by", json_string(row->pin));
     if (host_waits(row) != NULL)
@@ -93,9 +93,8 @@ static json_t *relay_json(const struct host *host)
 
 static json_t *maintenance_json(struct reader reader, const struct host_maintenance *self)
 {
-    return json_pack("{s:s, s:s?, s:o, s:b}", "state", maintenance_state_names[self->state], "by", self->by,
-                     "since", json_of_time(store_wall_ms(reader_meta(reader), self->since_ms)), "drain_fails",
-                     self->progress == DRAIN_FAILING);
+    return json_pack("{s:s, s:s?, s:o}", "state", maintenance_state_names[self->state], "by", self->by,
+                     "since", json_of_time(store_wall_ms(reader_meta(reader), self->since_ms)));
 }
 
 /* Why each artifact is as it is. All plans are looked at for that, so only who asks for one host is told. */
@@ -178,8 +177,8 @@ static bool is_troubled(struct view *view, const struct host *host, struct atten
     for (size_t i = 0; i < host->artifact_count; i++)
         if (host->artifacts[i].told.changed_ms != 0)
             return true;
-    if (host_is_in_maintenance(host))
-        return host->maintenance.progress == DRAIN_FAILING;
+    if (maintenance_has_begun(host))
+        return false;
     return serving_silent_ms(view, host) != 0 || host_is_failing(view, host, time);
 }
 

@@ -67,8 +67,6 @@ static void compare_finding(void *context, const struct finding *finding)
     const uint64_t hosts = strncmp(finding->id, HOSTS_HEAD, strlen(HOSTS_HEAD)) == 0 ? finding->count : 0;
     if (rule->rank >= NOTICE_RANKS || finding->condition == HOSTS_FLAKY) /* a large fleet always has one */
         return;
-    if (finding->condition == HOSTS_ALL_OUT) /* a person has chosen that */
-        return;
     const bool is_covered = self->outages != NULL && outage_search_add(self->outages, finding);
     struct ledger *ledger = &self->ranks[rule->rank];
     uint32_t at = 0;

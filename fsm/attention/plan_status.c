@@ -50,7 +50,10 @@ static const char *name_doubt(const struct search *self, const struct plan_node 
     const struct host_artifact *row = host_read(view_reader(self->view), node->node_id, arena, &host)
                                           ? host_artifact(&host, self->plan->artifact.name)
                                           : NULL;
-    if (row != NULL && host_row_is_changing(row))
+    const bool has_shut_down = row != NULL && row->restart_id == NULL &&
+                               host_last_status(row).activity == ACTIVITY_RESTARTING &&
+                               !host_row_has_offer(row) && serving_silent_ms(self->view, &host) != 0;
+    if (row != NULL && host_row_is_changing(row) && !has_shut_down)
         return serving_silent_ms(self->view, &host) != 0 ? "silent, and may have changed its version"
                                                          : "changing";
     if (seconds != 0 && node->activated_ms > self->plan->ended_ms &&

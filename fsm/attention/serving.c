@@ -4,6 +4,7 @@
 #include "fsm/access/audience.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -202,7 +203,7 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
     struct verdict self = judge_record(view, row, time);
     if (self.state == SERVING_ABSENT)
         return self;
-    if (host_is_in_maintenance(host))
+    if (maintenance_has_begun(host))
         return (struct verdict){.state = SERVING_ABSENT, .is_in_maintenance = true};
     self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
     self.hides_output = self.worker != NULL && !audience_sees_output(view, row->told.name);

@@ -144,13 +144,10 @@ static void drain_host(struct apply *apply, const void *body)
                      host.host_id);
     } else if (!host_is_in_maintenance(&host)) {
         take_turn(apply, request, &host);
-    } else if (!request->despite_drain || host.maintenance.state == MAINTENANCE_OUT) {
+    } else {
         answer_with(apply, &host, NULL,
                     host.maintenance.state == MAINTENANCE_OUT ? "is in maintenance already."
                                                               : "is being drained already.");
-    } else if (record_drain(apply, request, &host)) {
-        host_write(apply, &host);
-        answer_with(apply, &host, NULL, "stops its workers even if a `drain` hook fails.");
     }
 }
 
@@ -178,6 +175,8 @@ static void undrain_host(struct apply *apply, const void *body)
     if (!find_host(apply, request->host_id, &host))
         return;
     if (!host_is_in_maintenance(&host)) {
+        if (lease_is_known_to(&host) && host.maintenance.state != MAINTENANCE_UNDRAINING)
+            give_order(apply, &host, MAINTENANCE_RETURNING); /* a wait must not trust an old record */
         answer_with(apply, &host, NULL, "isn't in maintenance.");
         return;
     }

@@ -17,6 +17,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
 
+#define ERRORS_MAX_BPS  2000u /* of a witness */
 #define FRESH_MS        5000u /* an older answer is asked for again */
 #define OUT_HOSTS_MAX   1000u /* in maintenance at once: each is read for each artifact */
 #define OBSTACLES_BYTES 600u  /* after which further ones are left out */
@@ -40,7 +41,8 @@ struct stake {
     struct plan *grouping;   /* likewise with one_per */
     struct peers peers;
     uint64_t now_ms, peer_count, drained;
-    bool has_serving_peer;
+    bool has_serving_peer, awaits_peer;
+    const char *unasked; /* that peer, if it needs a question */
     struct arena *arena;
     const char *some_peer, *some_drained, *drained_partner;
 };
@@ -72,6 +74,12 @@ static const char *find_trouble(struct apply *apply, const char *host_id, const 
     return !evidence_host_is_up(&host, row) || budget_host_is_shaky(row, apply->time_ms) ? "is down" : NULL;
 }
 
+static bool fails_requests(const struct host_artifact *row)
+{
+    const struct usage *recent = &row->evidence.recent.usage;
+    return release_is_excess((struct monitor_counts){recent->errors, recent->requests}, ERRORS_MAX_BPS);
+}
+
 /* --- the scope --- */
 
 static bool plan_has_host(const struct plan *plan, const struct host *host)
@@ -98,8 +106,12 @@ static bool count_peer(void *context, const struct host *host, const struct host
     struct stake *stake = context;
     if (stake->peer_count++ == 0)
         stake->some_peer = arena_printf(stake->arena, "%s", host->host_id);
-    stake->has_serving_peer =
-        lease_has_stake(host, row) && !evidence_is_overdue(host, row, stake->now_ms, BUDGET_ANSWER_MS);
+    const bool is_fresh = !host->answers || row->evidence.answered_ms + FRESH_MS >= stake->now_ms;
+    stake->has_serving_peer = lease_has_stake(host, row) && !(is_fresh && fails_requests(row)) &&
+                              !evidence_is_overdue(host, row, stake->now_ms, BUDGET_ANSWER_MS);
+    stake->awaits_peer = stake->has_serving_peer && !is_fresh;
+    if (stake->awaits_peer && row->evidence.asked == 0)
+        stake->unasked = arena_printf(stake->arena, "%s", host->host_id);
     return !stake->has_serving_peer;
 }
 
@@ -146,6 +158,14 @@ static uint64_t find_limit(const struct stake *stake, const struct host *host)
     return budget_limit(plan, plan_stage_of(plan, &who));
 }
 
+static bool is_counted_down(const struct hearing *self, const struct plan *plan)
+{
+    struct plan_node node;
+    return plan->budget.slots[SLOT_DOWN] > 0 &&
+           plan_node_read(apply_reader(self->apply), plan, self->host->host_id, self->apply->arena, &node) &&
+           node.budget.slot == SLOT_DOWN;
+}
+
 static void judge_budget(struct hearing *self, const struct stake *stake)
 {
     const struct budget_restart restart =
@@ -154,7 +174,8 @@ static void judge_budget(struct hearing *self, const struct stake *stake)
                    switching = stake->budget.switching + restart.switching;
     uint64_t down = stake->budget.down + restart.down + stake->drained;
     for (uint32_t i = 0; i < stake->budget.count; i++)
-        down += stake->budget.plans[i].budget.slots[SLOT_LOST];
+        down +=
+            stake->budget.plans[i].budget.slots[SLOT_LOST] - is_counted_down(self, &stake->budget.plans[i]);
     if (budget_count_free(limit, switching, down, CLAIM_SERVING) > 0)
         return;
     const char *cause = stake->drained > 0
@@ -194,7 +215,9 @@ static void judge_witness(struct hearing *self, const struct stake *stake)
     const struct witness_search search = {
         .peers = stake->peers, .host = self->host, .fresh_ms = stake->now_ms - FRESH_MS, .limit = 1};
     const struct witness witness = witness_find(self->apply, &search, stake->arena);
-    self->turn.awaits_answers |= witness.verdict == WITNESS_AWAITED;
+    self->turn.awaits_answers |= witness.verdict == WITNESS_AWAITED || stake->awaits_peer;
+    if (stake->unasked != NULL)
+        evidence_ask(self->apply, stake->unasked, stake->name);
     if (stake->has_serving_peer && witness.verdict != WITNESS_MISSING)
         return;
     const char *peer = witness.down.count > 0 ? witness.down.ids[0] : stake->some_peer,
@@ -202,7 +225,7 @@ static void judge_witness(struct hearing *self, const struct stake *stake)
     OBSTACLE(
         self,
         "no other host can serve %s, since %s %s (override: --despite down, which takes the service down)",
-        stake->name, peer, trouble != NULL ? trouble : "has a worker that is down");
+        stake->name, peer, trouble != NULL ? trouble : "fails requests, or has a worker that is down");
 }
 
 static void judge_stake(struct hearing *self, const char *artifact)
@@ -271,8 +294,7 @@ static void judge_artifact(struct hearing *self, const struct host_artifact *row
         if (row->evidence.asked == 0)
             evidence_ask(self->apply, host->host_id, row->told.name);
     }
-    if (lease_has_stake(host, row) || row->told.facts.is_unprobed)
-        judge_stake(self, row->told.name);
+    judge_stake(self, row->told.name); /* being down lifts no limit: it may be over in a moment */
 }
 
 static bool add_drained_host(void *context, struct span key, struct span value)

@@ -448,7 +448,6 @@ static const struct field maintenance_fields[] = {
                .help = "out: its workers have stopped; returning: they have yet to serve"),
     SHAPE_TEXT("by", .help = "who has drained it, and why", OR_NULL),
     SHAPE_TIME("since", OR_NULL),
-    SHAPE_YES_NO("drain_fails", .help = "a worker can't be drained or stopped"),
 };
 static const struct schema maintenance_shape = SHAPE("host maintenance", maintenance_fields);
 static const struct field host_fields[] = {

@@ -49,13 +49,33 @@ void maintenance_set_state(struct apply *apply, struct host *host, enum maintena
         host->artifacts[i].since_ms = apply->time_ms;
 }
 
-static bool is_back(const struct host *host)
+static bool is_back(const struct host *host, const struct host_report *report)
 {
-    for (size_t i = 0; i < host->artifact_count; i++)
-        if (!host_name_is_staged(host->artifacts[i].told.name) &&
-            evidence_host_is_down(host, &host->artifacts[i]))
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_artifact *row = &host->artifacts[i];
+        const bool is_next = host_row_has_offer(row) && !row->holds_offer && host_waits(row) == NULL;
+        if (!host_name_is_staged(row->told.name) && (is_next || evidence_host_is_down(host, row)))
             return false;
-    return true;
+    }
+    return report->seen >= host->maintenance.ordered_index || report->followed != NULL;
+}
+
+/* It has lost its disk. Nothing runs there, so it is drained again without a turn. */
+static bool is_reinstalled(const struct host *host, const struct host_report *report)
+{
+    return host->maintenance.state == MAINTENANCE_OUT && report->drain == DRAIN_UNORDERED &&
+           report->artifact_count == 0 && report->followed == NULL;
+}
+
+static void record_failure(struct apply *apply, const struct host *host)
+{
+    apply_record(apply, &(struct audit_record){.category = AUDIT_ROLLOUT,
+                                               .outcome = AUDIT_FAILURE,
+                                               .event_name = EVENT_HOST_UNDRAINED,
+                                               .action = "undrain",
+                                               .reason = "a worker couldn't be drained or stopped",
+                                               .resource_type = "host",
+                                               .resource = host->host_id});
 }
 
 /* The orders on record for a host that is ahead are from before a recovery. */
@@ -68,6 +88,10 @@ static enum maintenance_state find_next_state(const struct host *host, const str
         return report->drain == DRAIN_UNORDERED && report->seen >= self->ordered_index
                    ? MAINTENANCE_RETURNING
                    : MAINTENANCE_UNDRAINING;
+    if (report->drain == DRAIN_FAILING && has_order) /* its turn would be stale by the next try */
+        return MAINTENANCE_UNDRAINING;
+    if (is_reinstalled(host, report))
+        return MAINTENANCE_OUT;
     if (report->drain != DRAIN_UNORDERED)
         return report->drain == DRAIN_FINISHED ? MAINTENANCE_OUT : MAINTENANCE_DRAINING;
     if (self->state == MAINTENANCE_DRAINING && has_order && now_ms < self->ordered_ms + LAPSE_MS)
@@ -80,8 +104,10 @@ bool maintenance_take_report(struct apply *apply, struct host *host, const struc
     const enum maintenance_state before = host->maintenance.state;
     host->maintenance.progress = report->drain;
     maintenance_set_state(apply, host, find_next_state(host, report, apply->time_ms));
-    if (host->maintenance.state == MAINTENANCE_RETURNING && is_back(host))
+    if (host->maintenance.state == MAINTENANCE_RETURNING && is_back(host, report))
         maintenance_set_state(apply, host, MAINTENANCE_NONE);
+    if (host->maintenance.state == MAINTENANCE_UNDRAINING && before != MAINTENANCE_UNDRAINING)
+        record_failure(apply, host);
     return host->maintenance.state != before;
 }
 
@@ -90,8 +116,7 @@ static enum maintenance_order find_order(const struct host_maintenance *self, en
 {
     if (self->state == MAINTENANCE_UNDRAINING)
         return ORDER_UNDRAIN;
-    const bool is_due = progress == DRAIN_UNORDERED ? now_ms < self->ordered_ms + ORDER_MS
-                                                    : progress == DRAIN_FAILING && self->despite_drain;
+    const bool is_due = progress == DRAIN_UNORDERED && now_ms < self->ordered_ms + ORDER_MS;
     if (self->state != MAINTENANCE_DRAINING || !is_due)
         return ORDER_NOTHING;
     return self->despite_drain ? ORDER_FORCED_DRAIN : ORDER_DRAIN;
@@ -105,6 +130,12 @@ void maintenance_add_order(const struct host *host, const struct host_report *re
     orders->differs |= has_moved || report->drain != self->progress;
     orders->maintenance =
         has_moved || report->followed != NULL ? ORDER_NOTHING : find_order(self, report->drain, now_ms);
+    if (is_reinstalled(host, report))
+        orders->maintenance = ORDER_DRAIN;
+    if (self->state == MAINTENANCE_RETURNING) {
+        orders->differs |= is_back(host, report);
+        orders->is_asked |= report->seen < self->ordered_index;
+    }
     orders->news |= orders->maintenance != ORDER_NOTHING;
     orders->is_asked |= orders->maintenance != ORDER_NOTHING;
 }
@@ -115,4 +146,10 @@ bool maintenance_awaits_start(const struct host *host, const struct host_artifac
         return true; /* also for files, whose readers have stopped */
     return host->maintenance.state >= MAINTENANCE_UNDRAINING && row != NULL &&
            row->told.facts.activity == ACTIVITY_RESTARTING;
+}
+
+bool maintenance_has_begun(const struct host *host)
+{
+    return host->maintenance.state == MAINTENANCE_OUT ||
+           (host_is_in_maintenance(host) && host->maintenance.progress != DRAIN_UNORDERED);
 }

@@ -6,6 +6,7 @@
  *
  * The agent stores whether its host is out, and only an order changes that. The record follows its reports, so neither a restored
  * cluster nor a removed record stops or starts a worker. An order to drain is a lease, and is sent for ten seconds only.
+ * A drain that fails gives up its turn, as if by `undrain`.
  *
  * Plans treat the host as removed until `undrain`, except that it holds up its partners and the last host that serves.
  *
@@ -23,5 +24,7 @@ bool maintenance_take_report(struct apply *apply, struct host *host, const struc
 /** Adds the order, and whether the report must be committed. */
 void maintenance_add_order(const struct host *host, const struct host_report *report, uint64_t now_ms,
                            struct host_orders *orders);
+/** Has its agent taken the order? Until then, views judge its workers as usual. */
+bool maintenance_has_begun(const struct host *host);
 /** Is the host undrained, and this worker yet to be started? Then a switch takes nothing down. @param row  may be NULL */
 bool maintenance_awaits_start(const struct host *host, const struct host_artifact *row);

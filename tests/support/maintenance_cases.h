@@ -9,8 +9,6 @@ static void maintenance_is_harm_only_if_no_host_is_left(void **state)
 {
     struct fixture *self = *state;
     fixture_raise(self, FSM_LEVEL);
-    host_says(self, "x", "\"drain\": \"failing\", " HAS_WEB);
-    assert_non_null(strstr(row_says(self, "hosts/drain_fails"), "can't drain or stop a worker: x"));
     host_says(self, "x", "\"drain\": \"finished\", " HAS_WEB);
     assert_non_null(strstr(row_says(self, "hosts/all_out"), "so web serves nowhere"));
     host_says(self, "y", HAS_WEB);

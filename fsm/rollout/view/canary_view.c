@@ -8,7 +8,7 @@
 #include "fsm/rollout/wanted/wanted.h"
 
 /* Of a chosen host, from the worst to the best. */
-enum fitness { FIT_NO_HOST, FIT_OUTSIDE, FIT_PINNED, FIT_SILENT, FIT_SERVING, FIT_IDLE };
+enum fitness { FIT_NO_HOST, FIT_OUTSIDE, FIT_PINNED, FIT_DRAINED, FIT_SILENT, FIT_SERVING, FIT_IDLE };
 
 struct canary_search {
     struct reader reader;
@@ -26,6 +26,8 @@ static enum fitness judge_fitness(const struct plan *plan, const struct host *ho
         return FIT_OUTSIDE;
     if (row != NULL && row->pin != NULL)
         return FIT_PINNED;
+    if (host_is_in_maintenance(host))
+        return FIT_DRAINED;
     return host->silent_ms != 0 ? FIT_SILENT : lease_has_stake(host, row) ? FIT_SERVING : FIT_IDLE;
 }
 
@@ -62,6 +64,7 @@ const char *canary_find_obstacle(struct reader reader, const struct plan *plan, 
 {
     static const char *const faults[] = {[FIT_OUTSIDE] = "is outside this release's scope",
                                          [FIT_PINNED] = "is pinned",
+                                         [FIT_DRAINED] = "is in maintenance",
                                          [FIT_SILENT] = "is silent"};
     const struct store_key hosts = host_key("");
     struct canary_search search = {.reader = reader, .plan = plan};

@@ -115,6 +115,7 @@ void seats_begin(struct reader reader, struct arena *arena, const char *artifact
         out->host.artifacts = memcpy(arena_new(arena, rows_bytes), host->artifacts, rows_bytes);
     out->row = host_artifact(&out->host, artifact);
     out->is = (struct wanted_host){.has_agent = true,
+                                   .is_returning = host->maintenance.state >= MAINTENANCE_UNDRAINING,
                                    .skips_unproven = out->level >= LEVEL_5,
                                    .has_nothing = host_row_has_nothing(out->row),
                                    .has_one_destination = out->level >= LEVEL_5 || reader.view != NULL,

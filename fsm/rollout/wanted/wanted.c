@@ -192,6 +192,19 @@ static bool keeps_trying(const struct question *all, const struct wanted_plan *p
            wanted_decider(all->plans, all->plan_count, plan->version) == plan;
 }
 
+/* A host that returns from maintenance has to start some version meanwhile, so it takes the newest completed one. */
+static struct wanted wait_for_plan(const struct question *all, const struct wanted_plan *next)
+{
+    const struct wanted_host *host = all->host;
+    const bool catches_up = host->is_returning && host->by_hand_ms == 0 && next->phase != PLAN_COMPLETED;
+    for (const struct wanted_plan *plan = next + 1;
+         catches_up && plan < all->plans + all->plan_count && !version_same(host->on, plan->version); plan++)
+        if (plan->phase == PLAN_COMPLETED && concerns(plan) && !wanted_taken_back(plan) && offers_now(plan) &&
+            is_usable(all, plan->version))
+            return (struct wanted){plan->version, plan, next, WANTED_OFFERED};
+    return (struct wanted){NULL, next, next, WANTED_WAITS};
+}
+
 static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_count,
                                   const struct wanted_host *host, bool all_turns)
 {
@@ -236,7 +249,7 @@ static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_c
         if (waits_for == NULL && !host->is_pinned) {
             waits_for = plan;
             if (!adrift)
-                return (struct wanted){NULL, plan, waits_for, WANTED_WAITS};
+                return wait_for_plan(&all, plan);
         }
     }
     if (home.by != NULL) {

@@ -71,6 +71,7 @@ struct wanted_host {
     const char *on; /* the version that it runs, well or not; NULL: none */
     bool is_pinned;
     bool has_agent;
+    bool is_returning;        /* from maintenance */
     bool has_nothing;         /* installed, though `on` may be "unknown" */
     bool has_one_destination; /* rule (5) applies */
     bool skips_unproven;      /* rule (7) does */

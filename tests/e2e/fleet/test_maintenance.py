@@ -11,6 +11,8 @@ from rollout.test_turns import Site, open_site
 
 
 def fleet(site: Site, *words: str, code: int = 0) -> str:
+    if words[0] == "undrain" and code == 0:
+        words += "--healthy-for", "1s"
     ended = cli(cli_env(site.cluster), "fleet", *words, "--reason", "patch day", check=False)
     print(ended.stdout + ended.stderr)
     assert ended.returncode == code, ended
@@ -50,7 +52,9 @@ def test_a_host_returns_on_the_version_that_it_should_have() -> None:
 
 def test_files_and_their_reader_leave_and_return_together() -> None:
     def release_files(version: str) -> None:
-        release(site.cluster, Archive(site.cluster.folder, {"name": "conf", "version": version, "readers": ["app"]}), "--wait", prove="1s")
+        check = ["sh", "-c", 'sleep 2; ls "$EDGED_DATA/../../app/data" >"$EDGED_DATA/seen"']
+        files = {"name": "conf", "version": version, "readers": ["app"], "check": check}
+        release(site.cluster, Archive(site.cluster.folder, files), "--wait", prove="1s")
     with open_site(3) as site, site.keeps_serving(2):
         release_files("1")
         fleet(site, "drain", "web-0", "--wait")
@@ -58,11 +62,58 @@ def test_files_and_their_reader_leave_and_return_together() -> None:
         assert "No problems" in site.wait_status("is in maintenance: web-0")
         fleet(site, "undrain", "web-0", "--wait")
         assert site.hosts[0].about("conf")["version"] == "2" and site.history()[-1] == "111"
+        assert "ready" not in (site.hosts[0].artifact("conf") / "data/seen").read_text(), "the reader has waited for its files"
+
+
+def test_a_host_returns_on_the_completed_version_during_a_later_release() -> None:
+    with open_site(3) as site:
+        fleet(site, "drain", "web-0", "--wait")
+        site.release("2", "--wait")
+        site.start_release("3", prove="10m")
+        wait_for("the canary", lambda: "3" in site.history()[-1])
+        fleet(site, "undrain", "web-0", "--wait")
+        assert [state[0] for state in site.history()[-2:]] == ["-", "2"]
+
+
+def test_a_new_version_waits_for_its_start_after() -> None:
+    def release_client(version: str) -> None:
+        worker = {"command": ["sh", "-c", 'test -e "$EDGED_DATA/../../app/data/ready" && exec sleep 9999'], "start_after": ["app"]}
+        release(site.cluster, Archive(site.cluster.folder, {"name": "client", "version": version, "worker": worker}), "--wait", prove="1s")
+    with open_site(3) as site:
+        release_client("1")
+        fleet(site, "drain", "web-0", "--wait")
+        release_client("2")
+        site.set("slow-web-0", text="3")
+        fleet(site, "undrain", "web-0", "--wait")
+        assert site.hosts[0].about("client")["version"] == "2"
+
+
+def test_an_undrain_fails_without_the_wanted_version_or_a_steady_worker() -> None:
+    with open_site(3) as site:
+        fleet(site, "drain", "web-0", "--wait")
+        site.release("2", "--wait")
+        site.set("nostart-2")
+        assert "has given up on app 2" in fleet(site, "undrain", "web-0", "--wait", code=9)
+        site.clear("nostart-2")
+        fleet(site, "drain", "web-1", "--wait")
+        site.set("frail-web-1")
+        fleet(site, "undrain", "web-1", "--wait", code=9)
+
+
+def test_a_shutdown_is_reported_and_a_dead_host_ends_no_wait() -> None:
+    with open_site(2) as site:
+        assert site.hosts[0].kill(signal.SIGUSR1) == 0
+        wait_for("its last report", lambda: site.ask("/v1/hosts/web-0")["artifacts"][0]["version"] is None)
+        assert "maintenance" not in site.ask("/v1/hosts/web-0")
+        fleet(site, "undrain", "web-1", "--wait")
+        site.hosts[1].kill()
+        fleet(site, "undrain", "web-1", "--wait", "3s", "--healthy-for", "1s", code=11)
 
 
 def test_a_release_spares_the_last_host_and_names_the_way_out() -> None:
     with open_site(2) as site, site.keeps_serving(1):
         fleet(site, "drain", "web-0", "--wait")
+        assert "is in maintenance" in str(site.release("2", "--canary", "web-0", "--dry-run", code=1))
         site.start_release("2")
         print(site.wait_status("its maintenance is done: autonomy fleet undrain web-0"))
         fleet(site, "undrain", "web-0", "--wait")
@@ -73,7 +124,7 @@ def test_a_broken_drain_keeps_the_worker_until_it_is_overridden() -> None:
     with open_site(1, drain=["false"]) as site:
         assert "No other host has app" in fleet(site, "drain", "web-0", "--wait", code=9)
         assert site.history()[-1] == "1"
-        site.wait_status("fleet drain web-0 --despite drain")
+        wait_for("the host to give up its turn", lambda: "maintenance" not in site.ask("/v1/hosts/web-0"))
         fleet(site, "drain", "web-0", "--despite", "drain", "--wait")
         assert site.history()[-1] == "-" and site.ask("/v1/services/app")["health"] == "down"
         site.wait_status("app serves nowhere")

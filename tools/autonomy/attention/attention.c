@@ -111,7 +111,6 @@ static const char *command_for(struct cli *cli, const json_t *row)
                     {"switch/", "kill-switch status ", true},
                     {"hosts/relay", "relay status", false},
                     {"hosts/maintenance", "fleet describe HOST", false},
-                    {"hosts/drain_fails", "fleet describe HOST", false},
                     {"hosts/pinned", "fleet describe HOST", false},
                     {"hosts/twins", "fleet add --help", false},
                     {"hosts/", "fleet status", false},

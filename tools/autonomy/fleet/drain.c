@@ -21,7 +21,8 @@ struct errand {
     bool drains;
     json_t *body, *answer;
     uint64_t deadline_ms;
-    const char *said; /* the last reason for waiting */
+    uint64_t healthy_ms; /* since when the host has been back; 0: it isn't */
+    const char *said;    /* the last reason for waiting */
 };
 
 static void say_waiting(struct errand *self, const char *why)
@@ -111,7 +112,7 @@ static enum cli_exit send_order(struct errand *self)
 
 struct outlook {
     const char *why; /* it isn't done; NULL: it is */
-    bool is_failing, is_over;
+    bool is_failing, is_over, is_sick;
 };
 
 static struct outlook judge_drain(struct cli *cli, const json_t *host)
@@ -120,11 +121,9 @@ static struct outlook judge_drain(struct cli *cli, const json_t *host)
     if (member_is(cli, maintenance, "state", "out"))
         return (struct outlook){.why = NULL};
     if (!member_is(cli, maintenance, "state", "draining"))
-        return (struct outlook){"it was undrained, or its agent didn't take the order in time",
+        return (struct outlook){"a worker couldn't be drained (override: --despite drain), the order came "
+                                "too late, or it was undrained; its agent's log says which",
                                 .is_over = true};
-    if (json_is_true(json_object_get(maintenance, "drain_fails")))
-        return (struct outlook){"a worker can't be drained or stopped; on the host, edgectl status says why",
-                                .is_failing = true};
     return (struct outlook){.why = "its workers have yet to stop"};
 }
 
@@ -139,12 +138,29 @@ static struct outlook judge_return(struct cli *cli, const json_t *host)
         return (struct outlook){.why = "its agent has yet to answer"};
     for (size_t i = 0; i < json_array_size(artifacts) && !outlook.is_failing; i++) {
         const json_t *artifact = json_array_get(artifacts, i);
+        if (member_is(cli, artifact, "state", "failed"))
+            return (struct outlook){
+                voice_fill(cli, "it has given up on {name} {wanted_version}[: {detail}]", artifact),
+                .is_over = true};
+        outlook.is_sick |= member_is(cli, artifact, "state", "unwell");
         if (json_object_get(artifact, "verdict") != NULL && !member_is(cli, artifact, "verdict", "healthy"))
             outlook = (struct outlook){voice_fill(cli, "the state of {name} is {verdict}", artifact),
-                                       .is_failing = member_is(cli, artifact, "verdict", "down")};
+                                       .is_sick = outlook.is_sick,
+                                       .is_failing = member_is(cli, artifact, "state", "unwell")};
         else if (member_is(cli, artifact, "state", "changing") && json_object_get(artifact, "waits") == NULL)
             outlook.why = voice_fill(cli, "the state of {name} is changing", artifact);
     }
+    return outlook;
+}
+
+/* A worker may pass its probe and exit soon after, and then a loop must not continue with the next host. */
+static struct outlook watch_health(struct errand *self, struct outlook outlook, uint64_t now_ms)
+{
+    outlook.is_over |= outlook.is_sick && self->healthy_ms != 0;
+    if (outlook.why != NULL || self->healthy_ms == 0)
+        self->healthy_ms = outlook.why != NULL ? 0 : now_ms;
+    if (outlook.why == NULL && now_ms < self->healthy_ms + cli_duration_ms(self->cli, "healthy-for"))
+        outlook.why = "it hasn't been healthy for long enough";
     return outlook;
 }
 
@@ -158,7 +174,8 @@ static enum cli_exit await_host(struct errand *self)
             return exit;
         struct outlook outlook = {.why = "no node answers"};
         if (exit == CLI_DONE)
-            outlook = self->drains ? judge_drain(cli, host) : judge_return(cli, host);
+            outlook = self->drains ? judge_drain(cli, host)
+                                   : watch_health(self, judge_return(cli, host), clock_monotonic_ms());
         const uint64_t now_ms = clock_monotonic_ms();
         json_decref(host);
         if (outlook.why == NULL)
@@ -266,6 +283,13 @@ static const struct flag with_overrides[] = {
              "that hook fails"},
     {0}};
 
+static const struct flag with_health[] = {{.name = "healthy-for",
+                                           .type = FLAG_DURATION,
+                                           .value = "DURATION",
+                                           .fallback = "20s",
+                                           .help = "how long --wait watches its workers"},
+                                          {0}};
+
 static const struct command fleet_drain_row = {
     .path = "fleet drain",
     .summary = "Take a host out for maintenance",
@@ -286,7 +310,7 @@ static const struct command fleet_undrain_row = {
     .path = "fleet undrain",
     .summary = "Bring a host back from maintenance",
     .run = run_maintenance,
-    .sets = {with_maintenance, with_server_write, with_output_text},
+    .sets = {with_maintenance, with_health, with_server_write, with_output_text},
     .positional = "HOST",
     .names = NAMES_HOSTS,
     .positional_min = 1,

@@ -109,7 +109,7 @@ void fleet_print_host(struct cli *cli, const json_t *host)
                       voice_fill(cli,
                                  "{host_id} has been silent since {silent_since}. This is its last report.",
                                  host));
-    if (json_object_get(host, "maintenance") != NULL)
+    if (*member_text(cli, json_object_get(host, "maintenance"), "since"))
         voice_verdict(cli, MARK_LATER,
                       voice_fill(cli,
                                  "{host_id} went into maintenance at {maintenance.since}, and is "

@@ -30,6 +30,16 @@ static void failed_drain_holds_an_update_but_no_rollback(void **state)
     assert_int_equal(host.drain_seconds, 7);
 }
 
+static void shutdown_limits_a_slow_drain(void **state)
+{
+    (void)state;
+    host.traits[2].has_drain = true;
+    host.traits[2].hooks_ms = 600000;
+    host.wishes.leave = LEAVE_ANYWAY;
+    EXPECT("drain2 stop2 ", false);
+    assert_int_equal(host.drain_seconds, 120);
+}
+
 static void failed_undrain_is_no_failed_start(void **state)
 {
     (void)state;
@@ -145,6 +155,7 @@ int main(void)
         cmocka_unit_test_setup(drain_is_paid_after_a_crash_at_any_step, set_up),
         cmocka_unit_test_setup(failed_drain_holds_an_update_but_no_rollback, set_up),
         cmocka_unit_test_setup(failed_undrain_is_no_failed_start, set_up),
+        cmocka_unit_test_setup(shutdown_limits_a_slow_drain, set_up),
         cmocka_unit_test_setup(version_without_a_worker_is_drained_too, set_up),
         cmocka_unit_test_setup(undrain_of_the_last_drained_version_replaces_a_broken_one, set_up),
         cmocka_unit_test_setup(drain_without_an_undrain_keeps_the_earlier_debt, set_up),

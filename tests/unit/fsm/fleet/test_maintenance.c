@@ -137,6 +137,39 @@ static void record_follows_the_agent(void **state)
     assert_state(0, MAINTENANCE_NONE);
 }
 
+static void being_down_lifts_no_limit(void **state)
+{
+    (void)state;
+    ship(1, PAIRS);
+    take_out(0, "");
+    agents[1].is_down = true;
+    (void)find_turns();
+    assert_refused(1, "", "--despite max_parallel");
+    assert_refused(1, ANY_NUMBER, "--despite one_per");
+}
+
+static void peer_that_fails_requests_is_no_witness(void **state)
+{
+    (void)state;
+    for (uint32_t i = 1; i < HOSTS; i++)
+        agents[i].counters = ", \"recent\": {\"usage\": {\"ms\": 60000, \"requests\": 100, \"errors\": 90}}";
+    (void)ask_turn(0, "");
+    assert_refused(0, "", "h1 fails requests");
+}
+
+static void reinstalled_host_stays_out(void **state)
+{
+    (void)state;
+    struct host_orders orders = {0};
+    ship(1, "");
+    take_out(0, "");
+    enrol_host(0, "");
+    assert_turns("");
+    const struct host host = read_host(0);
+    maintenance_add_order(&host, &(struct host_report){0}, UINT64_MAX, &orders);
+    assert_int_equal(orders.maintenance, ORDER_DRAIN);
+}
+
 static void old_agent_is_refused(void **state)
 {
     (void)state;
@@ -155,6 +188,9 @@ int main(void)
         CURRENT(dead_machines_are_no_witnesses),
         CURRENT(order_that_was_not_taken_lapses),
         CURRENT(record_follows_the_agent),
+        CURRENT(being_down_lifts_no_limit),
+        CURRENT(peer_that_fails_requests_is_no_witness),
+        CURRENT(reinstalled_host_stays_out),
         TEST(old_agent_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -70,13 +70,17 @@ static bool may_be_installing(const struct search *search, const struct plan_nod
            search->now.wall_ms < search->plan->ended_ms + plan_wave_ms(search->plan);
 }
 
-/* An agent before 0.5.0 names a version only once it runs well, so it may have come and gone unseen. */
+/* That includes a host on which the version failed, unless it was sick before. An agent before 0.5.0 names a version only once it
+ * runs well, so it may have come and gone unseen. */
 static bool may_have_moved(const struct plan *plan, const struct plan_node *node,
                            const struct host_artifact *row)
 {
-    return node->state == NODE_REVERTED ||
-           (node->state == NODE_SUPERSEDED && plan_is_withdrawn(plan) && node->stage <= plan->current &&
-            row != NULL && !host_has_facts(&row->told));
+    if (node->state == NODE_REVERTED)
+        return true;
+    if (!plan_is_withdrawn(plan) || row == NULL || node->state == NODE_ACTIVATED)
+        return false;
+    return (node->failed_ms != 0 && node->budget.passed_over_ms == 0) ||
+           (node->stage <= plan->current && !host_has_facts(&row->told));
 }
 
 /* @return NULL: nothing is wrong with the host */

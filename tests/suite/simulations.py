@@ -24,6 +24,7 @@ PINNED = {
     "skip_excuses_no_later_failure": "sim-whole --scenario sick-day --minutes 1 --seeds 17988773930927..17988773930927",
     "first_version_stalls_going_back": "sim-whole --scenario bad-day --minutes 2 --seeds 17988782410276..17988782410276",
     "long_switch_turns_back": "sim-whole --scenario bad-day --minutes 2 --seeds 17988789660572..17988789660572",
+    "failed_canary_is_back_and_sick": "sim-whole --scenario bad-day --minutes 2 --seeds 17988799230563..17988799230563",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

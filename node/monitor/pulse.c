@@ -44,7 +44,7 @@ struct candidate_worker {
 
 static const char *copy_text(struct collector *self, const char *text)
 {
-    return text[0] == '\0' ? NULL : arena_text(self->arena, text, strlen(text));
+    return !text_given(text) ? NULL : arena_text(self->arena, text, strlen(text));
 }
 
 /* --- versions --- */
@@ -90,12 +90,18 @@ static bool has_news(const struct collector *self, const struct kept_reading *ke
            readings_is_looping(kept, self->now_ms);
 }
 
+/* Silence is no recovery, so a failed probe remains. */
+static bool is_outdated(const struct collector *self, const struct kept_reading *kept)
+{
+    return self->now_ms > kept->heard_ms + FRESH_MS && kept->reading.probe_ok;
+}
+
 static bool add_reading(void *context, struct kept_reading *kept)
 {
     struct collector *self = context;
     const bool is_fresh = self->now_ms <= kept->heard_ms + FRESH_MS;
-    if ((!is_fresh && kept->reading.probe_ok) || host_name_is_staged(kept->artifact))
-        return true; /* silence is no recovery, so a failed probe remains */
+    if (is_outdated(self, kept) || host_name_is_staged(kept->artifact))
+        return true;
     struct collection *collection = find_collection(self, kept->artifact);
     if (collection == NULL)
         return true;
@@ -184,6 +190,34 @@ static void add_worker(struct collector *self, const struct candidate_worker *ca
     self->listed++;
 }
 
+/* A host that waits at the failed leader has yet to report here, and its errors haven't ended because of that. */
+static void add_unheard_workers(struct collector *self, struct readings *readings,
+                                const struct pulse *inherited)
+{
+    for (size_t i = 0; i < inherited->worker_count; i++) {
+        const struct pulse_worker *old = &inherited->workers[i];
+        const struct kept_reading *kept = readings_find(readings, old->host, inherited->artifact);
+        if (old->rating == ERRORS_ACCEPTABLE || old->is_down || (kept != NULL && !is_outdated(self, kept)))
+            continue;
+        struct collection *collection = find_collection(self, inherited->artifact);
+        if (collection == NULL || collection->listed[true] >= PULSE_WORKERS_MAX)
+            return;
+        const uint64_t age_ms =
+            self->out->wall_ms > self->inherited->wall_ms ? self->out->wall_ms - self->inherited->wall_ms : 0;
+        const struct pulse_worker worker = {.host = copy_text(self, old->host),
+                                            .version = copy_text(self, old->version),
+                                            .rating = old->rating,
+                                            .errors = old->errors,
+                                            .requests = old->requests,
+                                            .is_excused = old->is_excused,
+                                            .is_undated = true,
+                                            .began_ago_ms = old->began_ago_ms + age_ms,
+                                            .heard_ago_ms = old->heard_ago_ms + age_ms};
+        bytes_append(&collection->workers, &worker, sizeof worker);
+        collection->listed[true]++;
+    }
+}
+
 static struct pulse finish_collection(struct collection *self, struct arena *arena)
 {
     self->pulse.worker_count = self->workers.length / sizeof *self->pulse.workers;
@@ -205,6 +239,8 @@ void pulse_collect(struct readings *readings, struct view *view, const struct pu
     for (size_t at = 0; at < self.candidates.length; at += sizeof candidate)
         add_worker(&self, memcpy(&candidate, self.candidates.data + at, sizeof candidate));
     bytes_done(&self.candidates);
+    for (size_t i = 0; inherited != NULL && i < inherited->artifact_count; i++)
+        add_unheard_workers(&self, readings, &inherited->artifacts[i]);
     out->artifacts = arena_new(arena, (self.names.count + 1) * sizeof *out->artifacts);
     for (uint32_t slot = 0; slot < NAME_SLOTS; slot++)
         if (self.all[slot] != NULL)

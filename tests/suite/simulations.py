@@ -25,6 +25,7 @@ PINNED = {
     "first_version_stalls_going_back": "sim-whole --scenario bad-day --minutes 2 --seeds 17988782410276..17988782410276",
     "long_switch_turns_back": "sim-whole --scenario bad-day --minutes 2 --seeds 17988789660572..17988789660572",
     "failed_canary_is_back_and_sick": "sim-whole --scenario bad-day --minutes 2 --seeds 17988799230563..17988799230563",
+    "errors_outlast_an_election": "sim-whole --scenario bad-day --minutes 2 --seeds 17988803900377..17988803900377",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

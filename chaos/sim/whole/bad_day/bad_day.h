@@ -100,6 +100,8 @@ enum move { MOVE_NONE, MOVE_RELEASE, MOVE_ROLLBACK, MOVE_RESTART };
 void up_forget_host(const struct sim_host *host);
 void up_note_service(void);
 void up_note_offers(void);
+/** The offer of a retry isn't on record, so its turn comes when the host begins it. */
+void up_note_retry(const struct sim_host *host);
 /** Without a plan, the cluster knows no one_per. */
 bool up_has_plan(void);
 /** Hosts that a release, rollback or restart took down before that time; those that come after a drain don't count it.

@@ -80,6 +80,11 @@ void up_note_offers(void)
     arena_done(&arena);
 }
 
+void up_note_retry(const struct sim_host *host)
+{
+    outage_of(host)->had_no_service = world.now_ms < outage_of(host)->unserved_ms + NEWS_MS;
+}
+
 void up_excuse_hosts(enum move move)
 {
     EACH_HOST (host)

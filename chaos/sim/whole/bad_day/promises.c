@@ -62,6 +62,8 @@ static void note_switch(const struct sim_program *program)
     history->move = move;
     history->from = from;
     history->to = to;
+    if (program->core.offer.is_retry)
+        up_note_retry(program->host);
     if (move == MOVE_RELEASE ||
         (move == MOVE_ROLLBACK && !read_order(from).is_immediate && !journal->is_immediate))
         last_host_check_turn(program->host, move, from);

@@ -51,10 +51,10 @@ struct unit_report {
     bool by_hand;              /* likewise */
     bool offered;              /* another version is on its way, and no hold or window keeps it waiting */
     bool commanded;            /* somebody on this host wants something, and has no answer yet */
+    bool repairing;            /* unit_repair() was called, and its files haven't been gone through since */
     char answer[DETAIL_BYTES]; /* why the last of these failed; "": it didn't */
     uint64_t activated_ms;
     uint64_t unlocked_ms; /* until when its files may be changed by hand */
-    bool repairing;       /* unit_repair() was called, and its files haven't been gone through since */
     uint64_t lease;       /* the request that it makes or holds; 0: none */
     uint64_t passed_ms,
         failed_ms; /* when its probe last passed, and when a look last found it newly unhealthy */

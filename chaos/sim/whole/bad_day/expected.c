@@ -3,14 +3,14 @@
 
 /* clang-format off */
 const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
-    {"stays-up/level-4", 1000, "at level 4, plans, rollbacks, restarts and late hosts share no budget"},
-    {"stop/stall-at-level-4", 20000, "at level 4, a host gets a rollback that the nodes had withheld only when it next asks"},
+    {"stays-up/level-4", 400, "at level 4, plans, rollbacks, restarts and late hosts share no budget"},
+    {"stop/stall-at-level-4", 3000, "at level 4, a host gets a rollback that the nodes had withheld only when it next asks"},
     {"green/past-fault", 2000, "an old agent's report waits at a faulty node until the agent leaves it, so views and outages lag by up to 55 s more"},
-    {"green/silent-past-fault", 20000, "a live host with an old agent reads as silent while its request waits at a faulty node"},
+    {"green/silent-past-fault", 3000, "a live host with an old agent reads as silent while its request waits at a faulty node"},
     {"green/unprobed", 2000, "below level 6 or with an old agent, a serving worker that its agent can't probe reads as down"},
-    {"green/guessed", 2000, "at level 4 or with an agent before 0.5.0, down, changing and not installed can be mistaken for each other, and a long switch is noticed late"},
+    {"green/guessed", 800, "at level 4 or with an agent before 0.5.0, down, changing and not installed can be mistaken for each other, and a long switch is noticed late"},
     {"green/loop-in-switch", 20000, "below level 6 or with an old agent, a crash loop just before a switch reads as healthy while it is up"},
-    {"recovery/old-agent", 20000, "an agent before 0.5.0 follows reverted disks if the log is as long as before when it returns, and it names no lost offer"},
+    {"recovery/old-agent", 800, "an agent before 0.5.0 follows reverted disks if the log is as long as before when it returns, and it names no lost offer"},
 };
 /* clang-format on */
 

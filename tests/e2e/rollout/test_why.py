@@ -153,6 +153,8 @@ def test_canary_that_cannot_go_first_has_a_way_out() -> None:
         site.wait_serving("221")
         site.hosts[2].start()
         site.wait_serving("222")
+        wait_for("its switch on record", lambda: site.ask("/v1/hosts/web-2")["artifacts"][0]["version"] == "2")
+        site.release("2", "--canary", "web-2", "--wait")
 
         site.crash(0, 1)
         assert "web-2 is the last host that serves app" in site.release("3", "--canary", "web-2", code=1)

@@ -55,7 +55,7 @@ static const char usage[] =
     "  edged --config edged.yaml\n"
     "\n"
     "Workers keep running while the agent is stopped or upgraded.\n"
-    "SIGUSR1 makes it drain and stop them before it exits; its service sends that at shutdown.\n"
+    "SIGPWR makes it drain and stop them before it exits; its service sends that at shutdown.\n"
     "\n"
     "Exit codes: 0 stopped as asked; 1 refused to start, and the message says why;\n"
     "2 wrong usage; 3 environment (folder in use, disk full).\n";
@@ -70,7 +70,7 @@ static sem_t shutdown_begins;
 
 static void take_signal(int number)
 {
-    if (number == SIGUSR1)
+    if (number == SIGPWR)
         is_shutting_down = true;
     if (is_shutting_down)
         (void)sem_post(&shutdown_begins);
@@ -179,7 +179,7 @@ static void catch_signals(void)
     (void)sem_init(&shutdown_begins, 0, 0);
     (void)sigaction(SIGTERM, &stop, NULL);
     (void)sigaction(SIGINT, &stop, NULL);
-    (void)sigaction(SIGUSR1, &stop, NULL);
+    (void)sigaction(SIGPWR, &stop, NULL);
     (void)sigaction(SIGPIPE, &ignore, NULL);
 }
 

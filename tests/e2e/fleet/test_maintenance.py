@@ -102,7 +102,7 @@ def test_an_undrain_fails_without_the_wanted_version_or_a_steady_worker() -> Non
 
 def test_a_shutdown_is_reported_and_a_dead_host_ends_no_wait() -> None:
     with open_site(2) as site:
-        assert site.hosts[0].kill(signal.SIGUSR1) == 0
+        assert site.hosts[0].kill(signal.SIGPWR) == 0
         wait_for("its last report", lambda: site.ask("/v1/hosts/web-0")["artifacts"][0]["version"] is None)
         assert "maintenance" not in site.ask("/v1/hosts/web-0")
         fleet(site, "undrain", "web-1", "--wait")
@@ -154,7 +154,7 @@ def test_a_shutdown_drains_all_workers_and_stops_them_in_order() -> None:
         install("app", 0.5, ["store"], drain=["sh", "-c", f"sleep 0.5; echo drain >>{log}; false"],
                 undrain=["sh", "-c", f"echo undrain >>{log}"])
         assert host.process
-        host.process.send_signal(signal.SIGUSR1)
+        host.process.send_signal(signal.SIGPWR)
         host.process.terminate()  # as systemd does
         assert host.process.wait(60) == 0 and text_of(log).split() == ["drain", "app", "store"]
         host.start()

@@ -250,7 +250,12 @@ static void add_order(struct reader reader, const struct host *host, const struc
         return;
     const enum offer_kind offer = add_offer(reader, host, row, now, arena, out);
     const bool at_once = offer == OFFER_AT_ONCE || offer == OFFER_ROLLBACK;
-    const char *id = offer != OFFER_NONE ? row->offer_id : add_retry(reader, host, row, now, arena, out);
+    /* A restart that has a slot would keep it for as long as the host retries, and would grant the retries' leases. */
+    const bool restarts_first = offer == OFFER_NONE && reader_meta(reader)->level >= LEVEL_6 &&
+                                !row->holds_restart && add_restart(reader, host, row, now, arena, out);
+    const char *id = offer != OFFER_NONE ? row->offer_id
+                     : restarts_first    ? row->restart_id
+                                         : add_retry(reader, host, row, now, arena, out);
     if (id == NULL && add_restart(reader, host, row, now, arena, out))
         id = row->restart_id;
     const char *waiting_id = now == NULL ? NULL : now->waiting_id;

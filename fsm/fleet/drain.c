@@ -9,8 +9,6 @@
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/policy/enforce.h"
 
-/* Fuzzed by: route */
-
 #define HOST_AND_REASON                                                                                      \
     ROW(drain_request, host_id, FIELD_NAME, .required = true),                                               \
         ROW(drain_request, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX)

@@ -16,7 +16,7 @@ WATCHED = [["ha", "status"], ["ha", "quorum", "status"], ["ha", "members", "list
            ["monitor", "describe", "demo"], ["rbac", "list"], ["rbac", "token", "list"], ["audit", "query", "--limit", "5"],
            ["alerts", "targets", "list"], ["relay", "status"], ["fleet", "restarts", "list"],
            ["fleet", "restarts", "describe", "--artifact", "db"], ["attention"], ["incident", "check"], ["incident", "list"],
-           ["rollout", "status", "demo"], ["fleet", "invitations", "list"]]
+           ["rollout", "status", "demo"], ["fleet", "invitations", "list"], ["rollout", "history"]]
 
 
 class Watch:

@@ -6,6 +6,8 @@
 #include "base/clock.h"
 #include "tools/autonomy/cli/output.h"
 
+/* Not fuzzed. Input: texts of parsed answers, which go whole to time_parse() */
+
 /* Changes have flags of the same names, and read whole lists. @return NULL: no such filter was typed */
 static const char *typed_filter(const struct cli *cli, const char *name)
 {

@@ -17,8 +17,6 @@
 #include "tools/autonomy/client/transfer.h"
 #include "tools/autonomy/client/user_identity.h"
 
-/* Not fuzzed. Input: texts of parsed answers, which go whole to time_parse() */
-
 #define URL_STANDARD "http://127.0.0.1:7101" /* where a node listens unless it is told otherwise */
 #define GIVE_UP_MS                                                                                           \
     2000u /* as long as quick commands take in all: a leader is elected by then, or there is no majority */

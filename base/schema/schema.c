@@ -94,7 +94,8 @@ const char *schema_quote(struct span text, char out[SCHEMA_QUOTE_BYTES + 4])
 /* --- checks
  * ------------------------------------------------------------------------------------------------------- */
 
-void *schema_new(const struct schema_context *context, const struct schema_path *path, size_t bytes)
+static inline bool has_room(const struct schema_context *context, const struct schema_path *path,
+                            size_t bytes)
 {
     struct arena *arena = context->arena;
     if (!arena_has_room(arena, bytes)) {
@@ -103,20 +104,19 @@ void *schema_new(const struct schema_context *context, const struct schema_path 
         if (context->code == ERROR_INVALID)
             too_big.code = ERROR_TOO_BIG;
         schema_fail(&too_big, path, "takes more than the %zu bytes of memory allowed", arena->used_max);
-        return NULL;
+        return false;
     }
-    return arena_new(arena, bytes);
+    return true;
+}
+
+void *schema_new(const struct schema_context *context, const struct schema_path *path, size_t bytes)
+{
+    return has_room(context, path, bytes) ? arena_new(context->arena, bytes) : NULL;
 }
 
 char *schema_text(const struct schema_context *context, const struct schema_path *path, struct span text)
 {
-    char *copy = schema_new(context, path, text.bytes + 1);
-    if (copy == NULL)
-        return NULL;
-    if (text.bytes != 0)
-        memcpy(copy, text.data, text.bytes);
-    copy[text.bytes] = '\0';
-    return copy;
+    return has_room(context, path, text.bytes + 1) ? arena_text(context->arena, text.data, text.bytes) : NULL;
 }
 
 enum error_code field_check_u64(const struct schema_context *context, const struct schema_path *path,
@@ -137,8 +137,8 @@ enum error_code field_check_i64(const struct schema_context *context, const stru
                        (long long)field_i64_min(field), (long long)field_i64_max(field));
 }
 
-static enum error_code check_size(const struct schema_context *context, const struct schema_path *path,
-                                  const struct field *field, uint64_t size, const char *unit)
+static inline enum error_code check_size(const struct schema_context *context, const struct schema_path *path,
+                                         const struct field *field, uint64_t size, const char *unit)
 {
     if (size >= field_min(field) && size <= field_max(field))
         return ERROR_OK;

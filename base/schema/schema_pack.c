@@ -246,7 +246,7 @@ static void pack_record(struct packing *self, const struct schema *schema, const
     size_t count = schema->field_count;
     while (count > 0 && schema->fields[count - 1].level != 0 &&
            field_empty(&schema->fields[count - 1], record))
-        self->fits &= !schema->fields[--count].required;
+        count--;
     self->fits &= self->depth++ <= SCHEMA_DEPTH_MAX;
     msgpack_pack_array(&self->packer, count);
     for (const struct field *field = schema->fields; field < schema->fields + count; field++) {

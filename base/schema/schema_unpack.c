@@ -6,7 +6,14 @@
 #include "base/schema/schema_internal.h"
 #include "base/schema/schema_map.h"
 
-enum { PACKED_NO_PAIRS = 0x80, PACKED_NO_ITEMS = 0x90, PACKED_NIL = 0xc0, PACKED_FALSE = 0xc2 };
+enum {
+    PACKED_NO_PAIRS = 0x80,
+    PACKED_NO_ITEMS = 0x90,
+    PACKED_NO_TEXT = 0xa0,
+    PACKED_NIL = 0xc0,
+    PACKED_FALSE = 0xc2,
+    PACKED_U64 = 0xcf
+};
 
 /* Most fields of a record are absent, and take this one byte. A blob never does. */
 static const uint16_t absent_bytes[] = {
@@ -28,6 +35,27 @@ static const uint16_t absent_bytes[] = {
 static enum error_code unpack_record(struct schema_context *context, const struct schema_path *path,
                                      const struct schema *schema, struct reader *reader, uint32_t depth,
                                      void *record);
+
+/* Like reader_next(), with a short cut for what most tokens are: small numbers, times and short texts. */
+static inline bool next_token(struct reader *reader, struct token *out)
+{
+    const size_t left = (size_t)(reader->end - reader->at);
+    const uint8_t head = left > 0 ? *reader->at : PACKED_NIL;
+    size_t bytes = 0;
+    if (head < PACKED_NO_PAIRS) {
+        *out = (struct token){.kind = TOKEN_U64, .number = head};
+    } else if (head == PACKED_U64 && left > sizeof(uint64_t)) {
+        bytes = sizeof(uint64_t);
+        *out = (struct token){.kind = TOKEN_U64, .number = get_u64(reader->at + 1)};
+    } else if (head >= PACKED_NO_TEXT && head < PACKED_NIL && left > (size_t)(head - PACKED_NO_TEXT)) {
+        bytes = (size_t)(head - PACKED_NO_TEXT);
+        *out = (struct token){.kind = TOKEN_TEXT, .payload = span_of(reader->at + 1, bytes)};
+    } else {
+        return reader_next(reader, out);
+    }
+    reader->at += 1 + bytes;
+    return true;
+}
 
 static enum error_code arena_full(const struct schema_context *context)
 {
@@ -146,7 +174,7 @@ static enum error_code unpack_element(const struct schema_context *context, cons
                                       const char **out)
 {
     struct token token;
-    if (!reader_next(reader, &token) || token.kind != TOKEN_TEXT)
+    if (!next_token(reader, &token) || token.kind != TOKEN_TEXT)
         return unexpected(context, path);
     return field_take_element(context, path, token.payload, bytes_min, bytes_max, out);
 }
@@ -198,7 +226,7 @@ static enum error_code unpack_elements(struct schema_context *context, const str
                                        void *record)
 {
     struct token token;
-    if (!reader_next(reader, &token))
+    if (!next_token(reader, &token))
         return schema_fail(context, path, "cut short");
     if (token.kind != (field->type == FIELD_MAP ? TOKEN_MAP : TOKEN_ARRAY))
         return unexpected(context, path);
@@ -217,11 +245,12 @@ static enum error_code unpack_elements(struct schema_context *context, const str
 }
 
 /* Fields that are one token. */
-static enum error_code unpack_scalar(const struct schema_context *context, const struct schema_path *path,
-                                     const struct field *field, struct reader *reader, void *record)
+static inline __attribute__((always_inline)) enum error_code
+unpack_scalar(const struct schema_context *context, const struct schema_path *path, const struct field *field,
+              struct reader *reader, void *record)
 {
     struct token token;
-    if (!reader_next(reader, &token))
+    if (!next_token(reader, &token))
         return schema_fail(context, path, "cut short");
     void *member = field_member(record, field->offset);
     switch (field->type) {
@@ -286,11 +315,11 @@ static const struct field *skip_absent(const struct field *field, const struct f
     return field;
 }
 
-/* A shorter array comes from an older level: what it lacks stays zero. */
+/* A shorter array comes from an older level: what it lacks stays zero. So a later level's fields can't be required. */
 static enum error_code missing_fields(const struct schema_context *context, const struct schema_path *path,
                                       const struct schema *schema, size_t from)
 {
-    for (size_t i = from; i < schema->field_count; i++) {
+    for (size_t i = from; i < schema->field_count && schema->fields[i].level == 0; i++) {
         const struct schema_path here = {path, schema->fields[i].name, 0};
         if (schema->fields[i].required)
             return schema_fail(context, &here, "missing, and required");
@@ -305,7 +334,7 @@ static enum error_code unpack_record(struct schema_context *context, const struc
     struct token token;
     if (depth > SCHEMA_DEPTH_MAX)
         return schema_fail(context, path, "nested deeper than %u", SCHEMA_DEPTH_MAX);
-    if (!reader_next(reader, &token) || token.kind != TOKEN_ARRAY)
+    if (!next_token(reader, &token) || token.kind != TOKEN_ARRAY)
         return schema_fail(context, path, "not an array of %zu fields", schema->field_count);
     if (token.count > schema->field_count)
         return schema_fail(context, path,
@@ -355,10 +384,10 @@ bool schema_from_map(const struct schema *schema, struct span map, struct arena 
     struct token head, key;
     uint64_t named = 0;
     CHECK(schema->field_count <= 64, "%s has too many fields", schema->name);
-    if (!reader_next(&reader, &head) || head.kind != TOKEN_MAP)
+    if (!next_token(&reader, &head) || head.kind != TOKEN_MAP)
         return false;
     for (uint32_t i = 0; i < head.count; i++) {
-        if (!reader_next(&reader, &key) || key.kind != TOKEN_TEXT)
+        if (!next_token(&reader, &key) || key.kind != TOKEN_TEXT)
             return false;
         const size_t place = find_field(schema, key.payload);
         if (place == schema->field_count ||

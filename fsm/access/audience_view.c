@@ -104,10 +104,12 @@ static void screen_host(struct screening *self, struct host *host)
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_told *told = &host->artifacts[i].told;
         self->artifact = told->name;
-        screen_failure(self, &told->detail);
+        if (text_given(told->detail))
+            screen_failure(self, &told->detail);
         choose_text(self, &told->left_output, NULL);
         screen_comparison(self, &told->comparison);
-        choose_text(self, &told->waits, output_remove_from_wait(told->waits));
+        if (told->waits != NULL)
+            choose_text(self, &told->waits, output_remove_from_wait(told->waits));
     }
 }
 

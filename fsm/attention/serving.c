@@ -227,6 +227,8 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
 struct verdict serving_judge(struct view *view, const struct host *host, const struct host_artifact *row,
                              struct attention_time *time)
 {
+    if (row == NULL || row->told.reader_count == 0)
+        return judge_row(view, host, row, time);
     struct verdict self = judge_row(view, host, row, time);
     for (size_t i = 0;
          self.state != SERVING_ABSENT && self.state != SERVING_SILENT && i < row->told.reader_count; i++) {

@@ -6,6 +6,8 @@
 #include "base/schema/schema_internal.h"
 #include "base/schema/schema_map.h"
 
+/* Fuzzed by: schema */
+
 enum {
     PACKED_NO_PAIRS = 0x80,
     PACKED_NO_ITEMS = 0x90,

@@ -168,8 +168,8 @@ static void close_action(struct leader *self, struct view *view, const struct op
     char detail[256];
     if (!is_failover)
         snprintf(detail, sizeof detail, "%s",
-                 "whoever carried it out ended or ran out of time before it was over: look again (autonomy "
-                 "cluster split-brain detect)");
+                 "the recovery was interrupted or timed out; check the result with: autonomy "
+                 "cluster split-brain detect");
     else if (success)
         snprintf(detail, sizeof detail, "%s leads since epoch %" PRIu64 "; recorded by the successor",
                  service->config->name, service->now.term);

@@ -7,6 +7,9 @@
 #include "base/check.h"
 #include "base/link.h"
 
+/* Not fuzzed. Input: the generator's own requests, and a status that nghttp2 has checked */
+
+#define FIELDS_MAX   12u
 #define PREFIX_BYTES 5u                 /* before a message: not compressed (1), and its length (4) */
 #define OUTPUT_BYTES (32u * 1024u)      /* one more frame, of at most 16 KiB, may follow */
 #define WINDOW_BYTES (16 * 1024 * 1024) /* so that the server never waits for us to acknowledge answers */
@@ -14,7 +17,8 @@
 struct call {
     struct link link; /* first, so that a link is its call */
     uint64_t tag;
-    bool succeeded;
+    bool is_plain;
+    uint64_t status; /* 0: none yet */
     size_t sent, length;
     uint8_t body[];
 };
@@ -47,20 +51,22 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     (void)name_bytes, (void)value_bytes, (void)flags, (void)context;
     struct call *call = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     if (call != NULL && strcmp((const char *)name, "grpc-status") == 0)
-        call->succeeded = strcmp((const char *)value, "0") == 0;
+        call->status = strcmp((const char *)value, "0") == 0 ? 200 : 500;
+    if (call != NULL && call->is_plain && strcmp((const char *)name, ":status") == 0)
+        (void)parse_u64((const char *)value, 599, &call->status);
     return 0;
 }
 
 static int on_stream_closed(nghttp2_session *session, int32_t stream, uint32_t code, void *context)
 {
-    (void)code;
     struct grpc *self = context;
     struct call *call = nghttp2_session_get_stream_user_data(session, stream);
     if (call == NULL)
         return 0;
     link_remove(&call->link);
     self->pending--;
-    self->options.done(self->options.context, call->tag, call->succeeded ? 200 : 500);
+    self->options.done(self->options.context, call->tag,
+                       code == NGHTTP2_NO_ERROR && call->status != 0 ? (uint32_t)call->status : 500);
     free(call);
     return 0;
 }
@@ -103,6 +109,15 @@ static nghttp2_nv header_of(const char *name, const char *value)
     return (nghttp2_nv){(uint8_t *)name, (uint8_t *)value, strlen(name), strlen(value), NGHTTP2_NV_FLAG_NONE};
 }
 
+static void submit_call(struct grpc *self, struct call *call, const nghttp2_nv *fields, size_t count)
+{
+    const nghttp2_data_provider body = {.source.ptr = call, .read_callback = read_body};
+    link_append(&self->calls, &call->link);
+    self->pending++;
+    check_nghttp2(nghttp2_submit_request(self->session, NULL, fields, count,
+                                         call->sent < call->length ? &body : NULL, call));
+}
+
 void grpc_call(struct grpc *self, const char *method, struct span message, uint64_t tag)
 {
     const nghttp2_nv headers[] = {
@@ -120,10 +135,38 @@ void grpc_call(struct grpc *self, const char *method, struct span message, uint6
     call->length = PREFIX_BYTES + message.bytes;
     put_u32(call->body + 1, (uint32_t)message.bytes);
     memcpy(call->body + PREFIX_BYTES, message.data, message.bytes);
-    link_append(&self->calls, &call->link);
-    self->pending++;
-    const nghttp2_data_provider body = {.source.ptr = call, .read_callback = read_body};
-    check_nghttp2(nghttp2_submit_request(self->session, NULL, headers, header_count, &body, call));
+    submit_call(self, call, headers, header_count);
+}
+
+/** Returns the text before the separator, and moves past that. */
+static char *cut_text(char **text, const char *separator)
+{
+    char *start = *text, *end = strstr(start, separator);
+    CHECK(end != NULL, "a workload's request is malformed: %s", start);
+    *end = '\0';
+    *text = end + strlen(separator);
+    return start;
+}
+
+void grpc_request(struct grpc *self, struct span text, uint64_t tag)
+{
+    struct call *call = memory_zero(1, sizeof *call + text.bytes + 1);
+    char *rest = memcpy(call->body, text.data, text.bytes);
+    nghttp2_nv fields[FIELDS_MAX] = {header_of(":scheme", self->options.secure ? "https" : "http")};
+    size_t count = 1;
+    fields[count++] = header_of(":method", cut_text(&rest, " "));
+    fields[count++] = header_of(":path", cut_text(&rest, " HTTP/1.1\r\nHost: "));
+    fields[count++] = header_of(":authority", cut_text(&rest, "\r\n"));
+    for (char *line; *(line = cut_text(&rest, "\r\n")) != '\0';) {
+        CHECK(count < FIELDS_MAX, "a workload's request has too many headers");
+        const char *name = cut_text(&line, ": ");
+        fields[count++] = header_of(name, line);
+    }
+    call->tag = tag;
+    call->is_plain = true;
+    call->sent = (size_t)(rest - (char *)call->body);
+    call->length = text.bytes;
+    submit_call(self, call, fields, count);
 }
 
 uint32_t grpc_pending(const struct grpc *self)

@@ -1,4 +1,4 @@
-/* Unary gRPC calls that share one HTTP/2 connection, as etcd's own client sends them.
+/* Unary gRPC calls that share one HTTP/2 connection, as etcd's own client sends them. The connection can carry plain requests instead.
  *
  * The session does no I/O: the caller carries its bytes to and from the socket. */
 #pragma once
@@ -13,7 +13,7 @@ struct grpc;
 /** Reports one finished call. It may start further calls.
  *
  * @param tag     as given to grpc_call()
- * @param status  200 if the server sent `grpc-status: 0`, else 500 */
+ * @param status  of a plain request, its own; of a call, 200 if the server sent `grpc-status: 0`, else 500 */
 typedef void grpc_done_fn(void *context, uint64_t tag, uint32_t status);
 
 struct grpc_options {
@@ -30,6 +30,9 @@ void grpc_free(struct grpc *self);
 /** @param method   such as "/etcdserverpb.KV/Put"
  * @param message  an encoded protocol buffer; copied */
 void grpc_call(struct grpc *self, const char *method, struct span message, uint64_t tag);
+
+/** @param text  a request as workload.c writes it in HTTP/1.1; copied */
+void grpc_request(struct grpc *self, struct span text, uint64_t tag);
 
 /** How many calls are unfinished. */
 uint32_t grpc_pending(const struct grpc *self);

@@ -49,6 +49,7 @@ struct load {
     int epoll;
     struct connection *connections;
     uint32_t connection_count;
+    bool is_http2;
     struct bytes message;       /* of the gRPC call that is being made */
     uint64_t number;            /* of the next request */
     uint64_t from_us, until_us; /* the measured time */
@@ -137,7 +138,7 @@ static void count_answer(struct load *self, uint64_t began_us, uint64_t now, uin
     }
 }
 
-/* --- gRPC: many clients on one connection --- */
+/* --- HTTP/2: many clients on one connection --- */
 
 static void start_call(struct load *self, struct connection *connection)
 {
@@ -147,7 +148,10 @@ static void start_call(struct load *self, struct connection *connection)
         return;
     bytes_clear(&self->message);
     workload->request(workload, self->number++, &self->message);
-    grpc_call(connection->grpc, workload->grpc_method, bytes_span(&self->message), connection->since_us);
+    if (workload->grpc_method == NULL)
+        grpc_request(connection->grpc, bytes_span(&self->message), connection->since_us);
+    else
+        grpc_call(connection->grpc, workload->grpc_method, bytes_span(&self->message), connection->since_us);
 }
 
 static void on_call_done(void *context, uint64_t began_us, uint32_t status)
@@ -216,8 +220,7 @@ static void begin(struct load *self, struct connection *connection)
     const int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     CHECK(fd >= 0, "socket: %s", strerror(errno));
     setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-    channel_open(&connection->channel, fd, self->setting->secure,
-                 self->setting->workload.grpc_method != NULL);
+    channel_open(&connection->channel, fd, self->setting->secure, self->is_http2);
     connection->since_us = clock_monotonic_us();
     if (connect(fd, (const struct sockaddr *)to, sizeof *to) != 0 && errno != EINPROGRESS) {
         failed(self, connection, LOAD_CONNECT, strerror(errno));
@@ -236,7 +239,7 @@ static void connected(struct load *self, struct connection *connection)
         return;
     }
     watch(self, connection, EPOLL_CTL_MOD, EPOLLIN);
-    if (self->setting->workload.grpc_method != NULL)
+    if (self->is_http2)
         start_calls(self, connection);
     else
         next_request(self, connection);
@@ -394,9 +397,13 @@ enum error_code load_run(const struct load_setting *setting, struct load_result 
     self->from_us = clock_monotonic_us() + setting->warmup_ms * 1000;
     self->until_us = self->from_us + setting->duration_ms * 1000;
     self->last_us = self->until_us;
-    const bool shared =
-        setting->workload.grpc_method != NULL && setting->connections > setting->targets_count;
-    const uint32_t count = self->connection_count = shared ? setting->targets_count : setting->connections;
+    const bool is_grpc = setting->workload.grpc_method != NULL;
+    const uint32_t sockets = setting->sockets != 0 ? setting->sockets
+                             : is_grpc             ? setting->targets_count
+                                                   : setting->connections;
+    const uint32_t count = self->connection_count =
+        sockets < setting->connections ? sockets : setting->connections;
+    self->is_http2 = is_grpc || count < setting->connections;
     self->connections = memory_zero(count, sizeof *self->connections);
     bytes_init(&self->message, LOAD_REQUEST_BYTES_MAX);
     for (uint32_t i = 0; i < count; i++) {

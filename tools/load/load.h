@@ -1,5 +1,5 @@
 /* The load: each connection sends a request, waits for the whole answer, sends the next (a closed loop).
- * With gRPC, all clients of a server share one connection, which is cheapest for the server.
+ * With gRPC, all clients of a server share one connection, which is cheapest for the server. `sockets` sets another number.
  *
  * One thread and one epoll; a request costs two system calls (send, recv) and a share of a third. Not
  * libcurl's multi interface: it looks up, allocates and parses more for each transfer, and the generator
@@ -25,8 +25,9 @@ enum load_failure { LOAD_CONNECT, LOAD_CLOSED, LOAD_MALFORMED, LOAD_TIMEOUT, LOA
 struct load_setting {
     struct sockaddr_in targets[LOAD_TARGETS_MAX]; /* connections are dealt out over them in turn */
     uint32_t targets_count;
-    bool secure; /* with TLS; nobody is asked who he is */
-    uint32_t connections;
+    bool secure;          /* with TLS; nobody is asked who he is */
+    uint32_t connections; /* clients */
+    uint32_t sockets;     /* that they share by HTTP/2, if those are fewer; 0: the protocol's default */
     uint64_t duration_ms;
     uint64_t warmup_ms; /* before it, not counted */
     struct workload workload;

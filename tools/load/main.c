@@ -29,6 +29,7 @@ static void help(void)
            "  autonomy_bench --url http[s]://HOST:PORT[,...] [options]\n\n"
            "  --url U[,U...]      where connections go, dealt out in turn\n"
            "  --connections N     clients, each with one request at a time (1 to %u; default 64)\n"
+           "  --sockets N         the clients share so many connections, by HTTP/2 if those are fewer\n"
            "  --duration T        measured time, such as 5s (default)\n"
            "  --warmup T          time before it that isn't counted (default 500ms)\n"
            "  --value-bytes N     size of a value that is written (1 to %u; default 200)\n"
@@ -129,6 +130,7 @@ static enum error_code take_output(char *value, struct error *error)
 static const struct option_row options[] = {
     {"url", .take = take_urls},
     {"connections", .number = &setting.connections, .min = 1, .max = LOAD_CONNECTIONS_MAX},
+    {"sockets", .number = &setting.sockets, .min = 1, .max = LOAD_CONNECTIONS_MAX},
     {"duration", .take = take_duration},
     {"warmup", .take = take_warmup},
     {"value-bytes", .number = &setting.workload.value_bytes, .min = 1, .max = WORKLOAD_VALUE_BYTES_MAX},
@@ -151,6 +153,8 @@ int main(int argc, char **argv)
         return ends;
     if (setting.targets_count == 0 || setting.duration_ms == 0)
         return options_wrong(setting.targets_count == 0 ? "no --url" : "--duration 0");
+    if (setting.sockets != 0 && (setting.workload.greet != NULL || setting.workload.answer != NULL))
+        return options_wrong("this workload needs a connection for each client; leave out --sockets");
     snprintf(setting.workload.run, sizeof setting.workload.run, "%08llx%08x",
              (unsigned long long)(clock_monotonic_us() & 0xffffffffu), (unsigned)getpid());
     static struct load_result result;

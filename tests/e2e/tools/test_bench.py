@@ -49,6 +49,8 @@ def test_every_workload_runs_without_errors():
             sane(figures, 7, 3)
             assert figures["workload"] == workload
             assert figures["server_cpu_s"] > 0, figures
+        shared = bench("--url", urls, "--workload", "mixed", "--connections", "7", "--sockets", "3", "--duration", "1s", "--output", "json")
+        sane(json.loads(shared.stdout), 7, 3)
         flag = cluster.wait_leader().ask("GET", "/v1/flags/bench-0").json()
         assert len(flag["value"]) == 200, flag
         leader = cluster.wait_leader().url

@@ -37,7 +37,7 @@ target_link_libraries(autonomy_worker PUBLIC autonomy_base PkgConfig::UV Threads
 
 file(GLOB httpd_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/httpd/*.c)
 add_library(autonomy_httpd STATIC ${httpd_sources})
-target_link_libraries(autonomy_httpd PUBLIC autonomy_worker)
+target_link_libraries(autonomy_httpd PUBLIC autonomy_worker PRIVATE PkgConfig::NGHTTP2)
 if(LLHTTP_FOUND)
   target_link_libraries(autonomy_httpd PRIVATE PkgConfig::LLHTTP)
   target_compile_definitions(autonomy_httpd PRIVATE AUTONOMY_HAVE_LLHTTP)

@@ -90,6 +90,7 @@ if(folders)
 endif()
 if(NOT AUTONOMY_CLI_ONLY)
   autonomy_package(UV libuv)
+  autonomy_package(NGHTTP2 libnghttp2>=1.49)
   pkg_check_modules(LLHTTP IMPORTED_TARGET libllhttp>=9)
   if(NOT LLHTTP_FOUND) # Debian 12 has only its predecessor
     find_library(HTTP_PARSER_LIBRARY http_parser REQUIRED)

@@ -41,7 +41,7 @@ enum kind {
 /* As it is written: every value as text, NULL when absent. */
 struct raw_api {
     const char *listen, *advertise_url, *threads, *connections, *connections_per_address, *body_bytes,
-        *header_bytes, *header_timeout, *write_timeout;
+        *header_bytes, *header_timeout, *write_timeout, *http2;
     const char **names, **proxies;
     size_t names_count, proxies_count;
 };
@@ -127,6 +127,7 @@ static const struct setting settings[] = {
     SETTING("api.connections_per_address", KIND_U32, api.connections_per_address, api_connections_per_address,
             0, 65536, "1024", false),
     SETTING("api.body_bytes", KIND_BYTES32, api.body_bytes, api_body_bytes, 65536, 16 * MIB, "1MiB", false),
+    SETTING("api.http2", KIND_BOOL, api.http2, api_http2, 0, 1, "true", false),
     SETTING("api.header_bytes", KIND_BYTES32, api.header_bytes, api_header_bytes, 4096, 32768, "32KiB",
             false),
     SETTING("api.header_timeout", KIND_DURATION, api.header_timeout, api_header_timeout_ms, 1000, 300000,
@@ -222,6 +223,7 @@ static const struct field api_fields[] = {WRITTEN(raw_api, listen),
                                           WRITTEN(raw_api, connections),
                                           WRITTEN(raw_api, connections_per_address),
                                           WRITTEN(raw_api, body_bytes),
+                                          WRITTEN(raw_api, http2),
                                           WRITTEN(raw_api, header_bytes),
                                           WRITTEN(raw_api, header_timeout),
                                           WRITTEN(raw_api, write_timeout),

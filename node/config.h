@@ -27,6 +27,7 @@ struct config {
     char *api_names[CONFIG_NAMES_MAX + 1];     /* of load balancers; NULL after the last */
     char *api_proxies[CONFIG_PROXIES_MAX + 1]; /* addresses and ranges; likewise */
     uint32_t api_threads, api_connections, api_connections_per_address, api_body_bytes, api_header_bytes;
+    bool api_http2;
     uint64_t api_header_timeout_ms, api_write_timeout_ms;
     char *wire_listen, *wire_advertise;
     bool bootstrap;

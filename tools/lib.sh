@@ -53,7 +53,7 @@ packages() {
             python3-jsonschema python3-yaml libjson-validator-perl openapi-specification nodejs \
             man-db groff-base bash bash-completion zsh fish gunicorn python3-setproctitle puma ruby-sd-notify tzdata sudo \
             rsync openssh-client openssh-sftp-server python3-pyftpdlib python3-venv \
-            chromium chromium-driver python3-selenium fonts-dejavu-core \
+            chromium chromium-driver python3-selenium nghttp2-client fonts-dejavu-core \
             clang-tidy cppcheck shellcheck flake8 mypy lld \
             libmicrohttpd-dev # to build the releases up to 0.5.0
         command -v npm >/dev/null || printf 'npm\n' # some packages of nodejs bring it along

@@ -443,6 +443,8 @@ void tls_hosts_shown(gnutls_session_t session, struct bytes *out)
 
 /* --- a session over buffers --- */
 
+#define EXTENSION_RECORD_SIZE_LIMIT 28u /* RFC 8449 */
+
 struct tls_session {
     struct tls *tls;
     struct secrets *secrets;
@@ -502,11 +504,45 @@ struct tls_session *tls_session_new(struct tls *tls, bool server)
     return self;
 }
 
-struct tls_session *tls_session_accept(struct tls *tls, const char *protocol)
+/** @param second  may be NULL */
+static int offer_protocols(gnutls_session_t session, const char *first, const char *second)
+{
+    const gnutls_datum_t names[] = {{(void *)(uintptr_t)first, (unsigned)strlen(first)},
+                                    {(void *)(uintptr_t)second, second ? (unsigned)strlen(second) : 0}};
+    return gnutls_alpn_set_protocols(session, names, second ? 2 : 1, GNUTLS_ALPN_SERVER_PRECEDENCE);
+}
+
+static int note_record_size_limit(void *is_found, unsigned extension, const unsigned char *data,
+                                  unsigned bytes)
+{
+    (void)data, (void)bytes;
+    *(bool *)is_found |= extension == EXTENSION_RECORD_SIZE_LIMIT;
+    return 0;
+}
+
+/* Our programs up to 0.5.0 offer HTTP/2, since libcurl does, but rely on HTTP/1.1: see decision 0024. They use GnuTLS, whose hello
+ * has an extension that OpenSSL, Chromium and Go don't send. Such a client gets HTTP/2 only if it offers nothing else. */
+static int choose_protocols(gnutls_session_t session, unsigned type, unsigned when, unsigned incoming,
+                            const gnutls_datum_t *hello)
+{
+    bool may_be_ours = false;
+    (void)type, (void)when, (void)incoming;
+    gnutls_handshake_set_hook_function(session, GNUTLS_HANDSHAKE_ANY, GNUTLS_HOOK_PRE,
+                                       NULL); /* a hello may come twice */
+    (void)gnutls_ext_raw_parse(&may_be_ours, note_record_size_limit, hello,
+                               GNUTLS_EXT_RAW_FLAG_TLS_CLIENT_HELLO);
+    return may_be_ours ? offer_protocols(session, "http/1.1", "h2")
+                       : offer_protocols(session, "h2", "http/1.1");
+}
+
+struct tls_session *tls_session_accept(struct tls *tls, bool offers_http2)
 {
     struct tls_session *self = tls_session_new(tls, true);
-    const gnutls_datum_t name = {(void *)(uintptr_t)protocol, (unsigned)strlen(protocol)};
-    tls_must(gnutls_alpn_set_protocols(self->session, &name, 1, 0), "a protocol");
+    if (offers_http2)
+        gnutls_handshake_set_hook_function(self->session, GNUTLS_HANDSHAKE_CLIENT_HELLO, GNUTLS_HOOK_PRE,
+                                           choose_protocols);
+    else
+        tls_must(offer_protocols(self->session, "http/1.1", NULL), "a protocol");
     self->accepts_anybody = true;
     gnutls_certificate_server_set_request(self->session, GNUTLS_CERT_REQUEST);
     return self;

@@ -76,9 +76,8 @@ struct tls_session;
 /** Between two nodes. */
 struct tls_session *tls_session_new(struct tls *tls, bool server) __attribute__((returns_nonnull));
 /** For a server that talks to anybody. A client may show a certificate: see tls_session_peer().
- * @param protocol  its name in ALPN; a client that doesn't offer it is served all the same */
-struct tls_session *tls_session_accept(struct tls *tls, const char *protocol)
-    __attribute__((returns_nonnull));
+ * @param offers_http2  in ALPN, beside HTTP/1.1; a client that offers neither is served all the same */
+struct tls_session *tls_session_accept(struct tls *tls, bool offers_http2) __attribute__((returns_nonnull));
 void tls_session_free(struct tls_session *self);
 /** Takes what the network brought, goes on with the handshake, and appends what was said to `clear`.
  * @return ERROR_CLOSED: the other end is done; ERROR_DENIED: it isn't believed, or isn't a node */

@@ -8,8 +8,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto/tls.h"
+#include "base/httpd/handling.h"
 #include "base/httpd/http1_reader.h"
 #include "base/httpd/http1_writer.h"
+#include "base/httpd/http2.h"
 #include "base/httpd/listener.h"
 
 #define HEAD_READ_BYTES (16u * 1024u)
@@ -18,21 +20,17 @@
 #define LATE_MS         1000u /* a timer that fires so late shows that the server stood still */
 #define LINGER_MS       5000u /* for a refused client to stop sending and read its answer */
 
-enum verdict { VERDICT_NONE, VERDICT_PAUSE, VERDICT_ANSWER, VERDICT_CUT };
-
 struct exchange {
-    struct httpd_request request; /* first: the owner's pointer leads here */
+    struct handling handling; /* first: the owner's pointer leads here */
     struct connection *connection;
     struct http1_reader reader;
     struct http1_writer writer;
-    enum verdict verdict; /* of the owner */
-    uint32_t patience_ms;
-    bool is_announced, is_continued, is_whole; /* on_head has run; 100 Continue was sent; on_whole has run */
-    bool has_answer;
 };
 
-static const struct httpd_fault https_required = {400, "https_required",
-                                                  "this port speaks HTTPS: begin the URL with https://"};
+static bool is_idle(const struct connection *self)
+{
+    return self->state == CONNECTION_IDLE || self->state == CONNECTION_NO_STREAMS;
+}
 
 static const struct httpd_handlers *handlers_of(const struct connection *self)
 {
@@ -41,10 +39,10 @@ static const struct httpd_handlers *handlers_of(const struct connection *self)
 
 static void enter_state(struct connection *self, enum connection_state state)
 {
-    const bool was_idle = self->state == CONNECTION_IDLE;
+    const bool was_idle = is_idle(self);
     self->state = state;
     self->needs_deadline = true;
-    if (state == CONNECTION_IDLE) {
+    if (is_idle(self)) {
         self->idle_since_ms = clock_monotonic_ms();
         loop_file(self->loop, self, &self->loop->idle);
     } else if (was_idle) {
@@ -59,8 +57,8 @@ static void end_exchange(struct connection *self, bool was_sent)
     struct exchange *exchange = self->exchange;
     if (exchange == NULL)
         return;
-    if (exchange->is_announced)
-        handlers_of(self)->on_done(&exchange->request, was_sent);
+    if (exchange->handling.is_announced)
+        handlers_of(self)->on_done(&exchange->handling.request, was_sent);
     http1_reader_done(&exchange->reader);
     http1_writer_done(&exchange->writer);
     free(exchange);
@@ -81,15 +79,38 @@ static void on_poll_closed(uv_handle_t *poll)
 static void release_socket(struct connection *self)
 {
     transport_close(&self->transport);
-    if (self->loop->listener != NULL)
-        listener_left(self->loop->listener);
+    listener_left(self->loop->listener);
+}
+
+/** @return false: paused streams remain */
+static bool end_streams(struct connection *self)
+{
+    struct transport *transport = &self->transport;
+    struct bytes *block = &self->loop->block;
+    bytes_clear(block);
+    http2_cut(self->http2, block);
+    if (!transport->is_broken)
+        transport_write(transport, bytes_span(block));
+    if (http2_find_activity(self->http2) == HTTP2_NO_STREAMS) {
+        http2_free(self->http2);
+        self->http2 = NULL;
+        return true;
+    }
+    transport->is_broken |= transport->unsent.length > 0 || http2_has_ended(self->http2);
+    if (transport->is_broken) /* the client needn't wait for the owner */
+        (void)shutdown(transport->socket, SHUT_RDWR);
+    enter_state(self, CONNECTION_DRAINING);
+    (void)uv_timer_stop(&self->timer);
+    return false;
 }
 
 void connection_cut(struct connection *self)
 {
     if (self->state == CONNECTION_PAUSED || self->state == CONNECTION_CLOSED)
         return;
-    if (self->state == CONNECTION_IDLE)
+    if (self->http2 != NULL && !end_streams(self))
+        return;
+    if (is_idle(self))
         transport_say_goodbye(&self->transport);
     self->state = CONNECTION_CLOSED;
     end_exchange(self, false);
@@ -102,25 +123,14 @@ void connection_cut(struct connection *self)
     release_socket(self);
 }
 
-/* --- the owner's calls: each only notes a verdict, which follow_verdict() carries out when the handler has returned --- */
+/* --- the owner's verdicts --- */
 
-static struct exchange *note_verdict(struct httpd_request *request, enum verdict verdict)
+static void take_answer(struct handling *handling, const struct httpd_answer *answer)
 {
-    struct exchange *exchange = (struct exchange *)request;
-    CHECK(exchange->verdict == VERDICT_NONE, "a handler answers, pauses or cuts, and only once");
-    exchange->verdict = verdict;
-    return exchange;
-}
-
-void httpd_answer(struct httpd_request *request, const struct httpd_answer *answer)
-{
-    struct exchange *exchange = note_verdict(request, VERDICT_ANSWER);
+    struct exchange *exchange = (struct exchange *)handling;
+    const struct httpd_request *request = &handling->request;
     const struct http1_reader *reader = &exchange->reader;
     struct connection *connection = exchange->connection;
-    CHECK(!exchange->has_answer, "a request is answered once");
-    exchange->has_answer = true;
-    exchange->patience_ms =
-        answer->patience_ms != 0 ? answer->patience_ms : connection->loop->options->idle_ms;
     connection->may_get_more = request->fault != NULL || reader->reading != READING_ENDED;
     http1_writer_init(
         &exchange->writer, answer,
@@ -129,29 +139,13 @@ void httpd_answer(struct httpd_request *request, const struct httpd_answer *answ
                                    .keeps_alive = reader->keeps_alive && !connection->may_get_more});
 }
 
-void httpd_cut(struct httpd_request *request)
-{
-    (void)note_verdict(request, VERDICT_CUT);
-}
-
-void httpd_pause(struct httpd_request *request)
-{
-    (void)note_verdict(request, VERDICT_PAUSE);
-}
-
-void httpd_resume(struct httpd_request *request)
-{
-    struct connection *connection = ((struct exchange *)request)->connection;
-    loop_post(connection->loop, connection);
-}
-
 static void continue_to_body(struct connection *self)
 {
     struct exchange *exchange = self->exchange;
-    CHECK(!exchange->is_whole && exchange->request.fault == NULL, "a request that has ended needs an answer");
-    if (exchange->request.expects && !exchange->is_continued && exchange->reader.reading != READING_ENDED)
+    if (exchange->handling.request.expects && !exchange->handling.is_continued &&
+        exchange->reader.reading != READING_ENDED)
         transport_write(&self->transport, span_text("HTTP/1.1 100 Continue\r\n\r\n"));
-    exchange->is_continued = true;
+    exchange->handling.is_continued = true;
     if (self->state != CONNECTION_BODY)
         enter_state(self, CONNECTION_BODY);
 }
@@ -159,13 +153,12 @@ static void continue_to_body(struct connection *self)
 static void follow_verdict(struct connection *self)
 {
     struct exchange *exchange = self->exchange;
-    const enum verdict verdict = exchange->verdict;
-    exchange->verdict = VERDICT_NONE;
+    const enum verdict verdict = handling_take_verdict(&exchange->handling);
     if (verdict == VERDICT_CUT)
         connection_cut(self);
     else if (verdict == VERDICT_PAUSE)
         enter_state(self, CONNECTION_PAUSED);
-    else if (exchange->has_answer)
+    else if (exchange->handling.has_answer)
         enter_state(self, CONNECTION_ANSWER);
     else
         continue_to_body(self);
@@ -173,12 +166,13 @@ static void follow_verdict(struct connection *self)
 
 /* --- steps: each returns false if it has to wait for the client --- */
 
+static void read_socket(struct connection *self);
 static bool fetch_input(struct connection *self);
 
 static void announce_head(struct connection *self)
 {
-    self->exchange->is_announced = true;
-    handlers_of(self)->on_head(&self->exchange->request);
+    self->exchange->handling.is_announced = true;
+    handlers_of(self)->on_head(&self->exchange->handling.request);
     follow_verdict(self);
 }
 
@@ -197,21 +191,40 @@ static bool begin_request(struct connection *self)
 
     struct exchange *exchange = self->exchange = memory_zero(1, sizeof *exchange);
     exchange->connection = self;
-    exchange->request = (struct httpd_request){
-        .socket = self->transport.socket, .tls = self->transport.tls, .client = self->client};
-    http1_reader_init(&exchange->reader, &exchange->request, options->head_bytes_max);
+    exchange->handling = (struct handling){
+        .request = {.socket = self->transport.socket, .tls = self->transport.tls, .client = self->client},
+        .loop = self->loop,
+        .resumption = &self->letter,
+        .take_answer = take_answer};
+    http1_reader_init(&exchange->reader, &exchange->handling.request, options->head_bytes_max);
     enter_state(self, CONNECTION_HEAD);
-    if (self->transport.tls == NULL && !tls_allows_plain(options->tls)) {
-        exchange->request.fault = &https_required;
-        announce_head(self);
-    }
+    return true;
+}
+
+/** The first line may arrive in pieces. HTTP/1's reader gets those too, and does nothing before a line's end.
+ * @return true: the connection speaks HTTP/2 from now on */
+static bool detect_http2(struct connection *self)
+{
+    const size_t missing = strlen(self->preface);
+    const size_t bytes = self->input.bytes < missing ? self->input.bytes : missing;
+    self->preface = memcmp(self->input.data, self->preface, bytes) == 0 ? self->preface + bytes : NULL;
+    if (self->preface == NULL || bytes < missing)
+        return false;
+    end_exchange(self, false);
+    self->http2 = http2_new(self);
+    http2_read(self->http2, span_of(HTTP2_FIRST_LINE, strlen(HTTP2_FIRST_LINE) - missing));
+    enter_state(self, CONNECTION_PREFACE);
     return true;
 }
 
 static bool read_head(struct connection *self)
 {
     struct span no_piece;
-    if (http1_reader_next(&self->exchange->reader, &self->input, &no_piece) == READER_NEEDS_MORE)
+    if (self->preface != NULL && self->input.bytes > 0 && detect_http2(self))
+        return true;
+    if (self->preface == NULL && self->transport.tls == NULL && !tls_allows_plain(self->loop->options->tls))
+        self->exchange->handling.request.fault = &fault_https_required;
+    else if (http1_reader_next(&self->exchange->reader, &self->input, &no_piece) == READER_NEEDS_MORE)
         return fetch_input(self);
     announce_head(self);
     return true;
@@ -224,11 +237,11 @@ static bool read_body(struct connection *self)
     const enum http1_reader_event event = http1_reader_next(&exchange->reader, &self->input, &piece);
     if (event == READER_NEEDS_MORE)
         return fetch_input(self);
-    exchange->is_whole = event != READER_PIECE;
-    if (exchange->is_whole)
-        handlers_of(self)->on_whole(&exchange->request);
+    exchange->handling.is_whole = event != READER_PIECE;
+    if (exchange->handling.is_whole)
+        handlers_of(self)->on_whole(&exchange->handling.request);
     else
-        handlers_of(self)->on_body(&exchange->request, piece);
+        handlers_of(self)->on_body(&exchange->handling.request, piece);
     follow_verdict(self);
     return true;
 }
@@ -251,6 +264,39 @@ static bool write_answer(struct connection *self)
     else
         self->transport.is_broken = true;
     follow_verdict(self);
+    return true;
+}
+
+/** @return false: there was nothing to do */
+static bool write_streams(struct connection *self)
+{
+    struct bytes *block = &self->loop->block;
+    bytes_clear(block);
+    const bool has_advanced = http2_advance(self->http2, block);
+    transport_write(&self->transport, bytes_span(block));
+    return has_advanced;
+}
+
+/* Only a request that reaches the owner ends a connection's idle time. Pings and broken requests don't. */
+static bool serve_streams(struct connection *self)
+{
+    read_socket(self);
+    http2_read(self->http2, self->input);
+    self->input.bytes = 0;
+    if (self->transport.is_broken)
+        return true;
+    const bool has_advanced = write_streams(self);
+    if (http2_take_news(self->http2) && self->state != CONNECTION_STREAMS)
+        enter_state(self, CONNECTION_STREAMS);
+    if (self->state == CONNECTION_STREAMS && http2_find_activity(self->http2) == HTTP2_NO_STREAMS)
+        enter_state(self, CONNECTION_NO_STREAMS);
+    if (has_advanced || !(self->transport.has_ended || http2_has_ended(self->http2)))
+        return has_advanced;
+    if (end_streams(self)) {
+        transport_say_goodbye(&self->transport);
+        self->may_get_more = !self->transport.has_ended;
+        enter_state(self, CONNECTION_ENDING);
+    }
     return true;
 }
 
@@ -283,6 +329,7 @@ enum deadline {
     DEADLINE_HEAD,
     DEADLINE_BODY,
     DEADLINE_PROGRESS,
+    DEADLINE_TICK,
     DEADLINE_IDLE,
     DEADLINE_LINGER
 };
@@ -300,13 +347,16 @@ static const struct {
     [CONNECTION_PAUSED] = {NULL, DEADLINE_NONE, false, 0},
     [CONNECTION_ANSWER] = {write_answer, DEADLINE_PROGRESS, true, 0},
     [CONNECTION_IDLE] = {begin_request, DEADLINE_IDLE, false, HEAD_READ_BYTES},
+    [CONNECTION_PREFACE] = {serve_streams, DEADLINE_HEAD, true, HEAD_READ_BYTES},
+    [CONNECTION_STREAMS] = {serve_streams, DEADLINE_TICK, true, TRANSPORT_READ_BYTES_MAX},
+    [CONNECTION_NO_STREAMS] = {serve_streams, DEADLINE_IDLE, false, TRANSPORT_READ_BYTES_MAX},
+    [CONNECTION_DRAINING] = {NULL, DEADLINE_NONE, false, 0},
     [CONNECTION_ENDING] = {end_connection, DEADLINE_IDLE, false, 0},
     [CONNECTION_LINGERING] = {discard_input, DEADLINE_LINGER, false, 0},
     [CONNECTION_CLOSED] = {NULL, DEADLINE_NONE, false, 0},
 };
 
-/** @return false: there is no input now. If none will ever come, the connection has closed */
-static bool fetch_input(struct connection *self)
+static void read_socket(struct connection *self)
 {
     if (self->input.bytes == 0 && self->may_read && !self->transport.has_ended) {
         const uint64_t received_bytes = self->transport.received_bytes;
@@ -316,6 +366,12 @@ static bool fetch_input(struct connection *self)
         self->needs_deadline |= self->state == CONNECTION_BODY && self->loop->options->allows_slow_bodies &&
                                 self->transport.received_bytes > received_bytes;
     }
+}
+
+/** @return false: there is no input now. If none will ever come, the connection has closed */
+static bool fetch_input(struct connection *self)
+{
+    read_socket(self);
     if (self->transport.is_broken || (self->input.bytes == 0 && self->transport.has_ended))
         connection_cut(self);
     return self->state != CONNECTION_CLOSED && self->input.bytes > 0;
@@ -330,7 +386,9 @@ static uint32_t find_deadline_ms(const struct connection *self)
     case DEADLINE_BODY:
         return options->body_ms;
     case DEADLINE_PROGRESS:
-        return self->exchange->patience_ms / STALLS_MAX;
+        return self->exchange->handling.patience_ms / STALLS_MAX;
+    case DEADLINE_TICK:
+        return HTTP2_TICK_MS;
     case DEADLINE_IDLE:
         return options->idle_ms;
     default:
@@ -367,11 +425,18 @@ static void end_turn(struct connection *self, int events)
         bytes_append(&self->unread, self->input.data, self->input.bytes);
         self->input = bytes_span(&self->unread);
     }
-    if (self->state == CONNECTION_PAUSED) {
+    if (states[self->state].step == NULL) {
         (void)uv_timer_stop(&self->timer);
         return;
     }
     watch_socket(self, events);
+    if (self->state == CONNECTION_STREAMS) {
+        if (http2_find_activity(self->http2) == HTTP2_AWAITS_OWNER) {
+            (void)uv_timer_stop(&self->timer);
+            return;
+        }
+        self->needs_deadline |= !uv_is_active((uv_handle_t *)&self->timer);
+    }
     if (!self->needs_deadline)
         return;
     self->needs_deadline = false;
@@ -393,7 +458,8 @@ static void take_turn(struct connection *self, bool may_read)
         if (transport->is_broken)
             connection_cut(self);
         else if (transport->unsent.length > 0 || needs_input ||
-                 (steps >= STEPS_MAX && self->state == CONNECTION_ANSWER))
+                 (steps >= STEPS_MAX &&
+                  (self->state == CONNECTION_ANSWER || self->state == CONNECTION_STREAMS)))
             break;
         else
             needs_input = !states[self->state].step(self);
@@ -405,10 +471,10 @@ static void on_poll(uv_poll_t *poll, int status, int events)
 {
     struct connection *self = poll->data;
     self->transport.is_broken |= status < 0;
-    if (self->state == CONNECTION_PAUSED)
+    if (states[self->state].step == NULL)
         watch_socket(self, 0);
-    else
-        take_turn(self, (events & UV_READABLE) != 0);
+    else /* by HTTP/2, new requests arrive during a long answer */
+        take_turn(self, (events & UV_READABLE) != 0 || self->http2 != NULL);
 }
 
 /** The kernel's queue can be large, so a slow client may be reading for long before there is room for another write. */
@@ -420,6 +486,16 @@ static bool is_still_taking(struct connection *self)
     return self->stalls < STALLS_MAX;
 }
 
+/** No answer can advance while the socket is full, although a slow client may be reading all the time. */
+static bool tick_streams(struct connection *self)
+{
+    const uint64_t before = self->taken;
+    self->taken = transport_count_taken(&self->transport);
+    if (self->events == UV_WRITABLE && self->taken != before)
+        http2_note_progress(self->http2);
+    return http2_tick(self->http2);
+}
+
 static void on_deadline(uv_timer_t *timer)
 {
     struct connection *self = timer->data;
@@ -428,6 +504,11 @@ static void on_deadline(uv_timer_t *timer)
         start_timer(self);
         return;
     }
+    if (self->state == CONNECTION_STREAMS && tick_streams(self)) {
+        take_turn(self, true);
+        return;
+    }
+    self->transport.is_broken |= self->state == CONNECTION_STREAMS; /* it waits for no paused stream */
     self->loop->options->counts->cut += states[self->state].is_slow;
     connection_cut(self);
 }
@@ -436,7 +517,7 @@ bool connection_displace(struct connection *self)
 {
     const uint64_t since_ms = self->idle_since_ms;
     take_turn(self, true);
-    if (self->state != CONNECTION_IDLE || self->idle_since_ms != since_ms)
+    if (!is_idle(self) || self->idle_since_ms != since_ms)
         return false;
     connection_cut(self);
     return true;
@@ -444,16 +525,21 @@ bool connection_displace(struct connection *self)
 
 /* --- the beginning --- */
 
+static void wake_connection(struct loop_letter *letter);
+
 void connection_new(struct loop *loop, int socket, const struct sockaddr_storage *address)
 {
     struct connection *self = memory_zero(1, sizeof *self);
     self->loop = loop;
-    self->transport = (struct transport){.socket = socket, .offer = loop->options->tls};
+    self->transport = (struct transport){
+        .socket = socket, .offer = loop->options->tls, .offers_http2 = loop->options->allows_http2};
+    self->preface = loop->options->allows_http2 ? HTTP2_FIRST_LINE : NULL;
+    self->letter.deliver = wake_connection;
     self->address = *address;
     link_init(&self->in_loop);
     if (address->ss_family != AF_UNIX) /* each write is all that there is to say */
         (void)setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
-    loop_post(loop, self);
+    loop_post(loop, &self->letter);
 }
 
 static void open_connection(struct connection *self)
@@ -474,17 +560,43 @@ static void open_connection(struct connection *self)
     take_turn(self, true);
 }
 
-void connection_wake(struct connection *self)
+/* --- resuming --- */
+
+static void resume_exchange(struct connection *self)
 {
-    if (self->state == CONNECTION_POSTED) {
-        open_connection(self);
-        return;
-    }
     CHECK(self->state == CONNECTION_PAUSED, "only a paused request is resumed");
     enter_state(self, CONNECTION_BODY);
-    if (!self->exchange->has_answer)
-        handlers_of(self)->on_resume(&self->exchange->request);
+    if (!self->exchange->handling.has_answer)
+        handlers_of(self)->on_resume(&self->exchange->handling.request);
     follow_verdict(self);
     if (self->state != CONNECTION_CLOSED)
         take_turn(self, false);
+}
+
+/** The connection was cut, but the answers of its resumed streams still leave if the kernel takes them at once. */
+static void drain_streams(struct connection *self)
+{
+    const struct transport *transport = &self->transport;
+    for (uint32_t steps = 0; steps < STEPS_MAX; steps++)
+        if (transport->is_broken || transport->unsent.length > 0 || !write_streams(self))
+            break;
+    connection_cut(self);
+}
+
+static void wake_connection(struct loop_letter *letter)
+{
+    struct connection *self = CONTAINER_OF(letter, struct connection, letter);
+    if (self->state == CONNECTION_POSTED)
+        open_connection(self);
+    else if (self->state == CONNECTION_DRAINING)
+        drain_streams(self);
+    else if (self->state == CONNECTION_STREAMS)
+        take_turn(self, false);
+    else
+        resume_exchange(self);
+}
+
+void connection_ask_for_turn(struct connection *self)
+{
+    loop_defer(self->loop, &self->letter);
 }

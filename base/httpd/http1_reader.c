@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "base/check.h"
+#include "base/httpd/handling.h"
 
 /* Fuzzed by: httpd */
 
@@ -22,13 +23,11 @@ static const struct httpd_fault
     bad_header = {400, "malformed",
                   "a header isn't one line of the form Name: value, with no space before the colon"},
     control_in_header = {400, "invalid_header", "a header has a control character"},
-    bad_host = {400, "malformed", "a request must have exactly one Host header"},
     bad_length = {400, "malformed", "the request must give the length of its body once, in one way"},
     bad_chunk = {400, "malformed", "a chunk of the body doesn't have the size that it states"},
     unknown_coding = {501, "unknown_coding", "the only supported Transfer-Encoding is chunked"},
     huge_length = {413, "too_big", "the body is too long"},
-    long_request_line = {414, "uri_too_long", "the request line is too long"},
-    long_headers = {431, "headers_too_big", "the headers are too long; cookies are the usual cause"};
+    long_request_line = {414, "uri_too_long", "the request line is too long"};
 
 void http1_reader_init(struct http1_reader *self, struct httpd_request *request, uint32_t head_bytes_max)
 {
@@ -213,7 +212,7 @@ static const struct httpd_fault *end_head(struct http1_reader *self)
     const bool is_old = parsed->minor == 0;
     publish_head(self);
     if (self->hosts > 1 || (self->hosts == 0 && !is_old))
-        return &bad_host;
+        return &fault_bad_host;
     if (is_old && self->has_coding)
         return &bad_length;
     /* The library and the owner must see the same body. */
@@ -288,7 +287,7 @@ static const struct httpd_fault *take_line(struct http1_reader *self, struct spa
     *input = skip_bytes(*input, line.bytes);
     self->line_bytes += line.bytes;
     if (self->line_bytes > self->line_bytes_max)
-        return self->reading == READING_REQUEST_LINE ? &long_request_line : &long_headers;
+        return self->reading == READING_REQUEST_LINE ? &long_request_line : &fault_long_headers;
     if (end == NULL || self->line.length > 0) {
         bytes_append(&self->line, line.data, line.bytes);
         line = bytes_span(&self->line);

@@ -4,8 +4,9 @@
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 #include <unistd.h>
+
+#include "base/httpd/handling.h"
 
 /* --- the head --- */
 
@@ -54,22 +55,9 @@ static const char *name_status(uint32_t status)
     return ""; /* the name is optional */
 }
 
-static const char *format_date(void)
-{
-    static _Thread_local char text[32];
-    static _Thread_local time_t written = -1;
-    const time_t now = time(NULL);
-    struct tm parts;
-    if (now != written && gmtime_r(&now, &parts) != NULL)
-        (void)strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", &parts);
-    written = now;
-    return text;
-}
-
-/* A value may come from a client. With a line break it could forge headers, so it is left out. */
 static void add_header(struct http1_writer *self, const char *name, const char *value)
 {
-    if (value[0] == '\0' || strpbrk(value, "\r\n") != NULL)
+    if (!handling_allows_value(value))
         return;
     bytes_append_text(&self->head, name);
     bytes_append_text(&self->head, ": ");
@@ -88,7 +76,7 @@ void http1_writer_init(struct http1_writer *self, const struct httpd_answer *ans
 
     bytes_printf(&self->head, "HTTP/1.1 %u %s\r\n", answer->status, name_status(answer->status));
     if (!answer->omits_date)
-        add_header(self, "Date", format_date());
+        add_header(self, "Date", handling_format_date());
     for (uint32_t i = 0; i < answer->header_count; i++)
         if (strcasecmp(answer->headers[i].name, "Connection") == 0)
             self->keeps_alive = false;

@@ -8,9 +8,12 @@
  * In each of the first three, and in on_resume, it may call one of httpd_answer(), httpd_pause() and httpd_cut(). From on_whole on
  * it must. After an answer or a cut only on_done follows.
  *
+ * By HTTP/2, a connection carries several requests at once. Each one beside the first counts as a connection of its own, with an
+ * on_open and an on_close, so a `client` never has two requests. A fault, a cut or an early answer then ends only the stream.
+ *
  * Invariants:
  *   (1) every on_head has one on_done, and every accepted on_open one on_close;
- *   (2) nothing happens to a paused request or its socket until httpd_resume(), even if the client has gone;
+ *   (2) a paused request stays as it is, and its socket open, until httpd_resume(), even if the client has gone;
  *   (3) a request reaches on_whole without a fault only if it can be read in one way.
  *
  * Threads: each connection stays on one of the server's threads, where all its handlers run. A handler that blocks holds up the
@@ -44,6 +47,7 @@ struct httpd_request {
     const struct httpd_fault *fault;
 
     int socket;
+    bool is_multiplexed;     /* other requests may be using the socket */
     struct tls_session *tls; /* NULL: plain HTTP */
     void *client;            /* what on_open returned */
     void *owner;             /* for the owner's use */
@@ -100,6 +104,8 @@ void httpd_resume(struct httpd_request *request);
 
 /* --- the server --- */
 
+#define HTTPD_SHARED_SOCKET (-2) /* what on_open gets for a further request of an HTTP/2 connection */
+
 struct httpd_handlers {
     /** @return the `client` of the connection's requests; NULL closes it. The socket stays open until on_close has returned, and
      * any thread may shut it down */
@@ -117,7 +123,8 @@ struct httpd_handlers {
 };
 
 struct httpd_counts {
-    _Atomic uint64_t cut;       /* connections whose client missed a deadline, other than between requests */
+    _Atomic uint64_t
+        cut; /* clients that missed a deadline, other than between requests, or broke HTTP/2's rules */
     _Atomic uint64_t displaced; /* idle connections that were closed for a waiting client */
 };
 
@@ -126,6 +133,7 @@ struct httpd_options {
     void *context;
     struct httpd_counts *counts; /* the server adds to them */
     struct tls *tls; /* NULL: plain HTTP. Otherwise plain clients get a fault, unless tls_allows_plain() */
+    bool allows_http2;
     uint32_t threads;
     uint32_t connections_max; /* further clients wait in the kernel's queue */
     uint32_t head_bytes_max;  /* of the request line and the headers; likewise of trailers */

@@ -115,9 +115,17 @@ void listener_start(struct listener *self)
     self->thread = thread_start("http-listener", work, self);
 }
 
+bool listener_enter(struct listener *self)
+{
+    if (self == NULL || atomic_fetch_add(&self->connections, 1) < self->connections_max)
+        return true;
+    listener_left(self);
+    return false;
+}
+
 void listener_left(struct listener *self)
 {
-    if (atomic_fetch_sub(&self->connections, 1) >= self->connections_max)
+    if (self != NULL && atomic_fetch_sub(&self->connections, 1) >= self->connections_max)
         wake(self);
 }
 

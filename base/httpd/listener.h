@@ -28,7 +28,9 @@ struct listener *listener_new(const struct listen_sockets *sockets, uint32_t con
                               listener_take_fn *take, listener_crowded_fn *crowded, void *context);
 /** From now on connections are taken; before, they wait. */
 void listener_start(struct listener *self);
-/** A connection that was taken has ended. Any thread. */
+/** Takes a connection's place for a stream. Any thread; NULL has room. @return false: all are taken */
+bool listener_enter(struct listener *self);
+/** A connection that was taken has ended, or a stream that had entered. Any thread; NULL is fine. */
 void listener_left(struct listener *self);
 /** Closes the sockets: new clients are refused from now on. After the start; twice is fine. */
 void listener_stop(struct listener *self);

@@ -8,8 +8,7 @@
 #include "base/process/thread.h"
 #include "base/process/wake.h"
 
-#define CONNECTION_OF(link, member)                                                                          \
-    ((struct connection *)(void *)((char *)(link)-offsetof(struct connection, member)))
+#define CONNECTION_OF(link, member) CONTAINER_OF(link, struct connection, member)
 
 void loop_file(struct loop *self, struct connection *connection, struct link *list)
 {
@@ -23,11 +22,11 @@ void loop_file(struct loop *self, struct connection *connection, struct link *li
 
 /* --- news from other threads --- */
 
-void loop_post(struct loop *self, struct connection *connection)
+void loop_post(struct loop *self, struct loop_letter *letter)
 {
     self->posters++;
     pthread_mutex_lock(&self->lock);
-    link_append(&self->inbox, &connection->in_inbox);
+    link_append(&self->inbox, &letter->link);
     pthread_mutex_unlock(&self->lock);
     wake_send(self->wake); /* after the lock, which the woken thread would otherwise wait for */
     self->posters--;
@@ -39,6 +38,21 @@ void loop_ask_for_room(struct loop *self)
     wake_send(self->wake);
 }
 
+void loop_defer(struct loop *self, struct loop_letter *letter)
+{
+    if (link_is_empty(&letter->link))
+        link_append(&self->deferred, &letter->link);
+}
+
+static void deliver_letters(struct link *letters)
+{
+    while (!link_is_empty(letters)) {
+        struct loop_letter *letter = CONTAINER_OF(letters->next, struct loop_letter, link);
+        link_remove(&letter->link);
+        letter->deliver(letter);
+    }
+}
+
 /* Takes only what is there now, so that a busy inbox doesn't starve the sockets. */
 static void empty_inbox(struct loop *self)
 {
@@ -47,11 +61,8 @@ static void empty_inbox(struct loop *self)
     link_append(&self->inbox, &taken);
     link_remove(&self->inbox); /* `taken` is now the head of that list */
     pthread_mutex_unlock(&self->lock);
-    while (!link_is_empty(&taken)) {
-        struct connection *connection = CONNECTION_OF(taken.next, in_inbox);
-        link_remove(&connection->in_inbox);
-        connection_wake(connection);
-    }
+    deliver_letters(&taken);
+    deliver_letters(&self->deferred);
 }
 
 static void cut_connection(struct link *link)
@@ -85,6 +96,7 @@ struct loop *loop_new(const struct httpd_options *options, struct listener *list
     link_init(&self->busy);
     link_init(&self->idle);
     link_init(&self->inbox);
+    link_init(&self->deferred);
     pthread_mutex_init(&self->lock, NULL);
     const int status = uv_loop_init(&self->uv);
     CHECK(status == 0, "no event loop for HTTP: %s", uv_strerror(status));

@@ -15,6 +15,14 @@ struct connection;
 struct listener;
 struct wake;
 
+#define CONTAINER_OF(pointer, type, member) ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
+
+/** A call on the loop's thread. It is a member of what it concerns. */
+struct loop_letter {
+    struct link link;
+    void (*deliver)(struct loop_letter *self);
+};
+
 struct loop {
     const struct httpd_options *options;
     struct listener *listener; /* is told when a connection has closed; may be NULL */
@@ -29,7 +37,8 @@ struct loop {
 
     struct wake *wake;
     pthread_mutex_t lock; /* guards the inbox */
-    struct link inbox;    /* connections that are new, or were resumed */
+    struct link inbox;    /* letters: of new connections, and of resumed requests */
+    struct link deferred; /* letters that follow those of the inbox; the loop's thread alone */
     atomic_uint posters;  /* threads that are in loop_post() */
     atomic_bool needs_room, is_stopping;
 };
@@ -43,8 +52,9 @@ void loop_stop(struct loop *self);
 /** No connection may be left. */
 void loop_free(struct loop *self);
 
-/** Has connection_wake() called on the loop's thread. */
-void loop_post(struct loop *self, struct connection *connection);
+void loop_post(struct loop *self, struct loop_letter *letter);
+/** While a posted letter is delivered: delivers this one after the others, once however often it is deferred. */
+void loop_defer(struct loop *self, struct loop_letter *letter);
 /** Has the loop close the connection that has been idle longest. */
 void loop_ask_for_room(struct loop *self);
 /** Moves the connection to the end of its list. @param list  `busy` or `idle`; NULL: it has closed */

@@ -95,7 +95,7 @@ struct span transport_read(struct transport *self, struct transport_buffers *buf
     if (received.bytes == 0)
         return received;
     if (self->offer != NULL && buffers->received[0] == TLS_HANDSHAKE)
-        self->tls = tls_session_accept(self->offer, "http/1.1");
+        self->tls = tls_session_accept(self->offer, self->offers_http2);
     self->offer = NULL;
     if (self->tls == NULL)
         return received;

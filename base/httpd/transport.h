@@ -18,8 +18,9 @@ struct transport {
     struct tls_session *tls; /* NULL: plain */
     struct bytes unsent;
     uint64_t sent_bytes, received_bytes;
-    bool has_ended; /* the client sends nothing more, but may still read */
-    bool is_broken; /* neither way works */
+    bool offers_http2; /* in the handshake */
+    bool has_ended;    /* the client sends nothing more, but may still read */
+    bool is_broken;    /* neither way works */
 };
 
 /** What the transports of one thread read into. */

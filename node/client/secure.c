@@ -105,6 +105,8 @@ CURL *secure_prepare(struct secure *self, struct tls *tls, struct secure_sockets
     call.check_context = self;
     CURL *easy = http_call_prepare(reused, &call);
     *self = (struct secure){.tls = tls, .sockets = sockets, .easy = easy};
+    /* has_ended() needs it, and so does a timeout: libcurl would keep a dead HTTP/2 connection. */
+    (void)curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     if (tls)
         (void)curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_3);
     if (!tls || !sockets)

@@ -156,7 +156,8 @@ static void evict_stream(struct admission *self, struct admission_ticket *ticket
     set_use(self, ticket, USE_OTHER);
     set_standing(ticket, STANDING_CLOSED);
     self->yielded_total++;
-    shutdown(ticket->socket, SHUT_RDWR);
+    if (ticket->socket != HTTPD_SHARED_SOCKET)
+        shutdown(ticket->socket, SHUT_RDWR);
     if (ticket->request != NULL) /* a paused connection doesn't notice that */
         ticket->request->route->yield(ticket->request);
 }
@@ -214,10 +215,14 @@ struct admission_ticket *admission_enter(struct admission *self, uint32_t listen
     address->connections[ticket->standing]++;
     ticket->pool->connections++;
     pthread_mutex_unlock(&self->lock);
-    if (ticket->standing == STANDING_CLOSED) {
-        note_refusal(self, &from);
-        shutdown(socket, SHUT_RDWR);
+    if (ticket->standing != STANDING_CLOSED)
+        return ticket;
+    note_refusal(self, &from);
+    if (socket == HTTPD_SHARED_SOCKET) {
+        admission_leave(self, ticket);
+        return NULL;
     }
+    shutdown(socket, SHUT_RDWR);
     return ticket;
 }
 
@@ -246,10 +251,10 @@ bool admission_make_room(struct admission *self, uint32_t listener)
 
 /* --- requests --- */
 
-static enum use find_use(struct request *request)
+static enum use find_use(const struct admission_ticket *ticket, struct request *request)
 {
-    if (request->route->yield != NULL)
-        return USE_STREAM;
+    if (request->route->yield != NULL) /* an eviction must not shut down the socket of other requests */
+        return request->http->is_multiplexed && ticket->socket != HTTPD_SHARED_SOCKET ? USE_HOST : USE_STREAM;
     return request->route->for_hosts || request->is_agent || principal_is_host(request->prover) ? USE_HOST
                                                                                                 : USE_OTHER;
 }
@@ -259,7 +264,7 @@ void admission_check_address(struct admission *self, struct admission_ticket *ti
     struct admitted *address = ticket->address;
     if (ticket->standing != STANDING_SURPLUS)
         return;
-    const bool may_evict = !request->answer.ready && find_use(request) != USE_STREAM;
+    const bool may_evict = !request->answer.ready && find_use(ticket, request) != USE_STREAM;
     pthread_mutex_lock(&self->lock);
     if (may_evict && !address_has_room(self, address) && address->stream_count > 0)
         evict_stream(self, TICKET_OF(address->streams.next, in_address));
@@ -288,7 +293,7 @@ static void note_refused_host(struct admission *self)
 
 bool admission_begin_request(struct admission *self, struct admission_ticket *ticket, struct request *request)
 {
-    const enum use use = find_use(request);
+    const enum use use = find_use(ticket, request);
     if (use != USE_STREAM && use == ticket->use && ticket->standing == STANDING_SERVED)
         return true;
     pthread_mutex_lock(&self->lock);

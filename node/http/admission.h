@@ -6,6 +6,8 @@
  * Hosts may use seven eighths of a listener's connections. A connection counts as what its latest request was, also while it is
  * idle. At each bound, a host's second stream yields to anything but another second stream.
  *
+ * By HTTP/2, each request beside the first has a ticket of its own, without a socket.
+ *
  * Threads: any. A ticket's socket is open from admission_enter() to admission_leave(). */
 #pragma once
 
@@ -28,7 +30,7 @@ struct admission *admission_new(uint32_t connections_max, uint32_t per_address_m
 /** Every connection has left. */
 void admission_free(struct admission *self);
 
-/** Shuts the socket down if its address is far past the bound. */
+/** Shuts the socket down if its address is far past the bound. For HTTPD_SHARED_SOCKET, it returns NULL then. */
 struct admission_ticket *admission_enter(struct admission *self, uint32_t listener, int socket,
                                          const struct sockaddr *client);
 void admission_leave(struct admission *self, struct admission_ticket *ticket);

@@ -208,9 +208,12 @@ struct connection {
 static void *on_open(void *context, int socket, const struct sockaddr *address)
 {
     const struct door *door = context;
+    struct admission_ticket *ticket = admission_enter(door->server->admission, door->number, socket, address);
+    if (ticket == NULL)
+        return NULL;
     struct connection *connection = memory_zero(1, sizeof *connection);
     connection->server = door->server;
-    connection->ticket = admission_enter(door->server->admission, door->number, socket, address);
+    connection->ticket = ticket;
     return connection;
 }
 
@@ -423,6 +426,7 @@ static void open_door(struct http_server *self, uint32_t number, struct tls *tls
                                           .context = door,
                                           .counts = &self->counts,
                                           .tls = tls,
+                                          .allows_http2 = self->options.allows_http2,
                                           .threads = self->options.threads,
                                           .connections_max = self->options.connections_max,
                                           .head_bytes_max = self->options.header_bytes_max,

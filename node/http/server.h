@@ -35,6 +35,7 @@ struct http_options {
     struct tls
         *own_tls; /* with a certificate of the operator's own, at own_listen_address; NULL: no such place */
     const char *own_listen_address;
+    bool allows_http2;
     uint32_t threads;                     /* 0: 2 */
     uint32_t connections_max;             /* 16,384 */
     uint32_t connections_per_address_max; /* 1,024 */

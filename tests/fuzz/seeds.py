@@ -19,6 +19,7 @@ import tempfile
 from corpus import pack, unpack
 from seeds_archive import ARCHIVES
 from seeds_backup import BACKUP_FILES
+from seeds_http2 import HTTP2_INPUTS
 from seeds_jwt import ISSUER_REPORT, JWT_INPUTS, login_routes
 
 PLAN = ('{"plan_id":"p1","artifact":{"name":"app","version":"2","previous_version":"1"},"stages":[{"stage_id":"s1","target":{"percent":5},'
@@ -561,6 +562,8 @@ def write_all(build, corpus):
                                ("host.forget", 156, {"listened_ms": 1000}),
                                ("host.join", 174, {"invitation": "1" * 64, "token": "2" * 64, "host_id": "w1"})):
         write(corpus / "command", name, bytes([number]) + json.dumps(body).encode())
+    for name, content in HTTP2_INPUTS.items():
+        write(corpus / "http2", name, content)
     for name, content in JWT_INPUTS.items():
         write(corpus / "jwt", name, content)
     write(corpus / "command", "issuer.report", ISSUER_REPORT)

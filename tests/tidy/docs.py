@@ -146,7 +146,7 @@ def problems():
 
 def wrong_reference():
     errors, page = [], (ROOT / "docs/reference/configuration.md").read_text()
-    rows = dict(re.findall(r"^\| `([a-z_.]+)` \| (.*?) \|", page, re.M))
+    rows = dict(re.findall(r"^\| `([a-z0-9_.]+)` \| (.*?) \|", page, re.M))
     for path, default in settings():
         if path not in rows:
             errors.append(f"configuration.md lacks {path}")

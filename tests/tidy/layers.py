@@ -81,7 +81,7 @@ OWNERS = {
     r"zlib\.h": ["base/archive/gzip.c"],
     r"systemd/.*": ["node/supervisor.c"],
     r"archive(_entry)?\.h|base/archive/tarball_internal\.h": ["base/archive/tarball*"],
-    r"nghttp2/.*": ["tools/load/grpc.c"],
+    r"nghttp2/.*": ["base/httpd/http2.c", "tools/load/grpc.c"],
     r"gnutls/.*": ["base/hash.c", "base/crypto/*.c", "tools/load/channel.c"],
     r"pthread\.h|threads\.h": ["base/*.c", "base/httpd/loop.h", "base/process/thread.h", "fsm/moment.c", "node/*.c", "node/http/*", "agent/*", "chaos/calls/slow_calls.c", "chaos/sim/whole/fake_*"],
 }

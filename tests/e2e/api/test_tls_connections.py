@@ -70,12 +70,13 @@ def test_requests_sent_together_are_all_answered():
         assert connection.sock.makefile("rb").read().count(b"HTTP/1.1 200 ") == 1021
 
 
-def test_a_client_that_prefers_http_2_is_told_to_use_http_1():
+def test_alpn_names_the_newest_protocol_that_the_client_offers():
     with Cluster(1, secure=True) as cluster:
-        context = cluster.security.context()
-        context.set_alpn_protocols(["h2", "http/1.1"])
-        with context.wrap_socket(connect(cluster.nodes[0]), server_hostname="127.0.0.1") as client:
-            assert client.selected_alpn_protocol() == "http/1.1"
+        for offered, chosen in (["h2", "http/1.1"], "h2"), (["http/1.1"], "http/1.1"), (["other"], None):
+            context = cluster.security.context()
+            context.set_alpn_protocols(offered)
+            with context.wrap_socket(connect(cluster.nodes[0]), server_hostname="127.0.0.1") as client:
+                assert client.selected_alpn_protocol() == chosen
 
 
 def time_requests_ns(node):

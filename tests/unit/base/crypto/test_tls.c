@@ -390,7 +390,7 @@ static void stranger_is_heard_behind_empty_records(void **state)
 {
     struct authority *authority = sample_authority_new();
     struct tls *tls = tls_of(authority, "n1", 0);
-    struct tls_session *server = tls_session_accept(tls, "http/1.1");
+    struct tls_session *server = tls_session_accept(tls, true);
     struct stranger client = {0};
     struct bytes said = {0};
     struct error error = {0};

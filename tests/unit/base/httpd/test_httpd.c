@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -48,6 +49,13 @@ static bool give_once(void *context, struct span *piece)
     return is_first;
 }
 
+static bool give_forever(void *context, struct span *piece)
+{
+    (void)context;
+    *piece = span_of(large, sizeof large);
+    return true;
+}
+
 static void answer_by_path(struct httpd_request *request)
 {
     const struct httpd_header headers[] = {{"Forged", "a\r\nSet-Cookie: b"}, {"Empty", ""}};
@@ -65,6 +73,8 @@ static void answer_by_path(struct httpd_request *request)
         answer.stream = give_once;
         answer.stream_context = request;
     }
+    if (strcmp(request->path, "/endless") == 0)
+        answer.stream = give_forever;
     if (strcmp(request->path, "/unreadable") == 0) {
         answer.file.descriptor = -1;
         answer.file.bytes = 10;
@@ -129,6 +139,7 @@ static int open_server(void **state, uint32_t patience_ms)
     const struct httpd_options options = {.handlers = &handlers,
                                           .context = self,
                                           .counts = &self->counts,
+                                          .allows_http2 = true,
                                           .threads = 1,
                                           .connections_max = 8,
                                           .head_bytes_max = 4096,
@@ -325,6 +336,143 @@ static void closing_waits_for_a_paused_request_and_sends_its_answer(void **state
     assert_string_equal(hear_all(self, waiting), OK CLOSES EMPTY);
 }
 
+/* --- HTTP/2; tests/e2e/api/test_http2.py has its bounds and real clients --- */
+
+enum { DATA = 0, HEADERS = 1, RST_STREAM = 3, SETTINGS = 4, GOAWAY = 7, WINDOW_UPDATE = 8 };
+enum { END_STREAM = 1, END_HEADERS = 4, WHOLE = END_STREAM | END_HEADERS };
+enum { INTERNAL_ERROR = 2, REFUSED_STREAM = 7, CANCEL = 8 };
+
+static void send_frame(int fd, uint8_t type, uint8_t flags, uint32_t stream, struct span payload)
+{
+    uint8_t frame[64] = {0, 0, (uint8_t)payload.bytes, type, flags};
+    put_u32(frame + 5, stream);
+    memcpy(frame + 9, payload.data, payload.bytes);
+    assert_true(send_all(fd, span_of(frame, 9 + payload.bytes)));
+}
+
+static int connect_by_http2(const struct fixture *self)
+{
+    const int fd = connect_and_send(self, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+    send_frame(fd, SETTINGS, 0, 0, span_text(""));
+    return fd;
+}
+
+static void send_get(int fd, uint32_t stream, const char *path, uint8_t flags)
+{
+    char block[48];
+    snprintf(block, sizeof block, "\x82\x86\x01\x01x\x04%c%s", (int)strlen(path), path);
+    send_frame(fd, HEADERS, flags, stream, span_text(block));
+}
+
+static void hear_exactly(int fd, uint8_t *out, size_t bytes)
+{
+    for (size_t at = 0; at < bytes;) {
+        const ssize_t got = TEMP_FAILURE_RETRY(recv(fd, out + at, bytes - at, 0));
+        assert_true(got > 0);
+        at += (size_t)got;
+    }
+}
+
+/** Skips other frames. @return the first four bytes of the payload, which are a reset's code */
+static uint32_t await_frame(int fd, uint8_t type, uint32_t stream)
+{
+    uint8_t head[9], payload[UINT16_MAX] = {0};
+    do {
+        hear_exactly(fd, head, sizeof head);
+        hear_exactly(fd, payload, get_u16(head + 1));
+    } while (head[3] != type || get_u32(head + 5) != stream);
+    return get_u32(payload);
+}
+
+static void open_windows(int fd)
+{
+    send_frame(fd, SETTINGS, 0, 0, span_of("\0\4\x70\0\0\0", 6));
+    send_frame(fd, WINDOW_UPDATE, 0, 0, span_of("\x70\0\0\0", 4));
+}
+
+static void paused_stream_holds_up_no_other_and_outlives_its_client(void **state)
+{
+    struct fixture *self = *state;
+    const int fd = connect_by_http2(self);
+    send_get(fd, 1, "/pause", WHOLE);
+    send_get(fd, 3, "/unreadable", WHOLE);
+    assert_int_equal(await_frame(fd, RST_STREAM, 3), INTERNAL_ERROR);
+    wait_until(self->paused != NULL);
+    send_frame(fd, RST_STREAM, 0, 1, span_of("\0\0\0\10", 4));
+    send_get(fd, 5, "/stream", WHOLE);
+    await_frame(fd, DATA, 5);
+    close(fd);
+    assert_string_equal(ask(self, LAST), OK CLOSES EMPTY);
+    assert_int_equal(self->opened, 4);
+    wait_until(self->closed == 3);
+    assert_string_equal(self->paused->path, "/pause");
+    httpd_resume(self->paused);
+    wait_until(self->closed == 4);
+    assert_int_equal(self->dropped, 2);
+}
+
+/* The server has eight places. */
+static void streams_take_the_places_of_connections(void **state)
+{
+    const int fd = connect_by_http2(*state);
+    for (uint32_t stream = 1; stream <= 17; stream += 2)
+        send_get(fd, stream, "/", END_HEADERS);
+    assert_int_equal(await_frame(fd, RST_STREAM, 17), REFUSED_STREAM);
+    send_frame(fd, DATA, END_STREAM, 15, span_text("body"));
+    await_frame(fd, HEADERS, 15);
+    assert_string_equal(ask(*state, LAST), OK CLOSES EMPTY);
+    close(fd);
+}
+
+/* The first answer has used up the connection's window. Each new piece of it goes to the next answer in turn. */
+static void short_answer_passes_a_long_one(void **state)
+{
+    const int fd = connect_by_http2(*state);
+    send_frame(fd, SETTINGS, 0, 0, span_of("\0\4\x70\0\0\0", 6));
+    send_get(fd, 1, "/large", WHOLE);
+    await_frame(fd, DATA, 1);
+    send_get(fd, 3, "/small", WHOLE);
+    send_frame(fd, WINDOW_UPDATE, 0, 0, span_of("\0\1\0\0", 4));
+    await_frame(fd, DATA, 3);
+    close(fd);
+}
+
+static void late_streams_and_connections_end(void **state)
+{
+    struct fixture *self = *state;
+    const int no_body = connect_by_http2(self), no_window = connect_by_http2(self),
+              half_head = connect_by_http2(self), deaf = connect_by_http2(self);
+    send_get(no_body, 1, "/", END_HEADERS);
+    send_get(no_window, 1, "/large", WHOLE);
+    send_get(half_head, 1, "/", 0);
+    open_windows(deaf);
+    send_get(deaf, 1, "/endless", WHOLE);
+    assert_int_equal(await_frame(no_body, RST_STREAM, 1), CANCEL);
+    assert_int_equal(await_frame(no_window, RST_STREAM, 1), CANCEL);
+    await_frame(half_head, GOAWAY, 0);
+    wait_until(!send_all(no_body, span_of("\0\0\10\6\0\0\0\0\0pingpong", 17))); /* it is idle all the same */
+    wait_until(self->closed == 4);
+    assert_int_equal(self->counts.cut, 4);
+    close(no_body), close(no_window), close(half_head), close(deaf);
+}
+
+static void closing_waits_for_a_paused_stream_and_sends_its_answer(void **state)
+{
+    struct fixture *self = *state;
+    pthread_t closer;
+    const int fd = connect_by_http2(self);
+    send_get(fd, 1, "/pause", WHOLE);
+    wait_until(self->paused != NULL);
+    assert_int_equal(pthread_create(&closer, NULL, close_server, self->server), 0);
+    self->server = NULL;
+    assert_int_equal(await_frame(fd, GOAWAY, 0), 1);
+    httpd_resume(self->paused);
+    pthread_join(closer, NULL);
+    await_frame(fd, HEADERS, 1);
+    assert_int_equal(self->sent, 1);
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -337,6 +485,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(our_own_delay_cuts_no_client, set_up_impatient, tear_down),
         cmocka_unit_test_setup_teardown(paused_request_outlives_its_client, set_up, tear_down),
         cmocka_unit_test_setup_teardown(closing_waits_for_a_paused_request_and_sends_its_answer, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(paused_stream_holds_up_no_other_and_outlives_its_client, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(streams_take_the_places_of_connections, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(short_answer_passes_a_long_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(late_streams_and_connections_end, set_up_impatient, tear_down),
+        cmocka_unit_test_setup_teardown(closing_waits_for_a_paused_stream_and_sends_its_answer, set_up,
                                         tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

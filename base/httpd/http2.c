@@ -1,0 +1,658 @@
+#include "base/httpd/http2.h"
+
+#include <errno.h>
+#include <nghttp2/nghttp2.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/crypto/tls.h"
+#include "base/httpd/connection.h"
+#include "base/httpd/handling.h"
+#include "base/httpd/http2_head.h"
+#include "base/httpd/listener.h"
+
+/* Fuzzed by: http2 */
+
+#define STREAM_WINDOW_BYTES (HTTP2_WINDOW_BYTES / 2) /* so one paused upload doesn't hold up the others */
+#define BLOCK_BYTES         (32u * 1024u)            /* one more frame of 16 KiB may follow */
+#define PAUSED_MAX          (2 * HTTP2_STREAMS_MAX)  /* including those that the client has reset */
+#define FIELD_EXTRA_BYTES   4u                       /* ": " and CR LF, so that a head counts as in HTTP/1 */
+#define LINGER_MS           2000u
+#define ANSWER_FIELDS_MAX   32u
+#define NUMBER_BYTES        21u
+
+struct stream {
+    struct handling handling; /* first: the owner's pointer leads here */
+    struct http2 *http2;
+    int32_t id;
+    struct link in_all, in_due;
+    struct loop_letter resumption;
+    struct http2_head head;
+    struct bytes body;        /* received, and not yet given to the owner */
+    struct httpd_answer rest; /* of the answer's body */
+    uint32_t waited_ms;       /* for the client */
+    bool has_head, has_end;   /* of the request */
+    bool has_long_trailers;
+    bool has_own_place; /* otherwise it uses the connection's */
+    bool is_paused;
+    bool is_sent;   /* the answer's last frame is in a block */
+    bool is_closed; /* nghttp2 no longer leads to it */
+};
+
+struct http2 {
+    struct connection *connection;
+    const struct httpd_options *options;
+    nghttp2_session *session;
+    struct link all, due; /* streams; those with something to do */
+    uint32_t stream_count, paused_count;
+    size_t field_bytes;     /* of the header block that is being read */
+    uint32_t continuations; /* likewise */
+    uint32_t resets;
+    uint64_t resets_since_ms;
+    bool is_place_taken; /* the connection's own */
+    bool has_news;
+    bool is_leaving; /* new streams are refused */
+    bool is_dropped; /* nothing more is read, and no request is begun */
+};
+
+static const struct httpd_fault bad_field = {400, "invalid_header",
+                                             "a header has a control character, or blanks around its value"};
+
+static struct stream *find_stream(const struct http2 *self, int32_t id)
+{
+    return nghttp2_session_get_stream_user_data(self->session, id);
+}
+
+static void mark_due(struct stream *stream)
+{
+    if (link_is_empty(&stream->in_due))
+        link_append(&stream->http2->due, &stream->in_due);
+}
+
+/* --- endings --- */
+
+/** The requests under way are still answered. The client sends later ones on a new connection. */
+static void begin_leaving(struct http2 *self)
+{
+    if (!self->is_leaving)
+        (void)nghttp2_submit_goaway(self->session, NGHTTP2_FLAG_NONE,
+                                    nghttp2_session_get_last_proc_stream_id(self->session), NGHTTP2_NO_ERROR,
+                                    NULL, 0);
+    self->is_leaving = true;
+}
+
+static void drop_client(struct http2 *self, uint32_t code)
+{
+    (void)nghttp2_session_terminate_session(self->session, code);
+    self->options->counts->cut += !self->is_dropped;
+    self->is_dropped = self->is_leaving = true;
+}
+
+static void count_reset(struct http2 *self)
+{
+    const uint64_t now_ms = uv_now(&self->connection->loop->uv);
+    if (now_ms - self->resets_since_ms >= HTTP2_RESETS_PERIOD_MS) {
+        self->resets_since_ms = now_ms;
+        self->resets = 0;
+    }
+    if (++self->resets > HTTP2_RESETS_MAX)
+        drop_client(self, NGHTTP2_ENHANCE_YOUR_CALM);
+}
+
+static void discard_body(struct stream *stream)
+{
+    if (stream->body.length > 0)
+        (void)nghttp2_session_consume(stream->http2->session, stream->id, stream->body.length);
+    bytes_done(&stream->body);
+}
+
+static void close_stream(struct stream *stream)
+{
+    (void)nghttp2_session_set_stream_user_data(stream->http2->session, stream->id, NULL);
+    stream->is_closed = true;
+    mark_due(stream);
+}
+
+static void reset_stream(struct stream *stream, uint32_t code)
+{
+    if (!stream->is_closed)
+        (void)nghttp2_submit_rst_stream(stream->http2->session, NGHTTP2_FLAG_NONE, stream->id, code);
+    close_stream(stream);
+}
+
+/* --- places: a request beside another one counts as a further connection --- */
+
+static bool take_place(struct stream *stream)
+{
+    struct http2 *self = stream->http2;
+    struct connection *connection = self->connection;
+    struct listener *listener = connection->loop->listener;
+    void **client = &stream->handling.request.client;
+    if (!self->is_place_taken) {
+        self->is_place_taken = true;
+        *client = connection->client;
+        return true;
+    }
+    if (!listener_enter(listener))
+        return false;
+    *client = self->options->handlers->on_open(self->options->context, HTTPD_SHARED_SOCKET,
+                                               (struct sockaddr *)&connection->address);
+    stream->has_own_place = *client != NULL;
+    if (!stream->has_own_place)
+        listener_left(listener);
+    return stream->has_own_place;
+}
+
+static void leave_place(struct stream *stream)
+{
+    struct http2 *self = stream->http2;
+    if (stream->has_own_place) {
+        self->options->handlers->on_close(stream->handling.request.client);
+        listener_left(self->connection->loop->listener);
+    } else {
+        self->is_place_taken = false;
+    }
+}
+
+static void free_stream(struct stream *stream)
+{
+    struct http2 *self = stream->http2;
+    const struct transport *transport = &self->connection->transport;
+    if (stream->handling.is_announced) {
+        self->options->handlers->on_done(&stream->handling.request, stream->is_sent &&
+                                                                        transport->unsent.length == 0 &&
+                                                                        !transport->is_broken);
+        leave_place(stream);
+    }
+    discard_body(stream);
+    http2_head_done(&stream->head);
+    link_remove(&stream->in_all);
+    link_remove(&stream->in_due);
+    self->stream_count--;
+    free(stream);
+}
+
+/* --- the owner's side --- */
+
+static nghttp2_nv make_field(const char *name, const char *value)
+{
+    return (nghttp2_nv){(uint8_t *)(uintptr_t)name, (uint8_t *)(uintptr_t)value, strlen(name), strlen(value),
+                        NGHTTP2_NV_FLAG_NONE};
+}
+
+static void follow_verdict(struct stream *stream)
+{
+    struct handling *handling = &stream->handling;
+    const enum verdict verdict = handling_take_verdict(handling);
+    if (verdict == VERDICT_CUT) {
+        reset_stream(stream, NGHTTP2_CANCEL);
+    } else if (verdict == VERDICT_PAUSE) {
+        stream->is_paused = true;
+        stream->http2->paused_count++;
+    } else if (handling->request.expects && !handling->is_continued && !handling->has_answer &&
+               !stream->has_end && !stream->is_closed) {
+        const nghttp2_nv status = make_field(":status", "100");
+        handling->is_continued = true;
+        (void)nghttp2_submit_headers(stream->http2->session, NGHTTP2_FLAG_NONE, stream->id, NULL, &status, 1,
+                                     NULL);
+    }
+}
+
+static void announce_head(struct stream *stream)
+{
+    struct http2 *self = stream->http2;
+    struct httpd_request *request = &stream->handling.request;
+    if (self->is_dropped || !take_place(stream)) {
+        reset_stream(stream, NGHTTP2_REFUSED_STREAM);
+        begin_leaving(self);
+        return;
+    }
+    if (request->tls == NULL && !tls_allows_plain(self->options->tls))
+        request->fault = &fault_https_required;
+    http2_head_publish(&stream->head, request);
+    stream->handling.is_announced = self->has_news = true;
+    self->options->handlers->on_head(request);
+    follow_verdict(stream);
+}
+
+/** @return false: the stream has to wait */
+static bool step_stream(struct stream *stream)
+{
+    const struct httpd_handlers *handlers = stream->http2->options->handlers;
+    struct handling *handling = &stream->handling;
+    if (stream->is_paused || stream->is_closed || handling->has_answer || !stream->has_head)
+        return false;
+    if (!handling->is_announced) {
+        announce_head(stream);
+        return true;
+    }
+    if (stream->body.length > 0) {
+        handlers->on_body(&handling->request, bytes_span(&stream->body));
+        discard_body(stream);
+    } else if (stream->has_end) {
+        handling->is_whole = true;
+        handling->request.fault = stream->has_long_trailers ? &fault_long_headers : NULL;
+        handlers->on_whole(&handling->request);
+    } else {
+        return false;
+    }
+    follow_verdict(stream);
+    return true;
+}
+
+static void advance_stream(struct link *link)
+{
+    struct stream *stream = CONTAINER_OF(link, struct stream, in_due);
+    while (step_stream(stream))
+        continue;
+    link_remove(link);
+    if (stream->is_closed && !stream->is_paused)
+        free_stream(stream);
+    else if (stream->is_closed || stream->handling.has_answer)
+        discard_body(stream);
+}
+
+static void resume_stream(struct loop_letter *letter)
+{
+    struct stream *stream = CONTAINER_OF(letter, struct stream, resumption);
+    struct http2 *self = stream->http2;
+    CHECK(stream->is_paused, "only a paused request is resumed");
+    stream->is_paused = false;
+    stream->waited_ms = 0;
+    self->paused_count--;
+    if (stream->handling.has_answer) {
+        (void)nghttp2_session_resume_data(self->session, stream->id);
+    } else {
+        self->options->handlers->on_resume(&stream->handling.request);
+        follow_verdict(stream);
+    }
+    mark_due(stream);
+    connection_ask_for_turn(self->connection);
+}
+
+/* --- answers --- */
+
+static uint64_t count_body_bytes(const struct httpd_answer *answer)
+{
+    return answer->parts[0].bytes + answer->parts[1].bytes + answer->file.bytes;
+}
+
+/** @return the bytes that were copied; -1: the file can't be read, or is too short */
+static ssize_t copy_body(struct httpd_answer *rest, uint8_t *out, size_t room)
+{
+    size_t length = 0;
+    for (struct span *part = rest->parts; part < rest->parts + 2; part++) {
+        const size_t bytes = part->bytes < room - length ? part->bytes : room - length;
+        if (bytes == 0)
+            continue;
+        memcpy(out + length, part->data, bytes);
+        *part = span_of((const uint8_t *)part->data + bytes, part->bytes - bytes);
+        length += bytes;
+    }
+    if (length > 0 || rest->file.bytes == 0)
+        return (ssize_t)length;
+    const ssize_t got = TEMP_FAILURE_RETRY(pread(rest->file.descriptor, out,
+                                                 rest->file.bytes < room ? rest->file.bytes : room,
+                                                 (off_t)rest->file.offset));
+    if (got <= 0)
+        return -1;
+    rest->file.offset += (uint64_t)got;
+    rest->file.bytes -= (uint64_t)got;
+    return got;
+}
+
+static ssize_t give_data(nghttp2_session *session, int32_t id, uint8_t *out, size_t room, uint32_t *flags,
+                         nghttp2_data_source *source, void *context)
+{
+    struct stream *stream = find_stream(context, id);
+    (void)session, (void)source;
+    if (stream == NULL || stream->is_paused)
+        return NGHTTP2_ERR_DEFERRED;
+    struct httpd_answer *rest = &stream->rest;
+    stream->waited_ms = 0;
+    if (rest->stream != NULL && rest->parts[0].bytes == 0) {
+        if (!rest->stream(rest->stream_context, &rest->parts[0]))
+            rest->stream = NULL;
+        follow_verdict(stream);
+    }
+    const ssize_t length = copy_body(rest, out, room);
+    if (length < 0)
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
+    if (stream->is_closed || (length == 0 && stream->is_paused))
+        return NGHTTP2_ERR_DEFERRED;
+    if (rest->stream == NULL && count_body_bytes(rest) == 0)
+        *flags |= NGHTTP2_DATA_FLAG_EOF;
+    return length;
+}
+
+static const char *format_number(uint64_t number, char room[NUMBER_BYTES])
+{
+    char *text = room + NUMBER_BYTES - 1;
+    *text = '\0';
+    do
+        *--text = (char)('0' + number % 10);
+    while ((number /= 10) > 0);
+    return text;
+}
+
+static void take_answer(struct handling *handling, const struct httpd_answer *answer)
+{
+    struct stream *stream = (struct stream *)handling;
+    const bool is_bodiless = answer->status == 204 || answer->status == 304;
+    char status[NUMBER_BYTES], length[NUMBER_BYTES];
+    nghttp2_nv fields[ANSWER_FIELDS_MAX];
+    size_t count = 0;
+    CHECK(answer->header_count + 3 <= ANSWER_FIELDS_MAX, "an answer has %u headers", answer->header_count);
+    if (stream->is_closed)
+        return;
+    fields[count++] = make_field(":status", format_number(answer->status, status));
+    if (!answer->omits_date)
+        fields[count++] = make_field("date", handling_format_date());
+    for (uint32_t i = 0; i < answer->header_count; i++)
+        if (strcasecmp(answer->headers[i].name, "Connection") == 0)
+            begin_leaving(stream->http2);
+        else if (handling_allows_value(answer->headers[i].value))
+            fields[count++] = make_field(answer->headers[i].name, answer->headers[i].value);
+    if (!is_bodiless && answer->stream == NULL)
+        fields[count++] = make_field("content-length", format_number(count_body_bytes(answer), length));
+    if (!is_bodiless && strcmp(handling->request.method, "HEAD") != 0)
+        stream->rest = *answer;
+    stream->waited_ms = 0;
+
+    /* Answers take turns. By default, a download would hold up all later ones. */
+    const nghttp2_extpri in_turns = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+    const nghttp2_data_provider body = {.read_callback = give_data};
+    const bool has_body = stream->rest.stream != NULL || count_body_bytes(&stream->rest) > 0;
+    nghttp2_session *session = stream->http2->session;
+    (void)nghttp2_session_change_extpri_stream_priority(session, stream->id, &in_turns, 1);
+    if (nghttp2_submit_response(session, stream->id, fields, count, has_body ? &body : NULL) != 0)
+        reset_stream(stream, NGHTTP2_INTERNAL_ERROR);
+}
+
+/* --- nghttp2's side --- */
+
+static int on_frame_begun(nghttp2_session *session, const nghttp2_frame_hd *frame, void *context)
+{
+    struct http2 *self = context;
+    (void)session;
+    self->continuations = frame->type == NGHTTP2_CONTINUATION ? self->continuations + 1 : 0;
+    if (frame->type == NGHTTP2_RST_STREAM)
+        count_reset(self);
+    return self->is_dropped || self->continuations > HTTP2_CONTINUATIONS_MAX ? NGHTTP2_ERR_CALLBACK_FAILURE
+                                                                             : 0;
+}
+
+static int on_fields_begun(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+{
+    struct http2 *self = context;
+    const struct transport *transport = &self->connection->transport;
+    self->field_bytes = 0;
+    if (frame->headers.cat != NGHTTP2_HCAT_REQUEST)
+        return 0;
+    if (self->is_leaving || self->paused_count >= PAUSED_MAX) {
+        begin_leaving(self);
+        return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
+                                         NGHTTP2_REFUSED_STREAM);
+    }
+    struct stream *stream = memory_zero(1, sizeof *stream);
+    stream->handling = (struct handling){
+        .request = {.socket = transport->socket, .tls = transport->tls, .is_multiplexed = true},
+        .loop = self->connection->loop,
+        .resumption = &stream->resumption,
+        .take_answer = take_answer};
+    stream->http2 = self;
+    stream->id = frame->hd.stream_id;
+    stream->resumption.deliver = resume_stream;
+    link_init(&stream->in_due);
+    link_append(&self->all, &stream->in_all);
+    self->stream_count++;
+    return nghttp2_session_set_stream_user_data(session, stream->id, stream);
+}
+
+/** Trailers are only counted. @param fault  of this field, or NULL */
+static int take_field(struct http2 *self, int32_t id, struct span name, struct span value,
+                      const struct httpd_fault *fault)
+{
+    struct stream *stream = find_stream(self, id);
+    self->field_bytes += name.bytes + value.bytes + FIELD_EXTRA_BYTES;
+    if (self->field_bytes > (size_t)HTTP2_HEAD_FACTOR * self->options->head_bytes_max)
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    if (stream == NULL)
+        return 0;
+    const bool is_long = self->field_bytes > self->options->head_bytes_max;
+    if (stream->has_head)
+        stream->has_long_trailers = is_long;
+    else if (is_long || fault != NULL)
+        stream->handling.request.fault = is_long ? &fault_long_headers : fault;
+    else
+        http2_head_add(&stream->head, name, value);
+    return 0;
+}
+
+static int on_field(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
+                    size_t name_bytes, const uint8_t *value, size_t value_bytes, uint8_t flags, void *context)
+{
+    (void)session, (void)flags;
+    return take_field(context, frame->hd.stream_id, span_of(name, name_bytes), span_of(value, value_bytes),
+                      NULL);
+}
+
+static int on_bad_field(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name,
+                        size_t name_bytes, const uint8_t *value, size_t value_bytes, uint8_t flags,
+                        void *context)
+{
+    (void)session, (void)flags;
+    return take_field(context, frame->hd.stream_id, span_of(name, name_bytes), span_of(value, value_bytes),
+                      &bad_field);
+}
+
+static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const uint8_t *data, size_t bytes,
+                   void *context)
+{
+    struct stream *stream = find_stream(context, id);
+    (void)flags;
+    if (stream == NULL || stream->handling.has_answer)
+        return nghttp2_session_consume(session, id, bytes);
+    if (stream->http2->options->allows_slow_bodies)
+        stream->waited_ms = 0;
+    bytes_append(&stream->body, data, bytes);
+    mark_due(stream);
+    return 0;
+}
+
+static bool ends_stream(const nghttp2_frame *frame)
+{
+    return (frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
+           (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
+}
+
+static int on_frame_received(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+{
+    struct stream *stream = find_stream(context, frame->hd.stream_id);
+    (void)session;
+    if (stream == NULL)
+        return 0;
+    if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
+        stream->has_head = true;
+        stream->waited_ms = 0;
+    }
+    stream->has_end |= ends_stream(frame);
+    mark_due(stream);
+    return 0;
+}
+
+static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *context)
+{
+    struct stream *stream = find_stream(context, frame->hd.stream_id);
+    (void)session;
+    if (frame->hd.type == NGHTTP2_RST_STREAM && frame->rst_stream.error_code != NGHTTP2_NO_ERROR)
+        count_reset(context);
+    if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code != NGHTTP2_NO_ERROR)
+        drop_client(context, frame->goaway.error_code);
+    if (stream != NULL && ends_stream(frame))
+        stream->is_sent = true;
+    return 0;
+}
+
+static int on_stream_closed(nghttp2_session *session, int32_t id, uint32_t code, void *context)
+{
+    struct stream *stream = find_stream(context, id);
+    (void)session, (void)code;
+    if (stream != NULL)
+        close_stream(stream);
+    return 0;
+}
+
+/* --- the connection's side --- */
+
+void http2_read(struct http2 *self, struct span input)
+{
+    if (self->is_dropped || input.bytes == 0)
+        return;
+    const ssize_t taken = nghttp2_session_mem_recv(self->session, input.data, input.bytes);
+    if (taken < 0)
+        drop_client(self, taken == NGHTTP2_ERR_BAD_CLIENT_MAGIC ? NGHTTP2_PROTOCOL_ERROR
+                                                                : NGHTTP2_ENHANCE_YOUR_CALM);
+}
+
+static void fill_block(struct http2 *self, struct bytes *block)
+{
+    const uint8_t *frame = NULL;
+    ssize_t bytes = 0;
+    while (block->length < BLOCK_BYTES && (bytes = nghttp2_session_mem_send(self->session, &frame)) > 0)
+        bytes_append(block, frame, (size_t)bytes);
+    self->connection->transport.is_broken |= bytes < 0;
+}
+
+bool http2_advance(struct http2 *self, struct bytes *block)
+{
+    link_each(&self->due, advance_stream);
+    fill_block(self, block);
+    return block->length > 0 || !link_is_empty(&self->due);
+}
+
+/* After an early answer, a reset tells the client to stop sending. curl 7.88 would lose the answer if that came at once. */
+static uint32_t find_limit_ms(const struct stream *stream)
+{
+    const struct http2 *self = stream->http2;
+    if (stream->is_sent && self->connection->transport.unsent.length == 0)
+        return LINGER_MS;
+    if (stream->handling.has_answer)
+        return stream->handling.patience_ms;
+    return stream->has_head ? self->options->body_ms : self->options->head_ms;
+}
+
+bool http2_tick(struct http2 *self)
+{
+    for (struct link *link = self->all.next; link != &self->all; link = link->next) {
+        struct stream *stream = CONTAINER_OF(link, struct stream, in_all);
+        if (stream->is_paused || (stream->waited_ms += HTTP2_TICK_MS) <= find_limit_ms(stream))
+            continue;
+        /* No other frame can pass half a header block, or a full socket. */
+        if (!stream->has_head || self->connection->transport.unsent.length > 0)
+            return false;
+        self->options->counts->cut += !stream->is_sent;
+        reset_stream(stream, stream->is_sent ? NGHTTP2_NO_ERROR : NGHTTP2_CANCEL);
+    }
+    return true;
+}
+
+void http2_note_progress(struct http2 *self)
+{
+    for (struct link *link = self->all.next; link != &self->all; link = link->next) {
+        struct stream *stream = CONTAINER_OF(link, struct stream, in_all);
+        if (stream->handling.has_answer || stream->is_closed)
+            stream->waited_ms = 0;
+    }
+}
+
+static void cut_stream(struct link *link)
+{
+    struct stream *stream = CONTAINER_OF(link, struct stream, in_all);
+    if (stream->is_paused)
+        return;
+    reset_stream(stream, stream->handling.is_announced ? NGHTTP2_CANCEL : NGHTTP2_REFUSED_STREAM);
+    free_stream(stream);
+}
+
+void http2_cut(struct http2 *self, struct bytes *block)
+{
+    link_each(&self->all, cut_stream);
+    begin_leaving(self);
+    fill_block(self, block);
+}
+
+enum http2_activity http2_find_activity(const struct http2 *self)
+{
+    if (self->stream_count == 0)
+        return HTTP2_NO_STREAMS;
+    return self->stream_count == self->paused_count ? HTTP2_AWAITS_OWNER : HTTP2_AWAITS_CLIENT;
+}
+
+bool http2_take_news(struct http2 *self)
+{
+    const bool has_news = self->has_news;
+    self->has_news = false;
+    return has_news;
+}
+
+bool http2_has_ended(const struct http2 *self)
+{
+    return !nghttp2_session_want_read(self->session) && !nghttp2_session_want_write(self->session);
+}
+
+/* --- life --- */
+
+static void open_session(struct http2 *self)
+{
+    nghttp2_session_callbacks *callbacks = NULL;
+    nghttp2_option *option = NULL;
+    CHECK(nghttp2_session_callbacks_new(&callbacks) == 0 && nghttp2_option_new(&option) == 0,
+          "out of memory");
+    nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks, on_frame_begun);
+    nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_fields_begun);
+    nghttp2_session_callbacks_set_on_header_callback(callbacks, on_field);
+    nghttp2_session_callbacks_set_on_invalid_header_callback(callbacks, on_bad_field);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame_received);
+    nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
+    nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_closed);
+    nghttp2_option_set_no_auto_window_update(option, 1);
+    nghttp2_option_set_no_closed_streams(option, 1);
+    CHECK(nghttp2_session_server_new2(&self->session, callbacks, self, option) == 0, "out of memory");
+    nghttp2_option_del(option);
+    nghttp2_session_callbacks_del(callbacks);
+}
+
+struct http2 *http2_new(struct connection *connection)
+{
+    static const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, HTTP2_STREAMS_MAX},
+        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES},
+        {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
+    };
+    struct http2 *self = memory_zero(1, sizeof *self);
+    self->connection = connection;
+    self->options = connection->loop->options;
+    link_init(&self->all);
+    link_init(&self->due);
+    open_session(self);
+    CHECK(nghttp2_submit_settings(self->session, NGHTTP2_FLAG_NONE, settings,
+                                  sizeof settings / sizeof settings[0]) == 0 &&
+              nghttp2_session_set_local_window_size(self->session, NGHTTP2_FLAG_NONE, 0,
+                                                    HTTP2_WINDOW_BYTES) == 0,
+          "out of memory");
+    return self;
+}
+
+void http2_free(struct http2 *self)
+{
+    if (self == NULL)
+        return;
+    CHECK(self->stream_count == 0, "a stream has outlived its connection");
+    nghttp2_session_del(self->session);
+    free(self);
+}

@@ -1,0 +1,198 @@
+"""HTTP/2 at a node: who gets it, what works over it, and its bounds."""
+import contextlib
+import ctypes
+import hashlib
+import json
+import os
+import socket
+import subprocess
+from collections.abc import Iterator
+
+from harness import PATIENCE_S, Cluster, Node, main, wait_for
+
+DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY, CONTINUATION = 0, 1, 3, 4, 7, 9
+END_STREAM, END_HEADERS = 1, 4
+PROTOCOL_ERROR, REFUSED_STREAM, ENHANCE_YOUR_CALM = 1, 7, 11
+FLAG = "/v1/flags/PROMPT_MODE"
+POLL = FLAG + "?index=1000000&wait=60s"
+
+
+def one_node(api: str = "", secure: bool = False) -> Cluster:
+    cluster = Cluster(1, secure=secure)
+    config = cluster.nodes[0].config
+    config.write_text(config.read_text().replace("api:\n", f"api:\n  {api}\n"))
+    return cluster
+
+
+def header_options(node: Node) -> list[str]:
+    return [word for name, value in node.headers().items() for word in ("-H", f"{name}: {value}")]
+
+
+def curl_command(node: Node, url: str, *more: str) -> list[str]:
+    protocol = "--http2" if url.startswith("https") else "--http2-prior-knowledge"
+    return ["curl", "-sSkN", "--noproxy", "*", "-m", str(PATIENCE_S), protocol, *header_options(node), *more, url]
+
+
+def curl(node: Node, path: str, *more: str, body: bytes | None = None, base: str = "") -> tuple[str, bytes]:
+    """@return the version with the status, and the body"""
+    sending = [] if body is None else ["-X", "PUT", "--data-binary", "@-"]
+    command = curl_command(node, (base or node.url) + path, "-w", "%{stderr}%{http_version} %{http_code}", *sending, *more)
+    run = subprocess.run(command, input=body, capture_output=True, check=False)
+    return run.stderr.decode(), run.stdout
+
+
+def frame(kind: int, flags: int, stream: int, payload: bytes = b"") -> bytes:
+    return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
+
+
+def field(name: str, value: str) -> bytes:
+    return b"\0" + bytes([len(name)]) + name.encode() + bytes([len(value)]) + value.encode()
+
+
+def get(stream: int, path: str, more: bytes = b"", flags: int = END_STREAM | END_HEADERS) -> bytes:
+    return frame(HEADERS, flags, stream, b"\x82\x86" + field(":authority", "x") + field(":path", path) + more)
+
+
+def repeat_field(times: int) -> bytes:
+    """A field of 100 bytes enters the compression table, and each further byte repeats it."""
+    return b"\x40" + field("a", "b" * 95)[1:] + b"\xbe" * (times - 1)
+
+
+class Client:
+    """Raw frames, without TLS."""
+
+    def __init__(self, node: Node, stack: contextlib.ExitStack) -> None:
+        self.socket = stack.enter_context(socket.create_connection(("127.0.0.1", node.port), timeout=PATIENCE_S))
+        self.file = stack.enter_context(self.socket.makefile("rb"))
+        self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0))
+        self.hear(SETTINGS, 0)
+        self.socket.sendall(frame(SETTINGS, 1, 0))
+
+    def frames(self) -> Iterator[tuple[int, int, bytes]]:
+        while head := self.file.read(9):
+            yield head[3], int.from_bytes(head[5:], "big"), self.file.read(int.from_bytes(head[:3], "big"))
+
+    def hear(self, kind: int, stream: int) -> bytes:
+        return next(each[2] for each in self.frames() if each[:2] == (kind, stream))
+
+    def ask(self, stream: int, path: str, more: bytes = b"") -> bytes:
+        self.socket.sendall(get(stream, path, more))
+        return self.hear(DATA, stream)
+
+
+def check_polls_and_events(node: Node, base: str = "") -> None:
+    index = node.ask("GET", FLAG).headers["X-Autonomy-Index"]
+    with (subprocess.Popen(curl_command(node, f"{base or node.url}{FLAG}?index={index}&wait=60s"), stdout=subprocess.PIPE) as poll,
+          subprocess.Popen(curl_command(node, f"{base or node.url}/v1/events"), stdout=subprocess.PIPE) as events):
+        assert events.stdout and events.stdout.readline() == b": events\n"
+        for value in "minimal", "full":
+            change = json.dumps({"value": value, "reason": f"now {value}"}).encode()
+            answer = curl(node, FLAG, "-H", "Content-Type: application/json", body=change, base=base)
+            assert answer[0] == "2 200", answer
+            assert any(f"now {value}".encode() in line for line in events.stdout)
+        events.terminate()
+        assert "value" in json.loads(poll.communicate()[0])
+
+
+def check_files(node: Node) -> None:
+    content, fetched, sent, step = os.urandom(3 << 20), b"", 0, 0
+    path, binary = f"/v1/artifacts/web/files/{hashlib.sha256(content).hexdigest()}", ("-H", "Content-Type: application/octet-stream")
+    while sent < len(content):
+        status, body = curl(node, f"{path}?bytes={len(content)}&offset={sent}", *binary, "-H", "Expect: 100-continue", body=content[sent:sent + step])
+        assert status == "2 200", (status, body)
+        sent, step = json.loads(body)["received"], json.loads(body)["chunk_bytes"]
+    wait_for("the file", lambda: curl(node, path)[0] == "2 200")
+    while len(fetched) < len(content):
+        status, body = curl(node, f"{path}?offset={len(fetched)}")
+        assert status == "2 200" and body, (status, body)
+        fetched += body
+    assert fetched == content
+    for expect in "Expect:", "Expect: 100-continue":
+        status, body = curl(node, FLAG, "-H", expect, body=content)
+        assert status == "2 413" and b"too_big" in body, (expect, status, body)
+
+
+def version_of_our_libcurl(url: str) -> str:
+    """Released programs use this library with its default protocols."""
+    library, version = ctypes.CDLL("libcurl-gnutls.so.4"), ctypes.c_long()
+    library.curl_easy_init.restype = ctypes.c_void_p
+    handle = ctypes.c_void_p(library.curl_easy_init())
+    url_option, proxy, no_body, verify_peer, http_version = 10002, 10004, 44, 64, 0x20002E
+    for option, value in (url_option, url.encode()), (proxy, b""), (no_body, ctypes.c_long(1)), (verify_peer, ctypes.c_long(0)):
+        assert library.curl_easy_setopt(handle, option, value) == 0
+    assert library.curl_easy_perform(handle) == 0
+    library.curl_easy_getinfo(handle, http_version, ctypes.byref(version))
+    library.curl_easy_cleanup(handle)
+    return {2: "1.1", 3: "2"}[version.value]
+
+
+def test_curl_is_served_with_and_without_tls() -> None:
+    for secure in False, True:
+        with one_node(secure=secure) as cluster:
+            node = cluster.nodes[0]
+            check_polls_and_events(node)
+            check_files(node)
+            assert curl(node, FLAG, "--head")[0] == "2 200"
+            assert curl(node, FLAG, "--http1.1")[0] == "1.1 200"
+            assert version_of_our_libcurl(node.url + "/v1/health") == "1.1"
+            assert (b"https_required" in curl(node, FLAG, base=f"http://127.0.0.1:{node.port}")[1]) == secure
+            with subprocess.Popen(curl_command(node, node.url + "/v1/events"), stdout=subprocess.PIPE) as events:
+                assert events.stdout and events.stdout.readline()
+                node.stop()
+                assert b"event: end" in events.stdout.read() and events.wait() == 0
+
+
+def test_a_setting_turns_it_off() -> None:
+    with one_node("http2: false", secure=True) as cluster:
+        assert curl(cluster.nodes[0], FLAG)[0] == "1.1 200"
+    with one_node("http2: false") as cluster, socket.create_connection(("127.0.0.1", cluster.nodes[0].port), PATIENCE_S) as client:
+        client.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+        assert client.recv(100).startswith(b"HTTP/1.1 505")
+
+
+def test_a_client_beyond_a_bound_is_dropped_while_others_are_served() -> None:
+    def many(count: int) -> range:
+        return range(3, 3 + 2 * count, 2)
+
+    excesses = {
+        "streams": (b"".join(get(i, FLAG, flags=END_HEADERS) for i in many(128)), PROTOCOL_ERROR),
+        "resets": (b"".join(get(i, FLAG) + frame(RST_STREAM, 0, i, bytes(4)) for i in many(513)), ENHANCE_YOUR_CALM),
+        "continuations": (get(3, FLAG, flags=0) + frame(CONTINUATION, 0, 3) * 9, ENHANCE_YOUR_CALM),
+        "unpacked headers": (get(3, FLAG, repeat_field(1400)), ENHANCE_YOUR_CALM),
+    }
+    with one_node() as cluster, contextlib.ExitStack() as stack:
+        node, streams = cluster.nodes[0], iter(many(100))
+        other = Client(node, stack)
+        other.ask(1, "/v1/events")
+        for name, (frames, code) in excesses.items():
+            client = Client(node, stack)
+            client.ask(1, "/v1/events")
+            client.socket.sendall(frames)
+            assert [payload[7] for kind, _, payload in client.frames() if kind == GOAWAY] == [code], name
+            assert b"PROMPT_MODE" in other.ask(next(streams), FLAG)
+        client = Client(node, stack)  # it makes the server reset its streams
+        for batch in range(9):
+            ids = many(513)[57 * batch:57 * (batch + 1)]
+            client.socket.sendall(b"".join(get(i, FLAG, field("connection", "close")) for i in ids))
+            client.hear(RST_STREAM, ids[-1])
+        assert client.hear(GOAWAY, 0)[7] == ENHANCE_YOUR_CALM
+        for more, problem in (repeat_field(400), b"headers_too_big"), (field("a", "b\r\nc: d"), b"invalid_header"), (field("host", "y"), b"malformed"):
+            assert problem in other.ask(next(streams), FLAG, more)
+        assert b"autonomy_http_connections_cut_total 5\n" in node.ask("GET", "/metrics").body
+
+
+def test_streams_count_as_connections_even_after_a_reset() -> None:
+    with one_node("connections_per_address: 8") as cluster, contextlib.ExitStack() as stack:
+        client = Client(cluster.nodes[0], stack)
+        client.socket.sendall(b"".join(get(i, POLL) for i in range(1, 13, 2)))
+        client.ask(13, FLAG)
+        client.socket.sendall(b"".join(frame(RST_STREAM, 0, i, bytes(4)) for i in range(1, 13, 2)) + get(15, POLL))
+        assert b"PROMPT_MODE" in client.ask(17, FLAG)
+        client.socket.sendall(get(19, POLL) + b"".join(get(i, FLAG, flags=END_HEADERS) for i in range(21, 87, 2)))
+        assert client.hear(RST_STREAM, 85)[3] == REFUSED_STREAM, "only 32 may wait for their 429"
+        client.socket.sendall(frame(DATA, END_STREAM, 21))
+        assert b"api.connections_per_address" in client.hear(DATA, 21)
+
+
+if __name__ == "__main__":
+    main(globals())

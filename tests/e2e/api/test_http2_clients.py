@@ -1,0 +1,46 @@
+"""h2load, Chromium and nginx speak HTTP/2 to a node."""
+import shutil
+import subprocess
+
+from browser import Browser
+from harness import Skip, main
+from network import free_port
+from api.test_http2 import FLAG, check_polls_and_events, header_options, one_node
+from api.test_proxy import Site, printed, proxy
+
+
+def test_h2load_gets_every_answer() -> None:
+    if not shutil.which("h2load"):
+        raise Skip("nghttp2-client is not installed")
+    for secure in False, True:
+        with one_node(secure=secure) as cluster:
+            node, body = cluster.nodes[0], cluster.folder / "body"
+            body.write_text('{"value": "full", "reason": "load"}' + " " * 20000)
+            for more in [], ["-d", str(body), "-H", ":method: PUT", "-H", "content-type: application/json"]:
+                report = subprocess.check_output(["h2load", "-n1000", "-c4", "-m100", *header_options(node), *more, node.url + FLAG], text=True)
+                assert "Application protocol: h2" in report and "status codes: 1000 2xx" in report, report
+
+
+def test_chromium_runs_the_console() -> None:
+    with one_node(secure=True) as cluster, Browser() as browser:
+        node = cluster.nodes[0]
+        browser.enter(node.url, cluster.security.tokens["oncall@example.com"], "switch/DISABLE_NEW")
+        assert node.ask("POST", "/v1/kill-switches/DISABLE_NEW/activate", {"reason": "seen at once"}).status == 200
+        browser.sees("seen at once")
+        assert set(browser.run("return performance.getEntriesByType('resource').map(each => each.nextHopProtocol)")) - {""} == {"h2"}
+
+
+def test_nginx_passes_it_through_or_speaks_it() -> None:
+    """Only its gRPC module speaks HTTP/2 to a server."""
+    site = Site(1)
+    speaking = ("server { listen 443 ssl http2; ssl_certificate /etc/ssl/autonomy.pem; ssl_certificate_key /etc/ssl/autonomy.key;"
+                "location / { grpc_ssl_protocols TLSv1.3; grpc_pass grpcs://n1.example.net:7101; } }")
+    with site.cluster as cluster:
+        for text in printed("nginx, passing TLS through", "nginx"), speaking:
+            port = free_port()
+            with proxy("nginx", site.localize(text, port), port, cluster.folder):
+                check_polls_and_events(cluster.nodes[0], f"https://127.0.0.1:{port}")
+
+
+if __name__ == "__main__":
+    main(globals())

@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/evaluation/flag_file.h"
 #include "base/logger.h"
+#include "base/net/event_frames.h"
 #include "base/schema/json_text.h"
 
 #define ANSWER_BYTES_MAX (2u * 1024u * 1024u + 2 * FLAG_KILLED_BYTES_MAX)
@@ -133,45 +134,70 @@ static void leave_home(struct second *self, size_t place, uint32_t route)
 
 /* --- its answer --- */
 
-static bool take_stops(struct second *self)
+static bool take_stops(struct second *self, struct span text, bool is_pushed)
 {
     struct sync_answer *answer = &self->answer;
     struct error error = {0};
     struct arena arena;
     arena_init(&arena, 2 * ANSWER_BYTES_MAX);
-    const bool is_read = sync_read(bytes_span(&self->stream.answer), &arena, answer, &error) == ERROR_OK &&
-                         answer->switch_tag[0];
+    const bool is_read = sync_read(text, &arena, answer, &error) == ERROR_OK && answer->switch_tag[0];
     if (is_read && answer->remembered)
         repeater_confirm(&self->repeater);
     if (is_read) {
         json_t *order = sync_order(answer, true);
         const bool has_killed =
             edge_flags_take(agent_flags(self->owner.agent), answer->flags, true, NULL, order);
-        second_note_answer(&self->state, self->owner.sync, answer, has_killed, clock_monotonic_ms());
+        (is_pushed ? second_note_push : second_note_answer)(&self->state, self->owner.sync, answer,
+                                                            has_killed, clock_monotonic_ms());
         json_decref(order);
     }
     arena_done(&arena);
     return is_read;
 }
 
+static bool take_event(void *context, const struct event_frame *frame)
+{
+    return frame->data[0] == '\0' || take_stops(context, span_text(frame->data), true);
+}
+
+/** Takes the events that have come whole. @return false: one can't be read */
+static bool take_events(struct second *self)
+{
+    struct bytes *arrived = &self->stream.answer;
+    long status = 0;
+    if (self->state.mode == SECOND_POLL || arrived->length == 0 || arrived->data[0] == '{')
+        return true;
+    curl_easy_getinfo(self->stream.pinned.curl, CURLINFO_RESPONSE_CODE, &status);
+    return status != 200 || event_frames_take(arrived, take_event, self);
+}
+
+static void note_failure(struct second *self, long status)
+{
+    uint32_t random;
+    random_bytes(&random, sizeof random);
+    second_note_failure(&self->state, self->owner.sync, (unsigned)status, random, clock_monotonic_ms());
+}
+
 bool second_finish(struct second *self, const CURL *curl, CURLcode result)
 {
-    long status = 0;
+    const uint64_t ended_ms = clock_monotonic_ms(); /* before a slow disk takes its events */
+    long status = 0, connections = 0;
     if (curl == self->farewell.pinned.curl) {
         drop_call(self, &self->farewell);
         return true;
     }
     if (curl != self->stream.pinned.curl)
         return false;
-    if (result == CURLE_OK)
+    curl_easy_getinfo(self->stream.pinned.curl, CURLINFO_NUM_CONNECTS, &connections);
+    self->state.passes_pushes &= connections == 0;
+    if (take_events(self) && result == CURLE_OK)
         curl_easy_getinfo(self->stream.pinned.curl, CURLINFO_RESPONSE_CODE, &status);
-    if (repeater_finish(&self->repeater, &status, &self->stream.answer) == REPEATER_ASK_AGAIN) {
+    if (repeater_finish(&self->repeater, &status, &self->stream.answer) == REPEATER_ASK_AGAIN)
         self->state.is_asking = false;
-    } else if (status != 200 || !take_stops(self)) {
-        uint32_t random;
-        random_bytes(&random, sizeof random);
-        second_note_failure(&self->state, self->owner.sync, (unsigned)status, random, clock_monotonic_ms());
-    }
+    else if (status == 200 && self->state.pushed_ms != 0)
+        second_note_end(&self->state, ended_ms);
+    else if (status != 200 || !take_stops(self, bytes_span(&self->stream.answer), false))
+        note_failure(self, status);
     drop_call(self, &self->stream);
     return true;
 }
@@ -203,6 +229,10 @@ bool second_turn(struct second *self)
     struct sync_state *sync = self->owner.sync;
     struct edge_flags *flags = agent_flags(self->owner.agent);
     char tag[EDGE_FLAGS_TAG_BYTES], seen[EDGE_FLAGS_TAG_BYTES];
+    if (!take_events(self)) {
+        note_failure(self, 0);
+        drop_call(self, &self->stream);
+    }
     const bool is_written = edge_flags_tags(flags, tag, seen);
     const struct second_host host = {self->owner.last, tag, edge_flags_count_staged(flags), !is_written};
     const size_t home = sync->choice.home;

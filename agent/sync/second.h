@@ -1,4 +1,4 @@
-/* The second stream: a long poll at another node than the sync's. second_state.h decides, and this does the I/O.
+/* The second stream: a request that waits at another node than the sync's. second_state.h decides, and this does the I/O.
  *
  *     POST URL/v1/hosts/NAME/stops?wait=30s
  *

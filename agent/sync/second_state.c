@@ -20,6 +20,9 @@
 #define REPORT_MS       2500u /* the home node usually answers before that, which saves a connection */
 #define FRESH_MS        2000u /* a host moves only to a node that has answered this recently */
 #define CALM_MS         10000u
+#define TEST_S          1u   /* a proxy that buffers delays a kill switch by at most this */
+#define AHEAD_MS        500u /* an event that comes this long before the end wasn't held back */
+#define TEST_AGAIN_MS   600000u
 
 /* How long the home node may owe each of these. It doubles with each move that brings no answer. */
 #define ROLLBACK_MS  400u
@@ -127,7 +130,18 @@ static void follow_sync(struct second_state *self, const struct sync_state *sync
     self->was_lost = sync->lost_ms != 0;
 }
 
-static bool begin_request(struct second_state *self, struct sync_state *sync, uint64_t now_ms)
+static enum second_mode choose_mode(const struct second_state *self, const struct sync_state *sync,
+                                    uint64_t node_level, uint64_t now_ms)
+{
+    if (!self->is_open || self->notice.is_stale || sync->unoffered.name[0])
+        return SECOND_POLL;
+    if (self->passes_pushes)
+        return SECOND_PUSH;
+    return node_level >= LEVEL_6 && now_ms >= self->test_ms ? SECOND_TEST : SECOND_POLL;
+}
+
+static bool begin_request(struct second_state *self, struct sync_state *sync, uint64_t node_level,
+                          uint64_t now_ms)
 {
     const uint64_t burst_ms = (uint64_t)BURST_REQUESTS * PACE_MS;
     if (!is_due(self, later_of(self->paced_ms, burst_ms) - burst_ms, now_ms) ||
@@ -141,6 +155,8 @@ static bool begin_request(struct second_state *self, struct sync_state *sync, ui
         self->route = ++sync->routes;
         self->notice = (struct second_notice){0};
     }
+    self->mode = choose_mode(self, sync, node_level, now_ms);
+    self->pushed_ms = 0;
     self->paced_ms = later_of(self->paced_ms, now_ms) + PACE_MS;
     self->is_asking = true;
     return true;
@@ -219,6 +235,8 @@ static enum second_action move_home(struct second_state *self, struct sync_state
 {
     if (now_ms > self->answered_ms + FRESH_MS) {
         self->is_open = false;
+        self->mode = SECOND_POLL;
+        self->pushed_ms = 0;
         self->is_asking = true;
         return SECOND_ASK;
     }
@@ -275,7 +293,9 @@ enum second_action second_next(struct second_state *self, struct sync_state *syn
         return move_home(self, sync, now_ms);
     if (should_report(self, sync, wants_stream, now_ms))
         return SECOND_REPORT;
-    return wants_stream && !self->is_asking && begin_request(self, sync, now_ms) ? SECOND_ASK : SECOND_WAIT;
+    return wants_stream && !self->is_asking && begin_request(self, sync, host->last->node_level, now_ms)
+               ? SECOND_ASK
+               : SECOND_WAIT;
 }
 
 /* --- a request --- */
@@ -284,10 +304,13 @@ json_t *second_request(const struct second_state *self, const struct sync_state 
                        const char *incarnation, bool is_written)
 {
     const struct second_notice *notice = &self->notice;
-    json_t *request = json_pack("{s:s, s:I, s:o*, s:s, s:s, s:s, s:o*}", "incarnation", incarnation, "seq",
-                                (json_int_t)sync->seq, "seen", sync_describe_seen(sync, true), "switch_tag",
-                                notice->switch_tag, "notice_tag", notice->notice_tag, "file_tag",
-                                notice->file_tag, "flags_unwritten", is_written ? NULL : json_true());
+    json_t *request =
+        json_pack("{s:s, s:I, s:o*, s:s, s:s, s:s, s:o*}", "incarnation", incarnation, "seq",
+                  (json_int_t)sync->seq, "seen", sync_describe_seen(sync, true), "switch_tag",
+                  notice->switch_tag, "notice_tag", self->mode == SECOND_TEST ? "" : notice->notice_tag,
+                  "file_tag", notice->file_tag, "flags_unwritten", is_written ? NULL : json_true());
+    if (self->mode != SECOND_POLL)
+        json_object_set_new(request, "stream", json_true());
     if (sync->unoffered.name[0])
         json_object_update_new(request, json_pack("{s:s, s:s}", "switching", sync->unoffered.name,
                                                   "switching_to", sync->unoffered.version));
@@ -298,7 +321,9 @@ struct sync_timing second_timing(const struct second_state *self, const struct s
 {
     const uint64_t first_ms =
         backoff_ms(FIRST_ANSWER_MS, 5 * FIRST_ANSWER_MS, count_rounds(self, sync, self->place));
-    return (struct sync_timing){.wait_s = self->is_open ? WAIT_S : 0,
+    return (struct sync_timing){.wait_s = self->mode == SECOND_TEST ? TEST_S
+                                          : self->is_open           ? WAIT_S
+                                                                    : 0,
                                 .connect_ms = 5 * FIRST_ANSWER_MS,
                                 .timeout_ms = self->is_open ? ANSWER_MS : first_ms};
 }
@@ -329,20 +354,45 @@ static bool keep_notice(struct second_notice *self, const struct sync_answer *an
     return is_news;
 }
 
-void second_note_answer(struct second_state *self, struct sync_state *sync, const struct sync_answer *answer,
-                        bool has_killed, uint64_t now_ms)
+/* @return whether it says anything new */
+static bool take_news(struct second_state *self, struct sync_state *sync, const struct sync_answer *answer,
+                      bool has_killed, uint64_t now_ms)
 {
-    const bool is_news = keep_notice(&self->notice, answer),
-               is_home_fine = sync->in_touch && sync->lost_ms == 0;
-    const bool is_poor =
-        is_home_fine && (answer->stale || (answer->zone[0] && strcmp(answer->zone, sync->zone) == 0));
-    self->is_asking = false;
     self->answered_ms = now_ms;
     if (has_killed) {
         outdate_report(self, sync, now_ms); /* the home node may believe that the host has its file */
         sync_note_kill(sync, answer);
     }
-    if (self->is_open) {
+    return keep_notice(&self->notice, answer);
+}
+
+void second_note_push(struct second_state *self, struct sync_state *sync, const struct sync_answer *answer,
+                      bool has_killed, uint64_t now_ms)
+{
+    track_since(&self->pushed_ms, true, now_ms);
+    (void)take_news(self, sync, answer, has_killed, now_ms);
+}
+
+/* News may also come just before the end by chance, which only costs another test. */
+void second_note_end(struct second_state *self, uint64_t now_ms)
+{
+    self->is_asking = false;
+    self->passes_pushes = now_ms >= self->pushed_ms + AHEAD_MS;
+    if (self->mode == SECOND_TEST && !self->passes_pushes)
+        self->test_ms = now_ms + TEST_AGAIN_MS;
+}
+
+void second_note_answer(struct second_state *self, struct sync_state *sync, const struct sync_answer *answer,
+                        bool has_killed, uint64_t now_ms)
+{
+    const bool is_news = take_news(self, sync, answer, has_killed, now_ms),
+               is_home_fine = sync->in_touch && sync->lost_ms == 0;
+    const bool is_poor =
+        is_home_fine && (answer->stale || (answer->zone[0] && strcmp(answer->zone, sync->zone) == 0));
+    self->is_asking = false;
+    if (self->is_open && self->mode == SECOND_TEST) { /* the node wouldn't push just now */
+        self->test_ms = now_ms + WAIT_S * 1000ull;
+    } else if (self->is_open) {
         const bool may_search = !is_news && (++self->heartbeats % SEARCH_BEATS == 0 || answer->stale);
         if (may_search && is_home_fine && (is_poor || choose_place(self, sync, now_ms) != self->place))
             close_stream(self);
@@ -351,6 +401,8 @@ void second_note_answer(struct second_state *self, struct sync_state *sync, cons
         self->closed_ms = 0;
     } else {
         self->is_open = true;
+        self->passes_pushes = false;
+        self->test_ms = 0;
         (void)text_print(self->zone, sizeof self->zone, "%s", is_poor ? "" : answer->zone);
         self->heartbeats = self->passed_over = 0;
         for (size_t place = 0; place < NODE_LIST_MAX; place++)
@@ -361,6 +413,11 @@ void second_note_answer(struct second_state *self, struct sync_state *sync, cons
 void second_note_failure(struct second_state *self, const struct sync_state *sync, unsigned status,
                          uint32_t random, uint64_t now_ms)
 {
+    if (status == 422 && self->mode != SECOND_POLL) { /* a node of 0.5.0 */
+        self->is_asking = self->passes_pushes = false;
+        self->test_ms = now_ms + TEST_AGAIN_MS;
+        return;
+    }
     struct second_address *address = &self->addresses[self->place];
     const uint32_t rounds = count_rounds(self, sync, self->place);
     const bool is_away = status == 0 || status == 502 || status == 504;

@@ -1,7 +1,10 @@
 /* The decisions of the second stream: which node holds it, and when the host moves its sync there. No I/O, clock or lock.
  *
- * The stream is a long poll that brings kill switches, and a notice of what else the host should have by now. The first request to a node
+ * The stream brings kill switches, and a notice of what else the host should have by now. The first request to a node
  * doesn't wait, so a node that hangs is passed over within a second.
+ *
+ * A request lasts for one wait, during which the node pushes news. A proxy may hold that back until the request ends, so each
+ * connection is tested: a short request asks for news at once, which must arrive well before the end. Otherwise requests are long polls.
  *
  * second.c and the simulator call second_next() after every event of either request, until it returns SECOND_WAIT. */
 #pragma once
@@ -18,6 +21,8 @@ struct second_notice {
     bool is_stale;
 };
 
+enum second_mode { SECOND_POLL, SECOND_TEST, SECOND_PUSH };
+
 /** All zero at the start. */
 struct second_state {
     struct second_address {
@@ -29,6 +34,10 @@ struct second_state {
     bool is_asking;
     bool is_open;                  /* that node has answered, so requests may wait */
     char zone[NAME_BYTES_MAX + 1]; /* of that node; "": unknown, or no better node was found */
+    enum second_mode mode;         /* of the newest request */
+    bool passes_pushes;            /* this connection does */
+    uint64_t test_ms;              /* no test begins before this */
+    uint64_t pushed_ms;            /* when that request's first event came; 0: none has */
     uint32_t heartbeats, passed_over;
     uint64_t started_ms, answered_ms, paced_ms;
     uint64_t leave_ms;  /* the sync has come to this node, so the stream must be gone by then; 0: it hasn't */
@@ -71,6 +80,11 @@ struct sync_timing second_timing(const struct second_state *self, const struct s
 /** @param has_killed  the answer has changed the host's flags */
 void second_note_answer(struct second_state *self, struct sync_state *sync, const struct sync_answer *answer,
                         bool has_killed, uint64_t now_ms);
+/** The same for an event, after which the request continues. */
+void second_note_push(struct second_state *self, struct sync_state *sync, const struct sync_answer *answer,
+                      bool has_killed, uint64_t now_ms);
+/** A request with events has ended properly. */
+void second_note_end(struct second_state *self, uint64_t now_ms);
 /** @param status  of HTTP; 0: there was no answer */
 void second_note_failure(struct second_state *self, const struct sync_state *sync, unsigned status,
                          uint32_t random, uint64_t now_ms);

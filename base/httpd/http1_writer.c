@@ -69,7 +69,8 @@ void http1_writer_init(struct http1_writer *self, const struct httpd_answer *ans
                        struct http1_writer_form form)
 {
     const bool is_bodiless = answer->status == 204 || answer->status == 304;
-    *self = (struct http1_writer){.keeps_alive = form.keeps_alive && answer->stream == NULL};
+    const bool may_keep = answer->stream == NULL || (answer->keeps_connection && !form.is_old);
+    *self = (struct http1_writer){.keeps_alive = form.keeps_alive && may_keep};
     if (!is_bodiless && !form.is_head)
         self->rest = *answer;
     self->is_chunked = self->rest.stream != NULL && !form.is_old;

@@ -90,6 +90,7 @@ struct httpd_answer {
     } file;
     httpd_stream_fn *stream;
     void *stream_context;
+    bool keeps_connection; /* after the stream; otherwise an HTTP/1 connection ends with it */
 };
 
 /** An answer before the body has been read closes the connection. */

@@ -38,6 +38,7 @@ struct evaluator {
     struct flag_text *killed; /* of `set` */
     struct flag_text *recent; /* by evaluator_killed_since(), for `recent_ms`; NULL: none */
     uint64_t recent_ms;
+    struct bytes message_key, message;
 
     pthread_mutex_t file_lock;      /* making one takes longer: evaluations don't wait for it */
     struct flag_text *file;         /* NULL: nobody has asked yet */
@@ -367,6 +368,26 @@ struct flag_text *evaluator_shorten_file(struct evaluator *self, struct flag_tex
     return text;
 }
 
+bool evaluator_recall_message(struct evaluator *self, struct span key, struct bytes *out)
+{
+    pthread_mutex_lock(&self->lock);
+    const bool is_kept = span_equal(key, bytes_span(&self->message_key));
+    if (is_kept)
+        bytes_append(out, self->message.data, self->message.length);
+    pthread_mutex_unlock(&self->lock);
+    return is_kept;
+}
+
+void evaluator_keep_message(struct evaluator *self, struct span key, struct span message)
+{
+    pthread_mutex_lock(&self->lock);
+    bytes_clear(&self->message_key);
+    bytes_clear(&self->message);
+    bytes_append(&self->message_key, key.data, key.bytes);
+    bytes_append(&self->message, message.data, message.bytes);
+    pthread_mutex_unlock(&self->lock);
+}
+
 /* --- life --- */
 
 struct evaluator *evaluator_new(struct local_switches *local)
@@ -387,6 +408,8 @@ void evaluator_free(struct evaluator *self)
     flag_text_release(self->recent);
     flag_snapshot_release(self->file_set);
     flag_snapshot_release(self->set);
+    bytes_done(&self->message_key);
+    bytes_done(&self->message);
     flag_history_done(&self->history);
     pthread_mutex_destroy(&self->file_lock);
     pthread_mutex_destroy(&self->lock);

@@ -4,6 +4,7 @@
 
 #include <stdint.h>
 
+#include "base/bytes.h"
 #include "base/error.h"
 
 struct evaluator;
@@ -37,3 +38,7 @@ struct flag_text *evaluator_adapt_file(struct evaluator *self, struct view *view
 /** Exchanges the caller's hold on all flags for one on their difference from the file with this tag, if there is one. */
 struct flag_text *evaluator_shorten_file(struct evaluator *self, struct flag_text *file,
                                          const char *base_tag);
+
+/** Most second streams get the same message about flags, so the newest one is kept. @return false: it has another key */
+bool evaluator_recall_message(struct evaluator *self, struct span key, struct bytes *out);
+void evaluator_keep_message(struct evaluator *self, struct span key, struct span message);

@@ -494,11 +494,12 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
     if (!call->is_repeat || call->differs)
         pass_samples(self, report, call->differs, arena);
     const bool keeps_own_flags = report->memory.flags_differ && !self->was_switch; /* it is ahead */
-    keep_lasting(report, self->service->level);
-    if (call->differs)
+    if (call->differs) {
+        keep_lasting(report, self->service->level);
         take_report(self, host, report);
-    else if (host->report != NULL && !host->sent) /* it is again what its record says */
+    } else if (host->report != NULL && !host->sent) { /* it is again what its record says */
         report_drop(host);
+    }
     host->call = *call;
     link_append(call->is_paused ? &self->paused : &self->waiting, &host->waiting);
     if (call->deadline_ms > now_ms)
@@ -516,12 +517,13 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
 void hosts_hear(void *context, const struct service_call *call)
 {
     struct hosts *self = context;
-    struct host_report report;
+    struct host_report report = call->report != NULL ? *call->report : (struct host_report){0};
     struct arena arena;
     struct error error = {0};
     arena_init(&arena, REPORT_ARENA_BYTES);
     look_at_switches(self);
-    if (schema_unpack(&host_report_schema, call->command, &arena, &report, &error) != ERROR_OK)
+    if (call->report == NULL &&
+        schema_unpack(&host_report_schema, call->command, &arena, &report, &error) != ERROR_OK)
         answer(self, call, ERROR_INVALID, error.message);
     else if (call->is_stream)
         hear_stream(self, call, &report);

@@ -3,14 +3,20 @@
  * The answer has the killed flags, and a notice from which the agent can tell that its home node owes it something. The request
  * repeats the tags of the last answer, and waits until one of them changes. It needs neither a leader nor the disk.
  *
+ * With `stream`, news is pushed as an event, and the request keeps waiting as if it had been repeated with the new tags. So a request
+ * without news is answered like any other, and a host still shows after each wait that it lives.
+ *
  * Threads: HTTP's, by host_stops_begin() and host_stops_advance() of node/requests/service.h. */
 #include <inttypes.h>
 #include <jansson.h>
 #include <string.h>
 
+#include "base/check.h"
+#include "base/schema/json_text.h"
 #include "base/schema/repeat.h"
 #include "base/schema/shape.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/moment.h"
 #include "node/flags/evaluator.h"
 #include "node/flags/flag_text.h"
 #include "node/flags/host_flags.h"
@@ -28,12 +34,20 @@ struct host_stops {
     struct repeat repeat;
     uint64_t number;
     const char *switch_tag, *notice_tag, *file_tag;
-    bool flags_unwritten;
+    bool flags_unwritten, stream;
     const char *switching, *switching_to;
     /* The request's own, not read from its body: */
     struct host_sync_desk desk;
-    uint64_t began_ms, until_ms;
+    uint64_t began_ms, told_ms, until_ms;
+    uint64_t confirmed_test; /* the test switch that the request's own `switch_tag` includes */
+    struct pushed_tags {
+        char switches[BEARINGS_TAG_BYTES], notice[BEARINGS_TAG_BYTES], file[2 * DIGEST_BYTES + 1];
+    } * pushed; /* NULL: nothing was */
     bool is_heard;
+    /* Of the host's record, when it was last read: */
+    uint64_t store_number, record_index;
+    bool is_on_record; /* this very agent is, and not as silent */
+    bool is_at_rest;   /* its notice is empty until the record changes */
 };
 
 static const struct field request_fields[] = {
@@ -48,6 +62,8 @@ static const struct field request_fields[] = {
     ROW(host_stops, flags_unwritten, FIELD_BOOL, .help = "the host can't write its flag file"),
     ROW(host_stops, switching, FIELD_NAME, .help = "an artifact whose switch continues without an offer"),
     ROW(host_stops, switching_to, FIELD_TEXT, .max = NAME_BYTES_MAX, .help = "the version of that switch"),
+    ROW(host_stops, stream, FIELD_BOOL,
+        .help = "news may come as server-sent events, until the wait is over"),
     REPEAT_ROWS(host_stops),
 };
 const struct schema host_stops_schema = SCHEMA("host stops request", struct host_stops, request_fields);
@@ -74,11 +90,11 @@ const struct schema host_stops_shape = SHAPE("host stops", answer_fields);
 /* What one look at the state has found. */
 struct stops_news {
     struct flag_text *killed, *file; /* `file` is NULL while the host lacks `killed` */
-    json_t *rollbacks, *withdrawn;
+    json_t *rollbacks, *withdrawn;   /* NULL: the host is at rest */
     size_t staged_count;
     bool is_stale, is_ahead;
+    bool is_lost;      /* the history by which it is ahead; its next request may name another */
     bool is_unoffered; /* it switches to a version whose rollback wouldn't touch its record */
-    bool is_on_record; /* this very agent is, and not as silent */
     uint64_t since_ms; /* for evaluator_killed_since() */
     uint64_t switches_version;
     char switch_tag[BEARINGS_TAG_BYTES], notice_tag[BEARINGS_TAG_BYTES];
@@ -87,7 +103,7 @@ struct stops_news {
 void host_stops_begin(struct host_stops *self, const struct host_sync_desk *desk, uint64_t wait_ms)
 {
     self->desk = *desk;
-    self->began_ms = service_now_ms(desk->service);
+    self->began_ms = self->told_ms = service_now_ms(desk->service);
     self->until_ms = self->began_ms + wait_ms;
     schema_pack(&host_report_schema,
                 &(struct host_report){.host_id = self->host_id, .incarnation = self->incarnation},
@@ -147,7 +163,7 @@ static uint64_t hash_texts(const json_t *texts)
     return hash;
 }
 
-static void read_notice(const struct host_stops *self, struct view *view, struct stops_news *news)
+static void read_notice(struct host_stops *self, struct view *view, struct stops_news *news)
 {
     const char *host_id = self->host_id;
     const struct host_told *staged[STAGED_CHANGES_MAX];
@@ -157,7 +173,9 @@ static void read_notice(const struct host_stops *self, struct view *view, struct
     struct host host;
     arena_init(&arena, ARENA_BYTES);
     const bool is_known = host_read(view_reader(view), host_id, &arena, &host);
-    news->is_on_record = is_known && host.silent_ms == 0 && host.incarnation != NULL &&
+    news->rollbacks = json_array();
+    news->withdrawn = json_array();
+    self->is_on_record = is_known && host.silent_ms == 0 && host.incarnation != NULL &&
                          is_same_tag(self->incarnation, host.incarnation);
     for (size_t i = 0; is_known && i < host.artifact_count; i++) {
         struct host_artifact *row = &host.artifacts[i];
@@ -181,12 +199,14 @@ static void read_notice(const struct host_stops *self, struct view *view, struct
     news->staged_count = json_array_size(changes);
     json_decref(changes);
     arena_done(&arena);
-    const uint64_t hash =
-        hash_texts(news->rollbacks) + hash_texts(news->withdrawn) + 2 * news->staged_count + news->is_stale;
-    (void)text_print(news->notice_tag, sizeof news->notice_tag, "%" PRIx64, hash);
+    struct error error = {0};
+    self->store_number = view_store_number(view);
+    self->record_index = view_index(view);
+    self->is_at_rest = !is_unsettled && !news->is_unoffered && staged_rows == 0 &&
+                       json_array_size(news->withdrawn) == 0 && view_result(view, &error) == ERROR_OK;
 }
 
-static enum error_code read_news(const struct host_stops *self, struct view *view, struct stops_news *news,
+static enum error_code read_news(struct host_stops *self, struct view *view, struct stops_news *news,
                                  struct error *error)
 {
     news->switches_version = local_switches_version(self->desk.switches);
@@ -198,7 +218,13 @@ static enum error_code read_news(const struct host_stops *self, struct view *vie
     if (is_same_tag(self->switch_tag, news->switch_tag) &&
         evaluator_file(self->desk.evaluator, view, &news->file, error) != ERROR_OK)
         return error->code;
-    read_notice(self, view, news);
+    if (news->file != NULL)
+        self->confirmed_test = news->killed->test_switch;
+    if (!self->is_at_rest || self->store_number != view_store_number(view))
+        read_notice(self, view, news);
+    const uint64_t notice =
+        hash_texts(news->rollbacks) + hash_texts(news->withdrawn) + 2 * news->staged_count + news->is_stale;
+    (void)text_print(news->notice_tag, sizeof news->notice_tag, "%" PRIx64, notice);
     return ERROR_OK;
 }
 
@@ -209,14 +235,15 @@ static struct service_call plan_wait(const struct host_stops *self, const struct
     struct service_call call = {.command = bytes_span(self->desk.packed),
                                 .is_stream = true,
                                 .index = index,
+                                .record_index = self->record_index,
                                 .number = self->number,
-                                .asked_ms = news->is_on_record ? self->began_ms : 0,
+                                .asked_ms = self->is_on_record ? self->began_ms : 0,
                                 .switches = news->switches_version};
-    if (news->file == NULL || !is_same_tag(self->notice_tag, news->notice_tag))
+    if (!is_same_tag(self->switch_tag, news->switch_tag) || !is_same_tag(self->notice_tag, news->notice_tag))
         return call;
-    const uint64_t file_ms = self->began_ms + (text_given(self->file_tag) ? FILE_AFTER_MS : FIRST_FILE_MS);
-    call.test_switch = self->flags_unwritten ? 0 : news->killed->test_switch;
-    call.is_paused = !is_same_tag(self->file_tag, news->file->tag);
+    const uint64_t file_ms = self->told_ms + (text_given(self->file_tag) ? FILE_AFTER_MS : FIRST_FILE_MS);
+    call.test_switch = self->flags_unwritten ? 0 : self->confirmed_test;
+    call.is_paused = news->file == NULL || !is_same_tag(self->file_tag, news->file->tag);
     call.deadline_ms = call.is_paused && file_ms < self->until_ms ? file_ms : self->until_ms;
     const uint64_t look_ms = service_now_ms(self->desk.service) + UNOFFERED_LOOK_MS;
     if ((self->switching != NULL || news->is_unoffered) && look_ms < call.deadline_ms)
@@ -224,27 +251,107 @@ static struct service_call plan_wait(const struct host_stops *self, const struct
     return call;
 }
 
-static void write_answer(const struct host_stops *self, struct view *view, const struct service_status *node,
-                         const struct stops_news *news, struct host_sync_result *out)
+/* --- what the host is told --- */
+
+/** All but the flags. What is empty or false is left out. */
+static json_t *describe_news(const struct host_stops *self, struct view *view,
+                             const struct service_status *node, const struct stops_news *news)
 {
-    out->json = json_pack("{s:s, s:I, s:I, s:b, s:s*, s:s, s:s, s:s*, s:O, s:I}", "cluster_id",
-                          node->consensus.cluster_id, "generation", (json_int_t)node->consensus.generation,
-                          "index", (json_int_t)out->index, "stale", (int)news->is_stale, "zone",
-                          bearings_zone(node), "switch_tag", news->switch_tag, "notice_tag", news->notice_tag,
-                          "file_tag", news->file != NULL ? news->file->tag : NULL, "rollbacks",
-                          news->rollbacks, "staged_count", (json_int_t)news->staged_count);
-    json_object_set(out->json, "withdrawn", news->withdrawn);
+    json_t *json =
+        json_pack("{s:s, s:I, s:I, s:o*, s:s*, s:s, s:s, s:s*, s:O*, s:o*, s:O*}", "cluster_id",
+                  node->consensus.cluster_id, "generation", (json_int_t)node->consensus.generation, "index",
+                  (json_int_t)view_index(view), "stale", news->is_stale ? json_true() : NULL, "zone",
+                  bearings_zone(node), "switch_tag", news->switch_tag, "notice_tag", news->notice_tag,
+                  "file_tag", news->file != NULL ? news->file->tag : NULL, "rollbacks",
+                  json_array_size(news->rollbacks) > 0 ? news->rollbacks : NULL, "staged_count",
+                  news->staged_count > 0 ? json_integer((json_int_t)news->staged_count) : NULL, "withdrawn",
+                  json_array_size(news->withdrawn) > 0 ? news->withdrawn : NULL);
     if (news->file != NULL)
-        return;
+        return json;
     char history[HOST_HISTORY_BYTES];
     standing_name_history(view, history);
     if (!news->is_ahead)
-        json_object_set_new(out->json, "history", json_string(history));
-    json_object_set_new(out->json, "order",
+        json_object_set_new(json, "history", json_string(history));
+    json_object_set_new(json, "order",
                         bearings_order(view, reader_meta(view_reader(view))->time_ms, self->desk.switches));
-    out->flags = news->killed;
-    flag_text_hold(out->flags);
+    return json;
 }
+
+static void write_answer(const struct host_stops *self, struct view *view, const struct service_status *node,
+                         const struct stops_news *news, struct host_sync_result *out)
+{
+    out->json = describe_news(self, view, node, news);
+    json_object_update_missing_new(out->json, json_pack("{s:b, s:[], s:i, s:[]}", "stale", 0, "rollbacks",
+                                                        "staged_count", 0, "withdrawn"));
+}
+
+static void write_message(const struct host_stops *self, struct view *view, const struct service_status *node,
+                          const struct stops_news *news, struct bytes *out)
+{
+    const bool is_remembered = self->desk.remembered_bytes > 0;
+    const uint64_t sources[] = {view_store_number(view), view_index(view),
+                                news->switches_version,  span_hash(span_text(news->switch_tag)),
+                                news->file != NULL,      news->is_stale,
+                                news->is_ahead,          is_remembered};
+    const struct span key = span_of(sources, sizeof sources);
+    if (self->is_at_rest && evaluator_recall_message(self->desk.evaluator, key, out))
+        return;
+    json_t *json = describe_news(self, view, node, news);
+    if (is_remembered)
+        json_object_set_new(json, "remembered", json_true());
+    bytes_append_text(out, "data: ");
+    CHECK(json_text(json, JSON_COMPACT, out), "a message has bounds");
+    json_decref(json);
+    if (news->file == NULL) {
+        out->length--; /* the brace stands behind the flags */
+        bytes_append_text(out, ",\"flags\":");
+    }
+    if (self->is_at_rest)
+        evaluator_keep_message(self->desk.evaluator, key, bytes_span(out));
+}
+
+static void note_push(struct host_stops *self, const struct stops_news *news)
+{
+    if (self->pushed == NULL)
+        self->pushed = arena_new(self->desk.arena, sizeof *self->pushed);
+    struct pushed_tags *tags = self->pushed;
+    self->switch_tag = memcpy(tags->switches, news->switch_tag, sizeof tags->switches);
+    self->notice_tag = memcpy(tags->notice, news->notice_tag, sizeof tags->notice);
+    self->file_tag = news->file != NULL ? memcpy(tags->file, news->file->tag, sizeof tags->file) : "";
+    self->told_ms = service_now_ms(self->desk.service);
+}
+
+/* Only a new request confirms a test switch, says what a host is switching to by now, or lets a balancer leave a stale node. */
+static bool may_continue(const struct host_stops *self, const struct stops_news *news)
+{
+    return self->stream && service_now_ms(self->desk.service) < self->until_ms && !news->is_stale &&
+           !news->is_lost && self->switching == NULL && news->killed->test_switch == self->confirmed_test;
+}
+
+static enum host_sync_step tell_news(struct host_stops *self, struct view *view,
+                                     const struct service_status *node, const struct stops_news *news,
+                                     struct host_sync_result *out)
+{
+    const bool has_news = news->file == NULL || !is_same_tag(self->notice_tag, news->notice_tag) ||
+                          !is_same_tag(self->file_tag, news->file->tag);
+    if (news->file == NULL) {
+        out->flags = news->killed;
+        flag_text_hold(out->flags);
+    }
+    out->is_last = !may_continue(self, news);
+    if (self->pushed == NULL && out->is_last) {
+        write_answer(self, view, node, news, out);
+        return HOST_SYNC_ANSWER;
+    }
+    if (!has_news && out->is_last)
+        return HOST_SYNC_ANSWER;
+    write_message(self, view, node, news, &out->message);
+    note_push(self, news);
+    out->call = plan_wait(self, news, out->index);
+    return HOST_SYNC_PUSH;
+}
+
+/* --- one step --- */
 
 static enum host_sync_step look_for_stops(struct host_stops *self, struct view *view,
                                           struct host_sync_result *out)
@@ -260,9 +367,9 @@ static enum host_sync_step look_for_stops(struct host_stops *self, struct view *
                                                  : "the host follows another cluster");
         return HOST_SYNC_REFUSE;
     }
-    struct stops_news news = {
-        .rollbacks = json_array(), .withdrawn = json_array(), .is_stale = node.freshness != NODE_CURRENT};
-    news.is_ahead = standing.lost[0] != '\0' || standing.is_newer;
+    struct stops_news news = {.is_stale = node.freshness != NODE_CURRENT,
+                              .is_lost = standing.lost[0] != '\0'};
+    news.is_ahead = news.is_lost || standing.is_newer;
     news.since_ms = standing.since_ms;
     enum host_sync_step step = HOST_SYNC_REFUSE;
     out->index = view_index(view);
@@ -274,7 +381,7 @@ static enum host_sync_step look_for_stops(struct host_stops *self, struct view *
         self->is_heard = true;
     }
     if (step == HOST_SYNC_ANSWER)
-        write_answer(self, view, &node, &news, out);
+        step = tell_news(self, view, &node, &news, out);
     flag_text_release(news.killed);
     flag_text_release(news.file);
     json_decref(news.rollbacks);
@@ -296,6 +403,7 @@ enum host_sync_step host_stops_advance(struct host_stops *self, const struct out
                                           : outcome->message);
         return HOST_SYNC_REFUSE;
     }
+    self->is_at_rest &= outcome->index <= self->record_index;
     if (service_view(self->desk.service, &view, &out->error) != ERROR_OK)
         return HOST_SYNC_REFUSE;
     const enum host_sync_step step = look_for_stops(self, view, out);

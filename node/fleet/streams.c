@@ -38,7 +38,9 @@ static void end_stream(struct streams *self, struct held_stream *stream, enum er
         at = &(*at)->next;
     *at = stream->next;
     link_remove(&stream->link);
-    stream->call.done(stream->call.context, &(struct outcome){.error = code});
+    stream->call.done(
+        stream->call.context,
+        &(struct outcome){.error = code, .index = self->touched_index[stream->host_hash % BUCKETS]});
     free(stream);
 }
 
@@ -81,7 +83,7 @@ void streams_hold(struct streams *self, const struct host_report *agent, const s
     self->buckets[stream->host_hash % BUCKETS] = stream;
     link_init(&stream->link);
     link_append(call->is_paused ? &self->paused : &self->waiting, &stream->link);
-    if (self->touched_index[stream->host_hash % BUCKETS] > call->index)
+    if (self->touched_index[stream->host_hash % BUCKETS] > call->record_index)
         end_stream(self, stream, ERROR_OK);
     else if (call->deadline_ms < self->first_deadline_ms)
         self->first_deadline_ms = call->deadline_ms;
@@ -115,10 +117,6 @@ void streams_wake_all(struct streams *self)
 
 void streams_touch(struct streams *self, uint64_t index, const struct fsm_records *records)
 {
-    if (records == NULL || records->switches)
-        streams_wake_all(self);
-    else if (records->flags || records->access) /* HTTP checks the token whenever a wait ends */
-        wake_list(self, &self->waiting, records->flags ? UINT64_MAX : 0, records->access);
     for (uint32_t i = 0; records != NULL && i < records->host_count; i++) {
         const uint64_t hash = records->hosts[i];
         self->touched_index[hash % BUCKETS] = index;
@@ -129,6 +127,10 @@ void streams_touch(struct streams *self, uint64_t index, const struct fsm_record
                 end_stream(self, stream, ERROR_OK);
         }
     }
+    if (records == NULL || records->switches)
+        streams_wake_all(self);
+    else if (records->flags || records->access) /* HTTP checks the token whenever a wait ends */
+        wake_list(self, &self->waiting, records->flags ? UINT64_MAX : 0, records->access);
 }
 
 void streams_expire(struct streams *self, uint64_t now_ms)

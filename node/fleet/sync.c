@@ -13,6 +13,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/held_question.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/moment.h"
 #include "fsm/result.h"
 #include "fsm/rollout/record/plan.h"
 #include "node/flags/evaluator.h"
@@ -20,6 +21,7 @@
 #include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
+#include "node/fleet/report_fit.h"
 #include "node/fleet/report_output.h"
 #include "node/fleet/standing.h"
 
@@ -27,8 +29,7 @@
 #define OFFER_AFTER_MS  2000  /* one that installs something; its result ends the pause */
 #define FLAGS_AFTER_MS  1000  /* one that got flags: however often they change, it asks no more often */
 #define STALE_SPREAD_MS 1000u /* between the waits of hosts at a stale node */
-#define NUMBERS_BYTES   48u   /* a packed struct host_worker, and the absent fields before it */
-#define TEXT_BYTES_MIN  8u    /* no text is cut to less */
+#define REST_MS         5000u /* for a receipt; a few orders depend on the time */
 #define HOLD_MS                                                                                              \
     5000 /* one that was told nothing: so late, or up to twice as late, that many don't come at once */
 
@@ -116,68 +117,6 @@ const struct schema host_sync_schema = SCHEMA("host sync", struct host_sync, syn
 
 /* --- a report that the log can take --- */
 
-/* Of a sample only a few numbers get there. */
-static size_t bytes_in_log(const struct host_report *report)
-{
-    struct bytes packed;
-    bytes_init(&packed, 0);
-    schema_pack(&host_report_schema, report, &packed);
-    size_t bytes = packed.length;
-    for (size_t i = 0; i < report->artifact_count; i++)
-        bytes -= report->artifacts[i].sample.bytes > NUMBERS_BYTES
-                     ? report->artifacts[i].sample.bytes - NUMBERS_BYTES
-                     : 0;
-    bytes_done(&packed);
-    return bytes;
-}
-
-static void cut_text(struct arena *arena, const char **text, size_t bytes_max)
-{
-    if (*text != NULL && strlen(*text) > bytes_max)
-        *text = arena_printf(arena, "%.*s...", (int)bytes_max - 3, *text);
-}
-
-static size_t find_staged(const struct host_report *report, const struct host_told *found[STAGED_CHANGES_MAX])
-{
-    size_t count = 0;
-    for (size_t i = 0; i < report->artifact_count && count < STAGED_CHANGES_MAX; i++)
-        if (host_name_is_staged(report->artifacts[i].name))
-            found[count++] = &report->artifacts[i];
-    return count;
-}
-
-/* One long text, or one artifact too many, doesn't keep the rest from the log. What was cut says so in the record. */
-static void fit_report(struct host_report *report, struct arena *arena)
-{
-    const struct host_told *staged[STAGED_CHANGES_MAX];
-    const size_t count = report->artifact_count, most = HOST_ARTIFACTS_MAX + find_staged(report, staged);
-    if (count > most) {
-        report->artifact_count = most;
-        report->artifacts[most - 1].detail =
-            arena_printf(arena, "the host has %zu artifacts, and %zu are on record; missing: %s%s", count,
-                         most, report->artifacts[most].name, count > most + 1 ? ", ..." : "");
-    }
-    if (report->label_count > PLAN_LABELS_MAX)
-        report->label_count = PLAN_LABELS_MAX;
-    for (size_t bytes_max = HOST_DETAIL_BYTES_MAX;
-         bytes_max >= TEXT_BYTES_MIN && bytes_in_log(report) > HOST_REPORT_BYTES_MAX; bytes_max /= 2) {
-        for (size_t i = 0; i < report->artifact_count; i++) {
-            cut_text(arena, &report->artifacts[i].detail, bytes_max);
-            cut_text(arena, &report->artifacts[i].left_output, bytes_max);
-            cut_text(arena, &report->artifacts[i].waits, bytes_max);
-            cut_text(arena, &report->artifacts[i].restart.detail, bytes_max);
-        }
-        for (size_t i = 0; i < report->label_count; i++)
-            cut_text(arena, &report->labels[i].value, bytes_max);
-        for (size_t i = 0; i < report->relay.letter_count; i++)
-            cut_text(arena, &report->relay.letters[i].why, bytes_max);
-        for (size_t i = 0; i < report->relay.peer_count; i++)
-            cut_text(arena, &report->relay.peers[i].why, bytes_max);
-        for (size_t i = 0; i < report->relay.end_count; i++)
-            cut_text(arena, &report->relay.ends[i].detail, bytes_max);
-    }
-}
-
 /* It would differ from its record for ever, and each request would be committed.
  * @return the artifact that the report names twice; NULL: none */
 static const char *named_twice(const struct host_report *report)
@@ -192,7 +131,7 @@ static const char *named_twice(const struct host_report *report)
 enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_desk *desk, uint64_t wait_ms,
                                 uint64_t pause_ms, struct error *error)
 {
-    fit_report(&self->report, desk->arena);
+    report_fit(&self->report, desk->remembered_bytes, desk->arena);
     const char *twice = named_twice(&self->report);
     if (twice != NULL)
         return error_set(error, ERROR_INVALID, "artifacts: \"%s\" is there twice", twice);
@@ -313,7 +252,7 @@ static enum error_code read_flags(struct host_sync *self, struct view *view, str
     self->file = evaluator_adapt_file(evaluator, view, &self->report, self->file);
     if (code == ERROR_OK && self->file != NULL && (self->takes_staged || self->standing.lost[0] != '\0')) {
         const struct host_told *had[STAGED_CHANGES_MAX];
-        self->staged_count = find_staged(&self->report, had);
+        self->staged_count = report_find_staged(&self->report, had);
         self->staged = host_flags_list_staged(view, self->report.host_id, had, self->staged_count);
     }
     return code;
@@ -370,7 +309,7 @@ static void complete_report(struct host_sync *self, struct view *view)
     const bool is_ahead = self->standing.lost[0] != '\0';
     self->is_heard &= is_ahead == (report->followed != NULL);
     if (self->is_heard && !is_ahead)
-        return; /* as it was packed */
+        return; /* as it was heard */
     report->followed = is_ahead ? self->standing.lost : NULL;
     report->ahead_ms = self->standing.ahead_ms;
     report->seen = !is_ahead && name_valid(self->seen.cluster_id) &&
@@ -385,7 +324,6 @@ static void complete_report(struct host_sync *self, struct view *view)
     }
     report_protect_output(report, reader_meta(view_reader(view))->level, self->desk.arena);
     bytes_clear(self->desk.packed);
-    schema_pack(&host_report_schema, report, self->desk.packed);
 }
 
 /* An agent without a history can't show that it has followed since, so its record is cleared once it may follow. */
@@ -411,6 +349,36 @@ static bool was_removed(const struct host_sync *self, struct view *view)
     return self->was_recorded && !reader_has(view_reader(view), &key);
 }
 
+static bool is_at_rest(const struct host_orders *orders)
+{
+    return !orders->differs && !orders->news && !orders->withdrawn && !orders->is_twin && !orders->is_asked &&
+           orders->maintenance == ORDER_NOTHING && orders->restarts == NULL && orders->canary_of == NULL &&
+           json_array_size(orders->offers) + json_array_size(orders->relay_orders) == 0;
+}
+
+/* New flags take several looks and requests. While the state and the report stay the same, only the first one reads the record. */
+static enum error_code read_orders(const struct host_sync *self, struct view *view,
+                                   struct host_orders *orders, struct error *error)
+{
+    struct host_rest *rest = self->desk.rest;
+    const uint64_t now_ms = service_now_ms(self->desk.service);
+    const bool follows = self->report.followed == NULL && self->report.seen != 0;
+    if (follows && now_ms < rest->until_ms && now_ms < self->until_ms && rest->index == view_index(view) &&
+        rest->store_number == view_store_number(view)) {
+        if (view_result(view, error) != ERROR_OK)
+            return error->code;
+        *orders = (struct host_orders){.offers = json_array(), .sample_ms = rest->sample_ms};
+        return ERROR_OK;
+    }
+    *rest = (struct host_rest){0};
+    if (view_host_orders(view, &self->report, orders, error) != ERROR_OK)
+        return error->code;
+    if (follows && is_at_rest(orders))
+        *rest = (struct host_rest){view_store_number(view), view_index(view), now_ms + REST_MS,
+                                   orders->sample_ms};
+    return ERROR_OK;
+}
+
 static enum error_code read_state(struct host_sync *self, struct view *view, struct host_orders *orders,
                                   struct error *error)
 {
@@ -423,7 +391,7 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     if (read_flags(self, view, error) != ERROR_OK)
         return error->code;
     complete_report(self, view);
-    if (view_host_orders(view, &self->report, orders, error) != ERROR_OK)
+    if (read_orders(self, view, orders, error) != ERROR_OK)
         return error->code;
     self->was_recorded |= !orders->differs;
     if (orders->differs && !orders->is_twin && self->report.followed == NULL &&
@@ -560,7 +528,7 @@ static void drop_new(json_t *offers, size_t count_max)
 static void cut_member(struct arena *arena, json_t *json, const char *name, size_t bytes_max)
 {
     const char *text = json_string_value(json_object_get(json, name));
-    cut_text(arena, &text, bytes_max);
+    report_cut_text(arena, &text, bytes_max);
     if (text != NULL)
         json_object_set_new(json, name, json_string(text));
 }
@@ -727,8 +695,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
     }
     if (orders
             .is_twin) { /* a request that has waited since before a restart is no sign of a second machine */
-        out->call = (struct service_call){.command = bytes_span(self->desk.packed),
-                                          .is_twin = true,
+        out->call = (struct service_call){.is_twin = true,
                                           .is_repeat = self->is_heard,
                                           .index = out->index,
                                           .switches = self->switches,
@@ -748,7 +715,6 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
     self->is_asked = next.step == HOST_SYNC_CONFIRM; /* not for long: it may wait until it looks again */
     if (next.step == HOST_SYNC_HEAR)
         out->call = (struct service_call){
-            .command = bytes_span(self->desk.packed),
             .index = out->index,
             .differs = orders.differs,
             .number = self->report.seq,
@@ -766,6 +732,15 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
         host_orders_done(&orders);
     release_flags(self);
     return next.step;
+}
+
+/* The loop changes a report on its way to the log, so that one is packed. Any other is only lent. */
+static void attach_report(const struct host_sync *self, struct service_call *call)
+{
+    if (call->differs && self->desk.packed->length == 0)
+        schema_pack(&host_report_schema, &self->report, self->desk.packed);
+    call->command = bytes_span(self->desk.packed);
+    call->report = call->differs ? NULL : &self->report;
 }
 
 enum host_sync_step host_sync_advance(struct host_sync *self, const struct outcome *outcome,
@@ -791,5 +766,7 @@ enum host_sync_step host_sync_advance(struct host_sync *self, const struct outco
     self->node = &node;
     self->step = look(self, out);
     self->node = NULL;
+    if (self->step == HOST_SYNC_HEAR)
+        attach_report(self, &out->call);
     return self->step;
 }

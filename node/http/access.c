@@ -483,12 +483,17 @@ static bool token_still_permits(struct request *request)
     return permits;
 }
 
-bool access_goes_on(struct request *request)
+bool access_is_kept(struct request *request)
 {
     if (request->prover[0] == '\0' || token_still_permits(request))
         return true;
     const struct access_claim claim = access_claim(request);
-    if (access_holds(request->server, request->service, &claim))
+    return access_holds(request->server, request->service, &claim);
+}
+
+bool access_goes_on(struct request *request)
+{
+    if (access_is_kept(request))
         return true;
     unproven(request, "your token or certificate was revoked or has expired, or your role was taken back, "
                       "while this request "

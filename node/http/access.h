@@ -42,7 +42,9 @@ struct access_claim {
 /** A ticket for event streams, in the name of whoever asks; only where names are proven. */
 void access_ticket(const struct request *request, uint64_t seconds, char out[AUTHORITY_PERMIT_BYTES]);
 struct access_claim access_claim(struct request *request);
-/** For a request that has waited: is it still allowed? Otherwise it is answered. */
+/** For a request that has waited: is it still allowed? */
+bool access_is_kept(struct request *request);
+/** The same, and otherwise it is answered. */
 bool access_goes_on(struct request *request);
 /** Would it still be allowed? */
 bool access_holds(const struct http_server *server, struct service *service,

@@ -17,6 +17,7 @@ struct last_request {
     const struct schema *schema;
     char host_id[NAME_BYTES_MAX + 1], tag[REPEAT_TAG_BYTES];
     uint64_t kept_ms;
+    struct host_rest rest;
     size_t packed_bytes;
     uint8_t packed[];
 };
@@ -33,13 +34,20 @@ static struct last_request **find_bucket(struct repeats *self, const char *host_
     return &self->buckets[span_hash(span_text(host_id)) % BUCKETS];
 }
 
-/** Under the lock. @return the caller's to free; NULL: there is none */
-static struct last_request *remove_request(struct repeats *self, const struct schema *schema,
-                                           const char *host_id)
+/** Under the lock. */
+static struct last_request **find_link(struct repeats *self, const struct schema *schema, const char *host_id)
 {
     struct last_request **at = find_bucket(self, host_id);
     while (*at != NULL && ((*at)->schema != schema || strcmp((*at)->host_id, host_id) != 0))
         at = &(*at)->next;
+    return at;
+}
+
+/** Under the lock. @return the caller's to free; NULL: there is none */
+static struct last_request *remove_request(struct repeats *self, const struct schema *schema,
+                                           const char *host_id)
+{
+    struct last_request **at = find_link(self, schema, host_id);
     struct last_request *found = *at;
     if (found != NULL) {
         *at = found->next;
@@ -70,6 +78,8 @@ static struct last_request *pack_request(const struct repeated_request *request,
         (struct last_request){.schema = request->schema, .kept_ms = now_ms, .packed_bytes = packed.length};
     (void)text_print(last->host_id, sizeof last->host_id, "%s", request->host_id);
     repeat_make_tag(request->body, last->tag);
+    memcpy(request->trace->tag, last->tag, sizeof last->tag);
+    request->trace->bytes = packed.length;
     memcpy(last->packed, packed.data, packed.length);
     bytes_done(&packed);
     return last;
@@ -109,6 +119,8 @@ static bool fill_request(struct repeats *self, const struct repeated_request *re
                           schema_unpack(schema, span_of(last->packed, last->packed_bytes), request->arena,
                                         before, &error) == ERROR_OK &&
                           (counts == NULL || repeat_add_counts(schema, before, counts, request->arena));
+    if (is_known)
+        request->trace->rest = last->rest;
     free(last);
     return is_known && repeat_fill_absent(schema, request->json, before, request->record);
 }
@@ -120,6 +132,16 @@ enum repeat_outcome repeats_complete(struct repeats *self, const struct repeated
     if (text_given(tag) && !fill_request(self, request, tag))
         return REPEAT_UNKNOWN;
     return tag != NULL && remember_request(self, request, now_ms) ? REPEAT_REMEMBERED : REPEAT_WHOLE;
+}
+
+void repeats_note_rest(struct repeats *self, const struct schema *schema, const char *host_id,
+                       const struct repeat_trace *trace)
+{
+    pthread_mutex_lock(&self->lock);
+    struct last_request *last = *find_link(self, schema, host_id);
+    if (last != NULL && strcmp(last->tag, trace->tag) == 0)
+        last->rest = trace->rest;
+    pthread_mutex_unlock(&self->lock);
 }
 
 struct repeats *repeats_new(size_t bytes_max)

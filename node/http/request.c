@@ -106,7 +106,8 @@ bool request_is_host_poll(const struct request *self)
 
 void request_suspend(struct request *self, request_then_fn *then)
 {
-    CHECK(self->then == NULL && !self->answer.ready, "a request waits once at a time, and before its answer");
+    CHECK(self->then == NULL && (!self->answer.ready || self->answer.stream != NULL),
+          "a request waits once at a time, before its answer or within a stream");
     CHECK(!self->trial, "a change that is only tried asks the service for nothing");
     self->then = then;
     self->waiting = true;
@@ -398,5 +399,6 @@ void answer_send(struct request *self)
                                         .parts = {bytes_span(&answer->raw), answer->fixed},
                                         .file = {answer->fd, answer->fd_offset, answer->fd_bytes},
                                         .stream = answer->stream,
-                                        .stream_context = answer->context});
+                                        .stream_context = answer->context,
+                                        .keeps_connection = request_is_host_poll(self)});
 }

@@ -16,6 +16,7 @@
 #include "fsm/cluster/label.h"
 #include "fsm/fsm.h"
 
+struct host_report;
 struct service;
 struct json_t;
 
@@ -40,19 +41,22 @@ typedef void service_done_fn(void *context, const struct outcome *outcome);
 struct service_call {
     struct work {
         void (*run)(struct work *work);
-    } work;                  /* the service's */
-    struct service *service; /* likewise */
-    struct span command;     /* of service_change(): command_encode(); the leader stamps the time. Of
+    } work;                           /* the service's */
+    struct service *service;          /* likewise */
+    struct span command;              /* of service_change(): command_encode(); the leader stamps the time. Of
                                 service_hear(): the host's report, packed */
-    uint64_t index;          /* of service_wait(), and of service_hear(): that the caller has seen */
-    bool differs;            /* of service_hear(): the host's record says something else */
-    bool is_twin;            /* likewise: it is refused; see fsm/fleet/machine.h */
-    bool is_stream;          /* likewise: it is a second stream, and `number` is that of the agent's sync */
-    bool yields;             /* likewise: it only ends the second stream of this host */
-    bool is_repeat;          /* likewise: this request has been heard before */
-    bool shares_token;       /* likewise: the agent's token isn't that of a host */
-    bool is_paused;          /* likewise: a kill switch ends its wait, but a changed flag doesn't */
-    uint64_t number; /* likewise: of the agent's request, counted since its start; 0: it doesn't count */
+    uint64_t index;                   /* of service_wait(), and of service_hear(): that the caller has seen */
+    const struct host_report *report; /* of service_hear(): may stand for `command`, unless it `differs` */
+    uint64_t
+        record_index; /* likewise: as of which a second stream knows its host's record. Its outcome has a higher index if that may have changed */
+    bool differs;     /* of service_hear(): the host's record says something else */
+    bool is_twin;     /* likewise: it is refused; see fsm/fleet/machine.h */
+    bool is_stream;   /* likewise: it is a second stream, and `number` is that of the agent's sync */
+    bool yields;      /* likewise: it only ends the second stream of this host */
+    bool is_repeat;   /* likewise: this request has been heard before */
+    bool shares_token; /* likewise: the agent's token isn't that of a host */
+    bool is_paused;    /* likewise: a kill switch ends its wait, but a changed flag doesn't */
+    uint64_t number;   /* likewise: of the agent's request, counted since its start; 0: it doesn't count */
     uint64_t
         asked_ms; /* likewise: when a second stream's request came; 0: it isn't from a live host on record */
     uint32_t flags;    /* likewise: enum sync_flags of fleet/sync.h, as of `index` ... */
@@ -87,13 +91,21 @@ enum error_code service_hear(struct service *self, struct service_call *call, st
  * says what comes in between, on HTTP's threads. */
 struct host_sync; /* its body, as host_sync_schema reads it, and how far the request is */
 extern const struct schema host_sync_schema;
+/** A look has found a report on record, and no orders for its host. */
+struct host_rest {
+    uint64_t store_number, index; /* of the state */
+    uint64_t until_ms;            /* it can spare another look until then; 0: there was no such look */
+    uint64_t sample_ms;           /* see struct host_orders */
+};
 /** What a request works with; all of it outlives the request. */
 struct host_sync_desk {
     struct service *service;
     struct evaluator *evaluator;
     struct local_switches *switches;
     struct arena *arena;
-    struct bytes *packed; /* the host's report */
+    struct bytes *packed;    /* the host's report */
+    struct host_rest *rest;  /* of that report; looks keep it up to date */
+    size_t remembered_bytes; /* of the whole request, packed; 0: the node doesn't remember it */
 };
 /** @param pause_ms  for this long, only a kill switch is answered */
 enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_desk *desk, uint64_t wait_ms,
@@ -103,13 +115,16 @@ enum host_sync_step {
     HOST_SYNC_HEAR,    /* pass `call` to service_hear(), and come back with its outcome */
     HOST_SYNC_CONFIRM, /* the same with service_confirm() */
     HOST_SYNC_ANSWER,
-    HOST_SYNC_REFUSE
+    HOST_SYNC_REFUSE,
+    HOST_SYNC_PUSH /* send `message` and `flags` in a stream. Then continue as after HOST_SYNC_HEAR, unless it `is_last` */
 };
 struct host_sync_result {
     struct service_call call;
     uint64_t index;          /* of the state that the answer is from */
     struct json_t *json;     /* the answer: a new reference */
     struct flag_text *flags; /* its last member, held; NULL: it has none */
+    struct bytes message;    /* the text of an event, up to `flags`; the caller frees it */
+    bool is_last;
     struct error error;
     const char *code; /* of the refusal; NULL: that of `error` */
 };
@@ -117,7 +132,7 @@ struct host_sync_result {
 enum host_sync_step host_sync_advance(struct host_sync *self, const struct outcome *outcome,
                                       struct host_sync_result *out);
 
-/* The same for a host's second stream, by node/fleet/stops.c. */
+/* The same for a host's second stream, by node/fleet/stops.c. After a push, an answer is empty, and only ends the stream. */
 struct host_stops;
 extern const struct schema host_stops_schema, host_stops_shape;
 void host_stops_begin(struct host_stops *self, const struct host_sync_desk *desk, uint64_t wait_ms);

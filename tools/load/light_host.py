@@ -11,6 +11,7 @@ import random
 import re
 import ssl
 import time
+from collections.abc import AsyncIterator
 from typing import Any
 
 Json = dict[str, Any]
@@ -65,6 +66,7 @@ class Shared:
     level: int = 0
     takes_differences: bool = False
     takes_repeats: bool = False
+    takes_streams: bool = False
     hurries: bool = True  # no pauses, and no report before an offer's result
     spreads: bool = False  # the wait after a flag change is random, so that idle hosts don't ask in step
     answers: int = 0
@@ -76,13 +78,14 @@ class Link:
 
     def __init__(self, shared: Shared, node: int, token: str, route: str = "") -> None:
         self.shared, self.port = shared, shared.ports[node % len(shared.ports)]
-        self.headers = (f"Host: 127.0.0.1:{self.port}\r\nUser-Agent: edged/{shared.version}\r\nAccept: */*\r\n"
+        self.headers = (f"Host: 127.0.0.1:{self.port}\r\nUser-Agent: edged/{shared.version}\r\n"
                         f"Content-Type: application/json\r\nAuthorization: Bearer {token}\r\n")
         if route and shared.level >= 5:
             self.headers += f"X-Autonomy-Route: {route}\r\n"
         self.remembered: Json = {}
         self.sent = self.answer = b""
         self.due_s = float("inf")
+        self.has_events = False  # the answer under way
 
     async def __aenter__(self) -> "Link":
         self.reader, self.writer = await asyncio.open_connection("127.0.0.1", self.port, ssl=self.shared.tls, limit=1 << 20)
@@ -98,6 +101,7 @@ class Link:
             head = await self.reader.readuntil(b"\r\n\r\n")
         except EOFError as error:
             raise RuntimeError(f"the node closed the connection during {method} {path}") from error
+        self.has_events = b"text/event-stream" in head
         length = re.search(rb"content-length: (\d+)", head.lower())
         status, text = int(head[9:12]), await self.reader.readexactly(int(length[1]) if length else 0)
         if status >= 300 and status != tolerated:
@@ -107,7 +111,7 @@ class Link:
     def shorten(self, request: Json) -> Json:
         short: Json = {"repeats": digest(self.sent)[:16]}
         short.update({key: value for key, value in request.items() if self.remembered.get(key) != value})
-        if len(self.answer) <= REMEMBERED_BYTES_MAX:
+        if 0 < len(self.answer) <= REMEMBERED_BYTES_MAX:
             short["has"] = digest(self.answer)[:16]
         if "artifacts" in short:
             short.update(shorten_artifacts(self.remembered["artifacts"], short.pop("artifacts")))
@@ -121,6 +125,9 @@ class Link:
             status, text = await self.call("POST", path, encode(self.shorten(request)), tolerated=412)
         if status == 412:
             status, text = await self.call("POST", path, encode({**request, "repeats": ""} if self.shared.takes_repeats else request))
+        if self.has_events:
+            self.answer = b""
+            return {}
         if status != 204:
             self.answer = text
         answer = read_answer(self.answer)
@@ -128,6 +135,21 @@ class Link:
         self.shared.answers += 1
         self.shared.idle_answers += wait_ms == WAIT_S * 1000 and time.monotonic() > self.due_s - 0.1
         return answer
+
+    async def listen(self, path: str, request: Json, wait_ms: int) -> AsyncIterator[Json]:
+        """The answer, or each event."""
+        if answer := await self.poll(path, request, wait_ms):
+            yield answer
+        text = b""
+        while self.has_events:
+            length = int(await self.reader.readline(), 16)
+            *events, text = (text + (await self.reader.readexactly(length + 2))[:-2]).split(b"\n\n")
+            self.has_events = length > 0
+            for event in events:
+                answer = read_answer(event.removeprefix(b"data: "))
+                self.remembered = request if answer.get("remembered") else {}
+                self.shared.answers += 1
+                yield answer
 
 
 class LightHost:
@@ -217,7 +239,9 @@ class LightHost:
         async with self.second as link:
             while True:
                 request = {"incarnation": self.incarnation, "seq": self.seq, "seen": self.seen, **self.notice}
-                answer = await link.poll(f"/v1/hosts/{self.name}/stops", request, wait_ms)
-                self.notice = {key: answer.get(key, "") for key in self.notice}
-                self.flags_seen = answer.get("flags_tag", self.flags_seen)
+                if self.shared.takes_streams:
+                    request["stream"] = True
+                async for answer in link.listen(f"/v1/hosts/{self.name}/stops", request, wait_ms):
+                    self.notice = {key: answer.get(key, "") for key in self.notice}
+                    self.flags_seen = answer.get("flags_tag", self.flags_seen)
                 wait_ms = self.choose_wait_ms(self.notice["file_tag"] != request["file_tag"])

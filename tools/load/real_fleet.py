@@ -96,6 +96,9 @@ class Fleet:
             self.shared.level = (await link.poll(path, {}, 0))["node_level"]
             self.shared.takes_differences = (await link.call("POST", path, encode({"takes_differences": True}), tolerated=422))[0] == 200
             self.shared.takes_repeats = (await link.call("POST", path, encode({"repeats": ""}), tolerated=422))[0] == 200
+            if self.shared.level >= 5:
+                status, _ = await link.call("POST", path.replace("/sync", "/stops"), encode({"stream": True}), tolerated=422)
+                self.shared.takes_streams = status == 200
 
     async def grow(self, count: int) -> None:
         """New hosts come with the current versions, as from an image."""
@@ -278,8 +281,9 @@ class Fleet:
             before = indexes
 
     async def restart_waits(self) -> None:
-        """A flag change answers every request, so that no idle poll is due for half a minute."""
-        if min(link.due_s for host in self.hosts for link in (host.home, host.second)) < time.monotonic() + WAIT_S * 2 / 3:
+        """A flag change answers every poll, so that none is due for half a minute. Streams keep their own pace, which a change is charged for."""
+        links = [host.home for host in self.hosts] + [host.second for host in self.hosts if not self.shared.takes_streams]
+        if min(link.due_s for link in links) < time.monotonic() + WAIT_S * 2 / 3:
             await self.change_flag()
             await self.settle()
 

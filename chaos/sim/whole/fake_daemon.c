@@ -1,4 +1,4 @@
-/* base/httpd without sockets or threads. Each connection carries one request. Streams and files are not simulated. */
+/* base/httpd without sockets or threads. Each connection carries one request. Files are not simulated. */
 #include <netinet/in.h>
 #include <pthread.h>
 #include <stdlib.h>
@@ -24,6 +24,8 @@ struct connection {
     struct httpd_request request;
     struct bytes headers;
     struct alarm turn;
+    httpd_stream_fn *stream; /* NULL: none is under way */
+    void *stream_context;
     bool is_paused, is_whole;
 };
 
@@ -45,6 +47,19 @@ static void close_connection(struct connection *self)
     free(self);
 }
 
+static void send_piece(struct connection *self)
+{
+    struct span piece = {0};
+    self->is_paused = false;
+    if (!self->stream(self->stream_context, &piece)) {
+        self->stream = NULL;
+        self->call->answer.status = 200;
+    } else if (piece.bytes > 0) {
+        bytes_append(&self->call->reply, piece.data, piece.bytes);
+        fake_http_flush(self->call);
+    }
+}
+
 static void take_step(struct connection *self)
 {
     static const struct sockaddr_in address = {.sin_family = AF_INET};
@@ -53,6 +68,8 @@ static void take_step(struct connection *self)
     if (request->client == NULL) {
         request->client = options->handlers->on_open(options->context, -1, (const struct sockaddr *)&address);
         options->handlers->on_head(request);
+    } else if (self->stream != NULL) {
+        send_piece(self);
     } else if (self->is_paused) {
         self->is_paused = false;
         options->handlers->on_resume(request);
@@ -123,9 +140,12 @@ void fake_daemon_crash(struct httpd *self)
 
 void httpd_answer(struct httpd_request *request, const struct httpd_answer *answer)
 {
-    struct client_call *call = connection_of(request)->call;
-    CHECK(answer->stream == NULL && answer->file.bytes == 0, "%s isn't simulated", request->path);
-    call->answer.status = answer->status;
+    struct connection *self = connection_of(request);
+    struct client_call *call = self->call;
+    CHECK(answer->file.bytes == 0, "%s isn't simulated", request->path);
+    self->stream = answer->stream;
+    self->stream_context = answer->stream_context;
+    call->answer.status = answer->stream == NULL ? answer->status : 0; /* a stream may still break */
     bytes_append(&call->reply, answer->parts[0].data, answer->parts[0].bytes);
     bytes_append(&call->reply, answer->parts[1].data, answer->parts[1].bytes);
 }

@@ -74,10 +74,31 @@ static void on_timeout(void *context)
                               .error = ERROR_TIMEOUT, .message = "timed out", .sent = call->answer.sent});
 }
 
+static bool is_held_up(const struct client_call *call)
+{
+    return client_is_frozen(call) || (call->answer.sent && is_cut(call)) ||
+           (call->stalled_until_ms != NULL && world.now_ms < *call->stalled_until_ms);
+}
+
+static void deliver_pieces(void *context)
+{
+    struct client_call *call = context;
+    if (call->done != NULL && is_held_up(call))
+        alarm_set(&call->flow, RESEND_MS, deliver_pieces, call);
+    else if (call->done != NULL)
+        call->take(call->context, &call->reply);
+}
+
+void fake_http_flush(struct client_call *call)
+{
+    if (call->take != NULL && !alarm_is_set(&call->flow))
+        alarm_set(&call->flow, draw_delay_ms(call), deliver_pieces, call);
+}
+
 static void deliver_answer(void *context)
 {
     struct client_call *call = context;
-    if (call->done != NULL && (client_is_frozen(call) || (call->answer.sent && is_cut(call)))) {
+    if (call->done != NULL && is_held_up(call)) {
         alarm_set(&call->travel, RESEND_MS, deliver_answer, call);
         return;
     }
@@ -86,6 +107,7 @@ static void deliver_answer(void *context)
         call->answer = (struct client_answer){
             .error = ERROR_UNAVAILABLE, .message = "no connection", .sent = call->answer.sent};
     tell_client(call, &call->answer);
+    alarm_clear(&call->flow);
     link_remove(&call->link);
     arena_done(&call->arena);
     bytes_done(&call->body);

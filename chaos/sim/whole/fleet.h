@@ -64,9 +64,11 @@ struct client_answer;
 struct fleet {
     struct sim_host hosts[FLEET_HOSTS_MAX];
     uint32_t count;
-    uint64_t shipped;  /* plans of PROGRAM_WEB, called h1, h2, ... */
-    bool starts_empty; /* new hosts run nothing */
-    bool has_files;    /* PROGRAM_WEB has no worker */
+    uint64_t shipped;                /* plans of PROGRAM_WEB, called h1, h2, ... */
+    uint64_t streams_stall_until_ms; /* second streams carry nothing until then */
+    uint64_t streams_break_until_ms; /* they often break in the middle of an event */
+    bool starts_empty;               /* new hosts run nothing */
+    bool has_files;                  /* PROGRAM_WEB has no worker */
     bool has_only_current_agents;
     bool resets_switches;
     bool reports_usage;                 /* workers have a latency, so releases look for signs */

@@ -11,6 +11,7 @@
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/result.h"
+#include "node/api/fleet/stop_stream.h"
 #include "node/api/routes.h"
 #include "node/flags/flag_text.h"
 #include "node/http/access.h"
@@ -37,6 +38,7 @@ static const struct schema hosts_heard_schema = SCHEMA("hosts heard", struct hos
 struct host_request {
     void *record;
     bool is_remembered;
+    struct repeat_trace trace;
     char has[REPEAT_TAG_BYTES]; /* the answer that the agent can reuse */
 };
 
@@ -53,19 +55,32 @@ static void take_logs(struct request *request)
                              service_now_ms(request->service));
 }
 
-/** @return the whole body as the route's struct; NULL: the request is answered */
-static void *take_host_request(struct request *request)
+/* Such a short request says which flags the host has now. Its report is the last one, apart from the numbers in its samples. */
+static bool is_receipt(const json_t *body)
+{
+    static const char *const names[] = {"host_id", "repeats", "has",        "counts",    "seq",
+                                        "seen",    "flags",   "flags_seen", "flags_base"};
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++)
+        count += json_object_get(body, names[i]) != NULL;
+    return count == json_object_size(body);
+}
+
+/** @return NULL: the request is answered */
+static struct host_request *take_host_request(struct request *request)
 {
     void *record = body_take(request, request->route->body);
     if (record == NULL)
         return NULL;
     take_logs(request);
+    struct repeat_trace trace = {0};
     const struct repeated_request arrived = {.schema = request->route->body,
                                              .host_id = request_parameter(request, "host_id"),
                                              .body = bytes_span(&request->body),
                                              .json = request->json,
                                              .record = record,
-                                             .arena = &request->decoded};
+                                             .arena = &request->decoded,
+                                             .trace = &trace};
     const enum repeat_outcome outcome =
         repeats_complete(server_repeats(request->server), &arrived, service_now_ms(request->service));
     if (outcome == REPEAT_UNKNOWN) {
@@ -74,12 +89,15 @@ static void *take_host_request(struct request *request)
         return NULL;
     }
     const char *has = json_string_value(json_object_get(request->json, "has"));
+    if (!is_receipt(request->json))
+        trace.rest = (struct host_rest){0};
     struct host_request *taken = arena_new(&request->arena, sizeof *taken);
-    *taken = (struct host_request){.record = record, .is_remembered = outcome == REPEAT_REMEMBERED};
+    *taken = (struct host_request){
+        .record = record, .is_remembered = outcome == REPEAT_REMEMBERED, .trace = trace};
     (void)text_print(taken->has, sizeof taken->has, "%s", has != NULL ? has : "");
     request->parsed = taken;
     request_drop_body(request);
-    return record;
+    return taken;
 }
 
 /** @param json  taken over */
@@ -132,6 +150,9 @@ static void sync_answer(struct request *request, const struct host_sync_result *
             answer_json(request, 200, result->json);
         return;
     }
+    if (asked->is_remembered && asked->trace.rest.until_ms != 0)
+        repeats_note_rest(server_repeats(request->server), request->route->body,
+                          request_parameter(request, "host_id"), &asked->trace);
     bytes_init(&head, 0);
     const bool written = json_text(result->json, JSON_COMPACT, &head);
     json_decref(result->json);
@@ -159,6 +180,9 @@ static void sync_advance(struct request *request)
     case HOST_SYNC_ANSWER:
         sync_answer(request, &result);
         break;
+    case HOST_SYNC_PUSH:
+        stop_stream_open(request, parsed, &result);
+        break;
     case HOST_SYNC_REFUSE:
         if (result.code == NULL)
             problem_error(request, &result.error);
@@ -169,28 +193,30 @@ static void sync_advance(struct request *request)
     }
 }
 
-static struct host_sync_desk make_desk(struct request *request)
+static struct host_sync_desk make_desk(struct request *request, struct host_request *taken)
 {
     return (struct host_sync_desk){.service = request->service,
                                    .evaluator = server_evaluator(request->server),
                                    .switches = server_local_switches(request->server),
                                    .arena = &request->arena,
-                                   .packed = &request->command};
+                                   .packed = &request->command,
+                                   .rest = &taken->trace.rest,
+                                   .remembered_bytes = taken->is_remembered ? taken->trace.bytes : 0};
 }
 
 static void await_stops(struct request *request)
 {
-    const struct host_sync_desk desk = make_desk(request);
     struct error error = {0};
     uint64_t wait_ms = 0;
-    struct host_stops *stops = take_host_request(request);
-    if (stops == NULL)
+    struct host_request *taken = take_host_request(request);
+    if (taken == NULL)
         return;
+    const struct host_sync_desk desk = make_desk(request, taken);
     if (query_duration(request, "wait", &wait_ms, &error) != ERROR_OK) {
         problem_error(request, &error);
         return;
     }
-    host_stops_begin(stops, &desk, wait_ms);
+    host_stops_begin(taken->record, &desk, wait_ms);
     sync_advance(request);
 }
 
@@ -228,15 +254,15 @@ static void yield_stream(struct request *request)
 
 static void host_sync(struct request *request)
 {
-    const struct host_sync_desk desk = make_desk(request);
     struct error error = {0};
     uint64_t wait_ms = 0, pause_ms = 0;
-    struct host_sync *sync = take_host_request(request);
-    if (sync == NULL)
+    struct host_request *taken = take_host_request(request);
+    if (taken == NULL)
         return;
+    const struct host_sync_desk desk = make_desk(request, taken);
     if (query_duration(request, "wait", &wait_ms, &error) != ERROR_OK ||
         query_duration(request, "pause", &pause_ms, &error) != ERROR_OK ||
-        host_sync_begin(sync, &desk, wait_ms, pause_ms, &error) != ERROR_OK)
+        host_sync_begin(taken->record, &desk, wait_ms, pause_ms, &error) != ERROR_OK)
         problem_error(request, &error);
     else
         sync_advance(request);

@@ -161,10 +161,25 @@ static void heal_node(void *context)
         process_start(node);
 }
 
+/* It takes the place of a node's fault, because the stop is promised under only one. */
+static void trouble_streams(void)
+{
+    const bool stalls = world_chance(50);
+    const uint32_t lasts_ms = world_draw(3000, 50000);
+    world_note("stream-trouble", WORLD_OUTSIDE, stalls, lasts_ms);
+    *(stalls ? &fleet.streams_stall_until_ms : &fleet.streams_break_until_ms) = world.now_ms + lasts_ms;
+}
+
 static void trouble_node(void)
 {
-    if (world.count < 3 || world.now_ms < day.sick_until_ms + NODE_REST_MS)
+    if (world.count < 3 || world.now_ms < day.sick_until_ms + NODE_REST_MS ||
+        world.now_ms < fleet.streams_stall_until_ms + NODE_REST_MS ||
+        world.now_ms < fleet.streams_break_until_ms + NODE_REST_MS)
         return;
+    if (world_chance(20)) {
+        trouble_streams();
+        return;
+    }
     struct process *node = agent_home(&fleet.hosts[world_draw(0, fleet.count - 1)]);
     const uint32_t what = world_draw(0, 5), lasts_ms = world_draw(10000, 4 * MINUTE_MS);
     world_note("node-trouble", node->number, what, lasts_ms);
@@ -241,6 +256,7 @@ void trouble_end(void)
     alarm_clear(&next_sickness);
     ring_now(&outage_end);
     ring_now(&node_end);
+    fleet.streams_stall_until_ms = fleet.streams_break_until_ms = 0;
     EACH_HOST (host) {
         ring_now(&host_ends[host - fleet.hosts]);
         agent_reconnect(host);

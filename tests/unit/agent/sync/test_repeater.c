@@ -82,9 +82,11 @@ static enum repeat_outcome deliver_body(struct repeats *node, const char *host_i
     assert_int_equal(json_parse(bytes_span(body), &json, &error), ERROR_OK);
     json_object_set_new(json, "host_id", json_string(host_id));
     assert_int_equal(schema_from_json(&host_sync_schema, json, &arena, record, &error), ERROR_OK);
-    const enum repeat_outcome outcome = repeats_complete(
-        node, &(struct repeated_request){&host_sync_schema, host_id, bytes_span(body), json, record, &arena},
-        now_ms);
+    const enum repeat_outcome outcome =
+        repeats_complete(node,
+                         &(struct repeated_request){&host_sync_schema, host_id, bytes_span(body), json,
+                                                    record, &arena, &(struct repeat_trace){.bytes = 0}},
+                         now_ms);
     if (understood != NULL) {
         *understood = schema_to_json(&host_sync_schema, record);
         json_object_del(*understood, "repeats");

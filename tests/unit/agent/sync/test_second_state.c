@@ -101,6 +101,54 @@ static void only_addresses_of_the_same_scheme_are_learned(void **state)
     assert_int_equal(list.count, 1);
 }
 
+static void open_at_level_6(void)
+{
+    start_host(3, 200, 200);
+    host.last.node_level = LEVEL_6;
+    run_for(10);
+    assert_int_equal(host.second.mode, SECOND_TEST);
+    assert_int_equal(second_timing(&host.second, &host.sync).wait_s, 1);
+}
+
+/* @return the mode of the next request */
+static enum second_mode push_before_end(uint64_t ahead_ms)
+{
+    second_note_push(&host.second, &host.sync, &host.told, false, host.now_ms);
+    assert_true(host.second.is_asking);
+    host.now_ms += ahead_ms;
+    second_note_end(&host.second, host.now_ms);
+    run_for(1);
+    return host.second.mode;
+}
+
+static void pushes_are_used_only_while_they_come_before_the_end(void **state)
+{
+    (void)state;
+    open_at_level_6();
+    assert_int_equal(push_before_end(1000), SECOND_PUSH);
+    assert_int_equal(push_before_end(20000), SECOND_PUSH);
+    assert_int_equal(push_before_end(0), SECOND_TEST);
+    assert_int_equal(push_before_end(0), SECOND_POLL);
+    host.now_ms += 600000;
+    answer_stream();
+    run_for(1);
+    assert_int_equal(host.second.mode, SECOND_TEST);
+    assert_int_equal(push_before_end(1000), SECOND_PUSH);
+    second_note_failure(&host.second, &host.sync, 0, 0, host.now_ms);
+    run_for(10);
+    assert_int_equal(host.second.mode, SECOND_TEST);
+}
+
+static void node_that_refuses_a_stream_is_polled_at_once(void **state)
+{
+    (void)state;
+    open_at_level_6();
+    second_note_failure(&host.second, &host.sync, 422, 0, host.now_ms);
+    run_for(1);
+    assert_true(host.second.is_open && host.second.is_asking);
+    assert_int_equal(host.second.mode, SECOND_POLL);
+}
+
 static void single_node_gets_no_stream_and_no_warning(void **state)
 {
     (void)state;
@@ -306,6 +354,8 @@ int main(void)
         cmocka_unit_test(stream_leaves_a_listed_node_that_was_removed),
         cmocka_unit_test(hosts_spread_over_all_pairs_of_nodes),
         cmocka_unit_test(only_addresses_of_the_same_scheme_are_learned),
+        cmocka_unit_test(pushes_are_used_only_while_they_come_before_the_end),
+        cmocka_unit_test(node_that_refuses_a_stream_is_polled_at_once),
         cmocka_unit_test(single_node_gets_no_stream_and_no_warning),
         cmocka_unit_test(lone_host_warns_late_and_finds_a_returned_node_soon),
         cmocka_unit_test(stream_prefers_another_zone_but_takes_any),

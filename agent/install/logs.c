@@ -12,6 +12,7 @@
 #include "base/output.h"
 
 #define STOPPED_FILE "worker/log.stopped"
+#define WITHHELD     "unknown\n(withheld: its manifest can't be read, so secrets can't be masked)\n"
 #define READ_BYTES   (LOG_TEXT_BYTES_MAX + 4096u) /* so that a secret is masked whole before the text is cut */
 
 /** @return what log.stopped would have for the newest worker, to be freed; NULL: there is none */
@@ -23,8 +24,9 @@ static char *read_newest(const char *folder)
     if (!keeper_status_read(run, &status))
         return NULL;
     char *text = keeper_read_log(run, READ_BYTES);
-    if (!masking_clean_log(folder, status.sha256, text, READ_BYTES, version) ||
-        asprintf(&record, "%s\n%s\n", version, log_take_lines(text, LOG_LINES_MAX)) < 0)
+    if (!masking_clean_log(folder, status.sha256, text, READ_BYTES, version))
+        record = status.worker != 0 ? strdup(WITHHELD) : NULL;
+    else if (asprintf(&record, "%s\n%s\n", version, log_take_lines(text, LOG_LINES_MAX)) < 0)
         record = NULL;
     free(text);
     return record;

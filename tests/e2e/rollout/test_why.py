@@ -99,6 +99,8 @@ def test_logs_of_a_deleted_version_are_masked_and_bounded() -> None:
         assert "(withheld: " in ask(cluster, "logs app")
         (cluster.folder / "secrets-2").unlink()
         assert "(withheld: " in ask(cluster, "logs app")
+        (hosts[0].artifact("app") / "current/artifact.yaml").unlink()
+        assert "(withheld: its manifest" in ask(cluster, "logs app")
 
 
 def test_logs_name_an_old_agent() -> None:

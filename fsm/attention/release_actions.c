@@ -7,6 +7,7 @@
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
@@ -47,7 +48,7 @@ static bool can_roll_back(struct reader reader, const struct plan *plan, struct 
 static bool can_acknowledge(struct reader reader, const struct plan *plan, struct arena *arena)
 {
     struct monitor monitor;
-    return monitor_read(reader, plan->plan_id, arena, &monitor) &&
+    return plan_may_skip(plan) && monitor_read(reader, plan->plan_id, arena, &monitor) &&
            monitor_awaits_person(reader, plan, &monitor, reader_meta(reader)->time_ms) &&
            !(plan_is_guarded(plan) && (guard_lacks_approval(plan) || plan->frozen_by != NULL));
 }
@@ -78,7 +79,7 @@ uint32_t release_list_actions(struct view *view, const struct plan *plan, const 
         {"acknowledge", PLAN_EVENT_EVALUATE, can_acknowledge(reader, plan, arena)},
         {"resume", PLAN_EVENT_RESUME, plan->phase == PLAN_PAUSED || plan->budget.is_paused},
         {"retry", PLAN_EVENT_RETRY, has_failed || condition == RELEASE_DOUBTED},
-        {"skip_failed", PLAN_EVENT_SKIP_FAILED, is_blocked && plan->frozen_by == NULL},
+        {"skip_failed", PLAN_EVENT_SKIP_FAILED, is_blocked && plan->frozen_by == NULL && plan_may_skip(plan)},
         {"repeat", PLAN_EVENT_ROLLBACK, can_repeat},
         {"despite_down", continues, finding->stall != STALL_NONE && finding->stall != STALL_PARTNER},
         {"despite_one_per", continues, finding->stall == STALL_PARTNER},

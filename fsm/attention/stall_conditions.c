@@ -8,6 +8,7 @@
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/budget_view.h"
@@ -229,7 +230,9 @@ static void add_ways_past_failures(const struct plan *plan, struct arena *arena,
     const char *recover = arena_printf(arena, "recover %s", plan->plan_id);
     add_remedy(found, "try again, once the cause is fixed", recover, " retry", arena);
     add_remedy(found, "take it back", release_spell_undo(plan, arena), "", arena);
-    if (plan_sum(plan, NODE_PENDING) + plan_sum(plan, NODE_ACTIVATED) > 0)
+    const uint64_t available = plan_is_guarded(plan) ? plan->stages[plan->stage_count - 1].counts.queued
+                                                     : plan_sum(plan, NODE_PENDING);
+    if (available + plan_sum(plan, NODE_ACTIVATED) > 0 && plan_may_skip(plan))
         add_remedy(found, "continue without those hosts", recover, " skip_failed", arena);
 }
 

@@ -202,12 +202,17 @@ uint32_t plan_advance(struct apply *apply, struct plan *plan)
 }
 
 /* A completed release becomes the version of new hosts, and the destination of rollbacks. */
-bool plan_skip_permit(struct apply *apply, const struct plan *plan)
+bool plan_may_skip(const struct plan *plan)
 {
     const bool completes =
         plan_is_guarded(plan) && plan->phase == PLAN_ACTIVE && plan->current + 1 == plan->stage_count;
-    if (apply->level < LEVEL_6 || !completes || plan_sum(plan, NODE_ACTIVATED) > 0 ||
-        plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_FAILED) == 0)
+    return plan->level < LEVEL_6 || !completes || plan_sum(plan, NODE_ACTIVATED) > 0 ||
+           plan_sum(plan, NODE_OFFERED) + plan_sum(plan, NODE_FAILED) == 0;
+}
+
+bool plan_skip_permit(struct apply *apply, const struct plan *plan)
+{
+    if (plan_may_skip(plan))
         return true;
     apply_refuse_with(apply, RESULT_STAGE_PHASE, "stage_phase",
                       stage_phase_names[plan->stages[plan->current].phase],

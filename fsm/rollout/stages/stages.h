@@ -25,6 +25,8 @@ void plan_open_first(struct apply *apply, struct plan *plan);
 uint32_t plan_advance(struct apply *apply, struct plan *plan);
 /** Refuses a skip that would complete a release that has started nowhere. */
 bool plan_skip_permit(struct apply *apply, const struct plan *plan);
+/** The same question, for views. */
+bool plan_may_skip(const struct plan *plan);
 /** Leaves the current stage behind, whatever its gates say. */
 void plan_skip(struct apply *apply, struct plan *plan);
 /** Unlike a skip, this leaves the canary's other gates in force. */

@@ -9,11 +9,11 @@
 
 /* Not fuzzed. Input: a hash that it has made itself */
 
-/* With a level on each field, a line ends after the last one that is set. */
+/* With a level on each optional field, a line ends after the last one that is set. */
 #define FIELD(member, ...) ROW(roster_line, member, __VA_ARGS__, .level = LEVEL_5)
 
 static const struct field line_fields[] = {
-    FIELD(plan_id, FIELD_NAME, .required = true),
+    ROW(roster_line, plan_id, FIELD_NAME, .required = true),
     FIELD(version, FIELD_U64),
     FIELD(scope, FIELD_U64, .max = UINT64_MAX),
     FIELD(updated_ms, FIELD_TIME),

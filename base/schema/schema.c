@@ -210,36 +210,11 @@ enum error_code field_take_element(const struct schema_context *context, const s
     return ERROR_OK;
 }
 
-bool field_empty(const struct field *field, const void *record)
-{
-    switch (field->type) {
-    case FIELD_U64:
-    case FIELD_TIME:
-        return FIELD_GET(uint64_t, record, field->offset) == 0;
-    case FIELD_I64:
-        return FIELD_GET(int64_t, record, field->offset) == 0;
-    case FIELD_BOOL:
-        return !FIELD_GET(bool, record, field->offset);
-    case FIELD_ENUM:
-        return FIELD_GET(uint32_t, record, field->offset) == 0;
-    case FIELD_TEXT:
-    case FIELD_NAME:
-        return FIELD_GET(const char *, record, field->offset) == NULL;
-    case FIELD_BLOB:
-    case FIELD_VALUE:
-        return FIELD_GET(struct span, record, field->offset).bytes == 0;
-    case FIELD_STRUCT:
-        return schema_empty(field->schema, field_member_const(record, field->offset));
-    case FIELD_LIST:
-    case FIELD_TEXTS:
-    case FIELD_MAP:
-        return FIELD_GET(size_t, record, field->count_offset) == 0;
-    }
-    return true;
-}
-
 bool schema_empty(const struct schema *schema, const void *record)
 {
+    static const uint8_t zeros[256];
+    if (schema->bytes <= sizeof zeros && memcmp(record, zeros, schema->bytes) == 0)
+        return true;
     for (size_t i = 0; i < schema->field_count; i++)
         if (!field_empty(&schema->fields[i], record))
             return false;

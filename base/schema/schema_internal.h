@@ -7,6 +7,9 @@
  */
 #pragma once
 
+#include <endian.h>
+#include <string.h>
+
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/schema/schema.h"
@@ -19,6 +22,34 @@
 #define SCHEMA_INTEGER_MAX     ((1ULL << 53) - 1)
 #define SCHEMA_TIME_MAX        253402300799999ULL /* 9999-12-31T23:59:59.999Z */
 #define SCHEMA_QUOTE_BYTES     64u
+
+enum {
+    PACKED_NO_PAIRS = 0x80,
+    PACKED_NO_ITEMS = 0x90,
+    PACKED_NO_TEXT = 0xa0,
+    PACKED_NIL = 0xc0,
+    PACKED_FALSE = 0xc2,
+    PACKED_TRUE = 0xc3,
+    PACKED_U8 = 0xcc,
+    PACKED_U64 = 0xcf
+};
+
+/* Most fields of a record are absent, and take this one byte. A blob never does. */
+static const uint16_t absent_bytes[] = {
+    [FIELD_U64] = 0,
+    [FIELD_I64] = 0,
+    [FIELD_TIME] = 0,
+    [FIELD_ENUM] = 0,
+    [FIELD_BOOL] = PACKED_FALSE,
+    [FIELD_TEXT] = PACKED_NIL,
+    [FIELD_NAME] = PACKED_NIL,
+    [FIELD_STRUCT] = PACKED_NIL,
+    [FIELD_VALUE] = PACKED_NIL,
+    [FIELD_LIST] = PACKED_NO_ITEMS,
+    [FIELD_TEXTS] = PACKED_NO_ITEMS,
+    [FIELD_MAP] = PACKED_NO_PAIRS,
+    [FIELD_BLOB] = UINT16_MAX,
+};
 
 enum token_kind {
     TOKEN_NIL,
@@ -50,11 +81,54 @@ struct reader {
 struct reader reader_of(struct span packed);
 /** Takes one token (of an array or map its head only). @return false: truncated, an extension type, or not
  * finite */
-bool reader_next(struct reader *self, struct token *out);
+bool reader_next_any(struct reader *self, struct token *out);
+
+/** The same, with a short cut for what most tokens are: numbers, booleans, and short texts and arrays. */
+static inline __attribute__((always_inline)) bool reader_next(struct reader *self, struct token *out)
+{
+    const size_t left = (size_t)(self->end - self->at);
+    const uint8_t head = left > 0 ? *self->at : PACKED_NIL;
+    size_t bytes = 0;
+    if (head < PACKED_NO_PAIRS) {
+        *out = (struct token){.kind = TOKEN_U64, .number = head};
+    } else if (head >= PACKED_NO_TEXT && head < PACKED_NIL && left > (size_t)(head - PACKED_NO_TEXT)) {
+        bytes = (size_t)(head - PACKED_NO_TEXT);
+        *out = (struct token){.kind = TOKEN_TEXT, .payload = span_of(self->at + 1, bytes)};
+    } else if (head >= PACKED_U8 && head <= PACKED_U64 && left > sizeof(uint64_t)) {
+        uint64_t eight;
+        memcpy(&eight, self->at + 1, sizeof eight);
+        bytes = (size_t)1 << (head - PACKED_U8);
+        *out = (struct token){.kind = TOKEN_U64, .number = be64toh(eight) >> (64 - 8 * bytes)};
+    } else if (head == PACKED_FALSE || head == PACKED_TRUE) {
+        *out = (struct token){.kind = TOKEN_BOOL, .number = head == PACKED_TRUE};
+    } else if (head >= PACKED_NO_ITEMS && head < PACKED_NO_TEXT && left > (size_t)(head - PACKED_NO_ITEMS)) {
+        *out = (struct token){.kind = TOKEN_ARRAY, .count = (uint32_t)(head - PACKED_NO_ITEMS)};
+    } else {
+        return reader_next_any(self, out);
+    }
+    self->at += 1 + bytes;
+    return true;
+}
+
 /** Passes one whole value that has a JSON form: text keys, valid UTF-8 without NUL, at most SCHEMA_DEPTH_MAX
  * deep. */
 bool reader_skip(struct reader *self, struct span *value);
-bool text_clean(struct span text); /* UTF-8 without NUL */
+
+/** UTF-8 without NUL. Most texts are ASCII: a byte from 1 to 127 has no high bit, and gets none when 1 is subtracted. */
+static inline bool text_clean(struct span text)
+{
+    const uint64_t ones = UINT64_MAX / 0xff;
+    const uint8_t *data = text.data;
+    uint64_t bits = 0, eight;
+    size_t at = 0;
+    for (; at + sizeof eight <= text.bytes; at += sizeof eight) {
+        memcpy(&eight, data + at, sizeof eight);
+        bits |= eight | (eight - ones);
+    }
+    for (; at < text.bytes; at++)
+        bits |= data[at] | (data[at] - 1u);
+    return (bits & ones << 7) == 0 || (memchr(data, 0, text.bytes) == NULL && utf8_valid(data, text.bytes));
+}
 
 /* Where in a record: "stages[2].gates[0].seconds". Lives on the stack of the conversion. */
 struct schema_path {
@@ -81,7 +155,7 @@ struct schema_context {
 /** "stages[2].gates", appended. */
 void schema_path_write(const struct schema_path *path, struct bytes *out);
 enum error_code schema_fail(const struct schema_context *context, const struct schema_path *path,
-                            const char *format, ...) PRINTF(3, 4);
+                            const char *format, ...) PRINTF(3, 4) __attribute__((cold));
 /** From the arena; NULL and an error where its bound would be passed: input never makes an arena abort. */
 void *schema_new(const struct schema_context *context, const struct schema_path *path, size_t bytes);
 /** A copy with a NUL behind it, or NULL and an error. */
@@ -105,8 +179,6 @@ enum error_code field_take_text(const struct schema_context *context, const stru
 enum error_code field_take_element(const struct schema_context *context, const struct schema_path *path,
                                    struct span text, size_t bytes_min, size_t bytes_max,
                                    const char **out) MUST_USE;
-/** Absent: NULL, 0, false, no elements, a struct of empty fields. */
-bool field_empty(const struct field *field, const void *record);
 /* Absent, and not to be told from a zero by its bounds: null says so, and reads back as absent. */
 bool field_shows_null(const struct field *field, const void *record);
 bool schema_empty(const struct schema *schema, const void *record);
@@ -132,3 +204,32 @@ struct json_t *json_from_blob(struct span span); /* hex text */
 /* Members by type: tables give offsets, these read them. */
 #define FIELD_GET(type, record, at) (*(type const *)field_member_const((record), (at)))
 #define FIELD_PUT(type, record, at) (*(type *)field_member((record), (at)))
+
+/** Absent: NULL, 0, false, no elements, a struct of empty fields. */
+static inline bool field_empty(const struct field *field, const void *record)
+{
+    switch (field->type) {
+    case FIELD_U64:
+    case FIELD_TIME:
+        return FIELD_GET(uint64_t, record, field->offset) == 0;
+    case FIELD_I64:
+        return FIELD_GET(int64_t, record, field->offset) == 0;
+    case FIELD_BOOL:
+        return !FIELD_GET(bool, record, field->offset);
+    case FIELD_ENUM:
+        return FIELD_GET(uint32_t, record, field->offset) == 0;
+    case FIELD_TEXT:
+    case FIELD_NAME:
+        return FIELD_GET(const char *, record, field->offset) == NULL;
+    case FIELD_BLOB:
+    case FIELD_VALUE:
+        return FIELD_GET(struct span, record, field->offset).bytes == 0;
+    case FIELD_STRUCT:
+        return schema_empty(field->schema, field_member_const(record, field->offset));
+    case FIELD_LIST:
+    case FIELD_TEXTS:
+    case FIELD_MAP:
+        return FIELD_GET(size_t, record, field->count_offset) == 0;
+    }
+    return true;
+}

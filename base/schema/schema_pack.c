@@ -12,7 +12,7 @@
 #define MEMORY_PER_BYTE (1 + sizeof(char *))
 
 struct packing {
-    msgpack_packer packer;
+    struct bytes *out;
     bool fits; /* so far; once it is false, nothing more is checked */
     uint32_t depth;
     size_t struct_bytes;
@@ -28,7 +28,7 @@ static bool size_fits(const struct field *field, uint64_t size)
 static bool text_fits(const char *text, size_t bytes_min, size_t bytes_max)
 {
     const size_t bytes = text == NULL ? 0 : strlen(text);
-    return bytes >= bytes_min && bytes <= bytes_max && utf8_valid(text, bytes);
+    return bytes >= bytes_min && bytes <= bytes_max && text_clean(span_of(text, bytes));
 }
 
 static bool text_field_fits(const struct field *field, const char *text)
@@ -100,22 +100,32 @@ static bool field_fits(const struct field *field, const void *record)
 
 /* --- packing --- */
 
-int schema_write(void *bytes, const char *data, size_t length)
+static inline int write_bytes(void *bytes, const char *data, size_t length)
 {
-    uint8_t *room = bytes_extend(bytes, length);
-    if (room != NULL && length == 1) /* most fields are absent */
-        *room = (uint8_t)*data;
-    else if (room != NULL && length > 0)
-        memcpy(room, data, length);
+    struct bytes *out = bytes;
+    if (out->overflow || length >= out->capacity - out->length) {
+        bytes_append(out, data, length);
+    } else if (length > 0) {
+        memcpy(out->data + out->length, data, length);
+        out->length += length;
+    }
     return 0;
 }
 
-static void pack_text(msgpack_packer *packer, const char *text)
+int schema_write(void *bytes, const char *data, size_t length)
+{
+    return write_bytes(bytes, data, length);
+}
+
+/* A packer for one call, so that the compiler sees which function writes, and inlines it. */
+#define PACKER(out) (&(msgpack_packer){(out), write_bytes})
+
+static void pack_text(struct bytes *out, const char *text)
 {
     const size_t length = text == NULL ? 0 : strlen(text);
-    msgpack_pack_str(packer, length);
+    msgpack_pack_str(PACKER(out), length);
     if (length != 0)
-        msgpack_pack_str_body(packer, text, length);
+        msgpack_pack_str_body(PACKER(out), text, length);
 }
 
 static int pair_compare(const void *a, const void *b)
@@ -129,18 +139,18 @@ void schema_sort_pairs(struct field_pair *pairs, size_t count)
         qsort(pairs, count, sizeof *pairs, pair_compare);
 }
 
-static void pack_map(msgpack_packer *packer, const struct field_pair *pairs, size_t count)
+static void pack_map(struct bytes *out, const struct field_pair *pairs, size_t count)
 {
     struct field_pair *sorted = count == 0 ? NULL : memory_new(count * sizeof *sorted);
-    msgpack_pack_map(packer, count);
+    msgpack_pack_map(PACKER(out), count);
     if (count != 0) {
         memcpy(sorted, pairs, count * sizeof *sorted);
         schema_sort_pairs(sorted, count);
     }
     for (size_t i = 0; i < count; i++) {
         CHECK(i == 0 || strcmp(sorted[i - 1].key, sorted[i].key) != 0, "map key \"%s\" twice", sorted[i].key);
-        pack_text(packer, sorted[i].key);
-        pack_text(packer, sorted[i].value);
+        pack_text(out, sorted[i].key);
+        pack_text(out, sorted[i].value);
     }
     free(sorted);
 }
@@ -152,104 +162,100 @@ static void pack_list(struct packing *self, const struct field *field, const voi
     const uint8_t *elements = FIELD_GET(const uint8_t *, record, field->offset);
     const size_t count = FIELD_GET(size_t, record, field->count_offset);
     self->struct_bytes += count * field->schema->bytes;
-    msgpack_pack_array(&self->packer, count);
+    msgpack_pack_array(PACKER(self->out), count);
     for (size_t i = 0; i < count; i++)
         pack_record(self, field->schema, elements + i * field->schema->bytes);
 }
 
-static void pack_texts(msgpack_packer *packer, const struct field *field, const void *record)
+static void pack_texts(struct bytes *out, const struct field *field, const void *record)
 {
     const char *const *texts = FIELD_GET(const char *const *, record, field->offset);
     const size_t count = FIELD_GET(size_t, record, field->count_offset);
-    msgpack_pack_array(packer, count);
+    msgpack_pack_array(PACKER(out), count);
     for (size_t i = 0; i < count; i++)
-        pack_text(packer, texts[i]);
+        pack_text(out, texts[i]);
 }
 
-static void pack_optional_text(msgpack_packer *packer, const struct field *field, const char *text)
+static void pack_optional_text(struct bytes *out, const struct field *field, const char *text)
 {
     if (text == NULL || (field->type == FIELD_NAME && text[0] == '\0'))
-        msgpack_pack_nil(packer);
+        msgpack_pack_nil(PACKER(out));
     else
-        pack_text(packer, text);
+        pack_text(out, text);
 }
 
-static void pack_span(msgpack_packer *packer, const struct field *field, struct span span)
+static void pack_span(struct bytes *out, const struct field *field, struct span span)
 {
     if (field->type == FIELD_BLOB) {
-        msgpack_pack_bin(packer, span.bytes);
+        msgpack_pack_bin(PACKER(out), span.bytes);
         if (span.bytes != 0)
-            msgpack_pack_bin_body(packer, span.data, span.bytes);
+            msgpack_pack_bin_body(PACKER(out), span.data, span.bytes);
     } else if (span.bytes == 0) {
-        msgpack_pack_nil(packer);
+        msgpack_pack_nil(PACKER(out));
     } else {
-        bytes_append(packer->data, span.data, span.bytes);
+        bytes_append(out, span.data, span.bytes);
     }
-}
-
-static void pack_struct(struct packing *self, const struct field *field, const void *record)
-{
-    const void *inner = field_member_const(record, field->offset);
-    if (!field->required && schema_empty(field->schema, inner))
-        msgpack_pack_nil(&self->packer);
-    else
-        pack_record(self, field->schema, inner);
 }
 
 static void pack_field(struct packing *self, const struct field *field, const void *record)
 {
-    msgpack_packer *packer = &self->packer;
+    struct bytes *out = self->out;
     switch (field->type) {
     case FIELD_U64:
     case FIELD_TIME:
-        msgpack_pack_uint64(packer, FIELD_GET(uint64_t, record, field->offset));
+        msgpack_pack_uint64(PACKER(out), FIELD_GET(uint64_t, record, field->offset));
         return;
     case FIELD_I64:
-        msgpack_pack_int64(packer, FIELD_GET(int64_t, record, field->offset));
+        msgpack_pack_int64(PACKER(out), FIELD_GET(int64_t, record, field->offset));
         return;
     case FIELD_BOOL:
         if (FIELD_GET(bool, record, field->offset))
-            msgpack_pack_true(packer);
+            msgpack_pack_true(PACKER(out));
         else
-            msgpack_pack_false(packer);
+            msgpack_pack_false(PACKER(out));
         return;
     case FIELD_ENUM:
-        msgpack_pack_uint32(packer, FIELD_GET(uint32_t, record, field->offset));
+        msgpack_pack_uint32(PACKER(out), FIELD_GET(uint32_t, record, field->offset));
         return;
     case FIELD_TEXT:
     case FIELD_NAME:
-        pack_optional_text(packer, field, FIELD_GET(const char *, record, field->offset));
+        pack_optional_text(out, field, FIELD_GET(const char *, record, field->offset));
         return;
     case FIELD_BLOB:
     case FIELD_VALUE:
-        pack_span(packer, field, FIELD_GET(struct span, record, field->offset));
+        pack_span(out, field, FIELD_GET(struct span, record, field->offset));
         return;
     case FIELD_STRUCT:
-        pack_struct(self, field, record);
+        pack_record(self, field->schema, field_member_const(record, field->offset));
         return;
     case FIELD_LIST:
         pack_list(self, field, record);
         return;
     case FIELD_TEXTS:
-        pack_texts(packer, field, record);
+        pack_texts(out, field, record);
         return;
     case FIELD_MAP:
-        pack_map(packer, FIELD_GET(const struct field_pair *, record, field->offset),
+        pack_map(out, FIELD_GET(const struct field_pair *, record, field->offset),
                  FIELD_GET(size_t, record, field->count_offset));
         return;
     }
     CHECK(false, "field %s has type %d", field->name, (int)field->type);
 }
 
-static void pack_record(struct packing *self, const struct schema *schema, const void *record)
+static __attribute__((flatten)) void pack_record(struct packing *self, const struct schema *schema,
+                                                 const void *record)
 {
     size_t count = schema->field_count;
     while (count > 0 && schema->fields[count - 1].level != 0 &&
            field_empty(&schema->fields[count - 1], record))
         count--;
     self->fits &= self->depth++ <= SCHEMA_DEPTH_MAX;
-    msgpack_pack_array(&self->packer, count);
+    msgpack_pack_array(PACKER(self->out), count);
     for (const struct field *field = schema->fields; field < schema->fields + count; field++) {
+        if (field_empty(field, record) && !field->required && field->type != FIELD_BLOB) {
+            write_bytes(self->out, &(char){(char)absent_bytes[field->type]}, 1);
+            continue;
+        }
         self->fits = self->fits && field_fits(field, record);
         pack_field(self, field, record);
     }
@@ -258,13 +264,13 @@ static void pack_record(struct packing *self, const struct schema *schema, const
 
 void schema_pack(const struct schema *schema, const void *record, struct bytes *out)
 {
-    pack_record(&(struct packing){.packer = {out, schema_write}}, schema, record);
+    pack_record(&(struct packing){.out = out}, schema, record);
 }
 
 bool schema_pack_checked(const struct schema *schema, const void *record, size_t memory_max,
                          struct bytes *out)
 {
-    struct packing self = {.packer = {out, schema_write}, .fits = true, .struct_bytes = schema->bytes};
+    struct packing self = {.out = out, .fits = true, .struct_bytes = schema->bytes};
     pack_record(&self, schema, record);
     return self.fits && !out->overflow && self.struct_bytes + MEMORY_PER_BYTE * out->length <= memory_max;
 }

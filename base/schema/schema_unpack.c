@@ -8,56 +8,9 @@
 
 /* Fuzzed by: schema */
 
-enum {
-    PACKED_NO_PAIRS = 0x80,
-    PACKED_NO_ITEMS = 0x90,
-    PACKED_NO_TEXT = 0xa0,
-    PACKED_NIL = 0xc0,
-    PACKED_FALSE = 0xc2,
-    PACKED_U64 = 0xcf
-};
-
-/* Most fields of a record are absent, and take this one byte. A blob never does. */
-static const uint16_t absent_bytes[] = {
-    [FIELD_U64] = 0,
-    [FIELD_I64] = 0,
-    [FIELD_TIME] = 0,
-    [FIELD_ENUM] = 0,
-    [FIELD_BOOL] = PACKED_FALSE,
-    [FIELD_TEXT] = PACKED_NIL,
-    [FIELD_NAME] = PACKED_NIL,
-    [FIELD_STRUCT] = PACKED_NIL,
-    [FIELD_VALUE] = PACKED_NIL,
-    [FIELD_LIST] = PACKED_NO_ITEMS,
-    [FIELD_TEXTS] = PACKED_NO_ITEMS,
-    [FIELD_MAP] = PACKED_NO_PAIRS,
-    [FIELD_BLOB] = UINT16_MAX,
-};
-
 static enum error_code unpack_record(struct schema_context *context, const struct schema_path *path,
                                      const struct schema *schema, struct reader *reader, uint32_t depth,
                                      void *record);
-
-/* Like reader_next(), with a short cut for what most tokens are: small numbers, times and short texts. */
-static inline bool next_token(struct reader *reader, struct token *out)
-{
-    const size_t left = (size_t)(reader->end - reader->at);
-    const uint8_t head = left > 0 ? *reader->at : PACKED_NIL;
-    size_t bytes = 0;
-    if (head < PACKED_NO_PAIRS) {
-        *out = (struct token){.kind = TOKEN_U64, .number = head};
-    } else if (head == PACKED_U64 && left > sizeof(uint64_t)) {
-        bytes = sizeof(uint64_t);
-        *out = (struct token){.kind = TOKEN_U64, .number = get_u64(reader->at + 1)};
-    } else if (head >= PACKED_NO_TEXT && head < PACKED_NIL && left > (size_t)(head - PACKED_NO_TEXT)) {
-        bytes = (size_t)(head - PACKED_NO_TEXT);
-        *out = (struct token){.kind = TOKEN_TEXT, .payload = span_of(reader->at + 1, bytes)};
-    } else {
-        return reader_next(reader, out);
-    }
-    reader->at += 1 + bytes;
-    return true;
-}
 
 static enum error_code arena_full(const struct schema_context *context)
 {
@@ -176,7 +129,7 @@ static enum error_code unpack_element(const struct schema_context *context, cons
                                       const char **out)
 {
     struct token token;
-    if (!next_token(reader, &token) || token.kind != TOKEN_TEXT)
+    if (!reader_next(reader, &token) || token.kind != TOKEN_TEXT)
         return unexpected(context, path);
     return field_take_element(context, path, token.payload, bytes_min, bytes_max, out);
 }
@@ -228,7 +181,7 @@ static enum error_code unpack_elements(struct schema_context *context, const str
                                        void *record)
 {
     struct token token;
-    if (!next_token(reader, &token))
+    if (!reader_next(reader, &token))
         return schema_fail(context, path, "cut short");
     if (token.kind != (field->type == FIELD_MAP ? TOKEN_MAP : TOKEN_ARRAY))
         return unexpected(context, path);
@@ -252,7 +205,7 @@ unpack_scalar(const struct schema_context *context, const struct schema_path *pa
               struct reader *reader, void *record)
 {
     struct token token;
-    if (!next_token(reader, &token))
+    if (!reader_next(reader, &token))
         return schema_fail(context, path, "cut short");
     void *member = field_member(record, field->offset);
     switch (field->type) {
@@ -329,14 +282,15 @@ static enum error_code missing_fields(const struct schema_context *context, cons
     return ERROR_OK;
 }
 
-static enum error_code unpack_record(struct schema_context *context, const struct schema_path *path,
-                                     const struct schema *schema, struct reader *reader, uint32_t depth,
-                                     void *record)
+/* With link-time optimisation, `flatten` inlines the checks and the arena too. */
+static __attribute__((flatten)) enum error_code
+unpack_record(struct schema_context *context, const struct schema_path *path, const struct schema *schema,
+              struct reader *reader, uint32_t depth, void *record)
 {
     struct token token;
     if (depth > SCHEMA_DEPTH_MAX)
         return schema_fail(context, path, "nested deeper than %u", SCHEMA_DEPTH_MAX);
-    if (!next_token(reader, &token) || token.kind != TOKEN_ARRAY)
+    if (!reader_next(reader, &token) || token.kind != TOKEN_ARRAY)
         return schema_fail(context, path, "not an array of %zu fields", schema->field_count);
     if (token.count > schema->field_count)
         return schema_fail(context, path,
@@ -386,10 +340,10 @@ bool schema_from_map(const struct schema *schema, struct span map, struct arena 
     struct token head, key;
     uint64_t named = 0;
     CHECK(schema->field_count <= 64, "%s has too many fields", schema->name);
-    if (!next_token(&reader, &head) || head.kind != TOKEN_MAP)
+    if (!reader_next(&reader, &head) || head.kind != TOKEN_MAP)
         return false;
     for (uint32_t i = 0; i < head.count; i++) {
-        if (!next_token(&reader, &key) || key.kind != TOKEN_TEXT)
+        if (!reader_next(&reader, &key) || key.kind != TOKEN_TEXT)
             return false;
         const size_t place = find_field(schema, key.payload);
         if (place == schema->field_count ||

@@ -9,8 +9,6 @@
 
 /* Fuzzed by: schema, json */
 
-#define SHORT_TEXT_BYTES 24u
-
 /* --- reading
  * ------------------------------------------------------------------------------------------------------ */
 
@@ -161,24 +159,13 @@ static bool take_token(struct reader *self, struct token *out)
     }
 }
 
-bool reader_next(struct reader *self, struct token *out)
+bool reader_next_any(struct reader *self, struct token *out)
 {
     const uint8_t *const before = self->at;
     if (take_token(self, out))
         return true;
     self->at = before;
     return false;
-}
-
-bool text_clean(struct span text)
-{
-    const int8_t *data = text.data;
-    size_t plain = 0;
-    while (plain < text.bytes && plain < SHORT_TEXT_BYTES && data[plain] > 0)
-        plain++;
-    if (plain == text.bytes) /* most texts are short, and ASCII */
-        return true;
-    return memchr(text.data, 0, text.bytes) == NULL && utf8_valid(text.data, text.bytes);
 }
 
 static bool skip_key(struct reader *self)

@@ -329,6 +329,36 @@ static void reader_agrees_with_the_library(void **state)
     assert_true(compared > 10000 && structured > 1000);
 }
 
+/* Every first byte, with every length up to that of the longest short cut. */
+static void short_cuts_read_the_same_tokens(void **state)
+{
+    for (size_t i = 0; i < 256 * 34; i++) {
+        uint8_t data[34];
+        const size_t length = 1 + i / 256;
+        for (size_t at = 0; at < sizeof data; at++)
+            data[at] = (uint8_t)random_below(*state, 256);
+        data[sizeof data - length] = (uint8_t)i;
+        struct reader quick = reader_of(span_of(data + sizeof data - length, length)), full = quick;
+        struct token a = {0}, b = {0};
+        assert_int_equal(reader_next(&quick, &a), reader_next_any(&full, &b));
+        assert_ptr_equal(quick.at, full.at);
+        assert_true(a.kind == b.kind && a.number == b.number && a.count == b.count &&
+                    span_equal(a.payload, b.payload));
+    }
+}
+
+static void bad_byte_is_found_anywhere_in_a_text(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < 256 * 19; i++) {
+        uint8_t text[19];
+        memset(text, 'a', sizeof text);
+        text[i / 256] = (uint8_t)i;
+        assert_int_equal(text_clean(span_of(text, sizeof text)), i % 256 > 0 && i % 256 < 128);
+    }
+    assert_true(text_clean(span_text("seven, \xc3\xa4")));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -340,6 +370,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(maps_are_built_and_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(odd_values_have_a_form_or_are_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(reader_agrees_with_the_library, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(short_cuts_read_the_same_tokens, set_up, tear_down),
+        cmocka_unit_test(bad_byte_is_found_anywhere_in_a_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -158,7 +158,7 @@ const struct mutant sim_mutants[] = {
     HOOK("start-never-longer", "each try at a slow start gets the same time",
          .caught_by = "way-out/no-advice|way-out/commands", .seeds = 400, .scenario = "sick-day", .nodes = 1),
     HOOK("stranded-for-good", "a host stays on a destination that starts nowhere",
-         .caught_by = "comes-back/stranded", .seeds = 800, .scenario = "sick-day", .nodes = 1),
+         .caught_by = "comes-back/stranded", .seeds = 20, .scenario = "tight-spot"),
     HOOK("rules-of-level-5", "a sick fleet has no leases, witnesses or ways out",
          .caught_by = "stays-up/last-host|stays-up/last-neighbour|way-out/rolled-back|way-out/no-advice", .seeds = 20, .scenario = "sick-day", .nodes = 1),
     HOOK("budget-unshared", "a release counts only its own offers",

@@ -13,12 +13,13 @@ struct bad_day {
         ignores_one_per; /* every release has `one_per: site`; the operator has overridden that */
     bool is_sick;        /* hosts are down from the start, and for good; the level is the newest */
     uint64_t released_ms[DAY_VERSIONS_MAX];
-    uint64_t despite_down_ms;        /* when the operator last gave that override */
-    bool is_calm;                    /* nothing breaks */
-    uint64_t overridden_ms;          /* when the operator last lifted the budget, or continued past hosts */
-    uint64_t restarted_ms;           /* when the newest restart began */
-    uint64_t killed_ms;              /* when the kill switch was acknowledged; 0: it is off */
-    uint64_t sick_ms, sick_until_ms; /* the newest fault of a node */
+    bool was_undone[DAY_VERSIONS_MAX]; /* by a person */
+    uint64_t despite_down_ms;          /* when the operator last gave that override */
+    bool is_calm;                      /* nothing breaks */
+    uint64_t overridden_ms;            /* when the operator last lifted the budget, or continued past hosts */
+    uint64_t restarted_ms;             /* when the newest restart began */
+    uint64_t killed_ms;                /* when the kill switch was acknowledged; 0: it is off */
+    uint64_t sick_ms, sick_until_ms;   /* the newest fault of a node */
     const struct process *sick_node;
     uint64_t changed_ms; /* when a fact of truth.h last changed */
     bool has_pager;      /* an alert target, without which no outage is recorded */
@@ -31,12 +32,14 @@ void day_form_cluster(uint32_t nodes);
 void day_pass_second(void);
 /** People act while things break; then everything must serve again. */
 void day_play_trouble(void);
+void day_await_comeback(void);
 
 /* neighbours.c */
 void neighbours_play_day(void);
 
 /* trouble.c */
 void trouble_begin(void);
+void trouble_set_outage(enum sim_outage outage);
 /** Some workers go down, and stay so until a restart, until a newer version, or for ever. */
 void trouble_sicken_hosts(void);
 /** Heals what passes by itself. Outdated versions and lost archives stay so. */

@@ -51,8 +51,8 @@ static struct standing read_standing(uint32_t number)
             .is_completed = plan.phase == PLAN_COMPLETED,
             .is_withdrawn = plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
             .was_given_up = plan.revert.state == REVERT_KEPT && plan.budget.slots[SLOT_RECALLED] > 0,
-            .has_crashed = plan.guard.harm != NULL && !plan.guard.lost_canary && !plan.budget.is_paused &&
-                           plan.repeated_ms <= plan.ended_ms,
+            .has_crashed = plan.guard.harm != NULL && strstr(plan.guard.harm, "it failed on") != NULL &&
+                           !plan.budget.is_paused && !day.was_undone[number],
             .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
             .is_open = !plan_phase_terminal(plan.phase),
             .is_paused = plan.phase == PLAN_PAUSED || plan_is_frozen(&plan),

@@ -55,14 +55,15 @@ static void open_day(uint32_t nodes)
     }
 }
 
-static void await_comeback(void)
+void day_await_comeback(void)
 {
-    const uint64_t end_ms = world.now_ms + COMEBACK_MS;
-    for (uint64_t down_ms = world.now_ms; world.now_ms < down_ms + CALM_MS && world.now_ms < end_ms;
-         day_pass_second())
-        down_ms = promises_are_all_served() ? down_ms : world.now_ms;
-    while (promises_have_stranded_host() && world.now_ms < end_ms + fleet.count * RESCUE_MS)
-        day_pass_second();
+    uint64_t end_ms = world.now_ms + COMEBACK_MS, down_ms = world.now_ms;
+    const uint64_t rescued_ms = end_ms + fleet.count * RESCUE_MS;
+    for (; world.now_ms < down_ms + CALM_MS && world.now_ms < end_ms; day_pass_second()) {
+        const bool is_stranded = promises_have_stranded_host();
+        end_ms = is_stranded ? rescued_ms : end_ms;
+        down_ms = promises_are_all_served() && !is_stranded ? down_ms : world.now_ms;
+    }
     promises_check_comeback();
 }
 
@@ -95,7 +96,7 @@ void day_play_trouble(void)
     }
     trouble_end();
     drains_end();
-    await_comeback();
+    day_await_comeback();
     stop_watch_end();
     if (!day.is_sick && world_chance(20))
         fail_requests_at_rest();

@@ -3,7 +3,7 @@
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
 
-#define SPOTS 5u
+#define SPOTS 6u
 
 static void pass_seconds(uint32_t seconds)
 {
@@ -107,6 +107,22 @@ static void stop_flapping_host(void)
     }
 }
 
+/* A database outage gets a good version rolled back, after it has migrated the data unannounced. */
+static void strand_hosts(void)
+{
+    day.is_sick = fleet.has_only_current_agents = true;
+    open_fleet(1, 1);
+    people_release((struct sim_version){0}, true);
+    day.versions[0].is_outdated = true;
+    AWAIT(fleet_count_running("1.1") == 3, 5 * MINUTE_MS, "release", "the hosts don't get the version");
+    pass_seconds(world_draw(1, 3));
+    trouble_set_outage(OUTAGE_EXITS);
+    pass_seconds(world_draw(12, 90));
+    trouble_set_outage(OUTAGE_NONE);
+    day_await_comeback();
+    REQUIRE(fleet_count_running("1.1") == 3, "release", "not all hosts are back");
+}
+
 void play_tight_spot(void)
 {
     const uint64_t spot = world.options.seed % SPOTS;
@@ -118,6 +134,8 @@ void play_tight_spot(void)
         stop_flapping_host();
     else if (spot == 3)
         resume_stalled_rollback();
-    else
+    else if (spot == 4)
         roll_back_to_dead_version(false);
+    else
+        strand_hosts();
 }

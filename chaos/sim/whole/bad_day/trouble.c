@@ -17,7 +17,7 @@ static uint32_t draw_duration_ms(void)
 
 /* --- the surroundings, and the way back --- */
 
-static void set_outage(enum sim_outage outage)
+void trouble_set_outage(enum sim_outage outage)
 {
     world_note("outage", WORLD_OUTSIDE, outage, 0);
     fleet.outage = outage;
@@ -28,14 +28,14 @@ static void set_outage(enum sim_outage outage)
 static void end_outage(void *context)
 {
     (void)context;
-    set_outage(OUTAGE_NONE);
+    trouble_set_outage(OUTAGE_NONE);
 }
 
 static void begin_outage(void *context)
 {
     if (fleet.outage != OUTAGE_NONE)
         return;
-    set_outage(world_draw(1, OUTAGE_COUNT - 1));
+    trouble_set_outage(world_draw(1, OUTAGE_COUNT - 1));
     alarm_set(&outage_end, draw_duration_ms(), end_outage, context);
     if (world_chance(50))
         trouble_node();

@@ -234,14 +234,15 @@ static bool must_retry(const struct sim_program *program)
             (journey->to == released && !journey->has_restored && !agent_is_older(program->host)));
 }
 
-/* Its destination starts nowhere, its data is untouched, and no person has stepped in. */
+/* Its destination starts nowhere, its data is untouched, and no person has stepped in. An uninstalled host has arrived. */
 static bool is_stranded(const struct sim_program *program)
 {
     const uint32_t linked = fleet_number(program->link.version), left = journey_of(program)->last_well;
     const struct sim_version *version = &day.versions[left];
-    if (!day.is_sick || worker_serves(program) || left != fleet.shipped || left <= linked ||
-        !is_sound(program, left) || !day.versions[linked].is_outdated || day.versions[linked].has_apply ||
-        version->has_apply || program->core.journal.by_hand || is_pinned(program))
+    if (!day.is_sick || worker_serves(program) || program->link.version[0] == '\0' || left != fleet.shipped ||
+        left <= linked || !is_sound(program, left) || !day.versions[linked].is_outdated ||
+        day.versions[linked].has_apply || version->has_apply || program->core.journal.by_hand ||
+        is_pinned(program))
         return false;
     const struct standing standing = read_standing(left);
     return standing.is_withdrawn && standing.has_crashed && !standing.is_frozen;

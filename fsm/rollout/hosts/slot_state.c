@@ -302,15 +302,18 @@ static enum slot find_next_slot(const struct slots *self)
 }
 
 /* A host that has served since its switch is out again when it fails, until the operation ends. An offer without a slot was made
- * before the level was raised. */
-static bool must_take_again(const struct seats *seats, const struct seat *seat)
+ * before the level was raised. A harmed neighbour counts again once it serves elsewhere. */
+static bool must_take_again(const struct slots *self, const struct seat *seat)
 {
+    const struct seats *seats = self->seats;
     const struct host_artifact *row = seats->row;
     const struct plan *plan = seat->plan;
     const bool is_its_offer = version_same(row->plan_id, plan->plan_id) && row->action == HOST_ACTIVATE;
     if (host_row_has_offer(row))
         return seat->node.state == NODE_REVERT_OFFERED ? row->action == HOST_REVERT
                                                        : is_its_offer && seat->node.state == NODE_OFFERED;
+    if (version_same(row->plan_id, plan->plan_id) && has_harmed_neighbour(self))
+        return true;
     if (is_its_offer)
         return is_switching(seats) ||
                (!plan_phase_terminal(plan->phase) &&
@@ -331,7 +334,7 @@ static struct seat *find_holder(const struct slots *self)
         host_row_is_by_hand(seats->row) || !(is_down(self) || host_row_has_offer(seats->row)))
         return NULL;
     for (struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
-        if (seat->there && must_take_again(seats, seat))
+        if (seat->there && must_take_again(self, seat))
             return seat;
     return NULL;
 }

@@ -202,9 +202,8 @@ struct unit_core {
     bool drain_must_pass;          /* of the restart, or of leaving */
     uint64_t absence_ms;           /* when the report's `absence` was last set */
     uint64_t down_ms, retry_at_ms; /* since when nothing serves; when a failed version may be tried again */
-    uint32_t retries;
-    uint32_t slow_starts;      /* of new versions that ran out of time, since the host last served */
-    char reason[DETAIL_BYTES]; /* why the version on trial has failed */
+    uint32_t slow_starts;          /* of new versions that ran out of time, since the host last served */
+    char reason[DETAIL_BYTES];     /* why the version on trial has failed */
 };
 
 /** It starts at rest, so the first event needs no result. */

@@ -66,6 +66,7 @@ struct unit_report {
     bool rollback_has_failed;                            /* so `now` may be either of its versions */
     bool owes_undrain;                                   /* the worker is up, and that hook has failed */
     bool wants_retry;                                    /* see retry.c */
+    uint32_t retries;                                    /* in a row */
     bool files;                                          /* the version in use has no worker */
     char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
     enum absence absence;

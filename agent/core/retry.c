@@ -16,7 +16,7 @@ uint64_t retry_start_ms(const struct version_traits *traits, uint64_t failures)
 
 void retry_note_outcome(struct unit_core *self, bool may_retry)
 {
-    self->retries = self->offer.is_retry ? self->retries + 1 : 0;
+    self->report.retries = self->offer.is_retry ? self->report.retries + 1 : 0;
     self->retry_at_ms = self->down_ms = 0;
     self->journal.may_retry = may_retry;
     self->has_news |= self->report.wants_retry;
@@ -33,7 +33,7 @@ void retry_watch(struct unit_core *self, const struct unit_event *event)
     if (!is_down || self->down_ms == 0)
         self->down_ms = is_down ? event->now_ms : 0;
     if (self->retry_at_ms == 0)
-        self->retry_at_ms = event->now_ms + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->retries);
+        self->retry_at_ms = event->now_ms + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->report.retries);
     const bool has_had_its_chance =
         is_empty || (report->worker.restarts > 0 && report->worker.worker == 0) ||
         event->now_ms > self->down_ms + retry_start_ms(&self->loaded, self->slow_starts);

@@ -148,7 +148,7 @@ enum unit_state after_watching(struct unit_core *self, const struct unit_event *
         return note_arrival(self);
     if (journal->on_trial && (event->has_staged_flags || has_passed_trial(self, event->now_ms))) {
         journal->on_trial = false; /* after a staged flag, the flag may be to blame, so the plans decide */
-        if (self->retries > 0 && !journal->failed)
+        if (self->report.retries > 0 && !journal->failed)
             journal->detail[0] = '\0';
         return STATE_NOTING;
     }

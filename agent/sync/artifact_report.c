@@ -133,7 +133,7 @@ static json_t *facts_json(const struct unit_report *report, uint64_t node_level,
     if (report->wants_retry)
         put(facts, "wants_retry", json_true());
     if (report->wants_retry && node_level >= LEVEL_6)
-        put(facts, "takes_leases", json_true());
+        put(facts, "attempt", json_integer((json_int_t)report->retries + 1));
     return facts;
 }
 

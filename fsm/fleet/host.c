@@ -60,8 +60,8 @@ static const struct field facts_fields[] = {
         .help = "its worker is up, but its `undrain` hook fails"),
     ROW(host_facts, wants_retry, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
         .help = "nothing serves, so the agent asks for the version that it gave up"),
-    ROW(host_facts, takes_leases, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
-        .help = "with `wants_retry`: the agent obeys `needs_lease`"),
+    ROW(host_facts, attempt, FIELD_U64, .omit_empty = true, .level = LEVEL_6,
+        .help = "with `wants_retry`: which try this is, from 1. Such an agent obeys `needs_lease`"),
     ROW(host_facts, is_unprobed, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
         .help = "its worker may serve, but the agent can't probe it"),
 };

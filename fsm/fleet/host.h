@@ -72,7 +72,8 @@ struct host_facts {
     const char *installed, *next;
     uint32_t health, activity, failure;
     bool borrowed_hook_failed, owes_undrain, is_unprobed;
-    bool wants_retry, takes_leases; /* never in a record */
+    bool wants_retry; /* never in a record */
+    uint64_t attempt; /* likewise */
 };
 
 /** What a host says of one artifact. */

@@ -93,7 +93,8 @@ bool host_told_is_plain(const struct host_told *told)
 void host_trim_facts(struct host_told *told)
 {
     struct host_facts *facts = &told->facts;
-    facts->wants_retry = facts->takes_leases = false;
+    facts->wants_retry = false;
+    facts->attempt = 0;
     if (facts->activity >= ACTIVITY_SWITCHING)
         return;
     facts->activity = ACTIVITY_IDLE;

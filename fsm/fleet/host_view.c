@@ -203,7 +203,7 @@ static const char *add_retry(struct reader reader, const struct host *host, cons
     if (id == NULL)
         return NULL;
     plan_wanted_by_facts(reader, host, row->told.name, &now->facts, arena, &wish);
-    if (wish.retry == NULL || (wish.retry_is_rescue && !now->facts.takes_leases))
+    if (wish.retry == NULL)
         return NULL;
     struct host_artifact again = *row;
     again.version = wish.retry;

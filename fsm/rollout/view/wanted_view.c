@@ -94,15 +94,18 @@ static void add_retry(const struct seats *seats, const char *installed, struct a
         !is.has_nothing && wanted_find_barrier(seats->plans, seats->count, plan->version, installed) != NULL;
 }
 
+/* If a plan wants a retry too, the two take turns: either version may never start. */
 static void add_rescue(struct reader reader, const struct seats *seats, const struct host_facts *facts,
                        struct arena *arena, struct plan_wish *wish)
 {
-    const struct plan *plan =
-        facts->wants_retry && wish->retry == NULL ? rescue_find_plan(seats, facts->installed) : NULL;
+    const struct plan *plan = facts->attempt != 0 && (wish->retry == NULL || facts->attempt % 2 == 0)
+                                  ? rescue_find_plan(seats, facts->installed)
+                                  : NULL;
     if (plan == NULL || rescue_judge(reader, plan, seats, reader_meta(reader)->time_ms) == RESCUE_NEVER)
         return;
     wish->retry = arena_printf(arena, "%s", plan->artifact.version);
     wish->retry_is_rescue = true;
+    wish->retry_is_one_way = false;
 }
 
 /* The terms of a turn come from the plan that has the host's slot. */

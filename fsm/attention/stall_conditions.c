@@ -319,7 +319,10 @@ static void add_ways_past_choice(const struct plan *plan, struct arena *arena, s
 void stall_explain_release(struct view *view, const struct plan *plan, struct attention_time *time,
                            struct arena *arena, struct finding *found)
 {
-    const enum stall stall = find_stall(plan, time);
+    /* Each retry starts the stall's clock again, so advice to retry would hide the stall for good. */
+    const enum stall stall = found->condition == RELEASE_NO_START && plan->phase == PLAN_COMPLETED
+                                 ? budget_find_stall(plan, UINT64_MAX)
+                                 : find_stall(plan, time);
     if (found->condition == RELEASE_UNDER_WAY || found->condition == RELEASE_STUCK)
         found->turn = budget_say_turn(view_reader(view), plan, arena);
     if (found->turn != NULL && guard_find_blocker(plan) == BLOCKER_NONE)

@@ -30,6 +30,7 @@ PINNED = {
     "skip_needs_another_host": "sim-whole --scenario sick-day --minutes 1 --seeds 17988869201494..17988869201494",
     "harm_counts_again": "sim-whole --scenario sick-day --minutes 1 --seeds 17988885050068..17988885050068",
     "retry_hides_rescue": "sim-whole --scenario sick-day --minutes 1 --seeds 17988885050155..17988885050155",
+    "retries_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 17988893690074..17988893690074",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

@@ -52,7 +52,7 @@ static struct standing read_standing(uint32_t number)
             .is_withdrawn = plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
             .was_given_up = plan.revert.state == REVERT_KEPT && plan.budget.slots[SLOT_RECALLED] > 0,
             .has_crashed = plan.guard.harm != NULL && strstr(plan.guard.harm, "it failed on") != NULL &&
-                           !plan.budget.is_paused && !day.was_undone[number],
+                           !plan.budget.is_paused,
             .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
             .is_open = !plan_phase_terminal(plan.phase),
             .is_paused = plan.phase == PLAN_PAUSED || plan_is_frozen(&plan),
@@ -244,6 +244,9 @@ static bool is_stranded(const struct sim_program *program)
         day.versions[linked].has_apply || version->has_apply || program->core.journal.by_hand ||
         is_pinned(program))
         return false;
+    for (uint32_t passed = left; passed > linked; passed--)
+        if (day.was_undone[passed])
+            return false;
     const struct standing standing = read_standing(left);
     return standing.is_withdrawn && standing.has_crashed && !standing.is_frozen;
 }

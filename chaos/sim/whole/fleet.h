@@ -75,6 +75,7 @@ struct fleet {
     uint64_t cold_ms;                   /* for which every worker is slow after its start */
     const struct sim_version *versions; /* by number; NULL: the last digit decides */
     enum sim_outage outage;
+    uint64_t replayed_ms; /* when a host last finished replaying its log */
     void (*watch_action)(
         const struct sim_program *program); /* in place of fleet_check_offer(); may be NULL */
     uint64_t files_built;                   /* of flags, by all nodes */

@@ -64,6 +64,8 @@ void day_await_comeback(void)
         end_ms = is_stranded ? rescued_ms : end_ms;
         down_ms = promises_are_all_served() && !is_stranded ? down_ms : world.now_ms;
     }
+    while (world.now_ms < fleet.replayed_ms + CALM_MS) /* for its probe and its `undrain` */
+        day_pass_second();
     promises_check_comeback();
 }
 

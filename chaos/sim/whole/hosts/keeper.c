@@ -67,6 +67,7 @@ static void end_startup(void *context)
         return;
     }
     keeper->is_up = version.flaw != FLAW_NEVER_UP;
+    fleet.replayed_ms = self->host->must_replay ? world.now_ms : fleet.replayed_ms;
     self->host->must_replay = false;
     if (fleet.outage == OUTAGE_FLAPS || (version.flaw == FLAW_FRAIL && keeper->status.exits < FRAIL_EXITS))
         alarm_set(&keeper->next, world_draw(100, 5000), exit_worker, self);

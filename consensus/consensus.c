@@ -674,6 +674,14 @@ enum error_code consensus_confirm(struct consensus *self, reader_done_fn *done, 
     return code;
 }
 
+void consensus_note_waiting_follower(struct consensus *self)
+{
+    const uint64_t prompt_ms = 1000; /* longer than a commit usually takes */
+    self->prompt_until_ms = consensus_now(self) + prompt_ms;
+    if (self->announce_ms != 0)
+        wake(self);
+}
+
 enum error_code consensus_wait(struct consensus *self, uint64_t index, uint64_t deadline_ms,
                                reader_done_fn *done, void *context, struct error *error)
 {

@@ -276,6 +276,8 @@ enum error_code consensus_propose(struct consensus *self, const void *command, s
 enum error_code consensus_confirm(struct consensus *self,
                                   void (*done)(void *context, uint64_t index, const struct error *error),
                                   void *context, struct error *error) MUST_USE;
+/** A client waits at a follower. For a while, the leader announces each commit at once, also under load. */
+void consensus_note_waiting_follower(struct consensus *self);
 /** Waits until `index` is applied here, at most until the monotonic time `deadline_ms` (then ERROR_TIMEOUT).
  */
 enum error_code consensus_wait(struct consensus *self, uint64_t index, uint64_t deadline_ms,

@@ -99,6 +99,8 @@ static void submit_group(struct consensus *self, struct span office)
     }
     proposals_submitted(&self->proposals, count, index + first, term, consensus_now(self));
     self->uncommitted_bytes += bytes;
+    self->announced_index = self->seen.commit_index;
+    self->announce_ms = 0;
     self->groups_total++;
     histogram_add(&self->group_entries, histogram_sizes, first + count);
     self->drive_again = true;
@@ -305,6 +307,23 @@ static void tell_change(struct consensus *self, bool changed)
         self->options.on_change(self->options.context);
 }
 
+/* Under load, the next entries soon carry the commit index. That saves each follower a message, a wake-up and an answer. */
+static void announce_commit(struct consensus *self)
+{
+    const uint64_t now_ms = consensus_now(self);
+
+    if (consensus_ready(self) && now_ms >= self->prompt_until_ms &&
+        self->seen.commit_index >= self->announced_index + ENGINE_LOAD_ENTRIES) {
+        if (self->announce_ms == 0)
+            self->announce_ms = now_ms + self->options.gather_ms / 2;
+        if (now_ms < self->announce_ms)
+            return;
+    }
+    self->announced_index = self->seen.commit_index;
+    self->announce_ms = 0;
+    engine_announce(self->engine);
+}
+
 void consensus_drive(struct consensus *self)
 {
     bool changed = false;
@@ -344,7 +363,7 @@ void consensus_drive(struct consensus *self)
     if (!self->failed && can_submit(self))
         self->work_left = true;
     else if (!self->failed)
-        engine_announce(self->engine); /* no entry is about to go that would tell what is committed */
+        announce_commit(self); /* no entry is about to go that would tell what is committed */
     tell_change(self, changed);
     self->driving = false;
     consensus_arm(self);
@@ -391,6 +410,8 @@ static uint64_t next_deadline(const struct consensus *self)
         at_ms = earlier(at_ms, self->apply_retry_ms);
     if (self->apply_gathers_ms != 0)
         at_ms = earlier(at_ms, self->apply_gathers_ms);
+    if (self->announce_ms != 0)
+        at_ms = earlier(at_ms, self->announce_ms);
     if (self->disk_full)
         at_ms = earlier(at_ms, self->space_ms);
     return at_ms;

@@ -367,6 +367,8 @@ int engine_step(struct engine *self, struct raft_event *event, struct raft_updat
 {
     CHECK(!self->stepping, "a step inside a step");
     self->stepping = true;
+    self->hears_append_result =
+        event->type == RAFT_RECEIVE && event->receive.message->type == RAFT_APPEND_ENTRIES_RESULT;
     uint64_t commit_before = event->type == RAFT_START ? 0 : raft_commit_index(&self->raft);
     memset(update, 0, sizeof *update);
     event->time = engine_now(self);

@@ -91,6 +91,8 @@ void engine_note_connection(struct engine *self, uint64_t node_id);
  * @param heartbeats_only  appended entries are left away: the disk is full (they come again) */
 void engine_receive(struct engine *self, const struct message *message, const char *address,
                     bool heartbeats_only);
+/** So many entries in one commit are a sign of load. Only engine_announce(), entries and heartbeats tell of such a commit. */
+#define ENGINE_LOAD_ENTRIES 4u
 /** On a leader: tells the commit index to followers that have the entries and don't know yet that they are
  * committed. libraft would do so with the next entries or heartbeat. */
 void engine_announce(struct engine *self);

@@ -62,6 +62,7 @@ struct engine {
     bool restart_wanted;       /* the log is right and the engine isn't: start anew when all is synced */
     uint64_t transfer_term;    /* a candidacy or leadership in this term began with timeout-now */
     bool answering_lower_term; /* R9: libraft leaves a field of this reply uninitialised */
+    bool hears_append_result;  /* in this step */
     /* R5: the entry that `current` was last compared with; 0 and a snapshot's index: that snapshot */
     uint64_t verified_index, verified_term;
     bool verified;

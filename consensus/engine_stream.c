@@ -225,6 +225,16 @@ void engine_pump_streams(struct engine *self)
             (void)pump_stream(&self->streams[i]);
 }
 
+/** Entries that the follower has, and doesn't know to be committed. */
+static uint64_t count_unannounced(const struct engine_stream *stream)
+{
+    const uint64_t match = engine_match_index(stream->engine, stream->to),
+                   commit = stream->engine->raft.commit_index;
+    const uint64_t known = match < commit ? match : commit;
+
+    return known > stream->told_commit ? known - stream->told_commit : 0;
+}
+
 void engine_send_append(struct engine *self, uint64_t to, uint64_t prev_index)
 {
     if (!is_leading(self))
@@ -234,7 +244,9 @@ void engine_send_append(struct engine *self, uint64_t to, uint64_t prev_index)
         stream = open_stream(self, to, prev_index);
     if (!engine_rule(self, RULE_FLOW_CONTROL) && prev_index < stream->sent_index)
         rewind_stream(stream);
-    if (!pump_stream(stream))
+    if (pump_stream(stream))
+        return;
+    if (!self->hears_append_result || stream->is_probing || count_unannounced(stream) < ENGINE_LOAD_ENTRIES)
         send_append(stream, stream->is_probing ? prev_index : stream->sent_index, NULL, 0);
 }
 
@@ -245,8 +257,7 @@ void engine_announce(struct engine *self)
         if (!is_in_use(self, stream))
             continue;
         const uint64_t match = engine_match_index(self, stream->to);
-        const uint64_t known = match < self->raft.commit_index ? match : self->raft.commit_index;
-        if (stream->told_commit < known && log_term_of(self->options.log, match) > 0)
+        if (count_unannounced(stream) > 0 && log_term_of(self->options.log, match) > 0)
             send_append(stream, match, NULL, 0);
     }
 }

@@ -58,15 +58,23 @@ void service_drain_last(struct service *self)
         service_drain(self);
 }
 
+static void note_forwarded(const struct service_call *call)
+{
+    if (call->forwarded && call->service->joined && !call->service->consensus_closed)
+        consensus_note_waiting_follower(call->service->consensus);
+}
+
 static void change_run(struct work *work)
 {
     struct service_call *call = (struct service_call *)work;
+    note_forwarded(call);
     change_start(call->service, call);
 }
 
 static void confirm_run(struct work *work)
 {
     struct service_call *call = (struct service_call *)work;
+    note_forwarded(call);
     read_start(call->service, call);
 }
 

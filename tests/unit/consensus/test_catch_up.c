@@ -122,13 +122,19 @@ static void refused_state_is_asked_for_in_moderation(void **state)
 
 #define GATHER_MS 200u
 
-static void commit_some(struct cluster *cluster, uint32_t leader, uint32_t count)
+static void commit_quietly(struct cluster *cluster, uint32_t leader, uint32_t count)
 {
     uint64_t last = 0;
     for (uint32_t i = 0; i < count; i++)
         last = cluster_propose(cluster, leader);
     cluster_run(cluster, GATHER_MS / 4);
     assert_int_equal(cluster_fate(cluster, last), CLUSTER_DONE);
+}
+
+static void commit_some(struct cluster *cluster, uint32_t leader, uint32_t count)
+{
+    consensus_note_waiting_follower(cluster_node(cluster, leader));
+    commit_quietly(cluster, leader, count);
 }
 
 static void on_applied(void *context, uint64_t index, const struct error *error)
@@ -190,6 +196,41 @@ static void follower_gathers_single_commands(void **state)
     assert_true(cluster_end(cluster));
 }
 
+static uint64_t count_unannounced(struct cluster *cluster, uint32_t leader)
+{
+    struct consensus_status status;
+    consensus_status(cluster_node(cluster, follower(cluster, leader)), &status);
+    return cluster_applied(cluster, leader) - status.commit_index;
+}
+
+/* Goal: only under load does a commit wait for the next entries, for a bounded time, and not while a client waits at a follower.
+ * Method: heartbeats, which announce it too, are rare. */
+static void entries_announce_the_commit_under_load(void **state)
+{
+    struct cluster *cluster = cluster_new(&(struct cluster_options){
+        .seed = 1, .gather_ms = GATHER_MS, .heartbeat_ms = 5000, .election_timeout_ms = 30000});
+    (void)state;
+    cluster_form(cluster, 3);
+    const uint32_t leader = cluster_await_leader(cluster, 100000);
+    cluster_run(cluster, 1000);
+    commit_quietly(cluster, leader, 1);
+    assert_int_equal(count_unannounced(cluster, leader), 0);
+    for (int i = 0; i < 3; i++) {
+        commit_quietly(cluster, leader, 8);
+        assert_int_equal(count_unannounced(cluster, leader), 8);
+    }
+    cluster_run(cluster, GATHER_MS / 2);
+    assert_int_equal(count_unannounced(cluster, leader), 0);
+
+    commit_quietly(cluster, leader, 8);
+    consensus_note_waiting_follower(cluster_node(cluster, leader));
+    cluster_run(cluster, GATHER_MS / 8);
+    assert_int_equal(count_unannounced(cluster, leader), 0);
+    commit_quietly(cluster, leader, 8);
+    assert_int_equal(count_unannounced(cluster, leader), 0);
+    assert_true(cluster_end(cluster));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +240,7 @@ int main(void)
         cmocka_unit_test(refused_state_is_asked_for_in_moderation),
         cmocka_unit_test(follower_gathers_under_load),
         cmocka_unit_test(follower_gathers_single_commands),
+        cmocka_unit_test(entries_announce_the_commit_under_load),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,10 +45,10 @@ struct fsm {
     struct bytes digested; /* what the digest takes of one entry */
     struct bytes records;  /* of the last group */
     uint32_t record_count;
-    struct bytes hosts; /* touched by the last group */
-    bool flags;         /* it has written one, or a kill switch */
-    bool switches;      /* it has written a kill switch */
-    bool access;        /* see struct fsm_records */
+    struct bytes hosts;   /* touched by the last group */
+    bool flags;           /* it has written one, or a kill switch */
+    bool switches;        /* it has written a kill switch */
+    bool members, access; /* see struct fsm_records */
     _Atomic uint64_t *applying, nowhere;
     struct contents_keeper contents;
 };
@@ -193,6 +193,7 @@ struct fsm_records fsm_records(const struct fsm *self)
                                 .host_count = (uint32_t)(self->hosts.length / sizeof(uint64_t)),
                                 .flags = self->flags,
                                 .switches = self->switches,
+                                .members = self->members,
                                 .access = self->access};
 }
 
@@ -514,6 +515,7 @@ static void records_gather(struct fsm *self, struct span ops)
         note_access(self, rooms.access.find_affected(&op));
         self->flags = self->flags || rooms.flags.key_is(op.key);
         self->switches = self->switches || rooms.flags.is_switch_key(op.key);
+        self->members = self->members || store_key_is_member_or_label(op.key);
         if (!op.put || !store_key_is_record(op.key))
             continue;
         put_u32(head, (uint32_t)op.value.bytes);
@@ -528,7 +530,7 @@ static void records_clear(struct fsm *self)
     bytes_clear(&self->records);
     bytes_clear(&self->hosts);
     self->record_count = 0;
-    self->flags = self->switches = self->access = false;
+    self->flags = self->switches = self->members = self->access = false;
 }
 
 static enum error_code entry_apply(struct fsm *self, const struct entry *entry, struct result *out,

@@ -103,6 +103,7 @@ struct fsm_records {
     uint32_t host_count;
     bool flags;    /* a flag or a kill switch was written */
     bool switches; /* a kill switch was */
+    bool members;  /* a member or the cluster's label was */
     bool access;   /* a name that is no host's may have lost its access */
 };
 struct fsm_records fsm_records(const struct fsm *self);

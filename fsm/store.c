@@ -550,6 +550,11 @@ bool store_key_is_record(struct span key)
     return key.bytes == 9 && *(const char *)key.data == 'a';
 }
 
+bool store_key_is_member_or_label(struct span key)
+{
+    return *(const char *)key.data == 'b' || span_equal(key, span_of("mlabel", strlen("mlabel")));
+}
+
 void store_put(struct store *self, const struct store_key *key, struct span value)
 {
     CHECK(self->in_entry && !self->scanning, "writes belong to an entry, outside its scans");
@@ -580,8 +585,8 @@ static bool is_readable(struct store *self, const struct schema *schema, struct 
     return is_read;
 }
 
-static void put_if_readable(struct store *self, const struct store_key *key, const struct schema *schema,
-                            struct span packed, bool is_known_to_fit)
+void store_put_packed(struct store *self, const struct store_key *key, const struct schema *schema,
+                      struct span packed, bool is_known_to_fit)
 {
 #ifdef __SANITIZE_ADDRESS__
     CHECK(!is_known_to_fit || is_readable(self, schema, packed), "a %s was checked, and can't be read",
@@ -591,18 +596,12 @@ static void put_if_readable(struct store *self, const struct store_key *key, con
         store_put(self, key, packed);
 }
 
-void store_put_packed(struct store *self, const struct store_key *key, const struct schema *schema,
-                      struct span packed)
-{
-    put_if_readable(self, key, schema, packed, false);
-}
-
 void store_put_record(struct store *self, const struct store_key *key, const struct schema *schema,
                       const void *record)
 {
     bytes_clear(&self->value);
     const bool fits = schema_pack_checked(schema, record, RECORD_ARENA_BYTES, &self->value);
-    put_if_readable(self, key, schema, bytes_span(&self->value), fits);
+    store_put_packed(self, key, schema, bytes_span(&self->value), fits);
 }
 
 void store_put_changed(struct store *self, const struct store_key *key, const struct schema *schema,
@@ -613,7 +612,7 @@ void store_put_changed(struct store *self, const struct store_key *key, const st
     bytes_init(&now, 0);
     const bool fits = schema_pack_checked(schema, record, RECORD_ARENA_BYTES, &now);
     if (!store_peek(self, key, &before) || !span_equal(before, bytes_span(&now)))
-        put_if_readable(self, key, schema, bytes_span(&now), fits);
+        store_put_packed(self, key, schema, bytes_span(&now), fits);
     bytes_done(&now);
 }
 

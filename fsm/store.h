@@ -201,6 +201,7 @@ struct store_op {
 bool store_op_next(struct span *ops, struct store_op *out);
 /** Is it the key of an audit record? */
 bool store_key_is_record(struct span key);
+bool store_key_is_member_or_label(struct span key);
 void store_abandon(struct store *self);
 /** Writes the meta record alone, outside a group. */
 enum error_code store_meta_write(struct store *self, struct error *error) MUST_USE;
@@ -216,9 +217,9 @@ const char *store_refusal(const struct store *self);
  * store_commit() --- */
 void store_put(struct store *self, const struct store_key *key, struct span value);
 /** Puts a record that is packed already. One that its schema wouldn't read back isn't written: see
- * store_refusal(). */
+ * store_refusal(). @param is_known_to_fit  by schema_pack_checked(); otherwise it is read back */
 void store_put_packed(struct store *self, const struct store_key *key, const struct schema *schema,
-                      struct span packed);
+                      struct span packed, bool is_known_to_fit);
 void store_put_record(struct store *self, const struct store_key *key, const struct schema *schema,
                       const void *record);
 /** The same, unless it stands there already. */

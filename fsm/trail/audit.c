@@ -11,6 +11,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/person.h"
+#include "base/schema/schema_pack.h"
 #include "base/schema/shape.h"
 #include "fsm/trail/record_text.h"
 
@@ -91,6 +92,8 @@ static const struct field shown_fields[] = {
     RECORD_ROWS, SHAPE_TEXT("text", .help = "a sentence for people, with ?text=true", OR_LEFT_OUT)};
 const struct schema record_shape = SHAPE("audit", shown_fields);
 
+#define SEALED_MEMORY_MAX (1024u * 1024u) /* far below the store's bound, so the hash fits too */
+
 /* The first table without its last row: what the hash covers. */
 static const struct schema hashed_schema = {
     .name = "audit",
@@ -109,16 +112,17 @@ void audit_hash(const struct audit_record *record, uint8_t out[DIGEST_BYTES])
     bytes_done(&packed);
 }
 
-void audit_seal(const struct audit_record *record, uint8_t hash[DIGEST_BYTES], struct bytes *out)
+bool audit_seal(const struct audit_record *record, uint8_t hash[DIGEST_BYTES], struct bytes *out)
 {
     const uint8_t blob_head[] = {0xc4, DIGEST_BYTES};
     bytes_clear(out);
-    schema_pack(&hashed_schema, record, out);
+    const bool fits = schema_pack_checked(&hashed_schema, record, SEALED_MEMORY_MAX, out);
     CHECK(!out->overflow && out->data[0] == 0xdc, "an audit record of %zu bytes", out->length);
     hash_once(out->data, out->length, hash);
     put_u16(out->data + 1, (uint16_t)(get_u16(out->data + 1) + 1)); /* an array with one element more */
     bytes_append(out, blob_head, sizeof(blob_head));
     bytes_append(out, hash, DIGEST_BYTES);
+    return fits;
 }
 
 static bool hash_equal(struct span span, const uint8_t hash[DIGEST_BYTES])

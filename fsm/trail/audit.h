@@ -51,8 +51,9 @@ const char *audit_field(const struct audit_record *record, const char *key);
 /** The record's hash: over its msgpack form without `hash` (its prev_hash included). */
 void audit_hash(const struct audit_record *record, uint8_t out[DIGEST_BYTES]);
 /** The same, and the record's msgpack form with it: packed once, since every command leaves a record.
- * @param record  its own `hash` isn't looked at */
-void audit_seal(const struct audit_record *record, uint8_t hash[DIGEST_BYTES], struct bytes *out);
+ * @param record  its own `hash` isn't looked at
+ * @return as schema_pack_checked() */
+bool audit_seal(const struct audit_record *record, uint8_t hash[DIGEST_BYTES], struct bytes *out);
 
 /** What stood before the first record of a trail that was pruned; all zero: it begins with record 1. */
 struct audit_anchor {

@@ -57,9 +57,9 @@ uint64_t audit_append(struct store *store, struct arena *arena, const struct aud
 
     struct bytes packed;
     bytes_init(&packed, 0);
-    audit_seal(&whole, hash, &packed);
+    const bool fits = audit_seal(&whole, hash, &packed);
     const struct store_key key = store_key_u64('a', whole.seq);
-    store_put_packed(store, &key, &audit_schema, bytes_span(&packed));
+    store_put_packed(store, &key, &audit_schema, bytes_span(&packed), fits);
     bytes_done(&packed);
     index_add(store, &whole);
 

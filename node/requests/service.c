@@ -418,6 +418,7 @@ void service_on_applied(void *context, uint64_t index, uint64_t audit_seq, const
     self->applied_index = index;
     self->applied_term = state.term;
     self->level = state.level;
+    members_note_applied(&self->members, index, records == NULL || records->members);
     status_mark_outdated(self);
     agenda_note_news(&self->agenda);
     mirror_feed_take(self->mirror, audit_seq, records);

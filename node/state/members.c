@@ -46,7 +46,8 @@ void members_read(struct members *self, struct state *state)
     uint32_t count = 0;
     arena_init(&arena, ARENA_BYTES);
     const struct cluster_label label = label_read(view_reader(view));
-    if (view_member_list(view, &arena, &members, &count, &error) == ERROR_OK) {
+    self->is_current = view_member_list(view, &arena, &members, &count, &error) == ERROR_OK;
+    if (self->is_current) {
         self->label = label;
         self->count = 0;
         for (int removed = 0; removed <= 1; removed++)
@@ -59,6 +60,13 @@ void members_read(struct members *self, struct state *state)
     self->index = view_index(view); /* the same state would say the same again */
     arena_done(&arena);
     state_view_close(state, view);
+}
+
+void members_note_applied(struct members *self, uint64_t index, bool may_differ)
+{
+    self->is_current = self->is_current && !may_differ;
+    if (self->is_current)
+        self->index = index;
 }
 
 const struct member_row *members_find(const struct members *self, uint64_t node_id)

@@ -1,7 +1,7 @@
 /* The members that are on record in the state, and the cluster's label, copied so that the loop finds them without
  * reading the store.
  *
- * It owns the copy. The loop reads it again when something was applied (status_refresh()). Raft's own
+ * It owns the copy. The loop reads it again when an entry has changed it (status_refresh()). Raft's own
  * configuration is another thing: consensus_status() has that.
  *
  * Invariants:
@@ -30,7 +30,8 @@ struct member_row {
 };
 
 struct members {
-    uint64_t index; /* of the state that it was read from */
+    uint64_t index;  /* of the newest state that it stands for */
+    bool is_current; /* the last read succeeded, and no entry has changed it since */
     uint32_t count;
     struct member_row rows[4 * NODES_MAX];
     struct cluster_label label;
@@ -38,6 +39,8 @@ struct members {
 
 /** Reads all living members, and as many of the removed ones as there is room for. */
 void members_read(struct members *self, struct state *state);
+/** Spares the next read, unless the entries up to `index` may have changed a member or the label. */
+void members_note_applied(struct members *self, uint64_t index, bool may_differ);
 /** The row of this node id, living or removed; NULL: there is none. */
 const struct member_row *members_find(const struct members *self, uint64_t node_id);
 /** The living member with this name; NULL: there is none. */

@@ -475,6 +475,24 @@ static void long_texts_are_cut_at_a_character(void **state)
     assert_null(records->rows[0].action);
 }
 
+/* Goal: a record that couldn't be read back refuses its entry. */
+static void unreadable_record_refuses_its_entry(void **state)
+{
+    static const struct audit_record records[] = {{.event_name = "no name"},
+                                                  {.event_name = "flags.set", .reason = "\xff"}};
+    struct fixture *fixture = *state;
+    struct store *store = fsm_store(fixture->fsm);
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++) {
+        store_begin(store);
+        store_entry_begin(store);
+        assert_null(store_refusal(store));
+        audit_append(store, &fixture->arena, &records[i]);
+        assert_non_null(store_refusal(store));
+        store_entry_undo(store);
+        store_abandon(store);
+    }
+}
+
 /* Goal: an index row without its record is reported as damage, not passed over.
  * Method: delete a record under its index. */
 static void index_without_its_record_is_damage(void **state)
@@ -513,6 +531,7 @@ int main(void)
         cmocka_unit_test(filter_fields_are_joined_by_and),
         TEST(refusal_leaves_only_the_record_of_the_attempt),
         TEST(long_texts_are_cut_at_a_character),
+        TEST(unreadable_record_refuses_its_entry),
         TEST(index_without_its_record_is_damage),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -98,7 +98,7 @@ static bool end_streams(struct connection *self)
     }
     transport->is_broken |= transport->unsent.length > 0 || http2_has_ended(self->http2);
     if (transport->is_broken) /* the client needn't wait for the owner */
-        (void)shutdown(transport->socket, SHUT_RDWR);
+        (void)shutdown(transport->socket, SHUT_WR);
     enter_state(self, CONNECTION_DRAINING);
     (void)uv_timer_stop(&self->timer);
     return false;

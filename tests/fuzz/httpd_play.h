@@ -216,7 +216,7 @@ static void send_in_pieces(struct run *self, struct span text)
     for (size_t at = 0; at < text.bytes && !self->is_closed; turn_loop(self)) {
         const ssize_t sent = send(self->socket, (const uint8_t *)text.data + at,
                                   draw_piece_bytes(self, text.bytes - at), MSG_NOSIGNAL);
-        CHECK(sent >= 0 || errno == EAGAIN || (errno == EPIPE && self->calls > 0), "send: errno %d", errno);
+        CHECK(sent >= 0 || errno == EAGAIN, "send: errno %d", errno);
         at += sent > 0 ? (size_t)sent : 0;
     }
 }

@@ -4,6 +4,7 @@ import ctypes
 import hashlib
 import json
 import os
+import re
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -192,6 +193,20 @@ def test_streams_count_as_connections_even_after_a_reset() -> None:
         assert client.hear(RST_STREAM, 85)[3] == REFUSED_STREAM, "only 32 may wait for their 429"
         client.socket.sendall(frame(DATA, END_STREAM, 21))
         assert b"api.connections_per_address" in client.hear(DATA, 21)
+
+
+def test_a_second_stream_yields_without_its_connection() -> None:
+    """As behind a proxy that carries several hosts on one connection."""
+    with one_node("connections_per_address: 4") as cluster, contextlib.ExitStack() as stack:
+        node = cluster.nodes[0]
+        client = Client(node, stack)
+        for i in 1, 3, 5, 7:
+            head = b"\x83\x86" + field(":authority", "x") + field(":path", f"/v1/hosts/h{i}/stops?wait=60s") + field("content-type", "application/json")
+            client.socket.sendall(frame(HEADERS, END_HEADERS, i, head) + frame(DATA, END_STREAM, i, b'{"stream": true}'))
+            assert b"data: " in client.hear(DATA, i)
+        assert b"PROMPT_MODE" in client.ask(9, FLAG)
+        wait_for("the stream to end", lambda: re.search(rb"_in_flight [1-4]\n", node.ask("GET", "/metrics").body))
+        assert b"PROMPT_MODE" in client.ask(11, FLAG)
 
 
 if __name__ == "__main__":

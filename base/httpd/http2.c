@@ -330,7 +330,7 @@ static ssize_t give_data(nghttp2_session *session, int32_t id, uint8_t *out, siz
 
 static const char *format_number(uint64_t number, char room[NUMBER_BYTES])
 {
-    char *text = room + NUMBER_BYTES - 1;
+    char *text = &room[NUMBER_BYTES - 1];
     *text = '\0';
     do
         *--text = (char)('0' + number % 10);

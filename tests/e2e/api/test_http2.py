@@ -99,7 +99,8 @@ def check_files(node: Node) -> None:
     content, fetched, sent, step = os.urandom(3 << 20), b"", 0, 0
     path, binary = f"/v1/artifacts/web/files/{hashlib.sha256(content).hexdigest()}", ("-H", "Content-Type: application/octet-stream")
     while sent < len(content):
-        status, body = curl(node, f"{path}?bytes={len(content)}&offset={sent}", *binary, "-H", "Expect: 100-continue", body=content[sent:sent + step])
+        status, body = curl(node, f"{path}?bytes={len(content)}&offset={sent}", *binary, "-H", "Expect: 100-continue",
+                            body=content[sent:sent + step])
         assert status == "2 200", (status, body)
         sent, step = json.loads(body)["received"], json.loads(body)["chunk_bytes"]
     wait_for("the file", lambda: curl(node, path)[0] == "2 200")
@@ -177,7 +178,8 @@ def test_a_client_beyond_a_bound_is_dropped_while_others_are_served() -> None:
             client.socket.sendall(b"".join(get(i, FLAG, field("connection", "close")) for i in ids))
             client.hear(RST_STREAM, ids[-1])
         assert client.hear(GOAWAY, 0)[7] == ENHANCE_YOUR_CALM
-        for more, problem in (repeat_field(400), b"headers_too_big"), (field("a", "b\r\nc: d"), b"invalid_header"), (field("host", "y"), b"malformed"):
+        for more, problem in ((repeat_field(400), b"headers_too_big"), (field("a", "b\r\nc: d"), b"invalid_header"),
+                              (field("host", "y"), b"malformed")):
             assert problem in other.ask(next(streams), FLAG, more)
         assert b"autonomy_http_connections_cut_total 5\n" in node.ask("GET", "/metrics").body
 
@@ -201,7 +203,8 @@ def test_a_second_stream_yields_without_its_connection() -> None:
         node = cluster.nodes[0]
         client = Client(node, stack)
         for i in 1, 3, 5, 7:
-            head = b"\x83\x86" + field(":authority", "x") + field(":path", f"/v1/hosts/h{i}/stops?wait=60s") + field("content-type", "application/json")
+            head = b"\x83\x86" + field(":authority", "x") + field(":path", f"/v1/hosts/h{i}/stops?wait=60s")
+            head += field("content-type", "application/json")
             client.socket.sendall(frame(HEADERS, END_HEADERS, i, head) + frame(DATA, END_STREAM, i, b'{"stream": true}'))
             assert b"data: " in client.hear(DATA, i)
         assert b"PROMPT_MODE" in client.ask(9, FLAG)

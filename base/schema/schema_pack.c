@@ -253,7 +253,8 @@ static __attribute__((flatten)) void pack_record(struct packing *self, const str
     msgpack_pack_array(PACKER(self->out), count);
     for (const struct field *field = schema->fields; field < schema->fields + count; field++) {
         if (field_empty(field, record) && !field->required && field->type != FIELD_BLOB) {
-            write_bytes(self->out, &(char){(char)absent_bytes[field->type]}, 1);
+            const char absent = (char)absent_bytes[field->type];
+            write_bytes(self->out, &absent, 1);
             continue;
         }
         self->fits = self->fits && field_fits(field, record);

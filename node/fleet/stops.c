@@ -289,10 +289,14 @@ static void write_message(const struct host_stops *self, struct view *view, cons
                           const struct stops_news *news, struct bytes *out)
 {
     const bool is_remembered = self->desk.remembered_bytes > 0;
-    const uint64_t sources[] = {view_store_number(view), view_index(view),
-                                news->switches_version,  span_hash(span_text(news->switch_tag)),
-                                news->file != NULL,      news->is_stale,
-                                news->is_ahead,          is_remembered};
+    const uint64_t sources[] = {view_store_number(view),
+                                view_index(view),
+                                news->switches_version,
+                                span_hash(span_text(news->switch_tag)),
+                                news->file != NULL ? span_hash(span_text(news->file->tag)) : 0,
+                                news->is_stale,
+                                news->is_ahead,
+                                is_remembered};
     const struct span key = span_of(sources, sizeof sources);
     if (self->is_at_rest && evaluator_recall_message(self->desk.evaluator, key, out))
         return;

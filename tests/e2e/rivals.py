@@ -31,8 +31,8 @@ def ask(port, method, path, body=None, timeout_s=10):
 class Autonomy:
     workload = "flag-set"
 
-    def __init__(self, stack, linked=False, api="", program="autonomyd", secure=False):
-        self.cluster, self.links = Cluster(3, "election_timeout_ms: 300\n", secure=secure), []
+    def __init__(self, stack, linked=False, api="", program="autonomyd", secure=False, election_ms=300):
+        self.cluster, self.links = Cluster(3, f"election_timeout_ms: {election_ms}\n", secure=secure), []
         for node in self.cluster.nodes:
             settings = node.config.read_text().replace("api:\n", f"api:\n{api}")
             if linked:

@@ -7,6 +7,7 @@ import json
 import resource
 import select
 import socket
+import ssl
 import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -95,6 +96,8 @@ class NodeWatchers(Watchers):
     def __init__(self, stack, system, count):
         self.node, security = system.cluster.nodes[0], system.cluster.security
         self.tls = security and security.context()
+        if self.tls:  # checking thousands of certificates would only slow the start
+            self.tls.check_hostname, self.tls.verify_mode = False, ssl.CERT_NONE
         self.headers = "Host: a\r\n" + (f"Authorization: {self.node.headers()['Authorization']}\r\n" if security else "")
         super().__init__(stack, system, count)
 
@@ -133,6 +136,9 @@ class Hosts(NodeWatchers):
         define_switch(self.node, name)
         self.system.cluster.wait_settled()
         self.system.cluster.wait_equal()
+        self.begin_waits()
+
+    def begin_waits(self):
         tags = {"flags": "", "flags_seen": ""}
         while "flags" in (answer := ask(self.node, "POST", "/v1/hosts/h0/sync", self.describe(**tags))):
             tags["flags_seen" if answer["flags_killed_only"] else "flags"] = hashlib.sha256(answer["flags"].encode()).hexdigest()

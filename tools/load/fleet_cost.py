@@ -37,11 +37,11 @@ Windows = dict[str, list[Json]]
 
 
 async def measure_idle(fleet: Fleet) -> Json:
-    """The window has the second poll of each stream after a change; the first isn't typical."""
+    """The window has a later request on each connection after a change: the first two aren't typical."""
     fleet.shared.spreads = True
     await fleet.change_flag()
     fleet.shared.spreads = False
-    await asyncio.sleep(WAIT_S + 3)
+    await asyncio.sleep(2 * WAIT_S + 3)
     fleet.say("idle begins")
     return await fleet.count_traffic(fleet.measure(asyncio.sleep(WAIT_S)))
 

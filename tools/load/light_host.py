@@ -1,8 +1,9 @@
 """The hosts of tools/bench fleet: each sends what agent/sync would, but installs nothing and parses no flag file.
 
-Unlike an agent, it never abandons a request or moves to another node, so its connections last. Any refusal ends the measurement.
+Unlike an agent, it never moves to another node. tools/bench agents compares the two. Any refusal ends the measurement.
 """
 import asyncio
+import contextlib
 import dataclasses
 import functools
 import hashlib
@@ -16,6 +17,8 @@ from typing import Any
 
 Json = dict[str, Any]
 WAIT_S = 30
+AT_ONCE = 50  # new connections; more would overflow a listener's queue
+STEP_S = 0.1  # from a request to the change on the host that outdates it
 REMEMBERED_BYTES_MAX = 1024  # of an answer that a short request may name
 
 
@@ -71,6 +74,7 @@ class Shared:
     spreads: bool = False  # the wait after a flag change is random, so that idle hosts don't ask in step
     answers: int = 0
     idle_answers: int = 0  # after a full wait
+    handshakes: asyncio.Semaphore = dataclasses.field(default_factory=lambda: asyncio.Semaphore(AT_ONCE))
 
 
 class Link:
@@ -135,6 +139,16 @@ class Link:
         self.shared.answers += 1
         self.shared.idle_answers += wait_ms == WAIT_S * 1000 and time.monotonic() > self.due_s - 0.1
         return answer
+
+    async def abandon(self, path: str, request: Json, wait_ms: int, pause_ms: int) -> None:
+        """An agent with news drops its request, and so its connection. The next request is whole."""
+        with contextlib.suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(self.poll(path, request, wait_ms, pause_ms), STEP_S)
+        self.remembered = {}
+        self.shared.answers += 1
+        async with self.shared.handshakes:
+            await self.__aexit__()
+            await self.__aenter__()
 
     async def listen(self, path: str, request: Json, wait_ms: int) -> AsyncIterator[Json]:
         """The answer, or each event."""
@@ -217,10 +231,10 @@ class LightHost:
         return self.random.randrange(WAIT_S * 1000) if has_new_flags and self.shared.spreads else WAIT_S * 1000
 
     async def sync(self) -> None:
-        wait_ms = pause_ms = 0
+        path, wait_ms, pause_ms = f"/v1/hosts/{self.name}/sync", 0, 0
         async with self.home as link:
             while True:
-                answer = await link.poll(f"/v1/hosts/{self.name}/sync", self.report(), wait_ms, pause_ms)
+                answer = await link.poll(path, self.report(), wait_ms, pause_ms)
                 if not answer["hold"]:
                     self.seen = {key: answer[key] for key in ("cluster_id", "generation", "index", "history") if answer.get(key, "") != ""}
                 self.members_tag = answer.get("members_tag", self.members_tag)
@@ -228,6 +242,8 @@ class LightHost:
                     self.flags_seen = answer["flags_tag"]
                 else:
                     self.flags = answer.get("flags_tag", self.flags)
+                if not self.shared.hurries and (self.switching or any(offer["action"] == "activate" for offer in answer["offers"])):
+                    await link.abandon(path, self.report(), 1000, answer["sync_after_ms"])  # a download or a switch ends
                 has_result = self.take_offers(answer["offers"])
                 pause_ms = 0 if has_result or self.shared.hurries else answer["sync_after_ms"]
                 wait_ms = 1000 if answer["offers"] and not self.shared.hurries else self.choose_wait_ms("flags_tag" in answer)

@@ -17,13 +17,12 @@ from collections.abc import Awaitable, Callable
 
 import harness
 from idle import processor_s
-from light_host import WAIT_S, Json, LightHost, Link, Shared, digest, encode
+from light_host import AT_ONCE, WAIT_S, Json, LightHost, Link, Shared, digest, encode
 
 ARTIFACTS = [f"service-{number}" for number in range(10)]
 OLD, YOUNG = ARTIFACTS[:2]  # only the first has earlier releases
 FLAGS = 500
 AGENT = "real-host"
-AT_ONCE = 50  # new connections; more would overflow a listener's queue
 PATIENCE_S = 600
 PACKET_HEADER_BYTES = 52  # IPv4, and TCP with timestamps
 # All hosts have one address, and share the nodes' cores.
@@ -179,10 +178,13 @@ class Fleet:
 
     # --- changes; each returns when all light hosts have it ---
 
+    def find_port(self, name: str) -> str:
+        return str(self.cluster.base_port + 201 + ARTIFACTS.index(name))
+
     def pack(self, name: str, version: str) -> Json:
-        port = self.cluster.base_port + 201 + ARTIFACTS.index(name)
+        port = self.find_port(name)
         url, archive = f"http://127.0.0.1:{port}", self.cluster.folder / f"{name}-{version}.tar"
-        worker = {"command": ["bin/start", "--port", str(port), "--name", "work"], "probe": {"http": f"{url}/health"},
+        worker = {"command": ["bin/start", "--port", port, "--name", "work"], "probe": {"http": f"{url}/health"},
                   "metrics": {"url": f"{url}/metrics", "errors": "work_errors_total", "requests": "work_requests_total"}}
         files = {"artifact.yaml": encode({"name": name, "version": version, "worker": worker}), "bin/start": START_SCRIPT.encode(),
                  "bin/worker": self.worker.read_bytes()}
@@ -281,7 +283,7 @@ class Fleet:
             before = indexes
 
     async def restart_waits(self) -> None:
-        """A flag change answers every poll, so that none is due for half a minute. Streams keep their own pace, which a change is charged for."""
+        """A flag change answers every poll, so that none is due for half a minute. Streams keep their pace, at the change's cost."""
         links = [host.home for host in self.hosts] + [host.second for host in self.hosts if not self.shared.takes_streams]
         if min(link.due_s for link in links) < time.monotonic() + WAIT_S * 2 / 3:
             await self.change_flag()

@@ -59,7 +59,8 @@ def test_one_request_carries_switches_until_its_host_loses_access() -> None:
 def test_news_beside_a_receipt_for_flags_is_recorded() -> None:
     with cluster_with_switch(cluster=Cluster(1, secure=False)) as (cluster, _):
         node, path = cluster.nodes[0], "/v1/hosts/h/sync?wait=1s"
-        seen = {key: value for key, value in node.ask("POST", path, {"flags": ""}).json().items() if key in ("cluster_id", "generation", "index")}
+        first = node.ask("POST", path, {"flags": ""}).json()
+        seen = {key: first[key] for key in ("cluster_id", "generation", "index")}
         wait_for("the host on record", lambda: node.look("/v1/hosts/h"))
         whole = {"repeats": "", "flags": "", "seen": seen}
         assert "flags" in node.ask("POST", path, whole).json()

@@ -12,11 +12,14 @@ from harness import BIN, main, wait_for
 from released import last_released
 from rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
 from rollout.test_downloads import MIB, download, downloading_fleet, upload
+from two_connections import Agents
 from watchers import Hosts, Streams, Watches, activate_switch, define_switch, resident_kb
 
 TURNS = int(os.environ.get("RACE_TURNS", "5"))
 WATCHERS = int(os.environ.get("RACE_WATCHERS", "10000"))
 ARCHIVE_MIB = int(os.environ.get("RACE_ARCHIVE_MIB", "200"))  # the nodes' rate is in proportion; 200 gives their default
+FROZEN = os.environ.get("RACE_FROZEN", "follower")
+PATIENT_MS = 2000  # an election timeout that outlasts thousands of handshakes on shared cores
 ROOMY = "  connections: 18000\n  connections_per_address: 0\n"
 
 
@@ -77,6 +80,37 @@ def test_watchers():
         label = kind.__name__.lower()
         assert time_watchers_ms(label, lambda stack: Autonomy(stack, api=ROOMY), kind) < ratio_max * theirs
         time_watchers_ms(f"{label} with TLS", lambda stack: Autonomy(stack, api=ROOMY, secure=True), kind)
+
+
+def test_push():
+    """Hosts with both connections of an agent, beside etcd's watches; neither has TLS. Real clients have cores of their own, so
+    each side is timed again with its servers at a lower priority than the clients."""
+    def time_both_ms(label, watchers):
+        for priority in 0, 10:
+            for thread in (name for pid in watchers.system.pids.values() for name in os.listdir(f"/proc/{pid}/task")):
+                with contextlib.suppress(ProcessLookupError):
+                    os.setpriority(os.PRIO_PROCESS, int(thread), os.getpriority(os.PRIO_PROCESS, int(thread)) + priority)
+            yield from take_turns("ms", **{f"{label}, servers at nice {priority}": lambda: watchers.time_change_ms(f"stop{next(NUMBERS):03}")})
+
+    with contextlib.ExitStack() as stack:
+        commit_once(etcd := Etcd(stack))
+        theirs = list(time_both_ms("etcd's watches", Watches(stack, etcd, WATCHERS)))
+    with contextlib.ExitStack() as stack:
+        ours = list(time_both_ms("hosts", Agents(stack, Autonomy(stack, api=ROOMY, election_ms=PATIENT_MS), WATCHERS)))
+    print(f"# ratios: {ours[0] / theirs[0]:.2f}; with the clients first: {ours[1] / theirs[1]:.2f}")
+    assert ours[0] < 2 * theirs[0]
+
+
+def test_frozen():
+    """The same hosts with TLS and a token. The node stays frozen until all of them have the switch."""
+    with contextlib.ExitStack() as stack:
+        system = Autonomy(stack, api=ROOMY, secure=True, election_ms=300 if FROZEN == "leader" else PATIENT_MS)
+        agents = Agents(stack, system, WATCHERS)
+        for role in "no node", FROZEN:
+            leader = system.cluster.wait_leader()
+            frozen = {"no node": None, "follower": system.cluster.nodes[leader.number % 3], "leader": leader}[role]
+            sent_ms, acknowledged_ms = agents.time_switch_ms(f"stop{next(NUMBERS):03}", frozen)
+            print(f"# {role} frozen, {WATCHERS} hosts: {sent_ms:.0f} ms from the request, {acknowledged_ms:.0f} ms from its acknowledgement")
 
 
 def test_archive():

@@ -24,11 +24,12 @@ static bool has_other_hosts(const struct plan *plan)
     return plan->stages[plan->stage_count - 1].counts.queued > 0;
 }
 
-/* Such a worker is up in some reports, but can never prove a version. */
+/* Such a worker is up in some reports, but can never prove a version. That doesn't explain a hook that fails. */
 static bool still_crashes(const struct seats *seats, const struct plan *plan)
 {
     const struct host_artifact *row = seats->row;
     return version_same(row->plan_id, plan->plan_id) && evidence_was_failing(row, row->told.name) &&
+           host_last_status(row).failure != FAILURE_HOOK &&
            (row->told.restarts > 0 || host_last_status(row).failure == FAILURE_CRASH);
 }
 

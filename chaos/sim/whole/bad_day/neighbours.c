@@ -53,6 +53,12 @@ static void update_apps(void)
 
 /* --- the checks --- */
 
+static bool serves_at_rest(const struct sim_host *host)
+{
+    const struct sim_program *web = &host->programs[PROGRAM_WEB], *app = &host->programs[PROGRAM_APP];
+    return worker_serves(app) && !program_is_switching(web) && !program_is_switching(app);
+}
+
 /* A rollback may stop the last host once the others have had their try. */
 static void check_last_host(const struct sim_host *mine, bool is_rollback)
 {
@@ -61,7 +67,7 @@ static void check_last_host(const struct sim_host *mine, bool is_rollback)
         const struct client_view *other = view_of(host);
         if (host == mine)
             continue;
-        if (other->served_ms == world.now_ms ||
+        if (serves_at_rest(host) ||
             (world.now_ms < other->served_ms + NEWS_MS && other->served_ms > other->stopped_ms + SECOND_MS))
             return;
         const bool has_tried = is_rollback && other->linked != view_of(mine)->linked;

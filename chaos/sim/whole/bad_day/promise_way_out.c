@@ -12,9 +12,9 @@
 
 static struct {
     uint32_t commands;
-    uint64_t commanded_ms; /* when the last one was given */
-    uint32_t despite;      /* a bit for each of `overrides` */
-    char *advice;          /* the answer that was read last */
+    uint64_t moved_ms; /* when the last one was given, or a further host got the version */
+    uint32_t despite;  /* a bit for each of `overrides` */
+    char *advice;      /* the answer that was read last */
 } person;
 
 static const char *const overrides[] = {"withdrawn", "newer", "failures", "freeze", "drain", "window"};
@@ -33,7 +33,7 @@ static const char *run_command(const char *path, const char *json)
 {
     PROMISE(++person.commands <= COMMANDS_MAX, "way-out/commands",
             "five commands weren't enough; the next would be %s %s", path, json);
-    person.commanded_ms = world.now_ms;
+    person.moved_ms = world.now_ms;
     return people_send(path, json);
 }
 
@@ -99,7 +99,7 @@ static bool remove_machine(void)
 /* The maintenance lasts until it holds the release up, or the release has had time to end. @return whether that was advised */
 static bool end_maintenance(void)
 {
-    const bool is_due = has_ended(fleet.shipped) || world.now_ms > person.commanded_ms + PATIENCE_MS / 2;
+    const bool is_due = has_ended(fleet.shipped) || world.now_ms > person.moved_ms + PATIENCE_MS / 2;
     const char *command =
                    is_due ? "autonomy fleet undrain " : "its maintenance is done: autonomy fleet undrain ",
                *at = strstr(person.advice, command);
@@ -168,9 +168,14 @@ void way_out_check(void)
                                              .path = text_of("/v1/hosts/%s/pins/web", host->name),
                                              .json = "{'reason': 'r'}"});
     release_good_version();
-    for (; find_lacking_host() != NULL; world_run(LOOK_MS)) {
+    for (uint32_t arrived = 0; find_lacking_host() != NULL; world_run(LOOK_MS)) {
+        const uint32_t running = fleet_count_running(text_of("1.%u", (uint32_t)fleet.shipped));
+        if (running > arrived) {
+            arrived = running;
+            person.moved_ms = world.now_ms;
+        }
         follow_advice();
-        PROMISE(world.now_ms < person.commanded_ms + PATIENCE_MS, "way-out/no-advice",
+        PROMISE(world.now_ms < person.moved_ms + PATIENCE_MS, "way-out/no-advice",
                 "%s doesn't serve the good version, and `status` has no command",
                 truth_describe(find_lacking_host()));
     }

@@ -138,7 +138,11 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     report->well = well;
     report->is_unprobed = is_unprobed;
     report->owes_undrain = owes_undrain;
-    report->wants_retry &= !well;
+    if (report->wants_retry && look->is_healthy &&
+        self->journal.now.version[0]) { /* also before its `undrain` */
+        report->wants_retry = false;
+        self->has_news = true;
+    }
     report->is_external = self->loaded.is_external;
     report->unreadable = !self->loaded.is_readable;
     report->worker = look->worker;

@@ -6,7 +6,8 @@ from harness import ROOT, Skip, main
 from machine import need
 from package.test_clean_machine import follow_the_readme
 
-HTTP = r"^unit/(base/httpd|node/http|agent/serve)/|^fuzz/(httpd|http2|route|tls)$|^e2e/api/(?!test_openapi|.*:)|^e2e/agent/relay/test_relay_endpoints"
+HTTP = (r"^unit/(base/httpd|node/http|agent/serve)/|^fuzz/(httpd|http2|route|tls)$|"
+        r"^e2e/api/(?!test_openapi|.*:)|^e2e/agent/relay/test_relay_endpoints")
 SECURITY = r"^unit/base/crypto/|^e2e/access/test_(security|tokens|host_join|mounted_authority)$"
 PACKAGES = r"^e2e/package/test_(package|edge_package)"
 

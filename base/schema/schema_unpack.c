@@ -6,6 +6,8 @@
 #include "base/schema/schema_internal.h"
 #include "base/schema/schema_map.h"
 
+/* Fuzzed by: schema */
+
 static enum error_code unpack_record(struct schema_context *context, const struct schema_path *path,
                                      const struct schema *schema, struct reader *reader, uint32_t depth,
                                      void *record);

@@ -18,7 +18,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 READERS = (r"\b(json_parse\w*|json_load\w*|schema_peek_u64|value_to_json|value_get_\w+|cyaml_load\w*|yaml_parser_\w+|parse_u64|parse_duration_ms|"
            r"time_parse\w*|get_u(?:16|32|64)|strto[a-z]+|sscanf|getline|fread|disk_small_read|httpd_header|nghttp2_session_mem_recv|"
-           r"request_header|"
+           r"request_header|reader_next|"
            r"serve_header|\w+_decode|command_inspect)\s*\(")
 # Beyond tables and routes: that an input got to where only a sound one gets.
 MARKS = ["configuration taken", "manifest taken", "backup taken", "trail verified", "cursor taken", "line without a tree", "hello answered", "authority read",

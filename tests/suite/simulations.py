@@ -32,6 +32,7 @@ PINNED = {
     "retry_hides_rescue": "sim-whole --scenario sick-day --minutes 1 --seeds 17988885050155..17988885050155",
     "retries_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 17988893690074..17988893690074",
     "retry_delays_undrain": "sim-whole --scenario sick-day --minutes 1 --seeds 17988923270623..17988923270623",
+    "sick_canary_recovers_on_an_older_plan": "sim-whole --scenario sick-day --minutes 1 --seeds 17988928950981..17988928950981",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

@@ -348,7 +348,7 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     plan->stages[node->stage].counts.harmed += (uint64_t)harmed - node->harmed;
     seat->changed |= node->harmed != harmed;
     node->harmed = harmed;
-    if (failure == NULL || node->has_failed || guard->harm != NULL || guard_was_sick_before(seats, seat))
+    if (failure == NULL || node->has_failed || guard->harm != NULL || guard_excuse_failure(seats, seat))
         return;
     node->has_failed = seat->changed = true;
     guard->failures++;

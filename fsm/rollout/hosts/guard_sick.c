@@ -53,13 +53,23 @@ static bool should_serve(const struct seats *seats)
 }
 
 /* A version that can't be undone is judged by its first canary, whatever that is. */
-bool guard_was_sick_before(const struct seats *seats, const struct seat *seat)
+static bool was_sick_before(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
+    if (seat->node.state == NODE_FAILED && seat->node.budget.failed_while_sick)
+        return true;
     return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) &&
            should_serve(seats) && seats->row->harmed == NULL &&
            (evidence_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
             still_crashes(seats, plan));
+}
+
+bool guard_excuse_failure(const struct seats *seats, struct seat *seat)
+{
+    const bool was_sick = was_sick_before(seats, seat);
+    if (was_sick && seat->node.state == NODE_FAILED && !seat->node.budget.failed_while_sick)
+        seat->node.budget.failed_while_sick = seat->changed = true;
+    return was_sick;
 }
 
 static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)
@@ -68,7 +78,7 @@ static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)
     const bool has_tried = seat->node.state == NODE_FAILED
                                ? seat->node.failed_ms > plan->retried_ms
                                : version_same(seats->is.on, plan->artifact.version);
-    return has_tried && guard_was_sick_before(seats, seat) &&
+    return has_tried && was_sick_before(seats, seat) &&
            (plan->current > 0 || may_replace_canary(seats, seat));
 }
 

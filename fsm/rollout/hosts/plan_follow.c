@@ -74,6 +74,7 @@ static void note_failure(struct party *self, struct seat *seat, const char *deta
     node->ran = false;
     node->late_ms = 0;
     node->failed_ms = host_moment(self->apply);
+    node->budget.failed_while_sick = false;
     node->detail = detail;
     seat->changed = true;
     seat_look(&self->seats, seat);

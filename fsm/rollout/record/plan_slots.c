@@ -20,6 +20,7 @@ static const struct field node_fields[] = {
     FIELD(node_budget, since_ms, FIELD_U64),
     ROW(node_budget, passed_over_ms, FIELD_U64, .level = LEVEL_6),
     ROW(node_budget, had_no_stake, FIELD_BOOL, .level = LEVEL_6),
+    ROW(node_budget, failed_while_sick, FIELD_BOOL, .level = LEVEL_6),
 };
 const struct schema node_budget_schema = SCHEMA("node budget", struct node_budget, node_fields);
 

@@ -35,10 +35,11 @@ enum claim {
 
 struct node_budget {
     uint32_t slot;
-    bool was_down;              /* before this switch, and not because of us */
-    bool had_no_stake;          /* in this switch, whatever had taken it down. Since level 6 */
-    bool is_silent;             /* only in the scope of a guarded plan */
-    uint32_t list;              /* enum claim */
+    bool was_down;          /* before this switch, and not because of us */
+    bool had_no_stake;      /* in this switch, whatever had taken it down. Since level 6 */
+    bool failed_while_sick; /* so its last failure is no evidence, also after it recovers. Since level 6 */
+    bool is_silent;         /* only in the scope of a guarded plan */
+    uint32_t list;          /* enum claim */
     uint64_t list_stage, group; /* where it waits */
     uint64_t since_ms;          /* the moment of its last change of slot, unless that began a switch */
     uint64_t

@@ -65,6 +65,15 @@ static void add_remedy(struct finding *found, const char *purpose, const char *c
         arena_printf(arena, "%s: autonomy rollout %s%s --reason REASON", purpose, command, more);
 }
 
+static void add_removal(struct finding *found, const char *purpose, const struct plan *plan,
+                        const char *host_id, struct arena *arena)
+{
+    const char *warning =
+        plan->one_per != NULL ? " (replace it first, because its partners may then stop)" : "";
+    found->remedies[found->remedy_count++] =
+        arena_printf(arena, "%s%s: autonomy fleet remove %s --reason REASON", purpose, warning, host_id);
+}
+
 struct drained_search {
     struct reader reader;
     const struct plan *plan;
@@ -295,10 +304,7 @@ static void explain_lost_host(struct reader reader, const struct plan *plan, str
     }
     add_remedy(found, "take it back, in case it has brought that host down", release_spell_undo(plan, arena),
                "", arena);
-    found->remedies[found->remedy_count++] = arena_printf(
-        arena,
-        "continue, if that machine is gone for another reason: autonomy fleet remove %s --reason REASON",
-        host_id);
+    add_removal(found, "continue, if that machine is gone for another reason", plan, host_id, arena);
 }
 
 static bool awaits_window(struct reader reader, const struct plan *plan, struct arena *arena)
@@ -379,13 +385,9 @@ void stall_offer_removal(struct view *view, const struct plan *plan, struct aren
                          struct finding *found)
 {
     struct search silent = {.view = view, .arena = arena, .plan = plan};
-    if (plan->one_per != NULL) /* its partners would no longer wait for it */
-        return;
     release_hosts(view, plan, NODE_REVERT_OFFERED, find_silent_host, &silent);
     if (silent.has_more || silent.count == found->count)
-        found->remedies[found->remedy_count++] = arena_printf(
-            arena, "stop waiting, if that machine is gone for good: autonomy fleet remove %s --reason REASON",
-            silent.names[0]);
+        add_removal(found, "stop waiting, if that machine is gone for good", plan, silent.names[0], arena);
 }
 
 bool stall_awaits_only_recovery(const struct plan *plan)

@@ -291,20 +291,30 @@ static void host_that_recovers_late_in_a_wait_gets_time_to_answer(void **state)
 
 #define serving_test(name) cmocka_unit_test_setup_teardown(name, set_up, fixture_tear_down)
 
-static void rollback_that_awaits_a_dead_machine_has_a_command(void **state)
+static void remove_dead_machine(struct fixture *self, const char *stages, const char *advice)
 {
-    struct fixture *self = begin(state);
-    publish(self, "q", "2", "1", OPEN);
+    publish(self, "q", "2", "1", stages);
     report_both(self, UP("2"));
     assert_done(run(self, "host.silent", "{\"hosts\": [\"b\"]}"));
     assert_done(
         run(self, "rollout.recover", "{\"plan_id\": \"q\", \"strategy\": \"rollback\", \"reason\": \"r\"}"));
     report_web(self, "a", UP("2"));
     report_web(self, "a", UP("1"));
-    assert_non_null(strstr(answer_at(self, "items"), "autonomy fleet remove b "));
+    assert_non_null(strstr(answer_at(self, "items"), advice));
     assert_done(run(self, "host.remove", "{\"host_id\": \"b\", \"reason\": \"r\"}"));
     report_web(self, "a", UP("1"));
     assert_null(strstr(row_says(self, "rollout/q"), "is being rolled back"));
+}
+
+static void rollback_that_awaits_a_dead_machine_has_a_command(void **state)
+{
+    remove_dead_machine(begin(state), OPEN, "gone for good: autonomy fleet remove b ");
+}
+
+static void advice_to_remove_a_partner_has_a_warning(void **state)
+{
+    remove_dead_machine(begin(state), OPEN ", \"one_per\": \"site\"",
+                        "its partners may then stop): autonomy fleet remove b ");
 }
 
 static void stopped_restart_is_forgotten_only_after_a_release_to_its_hosts(void **state)
@@ -342,6 +352,7 @@ int main(void)
         serving_test(release_that_came_after_the_trouble_is_no_suspect),
         serving_test(host_that_recovers_late_in_a_wait_gets_time_to_answer),
         serving_test(rollback_that_awaits_a_dead_machine_has_a_command),
+        serving_test(advice_to_remove_a_partner_has_a_warning),
         serving_test(stopped_restart_is_forgotten_only_after_a_release_to_its_hosts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -443,6 +443,8 @@ struct host_orders {
     bool is_asked;               /* for a fresh report, and doesn't know that yet */
     uint32_t maintenance;        /* enum maintenance_order */
 };
+/** Is there nothing to tell the host or to commit, apart from `sample_ms`? */
+bool host_orders_are_empty(const struct host_orders *self);
 void host_orders_done(const struct host_orders *self);
 /** @return ERROR_CONFLICT below level 2 */
 enum error_code view_host_orders(struct view *self, const struct host_report *report, struct host_orders *out,

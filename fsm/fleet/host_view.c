@@ -284,6 +284,13 @@ static void add_watching(struct reader reader, const struct host *host, const st
     json_array_append_new(out->canary_of, json_string(row->told.name));
 }
 
+bool host_orders_are_empty(const struct host_orders *self)
+{
+    return !self->differs && !self->news && !self->withdrawn && !self->is_twin && !self->is_asked &&
+           self->maintenance == ORDER_NOTHING && self->restarts == NULL && self->canary_of == NULL &&
+           json_array_size(self->offers) + json_array_size(self->relay_orders) == 0;
+}
+
 void host_orders_done(const struct host_orders *self)
 {
     json_decref(self->offers);

@@ -349,13 +349,6 @@ static bool was_removed(const struct host_sync *self, struct view *view)
     return self->was_recorded && !reader_has(view_reader(view), &key);
 }
 
-static bool is_at_rest(const struct host_orders *orders)
-{
-    return !orders->differs && !orders->news && !orders->withdrawn && !orders->is_twin && !orders->is_asked &&
-           orders->maintenance == ORDER_NOTHING && orders->restarts == NULL && orders->canary_of == NULL &&
-           json_array_size(orders->offers) + json_array_size(orders->relay_orders) == 0;
-}
-
 /* New flags take several looks and requests. While the state and the report stay the same, only the first one reads the record. */
 static enum error_code read_orders(const struct host_sync *self, struct view *view,
                                    struct host_orders *orders, struct error *error)
@@ -373,7 +366,7 @@ static enum error_code read_orders(const struct host_sync *self, struct view *vi
     *rest = (struct host_rest){0};
     if (view_host_orders(view, &self->report, orders, error) != ERROR_OK)
         return error->code;
-    if (follows && is_at_rest(orders))
+    if (follows && host_orders_are_empty(orders))
         *rest = (struct host_rest){view_store_number(view), view_index(view), now_ms + REST_MS,
                                    orders->sample_ms};
     return ERROR_OK;

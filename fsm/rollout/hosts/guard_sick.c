@@ -2,6 +2,7 @@
  * Such a host is in no stage until it recovers, so it neither fills a quota nor fails the release. Since level 6. */
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -19,9 +20,11 @@ static bool has_answered(const struct seats *seats, const struct plan *plan)
     return seats->row->evidence.answered_ms >= plan->created_ms;
 }
 
+/* Beside a chosen canary, the others aren't queued until a person drops the choice. */
 static bool has_other_hosts(const struct plan *plan)
 {
-    return plan->stages[plan->stage_count - 1].counts.queued > 0;
+    return plan->stages[plan->stage_count - 1].counts.queued > 0 ||
+           (plan->guard.spec.canary != NULL && guard_count_live(plan) > 1);
 }
 
 /* Such a worker is up in some reports, but can never prove a version. That doesn't explain a hook that fails. */

@@ -53,6 +53,15 @@ static bool add_name(void *context, struct span key, struct span value)
     return ++self->scanned < RUN_HOSTS;
 }
 
+/* A new machine on which its version doesn't start is down like any other. */
+static bool should_serve(const struct host_artifact *row)
+{
+    const char *version = !host_row_has_nothing(row)   ? host_last_status(row).version
+                          : row->evidence.down_ms != 0 ? row->version
+                                                       : NULL;
+    return version != NULL && strcmp(version, HOST_NO_VERSION) != 0;
+}
+
 static bool visit_host(const struct sample *self, const char *host_id)
 {
     struct arena one;
@@ -61,8 +70,7 @@ static bool visit_host(const struct sample *self, const char *host_id)
     const struct host_artifact *row = host_read(self->peers->reader, host_id, &one, &host)
                                           ? host_artifact(&host, peers_artifact(self->peers))
                                           : NULL;
-    const bool is_peer = row != NULL && !host_row_has_nothing(row) && is_in_scope(self->peers, &host) &&
-                         strcmp(host_last_status(row).version, HOST_NO_VERSION) != 0;
+    const bool is_peer = row != NULL && should_serve(row) && is_in_scope(self->peers, &host);
     const bool continues = !is_peer || self->visit(self->context, &host, row);
     arena_done(&one);
     return continues;

@@ -1,4 +1,4 @@
-/* A host's peers: the other hosts of its scope that have the artifact.
+/* A host's peers: the other hosts of its scope that have the artifact, or have failed to install it.
  *
  * A large scope is sampled, so the work doesn't grow with the fleet. The sample begins with the same hosts for all, which lets
  * them share answers. */

@@ -3,7 +3,7 @@ import contextlib
 import signal
 import time
 
-from edge import Archive, text_of
+from edge import Archive, Host, text_of
 from harness import cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from agent.test_edge_updates import set_window
@@ -116,6 +116,26 @@ def test_fix_and_undo_begin_on_a_host_that_is_down():
         crash_version_on_two_hosts(site, "2")
         site.undo()
         assert site.history()[-1] == "111"
+
+
+def test_fix_begins_on_a_new_machine_that_has_failed_to_install():
+    with open_site(hosts=1) as site, site.keeps_serving(1):
+        site.set("nostart-1")
+        with Host([site.cluster.nodes[0].url], name="web-1") as new:
+            (new.state / "name").write_text("web-1")
+            site.hosts.append(new)
+            site.wait_status("failed to start")
+            assert "no other host can serve app" in run(site.cluster, "fleet", "drain", "web-0", "--yes", code=1)
+            site.release("2", "--wait")
+            assert site.history()[-1] == "22"
+
+
+def test_chosen_canary_that_stays_sick_can_be_replaced():
+    with open_site() as site, site.keeps_serving(1):
+        site.crash(1)
+        site.start_release("2", "--canary", "web-1")
+        site.follow_advice("rollout retry app-2")
+        site.wait_serving("2-2")
 
 
 def test_restart_begins_on_a_host_that_is_down():

@@ -92,6 +92,8 @@ void waits_stop(void);
 /* promise_back.c: 1 and 3 */
 void back_watch_action(const struct sim_program *program);
 void back_forget_host(const struct sim_host *host);
+/** Is there a version that a new machine should install? */
+bool back_has_completed_release(void);
 bool promises_are_all_served(void);
 /** Is a host down that the version which an automatic rollback took from it would bring back? */
 bool promises_have_stranded_host(void);

@@ -2,10 +2,11 @@
  * tells what was ordered. */
 #include <string.h>
 
-#include "chaos/sim/whole/bad_day/bad_day.h"
+#include "chaos/sim/whole/bad_day/truth.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
+#define PROBE_MS   (2 * SECOND_MS) /* for which a failure can go unseen */
 #define STARTED_MS (4 * MINUTE_MS) /* in which a keeper gets a sound version to serve */
 
 static struct journey {
@@ -63,6 +64,14 @@ static struct standing read_standing(uint32_t number)
     return standing;
 }
 
+bool back_has_completed_release(void)
+{
+    for (uint32_t number = 1; number <= fleet.shipped; number++)
+        if (read_standing(number).is_completed)
+            return true;
+    return false;
+}
+
 static bool is_serving(const struct sim_program *program)
 {
     return worker_serves(program) && !program->is_drained;
@@ -103,18 +112,19 @@ static void check_switch(const struct sim_program *program)
                     read_standing(journey->to).was_given_up,
                 "destination/cascade", "%s was to go back from 1.%u to 1.%u, and is sent on to 1.%u", name,
                 journey->from, journey->to, to);
-    *journey = (struct journey){.from = from,
-                                .to = to,
-                                .is_ordered = is_ordered,
-                                .is_rollback = is_rollback,
-                                .was_serving = worker_serves(program) || program->core.report.unreadable,
-                                .was_steady = is_serving(program) && program->keeper.status.exits == 0 &&
-                                              journey->was_well,
-                                .moved_ms = program->core.offer.is_retry ? journey->moved_ms : world.now_ms,
-                                .served_ms = journey->served_ms,
-                                .served = journey->served,
-                                .last_well = journey->last_well,
-                                .barrier = is_ordered ? journey->barrier : 0};
+    *journey = (struct journey){
+        .from = from,
+        .to = to,
+        .is_ordered = is_ordered,
+        .is_rollback = is_rollback,
+        .was_serving = worker_serves(program) || program->core.report.unreadable ||
+                       truth_has_held(program->host, FACT_UP, world.now_ms - PROBE_MS),
+        .was_steady = is_serving(program) && program->keeper.status.exits == 0 && journey->was_well,
+        .moved_ms = program->core.offer.is_retry ? journey->moved_ms : world.now_ms,
+        .served_ms = journey->served_ms,
+        .served = journey->served,
+        .last_well = journey->last_well,
+        .barrier = is_ordered ? journey->barrier : 0};
 }
 
 static void check_link(const struct sim_program *program)

@@ -9,6 +9,7 @@ static struct service {
     uint64_t steady_ms; /* when it had last done so for ANSWER_MS */
     uint64_t down_ms;   /* when it last didn't */
     uint64_t empty_ms;  /* when it last had no version */
+    uint64_t new_ms;    /* and hadn't failed to install one */
     uint64_t begun_ms;  /* when it last began a turn while it served */
 } services[FLEET_HOSTS_MAX];
 
@@ -26,7 +27,9 @@ void last_host_note_service(void)
             world.now_ms;
         self->steady_ms =
             self->served_ms > self->down_ms + ANSWER_MS + TRUTH_REPORT_MS ? self->served_ms : self->steady_ms;
+        const bool is_new = core->journal.now.version[0] == '\0' && !core->report.failed;
         self->empty_ms = core->journal.now.version[0] == '\0' ? world.now_ms : self->empty_ms;
+        self->new_ms = is_new ? world.now_ms : self->new_ms;
     }
 }
 
@@ -63,7 +66,7 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
             return;
         if (serves(host) && other->served_ms == world.now_ms)
             return;
-        if (world.now_ms < other->empty_ms + LEASE_MS)
+        if (world.now_ms < (back_has_completed_release() ? other->new_ms : other->empty_ms) + LEASE_MS)
             continue;
         installed++;
         const bool is_excused =

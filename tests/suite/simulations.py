@@ -33,6 +33,7 @@ PINNED = {
     "retries_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 17988893690074..17988893690074",
     "retry_delays_undrain": "sim-whole --scenario sick-day --minutes 1 --seeds 17988923270623..17988923270623",
     "sick_canary_recovers_on_an_older_plan": "sim-whole --scenario sick-day --minutes 1 --seeds 17988928950981..17988928950981",
+    "new_machine_waits_for_a_newer_plan": "sim-whole --scenario sick-day --minutes 1 --seeds 17989010840097..17989010840097",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

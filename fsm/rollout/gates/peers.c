@@ -8,6 +8,7 @@
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define RUN_HOSTS 32u /* of one range of keys */
@@ -53,13 +54,15 @@ static bool add_name(void *context, struct span key, struct span value)
     return ++self->scanned < RUN_HOSTS;
 }
 
-/* A new machine on which its version doesn't start is down like any other. */
-static bool should_serve(const struct host_artifact *row)
+/* A new machine that has failed to install is down like any other, unless a rollback has no version for it. */
+static bool should_serve(const struct peers *self, const struct host_artifact *row)
 {
-    const char *version = !host_row_has_nothing(row)   ? host_last_status(row).version
-                          : row->evidence.down_ms != 0 ? row->version
-                                                       : NULL;
-    return version != NULL && strcmp(version, HOST_NO_VERSION) != 0;
+    if (!host_row_has_nothing(row))
+        return strcmp(host_last_status(row).version, HOST_NO_VERSION) != 0;
+    if (row->evidence.down_ms == 0)
+        return false;
+    return row->version != NULL ? strcmp(row->version, HOST_NO_VERSION) != 0
+                                : self->restart != NULL || !plan_is_withdrawn(self->plan);
 }
 
 static bool visit_host(const struct sample *self, const char *host_id)
@@ -70,7 +73,7 @@ static bool visit_host(const struct sample *self, const char *host_id)
     const struct host_artifact *row = host_read(self->peers->reader, host_id, &one, &host)
                                           ? host_artifact(&host, peers_artifact(self->peers))
                                           : NULL;
-    const bool is_peer = row != NULL && should_serve(row) && is_in_scope(self->peers, &host);
+    const bool is_peer = row != NULL && should_serve(self->peers, row) && is_in_scope(self->peers, &host);
     const bool continues = !is_peer || self->visit(self->context, &host, row);
     arena_done(&one);
     return continues;

@@ -12,6 +12,7 @@ static void activate_switch(struct fixture *self)
     pass_time(self, 1000);
     (void)run(self, "switch.activate",
               "{\"name\": \"s\", \"reason\": \"r\"}"); /* a repeat is only recorded */
+    assert_true(fsm_records(self->fsm).switches);      /* and wakes the hosts */
 }
 
 static void damaged_record_fails_no_answer(void **state)

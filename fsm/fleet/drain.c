@@ -46,8 +46,10 @@ static bool find_host(struct apply *apply, const char *host_id, struct host *hos
     if (!host_read(apply_reader(apply), host_id, apply->arena, host))
         apply_refuse(apply, RESULT_HOST_NOT_FOUND, "there is no host \"%s\"", host_id);
     else if (host->followed != NULL)
-        apply_refuse(apply, RESULT_HOST_UNABLE,
-                     "%s takes no orders from this cluster until: autonomy fleet adopt", host_id);
+        apply_refuse(apply, RESULT_HOST_UNABLE, "%s takes no orders from this cluster until%s", host_id,
+                     host->memory.flags_differ
+                         ? " it is adopted and its flags are settled; see how: autonomy fleet adopt --dry-run"
+                         : ": autonomy fleet adopt");
     return !apply_refused(apply);
 }
 

@@ -90,9 +90,14 @@ static bool remove_machine(void)
     const char *command = "autonomy fleet remove ", *at = strstr(person.advice, command);
     if (at == NULL)
         return false;
-    const char *name = at + strlen(command);
+    const char *name = text_of("%.*s", (int)strcspn(at + strlen(command), " "), at + strlen(command));
+    const bool was_warned =
+        strstr(person.advice, text_of("its partners may then stop): %s%s ", command, name)) != NULL;
+    EACH_HOST (host)
+        if (was_warned && strcmp(host->name, name) == 0)
+            host->site = NULL; /* the person has taken it out of its quorum */
     person.commands++;
-    (void)world_do("DELETE", text_of("/v1/hosts/%.*s?reason=r", (int)strcspn(name, " "), name), NULL);
+    (void)world_do("DELETE", text_of("/v1/hosts/%s?reason=r", name), NULL);
     return true;
 }
 

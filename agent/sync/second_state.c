@@ -26,6 +26,7 @@
 
 /* How long the home node may owe each of these. It doubles with each move that brings no answer. */
 #define ROLLBACK_MS  400u
+#define QUESTION_MS  1500u
 #define FLAGS_MS     1000u
 #define RECONNECT_MS 1000u
 #define OVERDUE_MS   3000u
@@ -217,6 +218,7 @@ static bool should_move(struct second_state *self, const struct sync_state *sync
     const bool knows_more = is_newer || (sync->lost_ms != 0 && notice->generation == sync->seen.generation &&
                                          notice->index == sync->seen.index);
     track_since(&self->rollback_ms, knows_more && lacks_rollback(notice, host), now_ms);
+    track_since(&self->question_ms, is_newer && notice->asked > sync->seen.index, now_ms);
     track_since(&self->flags_ms,
                 is_newer && notice->file_tag[0] && strcmp(notice->file_tag, host->file_tag) != 0, now_ms);
     if (is_receiving(self, sync, now_ms))
@@ -225,6 +227,7 @@ static bool should_move(struct second_state *self, const struct sync_state *sync
     const bool is_at_fallback = sync->in_touch && sync->choice.home >= sync->nodes.listed_count &&
                                 self->place < sync->nodes.listed_count && self->heartbeats > 0;
     return is_overdue(self, sync, self->rollback_ms, ROLLBACK_MS, now_ms) ||
+           is_overdue(self, sync, self->question_ms, QUESTION_MS, now_ms) ||
            (self->flags_ms != 0 && is_overdue(self, sync, flags_ms, FLAGS_MS, now_ms)) ||
            (is_backing_off && is_overdue(self, sync, sync->failed_ms, RECONNECT_MS, now_ms)) ||
            is_overdue(self, sync, sync->due_ms, OVERDUE_MS, now_ms) || is_at_fallback;
@@ -242,7 +245,7 @@ static enum second_action move_home(struct second_state *self, struct sync_state
     }
     self->addresses[sync->choice.home].failures++;
     self->calm_until_ms = self->flags_ms != 0 ? now_ms + CALM_MS : 0;
-    self->rollback_ms = self->flags_ms = 0;
+    self->rollback_ms = self->question_ms = self->flags_ms = 0;
     sync_move(sync, self->place, self->route, now_ms);
     return SECOND_MOVE;
 }
@@ -345,6 +348,7 @@ static bool keep_notice(struct second_notice *self, const struct sync_answer *an
     self->index = is_news ? answer->seen.index : self->index;
     self->is_stale = answer->stale;
     self->staged_count = answer->staged_count;
+    self->asked = answer->asked;
     self->rollback_count = answer->rollback_count;
     for (size_t i = 0; i < answer->rollback_count; i++)
         self->rollbacks[i] = span_hash(span_text(answer->rollbacks[i]));

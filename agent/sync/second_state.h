@@ -14,7 +14,7 @@
 /** What the second node said last. */
 struct second_notice {
     char switch_tag[SYNC_TAG_BYTES], notice_tag[SYNC_TAG_BYTES], file_tag[SYNC_TAG_BYTES];
-    uint64_t generation, index, staged_count;
+    uint64_t generation, index, staged_count, asked;
     uint64_t rollbacks[OFFERS_MAX]; /* hashes of their ids */
     uint64_t withdrawn[OFFERS_MAX]; /* hashes of artifacts' names */
     size_t rollback_count, withdrawn_count;
@@ -44,8 +44,8 @@ struct second_state {
     uint64_t closed_ms; /* since when it finds no node while the home node is fine; 0: it isn't so */
     uint64_t wake_ms;   /* with SECOND_WAIT; UINT64_MAX: never */
     struct second_notice notice;
-    uint64_t rollback_ms, flags_ms; /* since when the home node owes these; 0: it doesn't */
-    uint64_t calm_until_ms;         /* until then, the host doesn't move for flags again */
+    uint64_t rollback_ms, question_ms, flags_ms; /* since when the home node owes these; 0: it doesn't */
+    uint64_t calm_until_ms;                      /* until then, the host doesn't move for flags again */
     uint64_t report_ms, report_seq; /* when the sync with this number became outdated; 0: it isn't */
 
     /* Of the sync, at the last call. */

@@ -59,7 +59,7 @@ struct answer_record {
     const char *zone, *members_tag, *switch_tag, *notice_tag, *file_tag;
     const char **members, **rollbacks, **withdrawn;
     size_t member_count, rollback_count, withdrawn_count;
-    uint64_t staged_count;
+    uint64_t staged_count, asked;
     struct log_question log_question;
 };
 
@@ -152,6 +152,7 @@ static const struct field answer_fields[] = {
     ROW(answer_record, withdrawn, FIELD_TEXTS,
         .count_offset = offsetof(struct answer_record, withdrawn_count), .max = 2 * OFFERS_MAX),
     ROW(answer_record, staged_count, FIELD_U64),
+    ROW(answer_record, asked, FIELD_U64),
     ROW(answer_record, history, FIELD_TEXT, .max = SYNC_TAG_BYTES - 1),
     ROW(answer_record, ahead, FIELD_TEXT, .max = NAME_BYTES_MAX),
     ROW(answer_record, flags_to_compare, FIELD_BOOL),
@@ -263,6 +264,7 @@ static void take_bearings(const struct answer_record *record, struct sync_answer
     out->members = record->members;
     out->member_count = record->member_count;
     out->staged_count = record->staged_count;
+    out->asked = record->asked;
     out->withdrawn = record->withdrawn;
     out->withdrawn_count = record->withdrawn_count < OFFERS_MAX ? record->withdrawn_count : OFFERS_MAX;
     out->rollbacks = record->rollbacks;

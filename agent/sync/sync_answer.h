@@ -61,6 +61,7 @@ struct sync_answer {
     const char **withdrawn;                         /* names of artifacts */
     size_t rollback_count, withdrawn_count;
     uint64_t staged_count;
+    uint64_t asked; /* the index of an open question; 0: there is none */
 };
 
 /** Members that this version doesn't know are left aside; what it knows must be as it should.

@@ -16,6 +16,7 @@
 #include "base/schema/repeat.h"
 #include "base/schema/shape.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/lease.h"
 #include "fsm/moment.h"
 #include "node/flags/evaluator.h"
 #include "node/flags/flag_text.h"
@@ -76,11 +77,13 @@ static const struct field answer_fields[] = {
     SHAPE_YES_NO("remembered", .help = "as in the answer to a sync", OR_LEFT_OUT),
     SHAPE_TEXT("zone", .help = "of this node, if the cluster has several", OR_LEFT_OUT),
     SHAPE_TEXT("switch_tag", .help = "changes with the active kill switches"),
-    SHAPE_TEXT("notice_tag", .help = "changes with `stale`, `rollbacks`, `withdrawn` and `staged_count`"),
+    SHAPE_TEXT("notice_tag",
+               .help = "changes with `stale`, `rollbacks`, `withdrawn`, `staged_count` and `asked`"),
     SHAPE_TEXT("file_tag", .help = "SHA-256 of the current flag file; absent with `flags`", OR_LEFT_OUT),
     SHAPE_TEXTS("rollbacks", .help = "ids of the rollback offers that a sync would bring"),
     SHAPE_TEXTS("withdrawn", .help = "artifacts whose last offer was withdrawn"),
     SHAPE_COUNT("staged_count", .help = "how many staged flag changes the host may have"),
+    SHAPE_COUNT("asked", .help = "index of the newest question that the host has yet to answer", OR_LEFT_OUT),
     SHAPE_TEXT("history", .help = "with `flags`, as in the answer to a sync", OR_LEFT_OUT),
     SHAPE_ANY("order", .help = "as in the answer to a sync", OR_LEFT_OUT),
     SHAPE_TEXT("flags", .help = "the killed flags, if `switch_tag` has changed", OR_LEFT_OUT),
@@ -92,6 +95,7 @@ struct stops_news {
     struct flag_text *killed, *file; /* `file` is NULL while the host lacks `killed` */
     json_t *rollbacks, *withdrawn;   /* NULL: the host is at rest */
     size_t staged_count;
+    uint64_t asked;
     bool is_stale, is_ahead;
     bool is_lost;      /* the history by which it is ahead; its next request may name another */
     bool is_unoffered; /* it switches to a version whose rollback wouldn't touch its record */
@@ -155,6 +159,16 @@ static bool has_lost_offer(const struct host_artifact *row)
            (row->version == NULL || is_same_tag(row->on, row->version));
 }
 
+/* A host that doesn't answer loses its turn, so it must not wait at a frozen node. Older agents can't use this. */
+static uint64_t find_question(const struct host *host)
+{
+    uint64_t asked = 0;
+    for (size_t i = 0; i < host->artifact_count; i++)
+        if (host->artifacts[i].evidence.asked > asked)
+            asked = host->artifacts[i].evidence.asked;
+    return asked != 0 && host->followed == NULL && lease_is_known_to(host) ? asked : 0;
+}
+
 static uint64_t hash_texts(const json_t *texts)
 {
     uint64_t hash = 0;
@@ -193,6 +207,7 @@ static void read_notice(struct host_stops *self, struct view *view, struct stops
         else if (staged_rows < STAGED_CHANGES_MAX)
             staged[staged_rows++] = &row->told;
     }
+    news->asked = self->is_on_record ? find_question(&host) : 0;
     if (is_unsettled)
         list_rollbacks(view, &host, &arena, news->rollbacks);
     json_t *changes = staged_rows > 0 ? host_flags_list_staged(view, host_id, staged, staged_rows) : NULL;
@@ -202,7 +217,7 @@ static void read_notice(struct host_stops *self, struct view *view, struct stops
     struct error error = {0};
     self->store_number = view_store_number(view);
     self->record_index = view_index(view);
-    self->is_at_rest = !is_unsettled && !news->is_unoffered && staged_rows == 0 &&
+    self->is_at_rest = !is_unsettled && !news->is_unoffered && staged_rows == 0 && news->asked == 0 &&
                        json_array_size(news->withdrawn) == 0 && view_result(view, &error) == ERROR_OK;
 }
 
@@ -222,8 +237,9 @@ static enum error_code read_news(struct host_stops *self, struct view *view, str
         self->confirmed_test = news->killed->test_switch;
     if (!self->is_at_rest || self->store_number != view_store_number(view))
         read_notice(self, view, news);
-    const uint64_t notice =
-        hash_texts(news->rollbacks) + hash_texts(news->withdrawn) + 2 * news->staged_count + news->is_stale;
+    const uint64_t notice = hash_texts(news->rollbacks) + hash_texts(news->withdrawn) +
+                            2 * (news->asked * (STAGED_CHANGES_MAX + 1) + news->staged_count) +
+                            news->is_stale;
     (void)text_print(news->notice_tag, sizeof news->notice_tag, "%" PRIx64, notice);
     return ERROR_OK;
 }
@@ -266,6 +282,8 @@ static json_t *describe_news(const struct host_stops *self, struct view *view,
                   json_array_size(news->rollbacks) > 0 ? news->rollbacks : NULL, "staged_count",
                   news->staged_count > 0 ? json_integer((json_int_t)news->staged_count) : NULL, "withdrawn",
                   json_array_size(news->withdrawn) > 0 ? news->withdrawn : NULL);
+    if (news->asked != 0)
+        json_object_set_new(json, "asked", json_integer((json_int_t)news->asked));
     if (news->file != NULL)
         return json;
     char history[HOST_HISTORY_BYTES];

@@ -440,6 +440,7 @@ TEXTS["edge"] = {
     "answer": "o" + SYNC, "answer-hold": "o" + SYNC.replace('"hold":null', '"hold":"alone"'), "answer-revert": "o" + SYNC.replace("activate", "revert"),
     "answer-stops": "o" + json.dumps({
         "cluster_id": "c", "index": 9, "zone": "z", "switch_tag": "1", "notice_tag": "2", "rollbacks": ["8.1"], "withdrawn": ["a"], "staged_count": 1,
+        "asked": 8,
         "members": ["https://a", "https://b", "http://c"], "members_tag": "3", "flags": '{"flags":{"f":{"metadata":{"killSwitch":"k"}}}}',
         "order": {"index": 9, "at_ms": 5, "local": {"a1": {"name": "k", "at_ms": 4, "flags": ["f"], "prefix": "g"}}, "settled": ["a0"]}}),
     "answer-odd": 'o{"cluster_id":"c","offers":[{}]}',

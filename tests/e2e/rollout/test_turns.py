@@ -1,12 +1,15 @@
 """Changes to a fleet that is sick already. The workers themselves write down when they begin and cease to serve."""
 import contextlib
+import json
 import signal
 import time
 
 from edge import Archive, Host, text_of
 from harness import cli, cli_env, main, wait_for
+from real_faults import stopped
 from agent.test_edge_fleet import fleet
 from agent.test_edge_updates import set_window
+from flags.test_second_stream import contact
 from rollout.test_release import describe, release, run, set_limits, versions
 
 # The file nostart-X keeps it from starting, crash-X also ends it, and slow-X holds the seconds that its start takes.
@@ -91,9 +94,9 @@ class Site:
 
 
 @contextlib.contextmanager
-def open_site(hosts=3, releases="1", **more):
+def open_site(hosts=3, releases="1", nodes=1, **more):
     """The agents' own trial of a version is short, so that the hosts are past it as they would be after a real release."""
-    with fleet(hosts, nodes=1) as (cluster, made):
+    with fleet(hosts, nodes=nodes) as (cluster, made):
         site = Site(cluster, made)
         for host in made:
             set_limits(host, free_bytes=1, crash_seconds=1, start_seconds=20)
@@ -136,6 +139,21 @@ def test_chosen_canary_that_stays_sick_can_be_replaced():
         site.start_release("2", "--canary", "web-1")
         site.follow_advice("rollout retry app-2")
         site.wait_serving("2-2")
+
+
+def test_host_that_is_down_gets_its_try_although_its_node_is_frozen():
+    with open_site(hosts=2, nodes=3) as site, site.keeps_serving(1):
+        for host, node in zip(site.hosts, site.cluster.nodes[::2]):
+            host.stop()
+            host.config.write_text(json.dumps({**json.loads(host.config.read_text()), "urls": [node.url]}))
+            host.start()
+            wait_for("a second node", lambda host=host: contact(host).get("second_url"))
+        (site.hosts[1].artifact("app") / "data/ready").unlink()
+        site.wait_status("web-1")
+        time.sleep(5)  # until its requests wait long again
+        with stopped(site.cluster.nodes[2]):
+            site.release("2", "--wait")
+        assert site.history()[-4:] == ["1-", "12", "-2", "22"]
 
 
 def test_restart_begins_on_a_host_that_is_down():

@@ -236,6 +236,20 @@ static void host_leaves_a_frozen_home_when_a_staged_flag_is_withdrawn(void **sta
     }
 }
 
+/* Goal: a host answers a question before the cluster gives up on it.
+ * Method: the home node is frozen, and the second node names a question that the host has seen, or a newer one. */
+static void host_leaves_a_frozen_home_when_it_is_asked(void **state)
+{
+    (void)state;
+    for (uint64_t asked = 10; asked <= 11; asked++) {
+        start_host(3, 200, 200);
+        host.told.seen.index = 11;
+        host.told.asked = asked;
+        run_for(2000);
+        assert_int_equal(host.moves, asked == 11);
+    }
+}
+
 /* Goal: an update whose version was withdrawn doesn't wait at a frozen home node.
  * Method: the second node names the withdrawn artifact, and the host has one offer of each kind in turn. */
 static void host_leaves_a_frozen_home_when_its_update_is_withdrawn(void **state)
@@ -362,6 +376,7 @@ int main(void)
         cmocka_unit_test(stream_leaves_the_zone_of_a_new_home),
         cmocka_unit_test(host_moves_only_for_a_rollback_that_it_lacks),
         cmocka_unit_test(host_leaves_a_frozen_home_when_a_staged_flag_is_withdrawn),
+        cmocka_unit_test(host_leaves_a_frozen_home_when_it_is_asked),
         cmocka_unit_test(host_leaves_a_frozen_home_when_its_update_is_withdrawn),
         cmocka_unit_test(restarted_host_leaves_a_stale_home_for_its_rollback),
         cmocka_unit_test(slow_home_is_not_left_for_a_node_that_has_died_silently),

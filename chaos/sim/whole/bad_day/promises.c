@@ -21,7 +21,7 @@ void promises_forget_host(const struct sim_host *host)
 }
 
 struct order {
-    bool is_active, is_completed, is_withdrawn, is_immediate;
+    bool is_active, is_completed, is_withdrawn, is_kept, is_immediate;
 };
 
 static struct order read_order(uint32_t number)
@@ -35,6 +35,7 @@ static struct order read_order(uint32_t number)
             (struct order){.is_active = plan.phase == PLAN_ACTIVE,
                            .is_completed = plan.phase == PLAN_COMPLETED,
                            .is_withdrawn = plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
+                           .is_kept = plan.revert.state == REVERT_KEPT,
                            .is_immediate = plan.revert.pace == REVERT_IMMEDIATE};
     arena_done(&arena);
     return order;
@@ -56,9 +57,10 @@ static void note_switch(const struct sim_program *program)
     const struct journal *journal = &program->core.journal;
     struct history *history = history_of(program->host);
     const uint32_t from = fleet_number(program->link.version), to = fleet_number(journal->next.version);
-    const enum move move = journal->next_offer[0] == '\0'               ? MOVE_NONE
-                           : to < from && read_order(from).is_withdrawn ? MOVE_ROLLBACK
-                                                                        : MOVE_RELEASE;
+    const bool is_way_back = to < from || read_order(to).is_kept; /* no release offers such a version */
+    const enum move move = journal->next_offer[0] == '\0'                 ? MOVE_NONE
+                           : is_way_back && read_order(from).is_withdrawn ? MOVE_ROLLBACK
+                                                                          : MOVE_RELEASE;
     history->move = move;
     history->from = from;
     history->to = to;

@@ -226,10 +226,10 @@ def test_verbs_take_an_artifact_and_guesses_lead_somewhere():
         assert "autonomy fleet status" in type_in(cluster, "status", "shpo", code=1).stderr
 
         for word in "releases", "history":
-            assert "two" in type_in(cluster, word).stdout
+            assert "two" in type_in(cluster, word).stdout and "two" in type_in(cluster, word, "shop").stdout
         assert hinted_commands(type_in(cluster, "rollback", "shop", code=2).stderr) == [["rollout", "undo", "shop", "--reason", "REASON"]]
-        for guess in "releases shop", "history shop", "changes", "changes shop", "logs shop", "freeze shop":
-            commands = hinted_commands(type_in(cluster, *guess.split(), code=2).stderr)
+        for guess in "changes", "changes shop", "freeze shop":
+            commands = hinted_commands(type_in(cluster, *guess.split(), code=2).stderr.replace("ARTIFACT", "shop"))
             assert commands and all(type_in(cluster, *command).stdout for command in commands)
         assert "freezes releases of shop" in type_in(cluster, "status").stdout
 

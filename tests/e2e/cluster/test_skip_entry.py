@@ -47,7 +47,7 @@ def ended_cluster() -> Iterator[tuple[Cluster, int]]:
         with contextlib.suppress(OSError, http.client.HTTPException):
             leader.ask("PUT", f"/v1/flags/{DEADLY}/definition", DEFINITION, {"Idempotency-Key": "deadly"}, timeout_s=20)
         wait_for("the leader to end", lambda: leader.process.poll() is not None)
-        last = leader.log().splitlines()[-1]
+        last = leader.log().splitlines()[-2]  # the signal has the last line
         found = re.search(r"ended while it applied entry (\d+)\. .*autonomyd recover skip-entry \1 --config", last)
         assert found, last
         for node in cluster.nodes:

@@ -393,6 +393,7 @@ static void preparation_done(struct client *client, struct operation *operation,
     struct preparation *at = client->memory;
     if (operation->outcome == OUTCOME_OK) {
         at->number++;
+        client->wake_ns = 0; /* at a low rate, the pauses would outlast PREPARE_MS */
     } else if (operation->outcome == OUTCOME_REFUSED && operation->code[0] != 0 &&
                client->response.status < 500) {
         fprintf(stderr, "chaos-workload: %s %s: %s\n", operation->method, operation->path, operation->code);

@@ -34,6 +34,7 @@ PINNED = {
     "retry_delays_undrain": "sim-whole --scenario sick-day --minutes 1 --seeds 17988923270623..17988923270623",
     "sick_canary_recovers_on_an_older_plan": "sim-whole --scenario sick-day --minutes 1 --seeds 17988928950981..17988928950981",
     "new_machine_waits_for_a_newer_plan": "sim-whole --scenario sick-day --minutes 1 --seeds 17989010840097..17989010840097",
+    "first_version_avoids_the_last_failed_canary": "sim-whole --scenario sick-day --minutes 1 --seeds 17989031370462..17989031370462",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

@@ -75,6 +75,15 @@ static bool is_stranded(const struct seats *seats)
            wanted_adrift(seats->plans, seats->count, &seats->is);
 }
 
+/* It may have no worker to show that, if its first version has failed and was uninstalled. */
+static bool may_be_broken(const struct seats *seats)
+{
+    for (size_t i = 0; seats->is.on == NULL && i < seats->count; i++)
+        if (seats->all[i].there && seats->all[i].node.has_failed)
+            return true;
+    return evidence_of(seats)->down_ms != 0;
+}
+
 /* In which search for a canary the host is good enough. */
 static uint64_t rank_canary(const struct apply *apply, const struct seats *seats, const struct plan *plan)
 {
@@ -83,8 +92,7 @@ static uint64_t rank_canary(const struct apply *apply, const struct seats *seats
         return 0; /* it is stranded on a bad version, so a bad fix costs no second host */
     bool is_calm =
         !comes_and_goes(apply, &seats->host) && (!plan->guard.spec.has_compare || seats->is.on != NULL);
-    is_calm &=
-        evidence_of(seats)->down_ms == 0; /* also without a worker, as when its first version has failed */
+    is_calm &= apply->level < LEVEL_6 || !may_be_broken(seats);
     for (size_t i = 0; i < seats->host.artifact_count; i++)
         is_calm &= (!host_name_is_staged(seats->host.artifacts[i].told.name) ||
                     &seats->host.artifacts[i] == seats->row) &&

@@ -7,6 +7,7 @@
 
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_guess.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -75,13 +76,13 @@ static bool is_stranded(const struct seats *seats)
            wanted_adrift(seats->plans, seats->count, &seats->is);
 }
 
-/* It may have no worker to show that, if its first version has failed and was uninstalled. */
+/* It has no worker to show that if its first version has failed or was taken back. */
 static bool may_be_broken(const struct seats *seats)
 {
-    for (size_t i = 0; seats->is.on == NULL && i < seats->count; i++)
-        if (seats->all[i].there && seats->all[i].node.has_failed)
-            return true;
-    return evidence_of(seats)->down_ms != 0;
+    const struct host_artifact *row = seats->row;
+    return row != NULL &&
+           (row->evidence.down_ms != 0 ||
+            (host_row_has_nothing(row) && row->offer_id != NULL && !host_name_is_staged(row->told.name)));
 }
 
 /* In which search for a canary the host is good enough. */

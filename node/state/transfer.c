@@ -40,6 +40,7 @@ struct transfer {
     char *folder, *own;
     char source[ADDRESS_BYTES_MAX],
         checkpoint_id[33]; /* as in TRANSFER_MARK: what the folder has is of them */
+    bool is_unmarked; /* the disk lacks these two. Forgetting them would use up the source's checkpoints */
     bool busy;
     _Atomic bool closing, took_disputed;
     _Atomic uint64_t whole_bytes; /* of the state under way */
@@ -263,15 +264,14 @@ static enum error_code store_check(struct transfer *self, const json_t *manifest
 
 /** Says of the folder that it can be gone on with, also after a restart, and best from that source: files of
  * the same name are others elsewhere, and in a later checkpoint tables may have been merged. */
-static enum error_code mark(struct transfer *self, const char *source, const char *checkpoint_id,
-                            struct error *error)
+static enum error_code mark(struct transfer *self, struct error *error)
 {
     char path[PATH_BYTES], text[ADDRESS_BYTES_MAX + sizeof self->checkpoint_id];
-    snprintf(self->source, sizeof self->source, "%s", source);
-    snprintf(self->checkpoint_id, sizeof self->checkpoint_id, "%s", checkpoint_id);
     snprintf(path, sizeof path, "%s/" TRANSFER_MARK, self->folder);
     snprintf(text, sizeof text, "%s %s", self->source, self->checkpoint_id);
-    return disk_small_write(path, span_text(text), error);
+    const enum error_code code = disk_small_write(path, span_text(text), error);
+    self->is_unmarked = code != ERROR_OK;
+    return code;
 }
 
 static void mark_read(struct transfer *self)
@@ -341,6 +341,9 @@ static enum error_code files_fetch(struct transfer *self, const char *source, co
     struct leftovers leftovers = {json_object_get(manifest, "files"), self->folder};
     size_t i;
     json_t *row;
+    snprintf(self->source, sizeof self->source, "%s", source);
+    snprintf(self->checkpoint_id, sizeof self->checkpoint_id, "%s", checkpoint_id);
+    self->is_unmarked = true;
     enum error_code code = disk_folder_make(self->folder, error);
     if (code == ERROR_OK)
         code = disk_list(self->folder, remove_leftover, &leftovers, error);
@@ -349,7 +352,7 @@ static enum error_code files_fetch(struct transfer *self, const char *source, co
     if (code == ERROR_OK)
         code = space_check(self, leftovers.files, error);
     if (code == ERROR_OK)
-        code = mark(self, source, checkpoint_id, error);
+        code = mark(self, error);
     json_array_foreach(leftovers.files, i, row)
     {
         if (code == ERROR_OK)
@@ -378,8 +381,10 @@ static enum error_code fetch_from(struct transfer *self, const char *source, str
              (unsigned long long)self->gained, (unsigned long long)(clock_monotonic_ms() - began_ms));
     if (code == ERROR_OK)
         code = store_check(self, manifest, error);
-    if (code == ERROR_CORRUPT && mark(self, source, "", &(struct error){0}) != ERROR_OK)
+    if (code == ERROR_CORRUPT) {
         self->checkpoint_id[0] = 0; /* another one may be whole: this one isn't asked for again */
+        (void)mark(self, &(struct error){0});
+    }
     if (code == ERROR_OK && (code = path_sync(self->folder, error)) != ERROR_OK)
         opened_close(self);
     if (code == ERROR_NO_SPACE && self->lacking == 0) { /* somebody else was quicker: the log needs it more */
@@ -418,7 +423,8 @@ static enum error_code fetch_patiently(struct transfer *self, const char *source
 /** Who gave what is in the folder already comes first. */
 static void order_sources(struct transfer *self)
 {
-    mark_read(self);
+    if (!self->is_unmarked)
+        mark_read(self);
     for (uint32_t i = 1; i < self->request.source_count; i++) {
         const char *one = self->request.sources[i];
         if (strcmp(one, self->source) != 0)

@@ -34,6 +34,11 @@ def test_what_was_told_holds_when_a_call_fails() -> None:
     assert run.returncode == 0, run.stdout.splitlines()[-1:] + [run.stderr]
 
 
+def test_joining_node_with_a_failing_disk_leaves_checkpoints_for_others() -> None:
+    run = play("--scenario", "join-state", "--call", ":create:state.#/SOURCE.new", "--plays", "1", "--mode", "eio-on")
+    assert run.returncode == 0, run
+
+
 def test_names_that_a_refusal_leaves_behind_are_found() -> None:
     run = play("--scenario", "found", "--call", ":fsync:.", "--plays", "1", "--mode", "names-stay")
     assert run.returncode == 1 and "HAPPENED" in run.stdout, run

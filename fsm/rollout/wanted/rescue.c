@@ -7,13 +7,31 @@
 #define PATIENCE_MS 60000u  /* for the destination, and again for the first host that has returned */
 #define TRY_MS      300000u /* after which a try no longer holds up the others */
 
+/* Has it served that version, and one other since? */
+static bool has_left(const struct host_artifact *row, const char *version)
+{
+    return row->evidence.ran_count > 1 && version_same(row->evidence.ran[1], version);
+}
+
+/* A host that was offline for as long as a version served has never reported it as healthy. */
+static const char *find_last_served(const struct seats *seats)
+{
+    const struct wanted_plan *newest = seats->plans;
+    if (seats->count > 0 && newest->ran && wanted_taken_back(newest) &&
+        evidence_is_down_since(&seats->host, seats->row, newest->ended_ms) &&
+        !has_left(seats->row, newest->version))
+        return newest->version;
+    return seats->is.ran_count > 0 ? seats->is.ran[0] : NULL;
+}
+
 struct plan *rescue_find_plan(const struct seats *seats, const char *installed)
 {
     const struct wanted_host *is = &seats->is;
-    if (is->ran_count == 0 || is->by_hand_ms != 0 || is->is_pinned || is->adopted.version != NULL ||
-        installed == NULL || version_same(installed, is->ran[0]))
+    const char *served = find_last_served(seats);
+    if (served == NULL || is->by_hand_ms != 0 || is->is_pinned || is->adopted.version != NULL ||
+        installed == NULL || version_same(installed, served))
         return NULL;
-    const struct wanted_plan *left = wanted_decider(seats->plans, seats->count, is->ran[0]),
+    const struct wanted_plan *left = wanted_decider(seats->plans, seats->count, served),
                              *home = wanted_decider(seats->plans, seats->count, installed);
     if (left == NULL || !wanted_taken_back(left) || !left->is_automatic || (home != NULL && home < left))
         return NULL;
@@ -23,9 +41,7 @@ struct plan *rescue_find_plan(const struct seats *seats, const char *installed)
 
 bool rescue_is_arrival(const struct plan *plan, const struct host_artifact *row)
 {
-    const struct evidence *evidence = &row->evidence;
-    return evidence->healthy_ms != 0 && evidence->ran_count > 1 &&
-           version_same(evidence->ran[1], plan->artifact.version);
+    return row->evidence.healthy_ms != 0 && has_left(row, plan->artifact.version);
 }
 
 struct others {

@@ -1,7 +1,7 @@
 /* What RocksDB did that shaped this file, each seen with 7.8:
  *   - its info log aborted the process on a full disk: what little is written goes to memory (see
  * log_folder_make());
- *   - after "no space left" it refuses writes until it is opened again: kv_recover();
+ *   - after "no space left" it refuses writes, or aborts on its broken log, until it is opened again: kv_recover();
  *   - a write waited 426 ms for merges, and `no_slowdown` is no way out: what it refuses is charged against
  * the allowed rate all the same, so that a large batch was never taken. The state is written by a worker,
  * which waits; kv_close_soon() ends that;
@@ -50,6 +50,7 @@ struct kv {
     char *folder;
     bool wal;
     bool read_only;
+    _Atomic bool is_full; /* its write-ahead log has found no space */
     pthread_rwlock_t
         use; /* held for reading while `db` is used, for writing while kv_recover() exchanges it */
     _Atomic unsigned open; /* snapshots and iterators: none may outlive the store */
@@ -309,6 +310,7 @@ enum error_code kv_recover(struct kv *self, struct error *error)
     if (self->db)
         rocksdb_close(self->db);
     kv_recent_clear(self->recent);
+    self->is_full = false;
     enum error_code code = self->closed_code = open_inside(self, error);
     pthread_rwlock_unlock(&self->use);
     return code;
@@ -454,6 +456,9 @@ enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_writ
     char *text = NULL;
     CHECK(!batch->deletes_range || self->wal, "a range is deleted in %s, whose readers ignore deleted ranges",
           self->folder);
+    if (self->is_full)
+        return error_set(error, ERROR_NO_SPACE, "can't write store %s: No space left on device",
+                         self->folder);
     pthread_rwlock_rdlock(&self->use);
     if (!self->db) {
         pthread_rwlock_unlock(&self->use);
@@ -468,7 +473,10 @@ enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_writ
     rocksdb_writeoptions_destroy(options);
     self->writes++;
     pthread_rwlock_unlock(&self->use);
-    return done(self, "can't write store", text, error);
+    const enum error_code code = done(self, "can't write store", text, error);
+    if (code == ERROR_NO_SPACE && self->wal)
+        self->is_full = true;
+    return code;
 }
 
 uint64_t kv_writes(struct kv *self)

@@ -39,6 +39,11 @@ def test_joining_node_with_a_failing_disk_leaves_checkpoints_for_others() -> Non
     assert run.returncode == 0, run
 
 
+def test_relay_survives_a_disk_that_is_full_for_one_write() -> None:
+    run = play("--scenario", "relay-receiver", "--call", ":write:relay/arrived/#.log", "--plays", "2", "--mode", "enospc")
+    assert run.returncode == 0, run
+
+
 def test_names_that_a_refusal_leaves_behind_are_found() -> None:
     run = play("--scenario", "found", "--call", ":fsync:.", "--plays", "1", "--mode", "names-stay")
     assert run.returncode == 1 and "HAPPENED" in run.stdout, run

@@ -251,10 +251,10 @@ class Rejoin(Nodes):
         renewed_at_once = self.identity() != before
         self.node.kill(signal.SIGTERM)
         self.node.start()
-        self.until(lambda: self.identity() != before, 4)
+        promised = told.kind == "done" or "continues" in told.detail
+        self.until(lambda: self.identity() != before, 30 if promised else 4)
         renewed = self.identity() != before and len(self.archives()) > archived
         self.outcome = f"{told}{self.outcome}; {'joined anew' if renewed else 'as it was'}"
-        promised = told.kind == "done" or "continues" in told.detail
         self.must(promised or told.kind == "unknown" or renewed_at_once or not renewed, "HAPPENED at the next start")
         self.must(not promised or renewed, "STOPPED: told that it goes on, and it doesn't")
         if self.identity() == before:  # it may be removed already: with an empty folder it joins

@@ -212,7 +212,7 @@ class Flags(Scenario):
         self.number += 1
         key = f"p{self.number}"
         assert ask(self.node, "PUT", f"/v1/flags/{key}.x/definition", FLAG).kind == "done"
-        assert ask(self.node, "PUT", f"/v1/kill-switches/{key}", {"prefix": key, "reason": "r"}).kind == "done"
+        assert ask(self.node, "PUT", f"/v1/kill-switches/{key}", {"prefix": f"{key}.", "reason": "r"}).kind == "done"
         assert self.until(lambda: self.value(f"{key}.x") == "d", 20), self.host.log()
         with self.fault.armed():
             assert ask(self.node, "POST", f"/v1/kill-switches/{key}/activate", {"reason": "r"}).kind == "done"

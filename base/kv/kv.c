@@ -50,13 +50,13 @@ struct kv {
     char *folder;
     bool wal;
     bool read_only;
-    _Atomic bool is_full; /* its write-ahead log has found no space */
+    bool is_full; /* its write-ahead log has found no space */
     pthread_rwlock_t
         use; /* held for reading while `db` is used, for writing while kv_recover() exchanges it */
     _Atomic unsigned open; /* snapshots and iterators: none may outlive the store */
     _Atomic uint64_t writes;
     struct kv_recent *recent;   /* has no room in a store with a write-ahead log, which may delete ranges */
-    pthread_mutex_t write_lock; /* for `recent` */
+    pthread_mutex_t write_lock; /* for `recent` and `is_full` */
     pthread_mutex_t flush_lock; /* one at a time: see flush_begin() */
     pthread_mutex_t damage_lock;
     struct error damage; /* the first one met */
@@ -442,28 +442,19 @@ static void note_delete(void *recent, const char *key, size_t key_bytes)
 static void write_with_recent(struct kv *self, const rocksdb_writeoptions_t *options, struct kv_batch *batch,
                               char **text)
 {
-    pthread_mutex_lock(&self->write_lock);
     kv_recent_begin_write(self->recent);
     rocksdb_writebatch_iterate(batch->batch, self->recent, note_put, note_delete);
     rocksdb_write(self->db, options, batch->batch, text);
     kv_recent_end_write(self->recent, *text == NULL);
-    pthread_mutex_unlock(&self->write_lock);
 }
 
-enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_write_options wanted,
-                         struct error *error)
+static enum error_code write_locked(struct kv *self, struct kv_batch *batch, struct kv_write_options wanted,
+                                    struct error *error)
 {
     char *text = NULL;
-    CHECK(!batch->deletes_range || self->wal, "a range is deleted in %s, whose readers ignore deleted ranges",
-          self->folder);
     if (self->is_full)
         return error_set(error, ERROR_NO_SPACE, "can't write store %s: No space left on device",
                          self->folder);
-    pthread_rwlock_rdlock(&self->use);
-    if (!self->db) {
-        pthread_rwlock_unlock(&self->use);
-        return not_open(self, error);
-    }
     rocksdb_set_perf_level(PERF_LEVEL_NONE); /* this thread's: otherwise it counts every comparison of keys */
     rocksdb_writeoptions_t *options = write_options(self, wanted);
     if (self->wal)
@@ -472,10 +463,21 @@ enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_writ
         write_with_recent(self, options, batch, &text);
     rocksdb_writeoptions_destroy(options);
     self->writes++;
-    pthread_rwlock_unlock(&self->use);
     const enum error_code code = done(self, "can't write store", text, error);
-    if (code == ERROR_NO_SPACE && self->wal)
-        self->is_full = true;
+    self->is_full = code == ERROR_NO_SPACE && self->wal;
+    return code;
+}
+
+enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_write_options wanted,
+                         struct error *error)
+{
+    CHECK(!batch->deletes_range || self->wal, "a range is deleted in %s, whose readers ignore deleted ranges",
+          self->folder);
+    pthread_rwlock_rdlock(&self->use);
+    pthread_mutex_lock(&self->write_lock);
+    const enum error_code code = self->db ? write_locked(self, batch, wanted, error) : not_open(self, error);
+    pthread_mutex_unlock(&self->write_lock);
+    pthread_rwlock_unlock(&self->use);
     return code;
 }
 

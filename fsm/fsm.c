@@ -396,6 +396,8 @@ static enum error_code command_apply(struct fsm *self, const struct entry *entry
                           .body = self->body};
     bytes_clear(&apply.body);
     command_enter(&apply, self->requests, &command, out);
+    if (out->code == RESULT_SWITCH_ACTIVE && strcmp(command.type->name, "switch.activate") == 0)
+        self->flags = self->switches = true; /* a repeated activation is news to hosts that are ahead */
     bytes_append(&self->bodies, apply.body.data, apply.body.length);
     out->body = span_of(NULL, apply.body.length); /* where it stands is known when all of them stand */
     self->body = apply.body;
@@ -560,8 +562,6 @@ static enum error_code entry_apply(struct fsm *self, const struct entry *entry, 
     meta->term = entry->term;
     digest_advance(self, entry, out, body, ops);
     records_gather(self, ops);
-    if (out->code == RESULT_SWITCH_ACTIVE) /* a repeated activation is news to hosts that are ahead */
-        self->flags = self->switches = true;
     if (entry->index % FSM_DIGEST_EVERY == 0) {
         const struct store_key key = store_key_u64('d', entry->index);
         store_put_aside(self->store, &key, span_of(meta->digest, DIGEST_BYTES));

@@ -120,6 +120,7 @@ static void flag_of_a_switch_stays(void **state)
     assert_string_equal(fixture_text(fixture, answer, "switch"), "k");
     run(fixture, "switch.activate", "{\"name\": \"k\", \"reason\": \"r\"}");
     assert_result(take(fixture, "delete", "size", 0), RESULT_SWITCH_ACTIVE);
+    assert_false(fsm_records(fixture->fsm).switches); /* it wakes no host */
     assert_result(run(fixture, "switch.delete", "{\"name\": \"k\", \"reason\": \"r\"}"),
                   RESULT_SWITCH_ACTIVE);
     assert_result(take(fixture, "delete", "PROMPT_MODE", 0), RESULT_FLAG_BUILT_IN);

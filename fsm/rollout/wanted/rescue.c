@@ -1,6 +1,7 @@
 #include "fsm/rollout/wanted/rescue.h"
 
 #include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/record/record.h"
 
@@ -46,6 +47,7 @@ bool rescue_is_arrival(const struct plan *plan, const struct host_artifact *row)
 
 struct others {
     const struct plan *plan;
+    const char *destination;
     uint64_t now_ms;
     bool has_arrival, has_try;
     uint64_t serving_ms; /* since when the plan's version has served the longest; 0: it serves nowhere */
@@ -56,7 +58,8 @@ static bool look_at_peer(void *context, const struct host *host, const struct ho
     struct others *self = context;
     if (host->silent_ms != 0 || host_is_in_maintenance(host))
         return true;
-    self->has_arrival = rescue_is_arrival(self->plan, row);
+    self->has_arrival =
+        rescue_is_arrival(self->plan, row) && version_same(row->evidence.ran[0], self->destination);
     self->has_try |= row->lease == LEASE_HELD && self->now_ms < row->lease_ms + TRY_MS;
     if (version_same(row->told.version, self->plan->artifact.version))
         self->serving_ms = plan_earlier(self->serving_ms, row->evidence.healthy_ms);
@@ -66,7 +69,8 @@ static bool look_at_peer(void *context, const struct host *host, const struct ho
 enum rescue_verdict rescue_judge(struct reader reader, const struct plan *plan, const struct seats *seats,
                                  uint64_t now_ms)
 {
-    struct others others = {.plan = plan, .now_ms = now_ms};
+    struct others others = {
+        .plan = plan, .destination = host_last_status(seats->row).version, .now_ms = now_ms};
     peers_visit(&(struct peers){.reader = reader, .host_id = seats->host.host_id, .plan = plan}, look_at_peer,
                 &others);
     if (others.has_arrival)

@@ -36,6 +36,8 @@ PINNED = {
     "new_machine_waits_for_a_newer_plan": "sim-whole --scenario sick-day --minutes 1 --seeds 17989010840097..17989010840097",
     "first_version_avoids_the_last_failed_canary": "sim-whole --scenario sick-day --minutes 1 --seeds 17989031370462..17989031370462",
     "version_served_while_the_host_was_offline": "sim-whole --scenario sick-day --minutes 1 --seeds 17989039452307..17989039452307",
+    "fix_hides_a_failed_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 17989066840523..17989066840523",
+    "others_arrive_at_another_version": "sim-whole --scenario sick-day --minutes 1 --seeds 17989066842335..17989066842335",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

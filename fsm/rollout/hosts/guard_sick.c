@@ -47,7 +47,7 @@ static bool may_replace_canary(const struct seats *seats, const struct seat *sea
 }
 
 /* A host with nothing installed is sick only if a version has worked elsewhere. */
-static bool should_serve(const struct seats *seats)
+static bool can_be_sick(const struct seats *seats)
 {
     for (size_t i = 0; i < seats->count; i++)
         if (seats->plans[i].has && seats->plans[i].phase == PLAN_COMPLETED)
@@ -61,8 +61,8 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
     const struct plan *plan = seat->plan;
     if (seat->node.state == NODE_FAILED && seat->node.budget.failed_while_sick)
         return true;
-    return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) &&
-           should_serve(seats) && seats->row->harmed == NULL &&
+    return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) && can_be_sick(seats) &&
+           seats->row->harmed == NULL &&
            (evidence_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
             still_crashes(seats, plan));
 }

@@ -64,6 +64,13 @@ static bool needs_no_slot(const struct slots *self, const struct seat *seat, enu
     return find_slot(self) != SLOT_DOWN && slots_is_away(self);
 }
 
+/* A host that a rollback has stopped only seems to have nothing to lose, and another offer would hide how its try ends. */
+static bool is_in_turn_of_rollback(const struct slots *self)
+{
+    return find_slot(self) == SLOT_SWITCHING && plan_is_withdrawn(self->holder->plan) &&
+           !self->holder->node.budget.had_no_stake && self->seats->row->lease == LEASE_HELD;
+}
+
 bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
 {
     const struct plan *plan = seat->plan;
@@ -78,6 +85,8 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
             claim == CLAIM_DEAD && budget_room(plan, seat->node.stage, CLAIM_SERVING) > 0;
         return refuse_host(self, seat, is_ordinary ? CLAIM_SERVING : claim, 0);
     }
+    if (!plan_is_withdrawn(plan) && seat->node.state == NODE_PENDING && is_in_turn_of_rollback(self))
+        return refuse_host(self, seat, CLAIM_SERVING, 0);
     if (!needs_no_slot(self, seat, claim)) {
         if (budget_room(plan, seat->node.stage, claim) == 0)
             return refuse_host(self, seat, claim, 0);

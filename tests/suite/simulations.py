@@ -38,6 +38,7 @@ PINNED = {
     "version_served_while_the_host_was_offline": "sim-whole --scenario sick-day --minutes 1 --seeds 17989039452307..17989039452307",
     "fix_hides_a_failed_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 17989066840523..17989066840523",
     "others_arrive_at_another_version": "sim-whole --scenario sick-day --minutes 1 --seeds 17989066842335..17989066842335",
+    "rollback_beside_an_empty_host": "sim-whole --scenario sick-day --minutes 1 --seeds 17989114640991..17989114640991",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

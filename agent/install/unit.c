@@ -142,11 +142,21 @@ static void give_room(struct unit *self)
     pthread_mutex_unlock(&self->lock);
 }
 
+/** A refusal is reported even if the disk can't take it. The next agent must not accept that offer. */
+static void record_refusal(struct unit *self)
+{
+    struct unit_core *core = &self->core;
+    struct error logged_before = {0};
+    if (!core->is_recorded && core->journal.failed && core->journal.step == STEP_RESTING)
+        core->is_recorded = journal_write(self->journal_path, &core->journal, &logged_before) == ERROR_OK;
+}
+
 static void rest(struct unit *self, struct unit_event *result)
 {
     (void)result;
     drift_look(self);
     give_room(self);
+    record_refusal(self);
     if (self->core.state == STATE_AWAY)
         self->opened_ms = clock_monotonic_ms(); /* `start_after` applies as after a boot */
     else
@@ -266,8 +276,10 @@ static void *run(void *context)
     (void)keepers_end_check(&self->keepers); /* of an agent that was killed */
     for (;;) {
         take_step(self, &event, &wishes);
-        if (self->action.kind == ACTION_EXIT)
+        if (self->action.kind == ACTION_EXIT) {
+            record_refusal(self);
             return NULL;
+        }
         for (uint64_t slept_ms = 0; slept_ms < self->action.delay_ms && unit_may_continue(self);
              slept_ms += UNIT_POLL_MS)
             clock_sleep(UNIT_POLL_MS);

@@ -635,7 +635,9 @@ static bool take_lock(struct keeper *self)
     char path[PATH_TEXT_BYTES];
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
     path_join(path, self->run, "lock");
-    self->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
+    self->lock = open(path, O_RDWR | O_CLOEXEC); /* asks nothing of a full disk */
+    if (self->lock < 0 && (mkdir(self->run, 0750) == 0 || errno == EEXIST))
+        self->lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0640);
     return self->lock >= 0 && fcntl(self->lock, F_SETLK, &lock) == 0;
 }
 
@@ -690,7 +692,7 @@ static int keep(struct keeper *self, const char *limit, struct error *error)
         (void)error_set(error, ERROR_INVALID, "there is nothing to keep in %s", self->version);
         return EXIT_USAGE;
     }
-    if ((mkdir(self->run, 0750) != 0 && errno != EEXIST) || !take_lock(self) || !open_descriptors(self)) {
+    if (!take_lock(self) || !open_descriptors(self)) {
         (void)error_set(error, ERROR_LOCKED, "%s: another keeper is there, or the folder can't be used",
                         self->run);
         return EXIT_ENVIRONMENT;

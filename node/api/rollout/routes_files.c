@@ -168,7 +168,8 @@ static void share_chunk(struct request *request)
     request_lane(request, LANE_FILES, send_received_chunk);
 }
 
-/* An archive may hold secrets, so a host gets only artifacts that a plan has offered to it. */
+/* An archive may hold secrets, so a host gets only artifacts that a plan has offered to it.
+ * A withdrawn offer counts: a host that is down may need its earlier version again. */
 static enum error_code check_host(struct request *request, const char *artifact, struct error *error)
 {
     struct view *view;
@@ -177,7 +178,7 @@ static enum error_code check_host(struct request *request, const char *artifact,
     const struct host_artifact *row = host_read_artifact(
         view_reader(view), request->prover + strlen(PRINCIPAL_HOST), artifact, &request->decoded);
     service_view_close(request->service, view);
-    return row != NULL && row->plan_id != NULL
+    return row != NULL && row->offer_id != NULL
                ? ERROR_OK
                : error_set(error, ERROR_DENIED, "no plan has offered %s to %s", artifact, request->prover);
 }

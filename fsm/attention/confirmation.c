@@ -184,7 +184,7 @@ enum release_outcome confirmation_judge(struct search *search, enum release_outc
     struct confirmation self = {.search = search, .answers = answers};
     check_hosts(&self);
     if (outcome != RELEASE_OUTCOME_COMPLETED && answers == NULL)
-        return outcome; /* only a wait for the rollback itself takes it for a success */
+        return outcome; /* a wait asks the hosts before it believes this */
     const bool none_serves = self.hosts[BEARING_GOOD] == 0;
     if (self.awaited + self.moved[BEARING_OPEN] > 0 || (none_serves && self.hosts[BEARING_OPEN] > 0))
         return RELEASE_OUTCOME_NONE;

@@ -207,12 +207,12 @@ static enum cli_exit find_plan_exit(struct cli *cli, const json_t *plan)
                                                                                           : CLI_HOSTS_FAILED;
 }
 
-/* A plan's records may be old, so its first success only makes the wait ask the hosts. */
+/* A plan's records may be old, so the wait asks the hosts before it says that they serve. */
 static enum cli_exit confirm_plan_exit(struct cli *cli, const json_t *plan)
 {
     struct wait *self = cli->wait;
     const enum cli_exit exit = find_plan_exit(cli, plan);
-    if (exit != CLI_DONE || self->asked_ms != 0)
+    if ((exit != CLI_DONE && exit != CLI_ROLLED_BACK) || self->asked_ms != 0)
         return exit;
     self->asked_ms = clock_monotonic_ms();
     return CLI_UNDER_WAY;

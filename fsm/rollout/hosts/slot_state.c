@@ -93,14 +93,16 @@ void slots_ask_host(const struct slots *self)
 }
 
 /* A host is asked halfway through the wave timeout, so that a slow download isn't taken for absence. A rollback needn't wait so
- * long for one that can't have begun. */
+ * long for one that can't have begun, or was down anyway. */
 static uint64_t find_patience_ms(const struct slots *self)
 {
     const struct seat *seat = self->holder;
     const uint64_t half_ms = plan_wave_ms(seat->plan) / 2;
+    const bool was_down =
+        seat->node.budget.was_down && seat->node.budget.had_no_stake && lease_is_known_to(&self->seats->host);
     if (self->apply->level >= LEVEL_6 && plan_is_withdrawn(seat->plan) &&
         budget_is_limited(seat->plan, seat->node.stage) && seat->plan->node_count <= QUICK_LOOK_HOSTS_MAX &&
-        lease_holds_back(&self->seats->host, self->seats->row))
+        (lease_holds_back(&self->seats->host, self->seats->row) || was_down))
         return plan_earlier(half_ms, BUDGET_ANSWER_MS);
     return seat->node.budget.slot == SLOT_RECALLED && half_ms > RECALL_MS ? RECALL_MS : half_ms;
 }

@@ -99,12 +99,16 @@ static void judge_rescue(const struct slots *self)
 {
     const struct seats *seats = self->seats;
     struct plan *plan = rescue_find_plan(seats, host_last_status(seats->row).version);
-    if (plan == NULL ||
-        rescue_judge(apply_reader(self->apply), plan, seats, self->apply->time_ms) != RESCUE_NOW)
+    if (plan == NULL)
         return;
-    if (plan->budget.doubted_ms == 0)
+    const enum rescue_verdict verdict =
+        rescue_judge(apply_reader(self->apply), plan, seats, self->apply->time_ms);
+    if (verdict == RESCUE_LATER)
+        return;
+    if (verdict == RESCUE_IN_DOUBT && plan->budget.doubted_ms == 0)
         plan->budget.doubted_ms = self->apply->time_ms;
-    (void)host_offer(self->apply, seats->host.host_id, self->artifact, NULL, NULL, HOST_ACTIVATE);
+    if (seats->row->offer_id != NULL)
+        (void)host_offer(self->apply, seats->host.host_id, self->artifact, NULL, NULL, HOST_ACTIVATE);
     grant_lease(self);
 }
 

@@ -71,11 +71,12 @@ static const char *find_release(const struct seats *seats, struct arena *arena)
 }
 
 /* A host doesn't turn back to a version that was taken back too, or to nothing from a version that had completed. */
-static bool must_abort(const struct seats *seats, const char *coming)
+static bool must_abort(const struct seats *seats, const struct host_facts *facts)
 {
-    const struct wanted_plan *to = wanted_decider(seats->plans, seats->count, coming),
+    const struct wanted_plan *to = wanted_decider(seats->plans, seats->count, facts->next),
                              *from = wanted_decider(seats->plans, seats->count, seats->is.on);
-    return to != NULL && wanted_taken_back(to) && seat_of(seats, to)->plan->budget.doubted_ms == 0 &&
+    return to != NULL && wanted_taken_back(to) &&
+           seat_of(seats, to)->plan != rescue_find_plan(seats, facts->installed) &&
            (from == NULL || !wanted_taken_back(from)) &&
            (!seats->is.has_nothing || (to->uninstalls && !to->may_be_innocent));
 }
@@ -95,13 +96,13 @@ static void add_retry(const struct seats *seats, const char *installed, struct a
 }
 
 /* If a plan wants a retry too, the two take turns: either version may never start. */
-static void add_rescue(struct reader reader, const struct seats *seats, const struct host_facts *facts,
-                       struct arena *arena, struct plan_wish *wish)
+static void add_rescue(const struct seats *seats, const struct host_facts *facts, struct arena *arena,
+                       struct plan_wish *wish)
 {
     const struct plan *plan = facts->attempt != 0 && (wish->retry == NULL || facts->attempt % 2 == 0)
                                   ? rescue_find_plan(seats, facts->installed)
                                   : NULL;
-    if (plan == NULL || rescue_judge(reader, plan, seats, reader_meta(reader)->time_ms) == RESCUE_NEVER)
+    if (plan == NULL)
         return;
     wish->retry = arena_printf(arena, "%s", plan->artifact.version);
     wish->retry_is_rescue = true;
@@ -224,7 +225,7 @@ void plan_wanted_by_facts(struct reader reader, const struct host *host, const c
         .is_rollback = wanted_is_rollback(seats.plans, seats.count, &seats.is, &wanted),
         .is_immediate = left != NULL && left->phase == PLAN_ROLLED_BACK && wanted_taken_back(left) &&
                         seat_of(&seats, left)->plan->revert.pace == REVERT_IMMEDIATE,
-        .must_abort = facts != NULL && must_abort(&seats, facts->next),
+        .must_abort = facts != NULL && must_abort(&seats, facts),
         .way_back_has_failed = wanted.why == WANTED_WAY_BACK_FAILED,
         .has_no_way_back = wanted.why == WANTED_NO_WAY_BACK,
         .released_by = find_release(&seats, arena),
@@ -241,7 +242,7 @@ void plan_wanted_by_facts(struct reader reader, const struct host *host, const c
         out->is_rollback |= leaves_unrecorded_bad(&seats, facts->installed, &wanted);
         keep_behind_barrier(&seats, facts->installed, out);
         add_retry(&seats, facts->installed, arena, out);
-        add_rescue(reader, &seats, facts, arena, out);
+        add_rescue(&seats, facts, arena, out);
     }
     add_terms(&seats, out);
     roster_close(&roster);

@@ -58,12 +58,12 @@ static bool look_at_peer(void *context, const struct host *host, const struct ho
     struct others *self = context;
     if (host->silent_ms != 0 || host_is_in_maintenance(host))
         return true;
-    self->has_arrival =
+    self->has_arrival |=
         rescue_is_arrival(self->plan, row) && version_same(row->evidence.ran[0], self->destination);
     self->has_try |= row->lease == LEASE_HELD && self->now_ms < row->lease_ms + TRY_MS;
     if (version_same(row->told.version, self->plan->artifact.version))
         self->serving_ms = plan_earlier(self->serving_ms, row->evidence.healthy_ms);
-    return !self->has_arrival;
+    return !self->has_try;
 }
 
 enum rescue_verdict rescue_judge(struct reader reader, const struct plan *plan, const struct seats *seats,
@@ -73,10 +73,8 @@ enum rescue_verdict rescue_judge(struct reader reader, const struct plan *plan, 
         .plan = plan, .destination = host_last_status(seats->row).version, .now_ms = now_ms};
     peers_visit(&(struct peers){.reader = reader, .host_id = seats->host.host_id, .plan = plan}, look_at_peer,
                 &others);
-    if (others.has_arrival)
-        return RESCUE_NEVER;
     const bool is_due = !others.has_try && now_ms >= others.serving_ms + PATIENCE_MS &&
                         seats_moment(reader, now_ms) >= plan->ended_ms + PATIENCE_MS &&
                         evidence_is_down_since(&seats->host, seats->row, now_ms - PATIENCE_MS);
-    return is_due ? RESCUE_NOW : RESCUE_LATER;
+    return !is_due ? RESCUE_LATER : others.has_arrival ? RESCUE_ALONE : RESCUE_IN_DOUBT;
 }

@@ -8,9 +8,9 @@
 #include "fsm/rollout/wanted/seat.h"
 
 enum rescue_verdict {
-    RESCUE_NEVER, /* the destination has come up on another host */
     RESCUE_LATER,
-    RESCUE_NOW
+    RESCUE_ALONE,   /* the destination has come up on another host, so the rollback continues */
+    RESCUE_IN_DOUBT /* it hasn't, so the rollback stops no more hosts */
 };
 
 /** The plan whose version the host may return to; NULL: none. */

@@ -13,9 +13,9 @@ from flags.test_second_stream import contact
 from rollout.test_release import describe, release, run, set_limits, versions
 
 # The file nostart-X keeps it from starting, crash-X also ends it, and slow-X holds the seconds that its start takes.
-# With frail-X it exits soon after each start. X is a host, a version or "all".
+# With frail-X it exits soon after each start. X is a host, a version, HOST-VERSION or "all".
 SERVE = """host=$(cat "$EDGED_DATA/../../../name")
-has() { for x in "$host" "$EDGED_VERSION" all; do found=$WORK/$1-$x; [ ! -e "$found" ] || return 0; done; return 1; }
+has() { for x in "$host" "$EDGED_VERSION" "$host-$EDGED_VERSION" all; do found=$WORK/$1-$x; [ ! -e "$found" ] || return 0; done; return 1; }
 trap 'rm -f "$EDGED_DATA/ready"; echo "$EDGED_DATA" >>"$WORK/events"' EXIT
 trap exit TERM
 if has nostart || has crash; then exit 1; fi
@@ -94,15 +94,22 @@ class Site:
 
 
 @contextlib.contextmanager
-def open_site(hosts=3, releases="1", nodes=1, **more):
+def open_site(hosts=3, releases="1", nodes=1, secure=False, **more):
     """The agents' own trial of a version is short, so that the hosts are past it as they would be after a real release."""
-    with fleet(hosts, nodes=nodes) as (cluster, made):
+    with fleet(hosts, nodes=nodes, secure=secure) as (cluster, made):
         site = Site(cluster, made)
         for host in made:
             set_limits(host, free_bytes=1, crash_seconds=1, start_seconds=20)
         for version in releases:
             site.release(version, "--wait", **more)
         yield site
+
+
+def reach_last_stage(site, **more):
+    plan = site.work / "plan.yaml"
+    plan.write_text("guard: {approve_after: [rest]}\n")
+    site.start_release("2", "-f", plan, **more)
+    wait_for("the last stage", lambda: describe(site.cluster, "app-2")["condition"] == "approval")
 
 
 def crash_version_on_two_hosts(site, version):
@@ -417,10 +424,7 @@ def test_slow_start_gets_more_time_with_each_try():
 
 def test_stranded_hosts_return_to_the_version_that_served():
     with open_site() as site:
-        plan = site.work / "plan.yaml"
-        plan.write_text("guard: {approve_after: [rest]}\n")
-        site.start_release("2", "-f", plan)
-        wait_for("the last stage", lambda: describe(site.cluster, "app-2")["condition"] == "approval")
+        reach_last_stage(site)
         site.set("nostart-1", "crash-all")
         wait_for("a host on its way back", lambda: "1" in versions(site.hosts, "app"))
         site.clear("crash-all")
@@ -432,13 +436,39 @@ def test_stranded_hosts_return_to_the_version_that_served():
             site.wait_serving("111")
 
 
+def test_stranded_host_returns_although_the_destination_serves_elsewhere():
+    """Its first try fails, so it has to download the version again."""
+    with open_site(hosts=2, secure=True) as site:
+        reach_last_stage(site)
+        site.set("nostart-web-1-1", "crash-2")
+        site.wait_serving("1-", 240)
+        wait_for("a failed return", lambda: "version 2 failed to start" in site.hosts[1].log(), 240)
+        site.clear("crash-2")
+        with site.keeps_serving(1):
+            site.wait_serving("12", 400)
+
+
+def test_undo_gets_past_a_machine_that_died_in_maintenance():
+    with open_site(hosts=2, releases="12") as site:
+        run(site.cluster, "fleet", "drain", "web-1", "--wait")
+        site.hosts[1].kill(signal.SIGKILL)
+        run(site.cluster, "fleet", "undrain", "web-1")
+        run(site.cluster, "rollout", "undo", "app", "--yes", "--wave-timeout", "1h")
+        site.wait_serving("1-")
+
+
+def test_wait_for_an_undone_release_fails_if_none_serves():
+    with open_site(hosts=1, releases="12") as site:
+        site.undo()
+        site.release("2", "--wait", code=8)
+        site.crash(0)
+        site.release("2", "--wait", code=9)
+
+
 def test_automatic_rollback_gets_past_a_broken_first_host():
     """A host whose data was restored never returns, so only time ends the wait for an outage to pass."""
     with open_site(hosts=2) as site:
-        plan = site.work / "plan.yaml"
-        plan.write_text("guard: {approve_after: [rest]}\n")
-        site.start_release("2", "-f", plan, before=["true"], apply=["true"])
-        wait_for("the last stage", lambda: describe(site.cluster, "app-2")["condition"] == "approval")
+        reach_last_stage(site, before=["true"], apply=["true"])
         site.set("nostart-1", "crash-2")
         wait_for("a host on its way back", lambda: "1" in versions(site.hosts, "app"))
         first = versions(site.hosts, "app").index("1")

@@ -8,7 +8,6 @@
 #include "fsm/fleet/lease.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/record.h"
-#include "fsm/rollout/wanted/wanted.h"
 
 /* Of a peer that serves the artifact, while one of its other workers may be down. */
 enum lack { LACK_NONE, LACK_EXCUSED, LACK_AWAITED };
@@ -57,8 +56,8 @@ static bool is_left_out(const struct census *self, const struct host *host, cons
     if (plan == NULL || !plan_is_withdrawn(plan) || host_row_is_changing(row) ||
         !(is_bystander || evidence_is_down_since(host, down, plan->stages[0].opened_ms)))
         return false;
-    return plan->budget.failed != NULL ||
-           !version_same(host_last_status(row).version, plan->artifact.version);
+    return plan->budget.failed != NULL || host_row_has_nothing(row) ||
+           strcmp(host_last_status(row).version, plan->artifact.version) != 0;
 }
 
 static enum lack find_lack(const struct census *self, const struct host *host,

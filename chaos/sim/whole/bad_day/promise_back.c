@@ -244,13 +244,14 @@ static bool must_retry(const struct sim_program *program)
             (journey->to == released && !journey->has_restored && !agent_is_older(program->host)));
 }
 
-/* Its destination starts nowhere, its data is untouched, and no person has stepped in. An uninstalled host has arrived. */
+/* Its destination doesn't start there, its data is untouched, and no person has stepped in. An uninstalled host has arrived. */
 static bool is_stranded(const struct sim_program *program)
 {
     const uint32_t linked = fleet_number(program->link.version), left = journey_of(program)->last_well;
     const struct sim_version *version = &day.versions[left];
     if (!day.is_sick || worker_serves(program) || program->link.version[0] == '\0' || left != fleet.shipped ||
-        left <= linked || !is_sound(program, left) || !day.versions[linked].is_outdated ||
+        left <= linked || !is_sound(program, left) ||
+        !(day.versions[linked].is_outdated || linked < program->host->broken_below) ||
         day.versions[linked].has_apply || version->has_apply || program->core.journal.by_hand ||
         is_pinned(program))
         return false;
@@ -288,7 +289,7 @@ void promises_check_comeback(void)
         const struct sim_program *program = &host->programs[PROGRAM_WEB];
         const struct journey *journey = journey_of(program);
         note_service(program);
-        PROMISE(!is_stranded(program), "comes-back/stranded", "%s stays on %s, which starts nowhere",
+        PROMISE(!is_stranded(program), "comes-back/stranded", "%s stays on %s, which doesn't start there",
                 host->name, program->link.version);
         if (host->must_replay) /* its tries take longer than this; the way out waits for them */
             continue;

@@ -92,6 +92,28 @@ void slots_ask_host(const struct slots *self)
     self->seats->row->evidence.asked_ms = self->apply->time_ms;
 }
 
+/* Until it gets a lease, a serving host is safe without its slot. */
+static bool awaits_lease_of_release(const struct slots *self)
+{
+    const struct seat *seat = self->holder;
+    return self->apply->level >= LEVEL_6 && !plan_is_withdrawn(seat->plan) &&
+           budget_is_limited(seat->plan, seat->node.stage) && host_row_has_offer(self->seats->row) &&
+           lease_holds_back(&self->seats->host, self->seats->row);
+}
+
+/* A download or a check can take minutes, in which other hosts would keep a bad version. */
+static bool delays_rollback(const struct slots *self)
+{
+    const struct plan *plan = self->holder->plan;
+    const struct budget_pool *pool = plan->pool;
+    if (!awaits_lease_of_release(self))
+        return false;
+    for (const struct plan *other = pool->plans; other < pool->plans + pool->count; other++)
+        if (plan_is_withdrawn(other) && budget_has_waiting(other) && budget_is_shared(plan, other))
+            return true;
+    return false;
+}
+
 /* A host is asked halfway through the wave timeout, so that a slow download isn't taken for absence. A rollback needn't wait so
  * long for one that can't have begun, or was down anyway. */
 static uint64_t find_patience_ms(const struct slots *self)
@@ -100,7 +122,7 @@ static uint64_t find_patience_ms(const struct slots *self)
     const uint64_t half_ms = plan_wave_ms(seat->plan) / 2;
     const bool was_down =
         seat->node.budget.was_down && seat->node.budget.had_no_stake && lease_is_known_to(&self->seats->host);
-    if (self->apply->level >= LEVEL_6 && plan_is_withdrawn(seat->plan) &&
+    if (self->apply->level >= LEVEL_6 && (plan_is_withdrawn(seat->plan) || delays_rollback(self)) &&
         budget_is_limited(seat->plan, seat->node.stage) && seat->plan->node_count <= QUICK_LOOK_HOSTS_MAX &&
         (lease_holds_back(&self->seats->host, self->seats->row) || was_down))
         return plan_earlier(half_ms, BUDGET_ANSWER_MS);
@@ -115,7 +137,7 @@ static bool is_unreachable(const struct slots *self)
             self->apply->time_ms >= seat->node.updated_ms + plan_wave_ms(seat->plan));
 }
 
-/* An operator or a deadline has let a plan continue past the host. */
+/* An operator or a deadline has let a plan continue past the host, or a rollback needs its slot. */
 static bool is_excused(const struct slots *self)
 {
     const struct seats *seats = self->seats;
@@ -131,6 +153,8 @@ static bool is_excused(const struct slots *self)
     if (self->apply->level >= LEVEL_6 && own->slot == SLOT_SWITCHING && !slots_is_away(self)) {
         if (!is_preparing)
             return false;
+        if (self->apply->time_ms >= seats->row->offered_ms + BUDGET_ANSWER_MS && delays_rollback(self))
+            return true;
         if (is_down(self) && seats->row->since_ms > since_ms) /* it may have been switching until then */
             since_ms = seats->row->since_ms;
     }
@@ -290,6 +314,8 @@ static enum slot find_next_slot(const struct slots *self)
         return SLOT_NONE;
     if (has_offer && waits_with_offer(row) && (!is_down(self) || self->holder->node.budget.was_down))
         return SLOT_PARKED;
+    if (slot == SLOT_EXCUSED && row->lease == LEASE_ASKING && awaits_lease_of_release(self))
+        return SLOT_SWITCHING; /* its lease depends on whether there is room now */
     if (slot == SLOT_EXCUSED || is_excused(self))
         return SLOT_EXCUSED;
     if (self->apply->level >= LEVEL_6 && slot == SLOT_DOWN && !has_offer && !is_unreachable(self))

@@ -457,6 +457,19 @@ def test_undo_gets_past_a_machine_that_died_in_maintenance():
         site.wait_serving("1-")
 
 
+def test_fix_that_is_still_checking_gives_way_to_a_rollback():
+    with open_site(releases="12") as site:
+        set_limits(site.hosts[2], free_bytes=1, check_seconds=600)
+        check = f"touch {site.work}/checking; until test -e {site.work}/checked; do sleep 0.5; done"
+        site.start_release("3", "--canary", "web-2", check=["sh", "-c", check])
+        wait_for("the check", (site.work / "checking").exists)
+        with site.keeps_serving(2):
+            run(site.cluster, "rollout", "undo", "app", "--version", "2", "--yes")
+            site.wait_serving("112")
+            site.set("checked")
+            site.wait_serving("333")
+
+
 def test_wait_for_an_undone_release_fails_if_none_serves():
     with open_site(hosts=1, releases="12") as site:
         site.undo()

@@ -64,6 +64,13 @@ enum unit_state after_stopping_back(struct unit_core *self, const struct unit_ev
     return STATE_STALLED_BACK;
 }
 
+/** Without the manifest, only an agent that has seen the whole return knows that no `apply` ran. */
+static bool may_have_restored(const struct unit_core *self)
+{
+    return !self->journal.owes_before && switch_restores_data(self) &&
+           (switch_has_apply(self) || !self->report.was_looked_at);
+}
+
 static enum unit_state end_return(struct unit_core *self, const struct unit_event *event)
 {
     struct journal *journal = &self->journal;
@@ -71,9 +78,8 @@ static enum unit_state end_return(struct unit_core *self, const struct unit_even
     if (!journal->failed)
         journal->detail[0] = '\0'; /* it was no offer */
     if (journal->next_offer[0])
-        retry_note_outcome(
-            self, !journal->now.version[0] ||
-                      (!journal->goes_back && (journal->owes_before || !switch_restores_data(self))));
+        retry_note_outcome(self,
+                           !journal->now.version[0] || (!journal->goes_back && !may_have_restored(self)));
     undrain_forget_failures(self);
     journal->step = STEP_RESTING;
     journal->activated_ms = event->wall_ms;

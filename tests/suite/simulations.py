@@ -39,6 +39,7 @@ PINNED = {
     "fix_hides_a_failed_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 17989066840523..17989066840523",
     "others_arrive_at_another_version": "sim-whole --scenario sick-day --minutes 1 --seeds 17989066842335..17989066842335",
     "rollback_beside_an_empty_host": "sim-whole --scenario sick-day --minutes 1 --seeds 17989114640991..17989114640991",
+    "read_error_during_a_return": "sim-whole --scenario sick-day --minutes 1 --seeds 17989133120698..17989133120698",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

@@ -188,8 +188,9 @@ void back_watch_action(const struct sim_program *program)
     if (core->state == STATE_STARTING && journey->is_ordered && day.versions[linked].no_rollback)
         journey->barrier = linked;
     journey->has_applied |= core->state == STATE_STARTING && day.versions[linked].has_apply;
-    journey->has_restored |= core->state == STATE_APPLYING_BACK ||
-                             (core->journal.step == STEP_RETURNING && program->host->has_read_errors);
+    journey->has_restored |=
+        core->state == STATE_APPLYING_BACK || (core->journal.step == STEP_RETURNING &&
+                                               program->host->has_read_errors && !core->report.was_looked_at);
     journey->has_arrived |= core->state == STATE_RESTING && core->is_recorded && linked == journey->to;
 }
 

@@ -28,7 +28,7 @@ const char *const release_outcome_names[RELEASE_OUTCOME_COUNT] = {"completed", "
 
 static bool find_host(void *context, const struct plan_node *node)
 {
-    return note_match(context, node->node_id);
+    return note_match(context, search_has_named(context, node->node_id) ? NULL : node->node_id);
 }
 
 /* A pin or a new label can take a host out of the stages in the middle of its switch. */

@@ -30,6 +30,7 @@
 #define FLAGS_AFTER_MS  1000  /* one that got flags: however often they change, it asks no more often */
 #define STALE_SPREAD_MS 1000u /* between the waits of hosts at a stale node */
 #define REST_MS         5000u /* for a receipt; a few orders depend on the time */
+#define BEHIND_MS       2000  /* instead of HOLD_MS, at a node that may only have to catch up */
 #define HOLD_MS                                                                                              \
     5000 /* one that was told nothing: so late, or up to twice as late, that many don't come at once */
 
@@ -542,12 +543,14 @@ static void keep_readable(json_t *offers, struct arena *arena)
     }
 }
 
-static int sync_after_ms(const char *hold, bool has_offers, enum sync_flags flags)
+static int sync_after_ms(const struct host_sync *self, const char *hold, bool has_offers,
+                         enum sync_flags flags)
 {
+    const uint32_t hold_ms = self->standing.is_newer ? BEHIND_MS : HOLD_MS;
     uint32_t spread = 0;
     if (hold != NULL)
         random_bytes(&spread, sizeof spread);
-    return hold != NULL              ? HOLD_MS + (int)(spread % HOLD_MS)
+    return hold != NULL              ? (int)(hold_ms + spread % hold_ms)
            : has_offers              ? OFFER_AFTER_MS
            : flags == SYNC_FLAGS_ALL ? FLAGS_AFTER_MS
                                      : SYNC_AFTER_MS;
@@ -591,12 +594,13 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
         json_array_clear(orders->restarts);
     const bool has_offers =
         is_left_behind ? had_work : has_work(orders); /* or the host would ask for them again at once */
-    out->json = json_pack("{s:s, s:I, s:I, s:s?, s:o, s:o, s:o*, s:i, s:i}", "cluster_id", node->cluster_id,
-                          "generation", (json_int_t)node->generation, "index", (json_int_t)out->index, "hold",
-                          hold, "offers", orders->offers, "relay_orders", relay_orders, "restarts",
-                          orders->restarts, "node_level", (int)FSM_LEVEL, "sync_after_ms",
-                          sync_after_ms(is_left_behind && next->orders != SYNC_ORDERS_NONE ? NULL : hold,
-                                        has_offers, next->flags));
+    out->json =
+        json_pack("{s:s, s:I, s:I, s:s?, s:o, s:o, s:o*, s:i, s:i}", "cluster_id", node->cluster_id,
+                  "generation", (json_int_t)node->generation, "index", (json_int_t)out->index, "hold", hold,
+                  "offers", orders->offers, "relay_orders", relay_orders, "restarts", orders->restarts,
+                  "node_level", (int)FSM_LEVEL, "sync_after_ms",
+                  sync_after_ms(self, is_left_behind && next->orders != SYNC_ORDERS_NONE ? NULL : hold,
+                                has_offers, next->flags));
     add_staged(self->staged, next->orders == SYNC_ORDERS_ALL, out->json);
     json_object_set_new(out->json, "history", json_string(self->history));
     if (self->obstacle != NULL && self->report.followed != NULL)

@@ -16,7 +16,7 @@ bool slots_spare_last_host(const struct slots *self, const struct seat *seat)
 {
     const struct host *host = &self->seats->host;
     struct plan *plan = seat->plan;
-    if (!budget_is_limited(plan, seat->node.stage) || !lease_has_stake(host, self->seats->row) ||
+    if (!budget_is_limited(plan, seat->node.stage) ||
         witness_judge(self->apply, plan, host, budget_limit(plan, seat->node.stage), 0) != WITNESS_MISSING)
         return false;
     if (plan->budget.spared == NULL) /* a round finds the hosts that are down */
@@ -33,10 +33,10 @@ void slots_review_spared(struct apply *apply, struct plan *plan)
     if (host_id == NULL)
         return;
     apply_part_begin(apply, &part);
-    const bool is_last = budget_has_waiting(plan) &&
-                         host_read(apply_reader(apply), host_id, apply->arena, &host) &&
-                         lease_has_stake(&host, host_artifact(&host, plan->artifact.name)) &&
-                         witness_judge(apply, plan, &host, 1, 0) == WITNESS_MISSING;
+    const bool is_last =
+        budget_has_waiting(plan) && host_read(apply_reader(apply), host_id, apply->arena, &host) &&
+        (lease_has_stake(&host, host_artifact(&host, plan->artifact.name)) || lease_is_any_held(&host)) &&
+        witness_judge(apply, plan, &host, 1, 0) == WITNESS_MISSING;
     if (is_last && host.artifact_count > 1) /* a plan isn't told when another artifact recovers */
         plan->budget.look_ms = plan_earlier(plan->budget.look_ms, apply->time_ms + BUDGET_ANSWER_MS);
     apply_part_end(apply, &part);

@@ -85,7 +85,8 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
             claim == CLAIM_DEAD && budget_room(plan, seat->node.stage, CLAIM_SERVING) > 0;
         return refuse_host(self, seat, is_ordinary ? CLAIM_SERVING : claim, 0);
     }
-    if (!plan_is_withdrawn(plan) && seat->node.state == NODE_PENDING && is_in_turn_of_rollback(self))
+    if (!plan_is_withdrawn(plan) && seat->node.state == NODE_PENDING && is_in_turn_of_rollback(self) &&
+        slots_spare_last_host(self, seat))
         return refuse_host(self, seat, CLAIM_SERVING, 0);
     if (!needs_no_slot(self, seat, claim)) {
         if (budget_room(plan, seat->node.stage, claim) == 0)
@@ -99,7 +100,7 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
             (group != 0 &&
              slots_ask_partners(self->apply, seat->plan, host, self->apply->time_ms - BUDGET_ANSWER_MS)))
             return refuse_host(self, seat, CLAIM_PARTNER, group);
-        if (slots_spare_last_host(self, seat))
+        if (lease_has_stake(host, self->seats->row) && slots_spare_last_host(self, seat))
             return refuse_host(self, seat, CLAIM_SERVING, 0);
     }
     self->admitted = seat;

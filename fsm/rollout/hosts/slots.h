@@ -41,7 +41,7 @@ void slots_ask_host(const struct slots *self);
 
 /** Answers the host's request for a lease, if it makes one: it gets the lease, has to ask again, or loses its slot. */
 void slots_judge_lease(struct slots *self);
-/** Is it the last host that serves? Then the plan gives turns only to hosts that are down. */
+/** Does no other host serve? Then the plan gives turns only to hosts that are down. */
 bool slots_spare_last_host(const struct slots *self, const struct seat *seat);
 /** Ends that once the host has a witness, or is down itself. */
 void slots_review_spared(struct apply *apply, struct plan *plan);

@@ -136,7 +136,9 @@ def test_errors_that_end_with_a_rollback_keep_the_version_withdrawn():
         with outage(hosts):
             wait_for("the later outage", lambda: "shop 1 began to fail" in read_status(cluster), 240)
             assert "undo shop --version 1" not in read_status(cluster)
-            assert "uncertain" not in read_status(cluster) and "--despite withdrawn" in release(cluster, archive, code=8)
+            assert "uncertain" not in read_status(cluster)
+            said = release(cluster, archive, code=9)
+            assert "--despite withdrawn" in said and "Check web-0 (fails requests)" in said, said
 
 
 def test_failing_old_hosts_hold_the_stage_through_a_restart_of_the_node():

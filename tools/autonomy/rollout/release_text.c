@@ -154,7 +154,7 @@ static const char *say_end(struct cli *cli, const json_t *plan, enum cli_exit ex
                             member_text(cli, guard, "running"), member_text(cli, guard, "hosts"),
                             member_text(cli, guard, "requests"),
                             *hosts ? arena_printf(&cli->arena, " Left out so far: %s.", hosts) : "");
-    if (exit == CLI_ROLLED_BACK)
+    if (exit == CLI_ROLLED_BACK || member_is(cli, plan, "condition", "rolled_back"))
         return arena_printf(&cli->arena, "%s.%s%s%s", member_text(cli, plan, "text"),
                             *hosts ? arena_printf(&cli->arena, " Check %s.", hosts) : "",
                             *why ? " The reason: " : "", why);

@@ -42,6 +42,7 @@ PINNED = {
     "rollback_beside_an_empty_host": "sim-whole --scenario sick-day --minutes 1 --seeds 17989114640991..17989114640991",
     "read_error_during_a_return": "sim-whole --scenario sick-day --minutes 1 --seeds 17989133120698..17989133120698",
     "release_meets_a_rollbacks_turn": "sim-whole --scenario sick-day --minutes 1 --seeds 17989143010763..17989143010763",
+    "open_plan_hides_a_retry": "sim-whole --scenario sick-day --minutes 1 --seeds 17989149191021..17989149191021",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

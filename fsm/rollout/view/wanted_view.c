@@ -81,13 +81,17 @@ static bool must_abort(const struct seats *seats, const struct host_facts *facts
            (!seats->is.has_nothing || (to->uninstalls && !to->may_be_innocent));
 }
 
-static void add_retry(const struct seats *seats, const char *installed, struct arena *arena,
+/* Every third try is for the completed version, because that of an open plan may never start. */
+static void add_retry(const struct seats *seats, const struct host_facts *facts, struct arena *arena,
                       struct plan_wish *wish)
 {
+    const char *installed = facts->installed;
     struct wanted_host is = seats->is;
     is.on = installed;
     is.has_nothing = installed == NULL;
-    const struct wanted_plan *plan = wanted_find_retry(seats->plans, seats->count, &is);
+    const struct wanted_plan *plan = wanted_find_retry(seats->plans, seats->count, &is, true);
+    if (plan == NULL || facts->attempt == 0 || facts->attempt % 3 != 0)
+        plan = wanted_find_retry(seats->plans, seats->count, &is, false);
     if (plan == NULL || version_same(plan->version, HOST_NO_VERSION))
         return;
     wish->retry = arena_printf(arena, "%s", plan->version);
@@ -241,7 +245,7 @@ void plan_wanted_by_facts(struct reader reader, const struct host *host, const c
     if (facts != NULL) {
         out->is_rollback |= leaves_unrecorded_bad(&seats, facts->installed, &wanted);
         keep_behind_barrier(&seats, facts->installed, out);
-        add_retry(&seats, facts->installed, arena, out);
+        add_retry(&seats, facts, arena, out);
         add_rescue(&seats, facts, arena, out);
     }
     add_terms(&seats, out);

@@ -456,7 +456,7 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
 }
 
 const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, size_t plan_count,
-                                            const struct wanted_host *host)
+                                            const struct wanted_host *host, bool only_completed)
 {
     if (host->is_pinned || host->by_hand_ms != 0)
         return NULL;
@@ -467,7 +467,8 @@ const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, siz
             continue;
         const bool is_completed = plan->phase == PLAN_COMPLETED;
         /* An empty host may have lost the offer to a newer plan before its failure was on record. */
-        if (offers_now(plan) && (host->has_nothing ? is_completed : plan->failed_ms != 0 || plan->had_turn))
+        if (offers_now(plan) && (is_completed || !only_completed) &&
+            (host->has_nothing ? is_completed : plan->failed_ms != 0 || plan->had_turn))
             return wanted_find_barrier(plans, plan_count, find_origin(plans, plan_count, host),
                                        plan->version) == NULL
                        ? plan

@@ -125,7 +125,7 @@ bool wanted_is_rollback(const struct wanted_plan *plans, size_t plan_count, cons
                         const struct wanted *wanted);
 /** The plan whose version a host may try again while nothing serves there. NULL: none */
 const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, size_t plan_count,
-                                            const struct wanted_host *host);
+                                            const struct wanted_host *host, bool only_completed);
 /** Does the host run nothing, or what was taken back; and was that not done by hand since? */
 bool wanted_adrift(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host);
 /** May an adopted host go to this version, which a plan from before the recovery brings? Lost plans may have had no_rollback. */

@@ -388,8 +388,9 @@ static void empty_host_retries_without_a_failure_on_record(void **state)
                                          .may_have = true,
                                          .has = true,
                                          .offers = true}};
-    assert_ptr_equal(wanted_find_retry(plans, 2, &(struct wanted_host){.has_nothing = true}), &plans[1]);
-    assert_null(wanted_find_retry(plans, 2, &(struct wanted_host){.on = "0"}));
+    assert_ptr_equal(wanted_find_retry(plans, 2, &(struct wanted_host){.has_nothing = true}, false),
+                     &plans[1]);
+    assert_null(wanted_find_retry(plans, 2, &(struct wanted_host){.on = "0"}, false));
 }
 
 static int set_up(void **state)

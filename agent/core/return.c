@@ -77,9 +77,12 @@ static enum unit_state end_return(struct unit_core *self, const struct unit_even
     report_outcome(self, journal->next_offer, journal->detail);
     if (!journal->failed)
         journal->detail[0] = '\0'; /* it was no offer */
+    const bool may_retry = !journal->now.version[0] || (!journal->goes_back && !may_have_restored(self));
     if (journal->next_offer[0])
-        retry_note_outcome(self,
-                           !journal->now.version[0] || (!journal->goes_back && !may_have_restored(self)));
+        retry_note_outcome(self, may_retry);
+    else if (self->offer.name[0] &&
+             self->offer.offer_id[0]) /* it was withdrawn, perhaps for a plan that gives it no turn */
+        journal->may_retry |= may_retry;
     undrain_forget_failures(self);
     journal->step = STEP_RESTING;
     journal->activated_ms = event->wall_ms;

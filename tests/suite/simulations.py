@@ -43,6 +43,7 @@ PINNED = {
     "read_error_during_a_return": "sim-whole --scenario sick-day --minutes 1 --seeds 17989133120698..17989133120698",
     "release_meets_a_rollbacks_turn": "sim-whole --scenario sick-day --minutes 1 --seeds 17989143010763..17989143010763",
     "open_plan_hides_a_retry": "sim-whole --scenario sick-day --minutes 1 --seeds 17989149191021..17989149191021",
+    "newer_plan_cancels_a_sick_hosts_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 17989156180101..17989156180101",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

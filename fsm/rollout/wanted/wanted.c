@@ -461,20 +461,22 @@ const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, siz
     if (host->is_pinned || host->by_hand_ms != 0)
         return NULL;
     const struct wanted_plan *installed = wanted_decider(plans, plan_count, host->on);
+    bool may_have_lost_offer = host->has_nothing; /* to a newer plan, before its failure was on record */
     for (const struct wanted_plan *plan = plans; plan < plans + plan_count && plan != installed; plan++) {
         if (!concerns(plan) || wanted_taken_back(plan) ||
             wanted_decider(plans, plan_count, plan->version) != plan)
             continue;
         const bool is_completed = plan->phase == PLAN_COMPLETED;
-        /* An empty host may have lost the offer to a newer plan before its failure was on record. */
-        if (offers_now(plan) && (is_completed || !only_completed) &&
-            (host->has_nothing ? is_completed : plan->failed_ms != 0 || plan->had_turn))
+        const bool has_tried = plan->failed_ms != 0 || plan->had_turn;
+        if (offers_now(plan) && (is_completed ? has_tried || may_have_lost_offer
+                                              : has_tried && !host->has_nothing && !only_completed))
             return wanted_find_barrier(plans, plan_count, find_origin(plans, plan_count, host),
                                        plan->version) == NULL
                        ? plan
                        : NULL;
         if (is_completed)
             break;
+        may_have_lost_offer = true;
     }
     return NULL;
 }

@@ -390,7 +390,8 @@ static void empty_host_retries_without_a_failure_on_record(void **state)
                                          .offers = true}};
     assert_ptr_equal(wanted_find_retry(plans, 2, &(struct wanted_host){.has_nothing = true}, false),
                      &plans[1]);
-    assert_null(wanted_find_retry(plans, 2, &(struct wanted_host){.on = "0"}, false));
+    assert_ptr_equal(wanted_find_retry(plans, 2, &(struct wanted_host){.on = "0"}, false), &plans[1]);
+    assert_null(wanted_find_retry(plans + 1, 1, &(struct wanted_host){.on = "0"}, false));
 }
 
 static int set_up(void **state)

@@ -44,6 +44,7 @@ PINNED = {
     "release_meets_a_rollbacks_turn": "sim-whole --scenario sick-day --minutes 1 --seeds 17989143010763..17989143010763",
     "open_plan_hides_a_retry": "sim-whole --scenario sick-day --minutes 1 --seeds 17989149191021..17989149191021",
     "newer_plan_cancels_a_sick_hosts_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 17989156180101..17989156180101",
+    "harmed_host_prepares_a_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 17989157230088..17989157230088",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

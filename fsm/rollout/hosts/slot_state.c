@@ -106,7 +106,7 @@ static bool delays_rollback(const struct slots *self)
 {
     const struct plan *plan = self->holder->plan;
     const struct budget_pool *pool = plan->pool;
-    if (!awaits_lease_of_release(self))
+    if (!awaits_lease_of_release(self) || is_down(self))
         return false;
     for (const struct plan *other = pool->plans; other < pool->plans + pool->count; other++)
         if (plan_is_withdrawn(other) && budget_has_waiting(other) && budget_is_shared(plan, other))

@@ -44,6 +44,16 @@ def test_relay_survives_a_disk_that_is_full_for_one_write() -> None:
     assert run.returncode == 0, run
 
 
+def test_agent_keeps_a_refusal_that_its_disk_could_not_take() -> None:
+    run = play("--scenario", "agent-revert", "--call", ":write:artifacts/shop/journal", "--plays", "1", "--mode", "enospc-on")
+    assert run.returncode == 0, run
+
+
+def test_keeper_starts_on_a_disk_that_takes_no_write() -> None:
+    run = play("--scenario", "keeper", "--call", ":create:artifacts/shop/worker/status.new", "--plays", "1", "--mode", "enospc-on")
+    assert run.returncode == 0, run
+
+
 def test_names_that_a_refusal_leaves_behind_are_found() -> None:
     run = play("--scenario", "found", "--call", ":fsync:.", "--plays", "1", "--mode", "names-stay")
     assert run.returncode == 1 and "HAPPENED" in run.stdout, run

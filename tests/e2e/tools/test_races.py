@@ -104,7 +104,7 @@ def test_push():
 def test_frozen():
     """The same hosts with TLS and a token. The node stays frozen until all of them have the switch."""
     with contextlib.ExitStack() as stack:
-        system = Autonomy(stack, api=ROOMY, secure=True, election_ms=300 if FROZEN == "leader" else PATIENT_MS)
+        system = Autonomy(stack, api=ROOMY, secure=True)
         agents = Agents(stack, system, WATCHERS)
         for role in "no node", FROZEN:
             leader = system.cluster.wait_leader()

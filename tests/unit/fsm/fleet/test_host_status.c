@@ -373,7 +373,7 @@ static void outdated_report_takes_no_host_across_no_rollback(void **state)
     assert_null(self->offer_id);
 }
 
-static void empty_host_retries_without_a_failure_on_record(void **state)
+static void host_retries_without_a_failure_on_record(void **state)
 {
     (void)state;
     const struct wanted_plan plans[] = {{.plan_id = "p2",
@@ -426,7 +426,7 @@ int main(void)
         IN_EACH(wrong_bytes_are_no_start),
         IN_WORLD(5, true, outdated_report_takes_no_host_across_no_rollback),
         IN_WORLD(4, true, outdated_report_takes_no_host_across_no_rollback),
-        cmocka_unit_test(empty_host_retries_without_a_failure_on_record),
+        cmocka_unit_test(host_retries_without_a_failure_on_record),
         cmocka_unit_test(random_detail_changes_no_decision),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

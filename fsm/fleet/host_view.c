@@ -186,7 +186,9 @@ static const char *name_old_retry(struct reader reader, const struct host *host,
                                   const struct host_artifact *row, const struct host_told *now,
                                   struct arena *arena)
 {
-    if (!now->failed || host_has_facts(now) || !host->answers || !host_row_has_nothing(row) ||
+    const bool has_tried =
+        now->failed || row->action == HOST_REVERT; /* a rollback hides an earlier failure */
+    if (!has_tried || host_has_facts(now) || !host->answers || !host_row_has_nothing(row) ||
         !host_told_same(&row->told, now) || reader_meta(reader)->time_ms < row->since_ms + OLD_RETRY_MS)
         return NULL;
     return arena_printf(arena, "retry.%" PRIu64, row->since_ms);

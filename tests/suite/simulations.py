@@ -14,6 +14,7 @@ PINNED = {
     "thawed_node_is_elected": "sim-whole --scenario bad-day --minutes 2 --seeds 17988722830307..17988722830307",
     "old_agent_moves_unseen": "sim-whole --scenario bad-day --minutes 2 --seeds 17988722830309..17988722830309",
     "host_returns_to_a_thawed_node": "sim-whole --scenario bad-day --minutes 2 --seeds 17989137750929..17989137750929",
+    "undo_empties_an_old_agent": "sim-whole --scenario bad-day --minutes 2 --seeds 17989185360545..17989185360545",
     "harm_outlasts_a_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810052..17988677810052",
     "undrain_comes_before_overrides": "sim-whole --scenario drain-day --minutes 1 --nodes 1 --seeds 212..212",
     "sick_neighbours_go_first": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810356..17988677810356",

@@ -642,9 +642,15 @@ void openapi_write(const char *version, uint32_t body_bytes_max, struct bytes *o
     json_decref(document);
 }
 
-static void openapi_show(struct request *request)
+static void send_document(struct request *request)
 {
     answer_static(request, 200, "application/json; charset=utf-8", server_openapi(request->server));
+}
+
+/* Writing the document is slow, so neither a node's start nor HTTP's threads do it. */
+static void openapi_show(struct request *request)
+{
+    request_lane(request, LANE_SCAN, send_document);
 }
 
 const struct route openapi_routes[] = {

@@ -1,7 +1,7 @@
-/* GET /openapi.json: the interface as OpenAPI 3.0.3 describes one, made once at start of the tables that the
+/* GET /openapi.json: the interface as OpenAPI 3.0.3 describes one, made from the tables that the
  * node works by: the routes, argument.c, the commands' and answers' field tables, the codes of problems.
  *
- * Threads: openapi_write() the server's owner, openapi_show() HTTP's. */
+ * Threads: any. */
 #pragma once
 
 #include "base/bytes.h"

@@ -70,7 +70,7 @@ struct http_server {
     atomic_bool quiesced;
     _Atomic uint32_t busy;  /* requests between their headers and the end of their answer */
     _Atomic uint32_t calls; /* of the service, under way */
-    struct bytes openapi;   /* made once */
+    struct bytes openapi;   /* empty until its first request */
     char *origins;          /* of pages that may evaluate flags; NULL: none */
     char *ofrep_url;        /* NULL: none */
     char **names;           /* addresses under which it is known; NULL after the last */
@@ -127,8 +127,10 @@ void server_count(const struct http_server *self, struct metrics_http *out)
     admission_count(self->admission, out);
 }
 
-struct span server_openapi(const struct http_server *self)
+struct span server_openapi(struct http_server *self)
 {
+    if (self->openapi.length == 0)
+        openapi_write(service_version(), self->options.body_bytes_max, &self->openapi);
     return bytes_span(&self->openapi);
 }
 
@@ -491,7 +493,6 @@ enum error_code http_server_open(const struct http_options *options, struct http
     self->port = sockets.port;
     descriptors_widen(&self->options, sockets.fds[0]);
     bytes_init(&self->openapi, 0);
-    openapi_write(service_version(), self->options.body_bytes_max, &self->openapi);
     self->admission = admission_new(self->options.connections_max, self->options.connections_per_address_max,
                                     options->proxies);
     self->count = http_count_new();

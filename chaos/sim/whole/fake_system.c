@@ -11,7 +11,6 @@
 #include "chaos/sim/fake_worker.h"
 #include "chaos/sim/whole/world.h"
 #include "chaos/sim/whole/wrap.h"
-#include "node/api/openapi.h"
 #include "node/audit/mirror.h"
 #include "node/client/outside.h"
 #include "node/http/lane.h"
@@ -66,12 +65,6 @@ WRAP(listen_open, enum error_code, const char *address, struct listen_sockets *o
 WRAP(disk_move, enum error_code, const char *from, const char *to, struct error *error)
 {
     return fake_disk_move(from, to, error);
-}
-
-/* Writing the document would take longer than the rest of a start. */
-WRAP(openapi_write, void, const char *version, uint32_t body_bytes_max, struct bytes *out)
-{
-    (void)version, (void)body_bytes_max, (void)out;
 }
 
 void heap_in_huge_pages(void)

@@ -37,8 +37,9 @@ def test_leader_that_cannot_be_called_hands_over() -> None:
             SickCluster.make_leader(fleet.cluster, first)
             with dropping(match):
                 began = time.monotonic()
+                said = cli(cli_env(fleet.cluster), "kill-switch", "activate", switch, "--reason", "test", check=False)  # at its default timeout
+                assert said.returncode == 0, said.stderr
                 wait_for("another leader", lambda: 200 in (health(node, "write-ready") for node in fleet.cluster.nodes[1:]))
-                fleet.change("POST", f"/v1/kill-switches/{switch}/activate", {"reason": "test"}, start=1)
                 print(f"# {match}: changes resumed after {time.monotonic() - began:.1f} s")
                 assert fleet.wait_for_switch(switch, 120)
                 wait_for("the row", lambda: blocked(second) == {"path/n1"})

@@ -171,12 +171,15 @@ static const struct flag with_switch_activate[] = {
      .help = "activate on the answering node immediately, even without a quorum; it tells the others"},
     {0}};
 
+/* A leader whose API is blocked needs up to three seconds to hand over. */
+static const struct flag with_server_stop[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("5s"), REQUEST_ROW, {0}};
+
 static const struct command kill_switch_activate_row = {
     .path = "kill-switch activate",
     .summary = "Set a switch's flags to their safe values",
     .run = run_switch_activate,
     .say = say_switch,
-    .sets = {with_switch_activate, with_server_write, with_output_text},
+    .sets = {with_switch_activate, with_server_stop, with_output_text},
     .positional = "NAME",
     .names = NAMES_SWITCHES,
     .positional_min = 1,

@@ -392,8 +392,10 @@ void stall_offer_removal(struct view *view, const struct plan *plan, struct aren
 
 bool stall_awaits_only_recovery(const struct plan *plan)
 {
+    const uint64_t *slots = plan->budget.slots;
     return budget_count_unserved(plan) > 0 && !budget_has_waiting(plan) &&
-           plan_exposed(plan) + budget_count_switching(plan) + plan->budget.slots[SLOT_PARKED] == 0;
+           plan_exposed(plan) + budget_count_switching(plan) + slots[SLOT_PARKED] + slots[SLOT_PREPARING] ==
+               0;
 }
 
 struct arrivals {

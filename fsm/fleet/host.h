@@ -258,6 +258,7 @@ struct host_artifact {
     uint64_t lease_ms;           /* of its first request, of the grant, and of a rollback's end */
     /* another worker that went down during its lease, until that serves again or the version changes */
     const char *harmed;
+    bool gives_way; /* it has its offer but no slot, and stops nothing without a lease. Since level 6 */
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {

@@ -22,7 +22,7 @@ static void drop_offers(struct host *host)
         struct host_artifact *row = &host->artifacts[i];
         if (host_row_has_offer(row))
             row->plan_id = row->version = row->offer_id = NULL;
-        row->holds_offer = false;
+        row->holds_offer = row->gives_way = false;
     }
 }
 

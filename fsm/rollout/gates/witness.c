@@ -32,7 +32,7 @@ static void add_name(struct witness_names *names, const struct host *host, struc
 /* An agent before 0.6.0 begins without asking, so an offer counts as a lease until its host asks for one. */
 static bool may_stop_unasked(const struct census *self, const struct host_artifact *row)
 {
-    return host_row_has_offer(row) && !row->holds_offer && row->lease != LEASE_ASKING &&
+    return host_row_has_offer(row) && !row->holds_offer && !row->gives_way && row->lease != LEASE_ASKING &&
            (self->plan == NULL || row->offered_ms > self->plan->budget.excused_ms);
 }
 

@@ -92,24 +92,13 @@ void slots_ask_host(const struct slots *self)
     self->seats->row->evidence.asked_ms = self->apply->time_ms;
 }
 
-/* Until it gets a lease, a serving host is safe without its slot. */
-static bool awaits_lease_of_release(const struct slots *self)
+/* It may be the plan's own rollback, or one that has just begun and lists no waiting hosts yet. */
+static bool delays_rollback(const struct plan *plan)
 {
-    const struct seat *seat = self->holder;
-    return self->apply->level >= LEVEL_6 && !plan_is_withdrawn(seat->plan) &&
-           budget_is_limited(seat->plan, seat->node.stage) && host_row_has_offer(self->seats->row) &&
-           lease_holds_back(&self->seats->host, self->seats->row);
-}
-
-/* A download or a check can take minutes, in which other hosts would keep a bad version. */
-static bool delays_rollback(const struct slots *self)
-{
-    const struct plan *plan = self->holder->plan;
     const struct budget_pool *pool = plan->pool;
-    if (!awaits_lease_of_release(self) || is_down(self))
-        return false;
     for (const struct plan *other = pool->plans; other < pool->plans + pool->count; other++)
-        if (plan_is_withdrawn(other) && budget_has_waiting(other) && budget_is_shared(plan, other))
+        if (plan_is_withdrawn(other) && (plan_exposed(other) > 0 || budget_has_waiting(other)) &&
+            budget_is_shared(plan, other))
             return true;
     return false;
 }
@@ -122,7 +111,8 @@ static uint64_t find_patience_ms(const struct slots *self)
     const uint64_t half_ms = plan_wave_ms(seat->plan) / 2;
     const bool was_down =
         seat->node.budget.was_down && seat->node.budget.had_no_stake && lease_is_known_to(&self->seats->host);
-    if (self->apply->level >= LEVEL_6 && (plan_is_withdrawn(seat->plan) || delays_rollback(self)) &&
+    if (self->apply->level >= LEVEL_6 &&
+        (plan_is_withdrawn(seat->plan) || (!was_down && delays_rollback(seat->plan))) &&
         budget_is_limited(seat->plan, seat->node.stage) && seat->plan->node_count <= QUICK_LOOK_HOSTS_MAX &&
         (lease_holds_back(&self->seats->host, self->seats->row) || was_down))
         return plan_earlier(half_ms, BUDGET_ANSWER_MS);
@@ -137,7 +127,25 @@ static bool is_unreachable(const struct slots *self)
             self->apply->time_ms >= seat->node.updated_ms + plan_wave_ms(seat->plan));
 }
 
-/* An operator or a deadline has let a plan continue past the host, or a rollback needs its slot. */
+static bool is_preparing(const struct seats *seats)
+{
+    return host_row_has_offer(seats->row) && !is_switching(seats) && seats->row->lease != LEASE_ASKING;
+}
+
+/* A download or a check can take minutes, in which other hosts would keep a bad version. A serving host is safe without its slot,
+ * because its lease depends on the room at that time. */
+static bool gives_way(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    const struct seat *seat = self->holder;
+    return self->apply->level >= LEVEL_6 && is_preparing(seats) && !is_down(self) &&
+           lease_holds_back(&seats->host, seats->row) && budget_is_limited(seat->plan, seat->node.stage) &&
+           (seat->node.budget.slot == SLOT_PREPARING ||
+            (self->apply->time_ms >= seat->node.updated_ms + BUDGET_ANSWER_MS &&
+             delays_rollback(seat->plan)));
+}
+
+/* An operator or a deadline has let a plan continue past the host. */
 static bool is_excused(const struct slots *self)
 {
     const struct seats *seats = self->seats;
@@ -148,13 +156,9 @@ static bool is_excused(const struct slots *self)
                         : own->slot != SLOT_NONE ? seats->row->offered_ms
                         : evidence->asked != 0   ? evidence->asked_ms
                                                  : UINT64_MAX;
-    const bool is_preparing =
-        host_row_has_offer(seats->row) && !is_switching(seats) && seats->row->lease != LEASE_ASKING;
     if (self->apply->level >= LEVEL_6 && own->slot == SLOT_SWITCHING && !slots_is_away(self)) {
-        if (!is_preparing)
+        if (!is_preparing(seats))
             return false;
-        if (self->apply->time_ms >= seats->row->offered_ms + BUDGET_ANSWER_MS && delays_rollback(self))
-            return true;
         if (is_down(self) && seats->row->since_ms > since_ms) /* it may have been switching until then */
             since_ms = seats->row->since_ms;
     }
@@ -314,15 +318,14 @@ static enum slot find_next_slot(const struct slots *self)
         return SLOT_NONE;
     if (has_offer && waits_with_offer(row) && (!is_down(self) || self->holder->node.budget.was_down))
         return SLOT_PARKED;
-    if (slot == SLOT_EXCUSED && row->lease == LEASE_ASKING && awaits_lease_of_release(self))
-        return SLOT_SWITCHING; /* its lease depends on whether there is room now */
-    if (slot == SLOT_EXCUSED || is_excused(self))
+    if (slot == SLOT_EXCUSED || (slot != SLOT_PREPARING && is_excused(self)))
         return SLOT_EXCUSED;
     if (self->apply->level >= LEVEL_6 && slot == SLOT_DOWN && !has_offer && !is_unreachable(self))
         return SLOT_DOWN; /* its agent's own retries are no progress, and must not hide a stall */
     if (!is_unreachable(self))
         return !is_open || (!has_begun && waits_with_offer(row)) ? find_final_slot(self)
                : slot == SLOT_RECALLED                           ? slot
+               : gives_way(self)                                 ? SLOT_PREPARING
                                                                  : SLOT_SWITCHING;
     if (slot == SLOT_RECALLED)
         return find_slot_after_recall(self, has_begun);
@@ -370,8 +373,9 @@ static struct seat *find_holder(const struct slots *self)
 static void watch_holder(const struct slots *self)
 {
     const struct seat *seat = self->holder;
-    if (seat == NULL || self->seats->row == NULL || seat->node.budget.slot > SLOT_RECALLED ||
-        (seat->node.budget.slot == SLOT_SWITCHING && !budget_is_limited(seat->plan, seat->node.stage)))
+    const enum slot slot = seat != NULL ? seat->node.budget.slot : SLOT_NONE;
+    if (seat == NULL || self->seats->row == NULL || (slot > SLOT_RECALLED && slot != SLOT_PREPARING) ||
+        (slot == SLOT_SWITCHING && !budget_is_limited(seat->plan, seat->node.stage)))
         return;
     const struct evidence *evidence = &self->seats->row->evidence;
     const uint64_t patience_ms = find_patience_ms(self), now_ms = self->apply->time_ms;
@@ -502,7 +506,7 @@ void slots_recall(struct slots *self)
         return;
     const enum slot slot = seat->node.budget.slot;
     const bool has_begun = has_begun_turn(self->seats, slot);
-    if (slot == SLOT_PARKED || slot == SLOT_AWAY || (slot == SLOT_EXCUSED && !has_begun && !is_down(self)))
+    if (slot >= SLOT_PARKED || (slot == SLOT_EXCUSED && !has_begun && !is_down(self)))
         give_up_slot(self, SLOT_NONE);
     if (slot != SLOT_SWITCHING)
         return;

@@ -252,9 +252,13 @@ void slots_end(const struct slots *self)
         return;
     const bool holds = (slot == SLOT_PARKED || (slot == SLOT_AWAY && self->seats->host.answers)) &&
                        budget_is_limited(self->holder->plan, self->holder->node.stage);
-    if (holds != self->holds_offer &&
+    const bool gives_way = slot == SLOT_PREPARING;
+    if ((holds != self->holds_offer ||
+         gives_way != (self->seats->row != NULL && self->seats->row->gives_way)) &&
         host_read(apply_reader(self->apply), self->seats->host.host_id, self->apply->arena, &host)) {
-        host_add_artifact(&host, self->artifact, self->apply->arena)->holds_offer = holds;
+        struct host_artifact *row = host_add_artifact(&host, self->artifact, self->apply->arena);
+        row->holds_offer = holds;
+        row->gives_way = gives_way;
         host_write(self->apply, &host);
     }
     tell_partners(self->apply, self->seats->all->plan->pool, self->seats->host.host_id, self);

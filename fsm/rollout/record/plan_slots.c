@@ -2,8 +2,8 @@
 
 #include "fsm/rollout/record/plan.h"
 
-static const char *const slot_names[SLOT_COUNT] = {"none", "switching", "recalled", "down",
-                                                   "lost", "excused",   "parked",   "away"};
+static const char *const slot_names[SLOT_COUNT] = {"none",    "switching", "recalled", "down",     "lost",
+                                                   "excused", "parked",    "away",     "preparing"};
 static const char *const claim_names[CLAIM_COUNT] = {"none", "serving", "out",
                                                      "dead", "partner", "partner_late"};
 
@@ -62,5 +62,6 @@ static const struct field plan_fields[] = {
     ROW(plan_budget, doubted_ms, FIELD_U64, .level = LEVEL_6),
     ROW(plan_budget, can_rescue, FIELD_BOOL, .level = LEVEL_6),
     ROW(plan_budget, wary_ms, FIELD_U64, .level = LEVEL_6),
+    ROW(plan_budget, slots[SLOT_PREPARING], FIELD_U64, .level = LEVEL_6),
 };
 const struct schema plan_budget_schema = SCHEMA("plan budget", struct plan_budget, plan_fields);

@@ -15,9 +15,10 @@ enum slot {
     SLOT_DOWN,
     SLOT_LOST, /* it went silent, which holds up only the operation that switched it */
     /* The host isn't out: */
-    SLOT_EXCUSED, /* it didn't serve before either, or an operator or a rollback has continued past it */
-    SLOT_PARKED,  /* it has the offer and waits for its window, a hold or a free slot */
-    SLOT_AWAY,    /* it has the offer, hasn't begun, and doesn't answer */
+    SLOT_EXCUSED,   /* it doesn't serve; but it didn't before either, or an operator has continued past it */
+    SLOT_PARKED,    /* it has the offer and waits for its window, a hold or a free slot */
+    SLOT_AWAY,      /* it has the offer, hasn't begun, and doesn't answer */
+    SLOT_PREPARING, /* it serves, and has let a rollback pass while it downloads or checks. Since level 6 */
     SLOT_COUNT
 };
 

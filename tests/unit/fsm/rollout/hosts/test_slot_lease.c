@@ -170,6 +170,81 @@ static void restart_passes_a_machine_that_died_before_its_lease(void **state)
     assert_turns("1");
 }
 
+static void upgrade_agents(void)
+{
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i].takes_leases = true;
+    assert_turns("");
+}
+
+/* Its canary is the first host that the rollback's round meets. */
+static void begin_fix_and_rollback(void)
+{
+    ship(1, "");
+    upgrade_agents();
+    create("p3", 3, HOST(0) ", \"max_parallel\": 1", "");
+    assert_turns("0");
+    steer(STAGED);
+    assert_turns("0");
+    wait_seconds(16);
+    assert_turns("01");
+}
+
+static void fix_that_still_downloads_lets_a_rollback_pass(void **state)
+{
+    (void)state;
+    begin_fix_and_rollback();
+    const struct plan fix = read_plan("p3");
+    assert_int_equal(budget_count_unserved(&fix), 0);
+    assert_true(gets_lease(1));
+    assert_false(gets_lease(0));
+}
+
+static void host_that_gives_way_is_a_witness(void **state)
+{
+    (void)state;
+    begin_fix_and_rollback();
+    for (uint32_t i = 2; i < HOSTS; i++)
+        remove_host(i);
+    assert_true(gets_lease(1));
+}
+
+static void rollback_passes_its_own_host_that_still_downloads(void **state)
+{
+    (void)state;
+    ship(1, "");
+    upgrade_agents();
+    steer(STAGED);
+    assert_turns("0");
+    wait_seconds(16);
+    assert_turns("01");
+    finish(1, ARRIVES);
+    wait_seconds(16);
+    assert_turns("02");
+    assert_false(gets_lease(0));
+}
+
+static void later_stage_does_not_wait_for_a_host_that_goes_to_the_fix(void **state)
+{
+    (void)state;
+    create("p2", 2, HOST(0) ", \"max_parallel\": 1" THEN "\"max_parallel\": 1", "");
+    assert_string_equal(finish_all(1), "222222");
+    upgrade_agents();
+    create("p3", 3, HOST(0) ", \"max_parallel\": 1", "");
+    steer(STAGED);
+    wait_seconds(16);
+    assert_turns("01");
+}
+
+static void slow_download_keeps_its_slot_without_a_rollback(void **state)
+{
+    (void)state;
+    upgrade_agents();
+    release(2, 1, "");
+    wait_seconds(60);
+    assert_turns("0");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -185,6 +260,11 @@ int main(void)
         TEST(restart_yields_like_a_plan),
         TEST(worker_that_has_just_exited_is_no_witness),
         TEST(restart_passes_a_machine_that_died_before_its_lease),
+        TEST(fix_that_still_downloads_lets_a_rollback_pass),
+        TEST(host_that_gives_way_is_a_witness),
+        TEST(rollback_passes_its_own_host_that_still_downloads),
+        TEST(later_stage_does_not_wait_for_a_host_that_goes_to_the_fix),
+        TEST(slow_download_keeps_its_slot_without_a_rollback),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

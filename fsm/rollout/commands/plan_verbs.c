@@ -18,6 +18,7 @@
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
 #include "fsm/rollout/wanted/pruned.h"
+#include "fsm/rollout/wanted/seat.h"
 
 bool plan_permit(struct apply *apply, const struct plan *plan, enum plan_event event)
 {
@@ -411,6 +412,7 @@ static void roll_back(struct apply *apply, struct plan *plan, const struct plan_
         if (plan->stages[i].phase == STAGE_PROMOTED)
             plan->stages[i].phase = STAGE_ROLLED_BACK; /* a halted stage stays halted */
     plan->halted = false;                              /* what it says is about offers */
+    plan->budget.may_rescue &= plan_was_moved_automatically(plan);
     plan_enter(apply, plan, PLAN_EVENT_ROLLBACK);
     if (request->policy == REVERT_KEEP)
         plan->repeated_ms = 0;

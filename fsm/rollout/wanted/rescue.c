@@ -14,6 +14,18 @@ static bool has_left(const struct host_artifact *row, const char *version)
     return row->evidence.ran_count > 1 && version_same(row->evidence.ran[1], version);
 }
 
+static bool may_return_to(const struct seats *seats, const struct wanted_plan *plan)
+{
+    return plan->phase == PLAN_ROLLED_BACK && seat_of(seats, plan)->plan->budget.may_rescue;
+}
+
+/* It passed its probe before it failed, and must not hide the version that served before. */
+static bool is_failed_fix(const struct seats *seats, const char *version)
+{
+    const struct wanted_plan *plan = wanted_decider(seats->plans, seats->count, version);
+    return plan != NULL && plan->failed_ms != 0 && !may_return_to(seats, plan);
+}
+
 /* A host that was offline for as long as a version served has never reported it as healthy. */
 static const char *find_last_served(const struct seats *seats)
 {
@@ -22,7 +34,10 @@ static const char *find_last_served(const struct seats *seats)
         evidence_is_down_since(&seats->host, seats->row, newest->ended_ms) &&
         !has_left(seats->row, newest->version))
         return newest->version;
-    return seats->is.ran_count > 0 ? seats->is.ran[0] : NULL;
+    for (size_t i = 0; i < seats->is.ran_count; i++)
+        if (!is_failed_fix(seats, seats->is.ran[i]))
+            return seats->is.ran[i];
+    return NULL;
 }
 
 struct plan *rescue_find_plan(const struct seats *seats, const char *installed)
@@ -34,10 +49,10 @@ struct plan *rescue_find_plan(const struct seats *seats, const char *installed)
         return NULL;
     const struct wanted_plan *left = wanted_decider(seats->plans, seats->count, served),
                              *home = wanted_decider(seats->plans, seats->count, installed);
-    if (left == NULL || !wanted_taken_back(left) || !left->is_automatic || (home != NULL && home < left))
+    if (left == NULL || !may_return_to(seats, left) || (home != NULL && home < left))
         return NULL;
     struct plan *plan = seat_of(seats, left)->plan;
-    return plan->budget.may_rescue && !plan->budget.is_paused ? plan : NULL;
+    return plan->budget.is_paused ? NULL : plan;
 }
 
 bool rescue_is_arrival(const struct plan *plan, const struct host_artifact *row)

@@ -1,8 +1,8 @@
 /* A host that an automatic rollback has left down tries the version that last served on it. Since level 6.
  *
  * The rollback is a diagnosis, and a destination that starts nowhere puts it in doubt. One host tries at a time, and the others keep
- * starting the destination as a control. Never after a person's undo, or a verdict on errors or signs. An agent whose data was
- * restored doesn't ask. */
+ * starting the destination as a control. Never if a person began the rollback, or after a verdict on errors or signs. Repeating
+ * the rollback or giving it up changes nothing about that. An agent whose data was restored doesn't ask. */
 #pragma once
 
 #include "fsm/rollout/wanted/seat.h"

@@ -6,6 +6,7 @@ import time
 
 from edge import Archive, Host, text_of
 from harness import cli, cli_env, main, wait_for
+from network import free_port
 from real_faults import stopped
 from agent.test_edge_fleet import fleet
 from agent.test_edge_updates import set_window
@@ -448,6 +449,37 @@ def test_stranded_host_returns_although_the_destination_serves_elsewhere():
             site.wait_serving("12", 400)
 
 
+def follow_advice_while_stranded(ending):
+    with open_site(hosts=2) as site:
+        reach_last_stage(site)
+        site.set("nostart-1", "crash-2")
+        site.wait_status("The rollback is stalled")
+        site.follow_advice(ending)
+        site.clear("crash-2")
+        site.wait_serving("22", 400)
+
+
+def test_stranded_hosts_return_after_the_rollback_is_repeated():
+    follow_advice_while_stranded("rollback --pace staged")
+
+
+def test_stranded_hosts_return_after_the_rollback_is_given_up():
+    follow_advice_while_stranded("--policy keep")
+
+
+def test_stranded_host_returns_after_a_fix_that_served_for_a_moment():
+    with open_site(hosts=1) as site:
+        set_limits(site.hosts[0], free_bytes=1, start_seconds=20)
+        reach_last_stage(site)
+        site.set("nostart-1", "crash-2")
+        site.wait_status("The rollback is stalled")
+        site.start_release("3", prove="5m")
+        wait_for("the fix on record", lambda: site.ask("/v1/hosts/web-0")["artifacts"][0]["verdict"] == "serving")
+        site.set("crash-3")
+        site.clear("crash-2")
+        site.wait_serving("2", 400)
+
+
 def test_undo_gets_past_a_machine_that_died_in_maintenance():
     with open_site(hosts=2, releases="12") as site:
         run(site.cluster, "fleet", "drain", "web-1", "--wait")
@@ -458,16 +490,27 @@ def test_undo_gets_past_a_machine_that_died_in_maintenance():
 
 
 def test_fix_that_is_still_checking_gives_way_to_a_rollback():
-    with open_site(releases="12") as site:
-        set_limits(site.hosts[2], free_bytes=1, check_seconds=600)
+    """Its canary is also the only other host that serves."""
+    with open_site(hosts=2, releases="12") as site:
+        set_limits(site.hosts[0], free_bytes=1, check_seconds=600)
         check = f"touch {site.work}/checking; until test -e {site.work}/checked; do sleep 0.5; done"
-        site.start_release("3", "--canary", "web-2", check=["sh", "-c", check])
+        site.start_release("3", "--canary", "web-0", check=["sh", "-c", check])
         wait_for("the check", (site.work / "checking").exists)
-        with site.keeps_serving(2):
+        with site.keeps_serving(1):
             run(site.cluster, "rollout", "undo", "app", "--version", "2", "--yes")
-            site.wait_serving("112")
+            site.wait_serving("21")
             site.set("checked")
-            site.wait_serving("333")
+            site.wait_serving("33")
+
+
+def test_host_that_is_down_goes_back_if_its_fix_cannot_be_downloaded():
+    with open_site(hosts=1, releases="12") as site:
+        site.set("crash-2")
+        site.wait_serving("-")
+        site.start_release("3", "--url", f"http://127.0.0.1:{free_port()}/app-3.tar")
+        wait_for("the offer", lambda: "version=3" in site.hosts[0].log())
+        run(site.cluster, "rollout", "undo", "app", "--version", "2", "--yes")
+        site.wait_serving("1")
 
 
 def test_wait_for_an_undone_release_fails_if_none_serves():

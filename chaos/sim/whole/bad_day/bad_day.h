@@ -13,13 +13,12 @@ struct bad_day {
         ignores_one_per; /* every release has `one_per: site`; the operator has overridden that */
     bool is_sick;        /* hosts are down from the start, and for good; the level is the newest */
     uint64_t released_ms[DAY_VERSIONS_MAX];
-    bool was_undone[DAY_VERSIONS_MAX]; /* by a person */
-    uint64_t despite_down_ms;          /* when the operator last gave that override */
-    bool is_calm;                      /* nothing breaks */
-    uint64_t overridden_ms;            /* when the operator last lifted the budget, or continued past hosts */
-    uint64_t restarted_ms;             /* when the newest restart began */
-    uint64_t killed_ms;                /* when the kill switch was acknowledged; 0: it is off */
-    uint64_t sick_ms, sick_until_ms;   /* the newest fault of a node */
+    uint64_t despite_down_ms;        /* when the operator last gave that override */
+    bool is_calm;                    /* nothing breaks */
+    uint64_t overridden_ms;          /* when the operator last lifted the budget, or continued past hosts */
+    uint64_t restarted_ms;           /* when the newest restart began */
+    uint64_t killed_ms;              /* when the kill switch was acknowledged; 0: it is off */
+    uint64_t sick_ms, sick_until_ms; /* the newest fault of a node */
     const struct process *sick_node;
     uint64_t changed_ms; /* when a fact of truth.h last changed */
     bool has_pager;      /* an alert target, without which no outage is recorded */

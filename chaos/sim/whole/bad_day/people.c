@@ -36,8 +36,6 @@ static bool repeat_command(void)
     if (world.options.trace)
         fprintf(stderr, "operator: %s %s %s: %u\n", last.method, last.path, last.json, reply.status);
     note_overrides();
-    if (reply.status / 100 == 2 && strstr(last.json, "'rollback'") != NULL)
-        day.was_undone[strtoul(last.path + strlen("/v1/rollouts/h"), NULL, 10)] = true;
     if (reply.status / 100 == 2 &&
         strstr(last.path, "/restarts/") != NULL) { /* it replaces one that has stopped */
         up_excuse_hosts(MOVE_RESTART);

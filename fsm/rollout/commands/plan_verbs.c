@@ -395,8 +395,17 @@ static bool only_amends(const struct plan *plan, const struct plan_recover *requ
            (plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE);
 }
 
+/* A person who repeats an automatic rollback, or gives it up, has made no decision against the version. */
+static bool is_own_decision(const struct plan *plan, const struct plan_recover *request)
+{
+    if (plan->phase != PLAN_ROLLED_BACK)
+        return !plan_was_moved_automatically(plan);
+    return request->despite_no_rollback || (!plan_is_withdrawn(plan) && request->policy != REVERT_KEEP);
+}
+
 static void roll_back(struct apply *apply, struct plan *plan, const struct plan_recover *request)
 {
+    plan->budget.may_rescue &= !is_own_decision(plan, request);
     plan->despite_no_rollback |= request->despite_no_rollback;
     if (only_amends(plan, request)) {
         plan->revision++;
@@ -412,7 +421,6 @@ static void roll_back(struct apply *apply, struct plan *plan, const struct plan_
         if (plan->stages[i].phase == STAGE_PROMOTED)
             plan->stages[i].phase = STAGE_ROLLED_BACK; /* a halted stage stays halted */
     plan->halted = false;                              /* what it says is about offers */
-    plan->budget.may_rescue &= plan_was_moved_automatically(plan);
     plan_enter(apply, plan, PLAN_EVENT_ROLLBACK);
     if (request->policy == REVERT_KEEP)
         plan->repeated_ms = 0;

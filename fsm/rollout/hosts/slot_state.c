@@ -318,7 +318,9 @@ static enum slot find_next_slot(const struct slots *self)
         return SLOT_NONE;
     if (has_offer && waits_with_offer(row) && (!is_down(self) || self->holder->node.budget.was_down))
         return SLOT_PARKED;
-    if (slot == SLOT_EXCUSED || (slot != SLOT_PREPARING && is_excused(self)))
+    if (slot == SLOT_PREPARING && has_offer && !has_begun && !is_unreachable(self))
+        return gives_way(self) ? slot : SLOT_PARKED; /* it must be admitted again, also if it has gone down */
+    if (slot == SLOT_EXCUSED || is_excused(self))
         return SLOT_EXCUSED;
     if (self->apply->level >= LEVEL_6 && slot == SLOT_DOWN && !has_offer && !is_unreachable(self))
         return SLOT_DOWN; /* its agent's own retries are no progress, and must not hide a stall */

@@ -52,7 +52,9 @@ struct plan *rescue_find_plan(const struct seats *seats, const char *installed)
     if (left == NULL || !may_return_to(seats, left) || (home != NULL && home < left))
         return NULL;
     struct plan *plan = seat_of(seats, left)->plan;
-    return plan->budget.is_paused ? NULL : plan;
+    /* The immediate pace would stop the host again as soon as it served. */
+    const bool is_hurried = plan_is_withdrawn(plan) && plan->revert.pace == REVERT_IMMEDIATE;
+    return plan->budget.is_paused || is_hurried ? NULL : plan;
 }
 
 bool rescue_is_arrival(const struct plan *plan, const struct host_artifact *row)

@@ -4,7 +4,7 @@ import json
 import signal
 import time
 
-from edge import Archive, Host, text_of
+from edge import Archive, Host, steady, text_of
 from harness import cli, cli_env, main, wait_for
 from network import free_port
 from real_faults import stopped
@@ -472,12 +472,23 @@ def test_stranded_host_returns_after_a_fix_that_served_for_a_moment():
         set_limits(site.hosts[0], free_bytes=1, start_seconds=20)
         reach_last_stage(site)
         site.set("nostart-1", "crash-2")
-        site.wait_status("The rollback is stalled")
+        wait_for("the rollback", lambda: describe(site.cluster, "app-2")["phase"] == "rolled_back")
         site.start_release("3", prove="5m")
-        wait_for("the fix on record", lambda: site.ask("/v1/hosts/web-0")["artifacts"][0]["verdict"] == "serving")
+        wait_for("the fix on record", lambda: site.ask("/v1/hosts/web-0")["artifacts"][0]["version"] == "3")
         site.set("crash-3")
         site.clear("crash-2")
         site.wait_serving("2", 400)
+
+
+def test_no_host_returns_to_a_version_whose_no_rollback_was_overridden():
+    with open_site(hosts=1) as site:
+        reach_last_stage(site, no_rollback=True)
+        site.set("nostart-1", "crash-2")
+        wait_for("the rollback", lambda: describe(site.cluster, "app-2")["phase"] == "rolled_back")
+        run(site.cluster, "rollout", "recover", "app-2", "rollback", "--pace", "staged", "--despite", "no_rollback", "--yes")
+        wait_for("the failed start", lambda: "version 1 failed to start" in site.hosts[0].log())
+        site.clear("crash-2")
+        assert steady(lambda: site.history()[-1] == "-", 150)
 
 
 def test_undo_gets_past_a_machine_that_died_in_maintenance():

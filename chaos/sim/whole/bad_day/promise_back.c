@@ -245,7 +245,7 @@ static bool must_retry(const struct sim_program *program)
             (journey->to == released && !journey->has_restored && !agent_is_older(program->host)));
 }
 
-/* Its destination doesn't start there, its data is untouched, and no person began the rollback. An uninstalled host has arrived. */
+/* Its destination doesn't start there, its data is untouched, and no person began or hurried the rollback. An uninstalled host has arrived. */
 static bool is_stranded(const struct sim_program *program)
 {
     const uint32_t linked = fleet_number(program->link.version), left = journey_of(program)->last_well;
@@ -257,7 +257,8 @@ static bool is_stranded(const struct sim_program *program)
         is_pinned(program))
         return false;
     const struct standing standing = read_standing(left);
-    return !standing.is_open && standing.has_crashed && !standing.is_frozen;
+    return !standing.is_open && standing.has_crashed && !standing.is_frozen &&
+           !(standing.is_withdrawn && standing.is_immediate);
 }
 
 bool promises_have_stranded_host(void)

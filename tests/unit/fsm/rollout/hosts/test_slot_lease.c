@@ -236,6 +236,22 @@ static void later_stage_does_not_wait_for_a_host_that_goes_to_the_fix(void **sta
     assert_turns("01");
 }
 
+static void outage_does_not_send_all_preparing_hosts_to_an_untried_destination(void **state)
+{
+    (void)state;
+    ship(1, "");
+    upgrade_agents();
+    steer(STAGED);
+    for (uint32_t i = 0; i < HOSTS; i++)
+        wait_seconds(16);
+    assert_turns("012345");
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i].more =
+            ", \"facts\": {\"installed\": \"2\", \"health\": \"unhealthy\", \"activity\": \"idle\"}";
+    take_down("012345");
+    assert_in_range(strlen(find_turns()), 1, BUDGET_FIRST_TRIES_MAX);
+}
+
 static void slow_download_keeps_its_slot_without_a_rollback(void **state)
 {
     (void)state;
@@ -264,6 +280,7 @@ int main(void)
         TEST(host_that_gives_way_is_a_witness),
         TEST(rollback_passes_its_own_host_that_still_downloads),
         TEST(later_stage_does_not_wait_for_a_host_that_goes_to_the_fix),
+        TEST(outage_does_not_send_all_preparing_hosts_to_an_untried_destination),
         TEST(slow_download_keeps_its_slot_without_a_rollback),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -19,8 +19,7 @@
 #define PAUSE_MIN_MS    500u
 #define PAUSE_MAX_MS    15000u
 #define CONNECT_MS      10000u
-#define STALLED_SECONDS 30u    /* without a byte: another connection may do better */
-#define HURRY_MS        30000u /* outlasts a node's failover */
+#define STALLED_SECONDS 30u /* without a byte: another connection may do better */
 #define LOOK_BYTES      (4u * 1024u * 1024u)
 #define PROBE_MS        2000u
 
@@ -174,8 +173,8 @@ static enum error_code try_once(const struct fetch *fetch, uint64_t *end_ms, uin
 }
 
 /** Waits before the next try. @return ERROR_OK: now; what the last one ended with: there is none */
-static enum error_code pause_before(const struct fetch *fetch, uint64_t began_ms, uint64_t end_ms,
-                                    uint64_t pauses, struct error *error)
+static enum error_code pause_before(const struct fetch *fetch, uint64_t end_ms, uint64_t pauses,
+                                    struct error *error)
 {
     const uint64_t until_ms = clock_monotonic_ms() + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, pauses);
     if (pauses == 0 && fetch->retries != NULL)
@@ -183,9 +182,6 @@ static enum error_code pause_before(const struct fetch *fetch, uint64_t began_ms
     while (clock_monotonic_ms() < until_ms) {
         if (!fetch->go_on(fetch->context))
             return error_set(error, ERROR_CLOSED, "the download was ended");
-        if (clock_monotonic_ms() >= began_ms + HURRY_MS && fetch->is_in_hurry != NULL &&
-            fetch->is_in_hurry(fetch->context))
-            return error_prefix(error, "the host is down, so it goes back instead of waiting");
         clock_sleep(100);
     }
     return until_ms < end_ms
@@ -196,14 +192,12 @@ static enum error_code pause_before(const struct fetch *fetch, uint64_t began_ms
 enum error_code fetch_file(const struct fetch *fetch, char sha256[SHA256_TEXT_BYTES], uint64_t *whole_bytes,
                            struct error *error)
 {
-    const uint64_t began_ms = clock_monotonic_ms();
-    uint64_t end_ms = began_ms + fetch->seconds * 1000;
+    uint64_t end_ms = clock_monotonic_ms() + fetch->seconds * 1000;
     uint64_t pauses = 0;
     bool whole = !disk_exists(fetch->path); /* it comes in one piece */
     for (;;) {
         enum error_code code = try_once(fetch, &end_ms, whole_bytes, error);
-        if (code == ERROR_UNAVAILABLE &&
-            (code = pause_before(fetch, began_ms, end_ms, pauses++, error)) == ERROR_OK) {
+        if (code == ERROR_UNAVAILABLE && (code = pause_before(fetch, end_ms, pauses++, error)) == ERROR_OK) {
             whole = false;
             continue;
         }

@@ -18,7 +18,6 @@ struct fetch {
     uint64_t bytes_max, free_bytes, seconds;
     bool (*go_on)(void *context); /* asked about once a second; false ends it with ERROR_CLOSED */
     void (*retries)(void *context, const char *why); /* after the first failed try; may be NULL */
-    bool (*is_in_hurry)(void *context); /* then it isn't retried for more than half a minute; may be NULL */
     void *context;
 };
 

@@ -195,16 +195,6 @@ static void report_retry(void *context, const char *why)
     unit_publish(self);
 }
 
-/* The host is down on a version that was rolled back, and gets its way back once it has given up this fix. */
-static bool has_way_back(void *context)
-{
-    struct unit *self = context;
-    pthread_mutex_lock(&self->lock);
-    const bool leaves_bad = self->wishes.offer.direction == DIRECTION_ESCAPE_FORWARD;
-    pthread_mutex_unlock(&self->lock);
-    return leaves_bad && self->core.offer.offer_id[0] && !self->core.report.well;
-}
-
 static void report_progress(struct unit *self, enum unit_doing doing)
 {
     self->core.report.doing = doing;
@@ -232,7 +222,6 @@ static enum error_code fetch(struct unit *self, const struct offer *offer, struc
         .seconds = limits->fetch_seconds,
         .retries = offer->offer_id[0] ? report_retry : NULL,
         .go_on = unit_may_continue,
-        .is_in_hurry = has_way_back,
         .context = self};
     const enum error_code code = fetch_file(&wanted, sha256, whole_bytes, error);
     if (code == ERROR_OK)

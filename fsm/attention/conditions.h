@@ -184,6 +184,9 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
 /** For a rollback that is stalled, or has failed on some hosts. */
 void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,
                         struct finding *found);
+/** For a rollback with a host that stays down while it fails to download a fix. */
+void stall_offer_way_past_fix(struct view *view, const struct plan *plan, struct arena *arena,
+                              struct finding *found);
 /** For a rollback that may wait only for silent machines. `found` counts the hosts that have yet to go back. */
 void stall_offer_removal(struct view *view, const struct plan *plan, struct arena *arena,
                          struct finding *found);

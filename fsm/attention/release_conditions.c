@@ -607,6 +607,7 @@ static void find_taken_back(struct release *self)
     } else if (leaving > 0) {
         found->count = leaving + staying;
         stall_offer_removal(self->view, plan, self->arena, found);
+        stall_offer_way_past_fix(self->view, plan, self->arena, found);
         if (stall_awaits_only_recovery(plan))
             stall_find_unserved(self->view, plan, self->time, self->arena, found);
     } else {

@@ -2,6 +2,7 @@
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/search.h"
 #include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/gates/blockers.h"
@@ -388,6 +389,41 @@ void stall_offer_removal(struct view *view, const struct plan *plan, struct aren
     release_hosts(view, plan, NODE_REVERT_OFFERED, find_silent_host, &silent);
     if (silent.has_more || silent.count == found->count)
         add_removal(found, "stop waiting, if that machine is gone for good", plan, silent.names[0], arena);
+}
+
+static bool find_host_without_its_fix(void *context, const struct plan_node *node)
+{
+    struct search *search = context;
+    struct host host;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row = host_read(view_reader(search->view), node->node_id, &one, &host)
+                                          ? host_artifact(&host, search->plan->artifact.name)
+                                          : NULL;
+    const bool is_stuck = host_retry_text(row) != NULL && host_row_has_offer(row) &&
+                          row->action == HOST_ACTIVATE && host.silent_ms == 0 &&
+                          evidence_host_is_down(&host, row);
+    arena_done(&one);
+    return note_match(search, is_stuck ? node->node_id : NULL) && !is_stuck;
+}
+
+/* Only a person can tell whether the way back is better than waiting for the download. */
+void stall_offer_way_past_fix(struct view *view, const struct plan *plan, struct arena *arena,
+                              struct finding *found)
+{
+    const struct reader reader = view_reader(view);
+    struct search stuck = {.view = view, .arena = arena, .plan = plan};
+    struct plan fix;
+    release_hosts(view, plan, NODE_REVERT_OFFERED, find_host_without_its_fix, &stuck);
+    const struct host_artifact *row =
+        stuck.count > 0 ? host_read_artifact(reader, stuck.ids[0], plan->artifact.name, arena) : NULL;
+    if (row == NULL || !plan_read_alone(reader, row->plan_id, arena, &fix) || plan_phase_terminal(fix.phase))
+        return;
+    found->why = quote_host(reader, plan, stuck.ids[0], arena);
+    add_remedy(found,
+               arena_printf(arena, "let %s go back, since it is down and can't download %s", stuck.ids[0],
+                            fix.artifact.version),
+               release_spell_undo(&fix, arena), "", arena);
 }
 
 bool stall_awaits_only_recovery(const struct plan *plan)

@@ -514,13 +514,14 @@ def test_fix_that_is_still_checking_gives_way_to_a_rollback():
             site.wait_serving("33")
 
 
-def test_host_that_is_down_goes_back_if_its_fix_cannot_be_downloaded():
+def test_advice_brings_back_a_host_that_is_down_and_cannot_download_its_fix():
     with open_site(hosts=1, releases="12") as site:
         site.set("crash-2")
         site.wait_serving("-")
         site.start_release("3", "--url", f"http://127.0.0.1:{free_port()}/app-3.tar")
         wait_for("the offer", lambda: "version=3" in site.hosts[0].log())
         run(site.cluster, "rollout", "undo", "app", "--version", "2", "--yes")
+        site.follow_advice("--version 3")
         site.wait_serving("1")
 
 

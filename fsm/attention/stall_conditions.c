@@ -404,7 +404,7 @@ static bool find_host_without_its_fix(void *context, const struct plan_node *nod
                           row->action == HOST_ACTIVATE && host.silent_ms == 0 &&
                           evidence_host_is_down(&host, row);
     arena_done(&one);
-    return note_match(search, is_stuck ? node->node_id : NULL) && !is_stuck;
+    return note_match(search, is_stuck ? node->node_id : NULL) && !is_stuck && search->looks < LOST_LOOKS_MAX;
 }
 
 /* Only a person can tell whether the way back is better than waiting for the download. */
@@ -414,7 +414,8 @@ void stall_offer_way_past_fix(struct view *view, const struct plan *plan, struct
     const struct reader reader = view_reader(view);
     struct search stuck = {.view = view, .arena = arena, .plan = plan};
     struct plan fix;
-    release_hosts(view, plan, NODE_REVERT_OFFERED, find_host_without_its_fix, &stuck);
+    if (plan->budget.failed == NULL) /* else the fix may be the only version that starts */
+        release_hosts(view, plan, NODE_REVERT_OFFERED, find_host_without_its_fix, &stuck);
     const struct host_artifact *row =
         stuck.count > 0 ? host_read_artifact(reader, stuck.ids[0], plan->artifact.name, arena) : NULL;
     if (row == NULL || !plan_read_alone(reader, row->plan_id, arena, &fix) || plan_phase_terminal(fix.phase))
@@ -428,10 +429,9 @@ void stall_offer_way_past_fix(struct view *view, const struct plan *plan, struct
 
 bool stall_awaits_only_recovery(const struct plan *plan)
 {
-    const uint64_t *slots = plan->budget.slots;
+    const uint64_t offered = plan->budget.slots[SLOT_PARKED] + plan->budget.slots[SLOT_PREPARING];
     return budget_count_unserved(plan) > 0 && !budget_has_waiting(plan) &&
-           plan_exposed(plan) + budget_count_switching(plan) + slots[SLOT_PARKED] + slots[SLOT_PREPARING] ==
-               0;
+           plan_exposed(plan) + budget_count_switching(plan) + offered == 0;
 }
 
 struct arrivals {

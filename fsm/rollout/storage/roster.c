@@ -212,9 +212,9 @@ static bool has_hosts(const struct plan *plan)
     const uint64_t *slots = plan->budget.slots;
     const uint64_t left =
         plan_sum(plan, NODE_SUPERSEDED) + (plan_is_withdrawn(plan) ? plan_sum(plan, NODE_REVERTED) : 0);
-    return left != plan->node_count || plan_exposed(plan) + slots[SLOT_EXCUSED] + slots[SLOT_PARKED] +
-                                               slots[SLOT_AWAY] + slots[SLOT_PREPARING] >
-                                           0;
+    const uint64_t not_out =
+        slots[SLOT_EXCUSED] + slots[SLOT_PARKED] + slots[SLOT_AWAY] + slots[SLOT_PREPARING];
+    return left != plan->node_count || plan_exposed(plan) + not_out > 0;
 }
 
 /* A plan stays busy until the round has brought its last change to all hosts. */

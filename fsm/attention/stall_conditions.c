@@ -1,6 +1,7 @@
 /* Plans that wait for a host that is down, rollbacks after which hosts don't serve, and the commands that help. */
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/search.h"
+#include "fsm/attention/serving.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_status.h"
@@ -400,9 +401,10 @@ static bool find_host_without_its_fix(void *context, const struct plan_node *nod
     const struct host_artifact *row = host_read(view_reader(search->view), node->node_id, &one, &host)
                                           ? host_artifact(&host, search->plan->artifact.name)
                                           : NULL;
+    struct attention_time time = {search->now.wall_ms, UINT64_MAX};
     const bool is_stuck = host_retry_text(row) != NULL && host_row_has_offer(row) &&
-                          row->action == HOST_ACTIVATE && host.silent_ms == 0 &&
-                          evidence_host_is_down(&host, row);
+                          row->action == HOST_ACTIVATE &&
+                          serving_judge(search->view, &host, row, &time).state == SERVING_DOWN;
     arena_done(&one);
     return note_match(search, is_stuck ? node->node_id : NULL) && !is_stuck && search->looks < LOST_LOOKS_MAX;
 }
@@ -412,7 +414,7 @@ void stall_offer_way_past_fix(struct view *view, const struct plan *plan, struct
                               struct finding *found)
 {
     const struct reader reader = view_reader(view);
-    struct search stuck = {.view = view, .arena = arena, .plan = plan};
+    struct search stuck = {.view = view, .arena = arena, .plan = plan, .now = {view_wall_ms(view)}};
     struct plan fix;
     if (plan->budget.failed == NULL) /* else the fix may be the only version that starts */
         release_hosts(view, plan, NODE_REVERT_OFFERED, find_host_without_its_fix, &stuck);

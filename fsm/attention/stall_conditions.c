@@ -402,7 +402,7 @@ static bool find_host_without_its_fix(void *context, const struct plan_node *nod
                                           ? host_artifact(&host, search->plan->artifact.name)
                                           : NULL;
     struct attention_time time = {search->now.wall_ms, UINT64_MAX};
-    const bool is_stuck = host_retry_text(row) != NULL && host_row_has_offer(row) &&
+    const bool is_stuck = row != NULL && host_retry_text(row) != NULL && host_row_has_offer(row) &&
                           row->action == HOST_ACTIVATE &&
                           serving_judge(search->view, &host, row, &time).state == SERVING_DOWN;
     arena_done(&one);

@@ -73,14 +73,16 @@ static bool has_hosts_to_offer(const struct plan *plan, const struct plan_counts
     return counts->exposed > counts->waiting[CLAIM_PARTNER] + down;
 }
 
-/* Since level 5, only while a host is switching: those that are down count against the budget instead. Since level 6, so do
- * those that go to a newer plan's version. */
+/* Since level 5, only while a host is switching: those that are down count against the budget instead. Since level 6, a guarded
+ * plan doesn't wait for those that go to a newer plan's version either. */
 static bool awaits_answers(const struct plan *plan, size_t position, const struct plan_counts *counts)
 {
     const uint64_t *slots = plan->budget.slots;
-    const bool has_only_idle = slots[SLOT_SWITCHING] == 0 &&
-                               (plan->level >= LEVEL_6 || counts->state[NODE_REVERT_OFFERED] <=
-                                                              budget_count_unserved(plan) + slots[SLOT_AWAY]);
+    const uint64_t idle = budget_count_unserved(plan) + slots[SLOT_AWAY] + slots[SLOT_PREPARING];
+    const bool all_have_slots =
+        plan->level >= LEVEL_6 && plan_is_guarded(plan); /* a host without an agent has none */
+    const bool has_only_idle =
+        slots[SLOT_SWITCHING] == 0 && (all_have_slots || counts->state[NODE_REVERT_OFFERED] <= idle);
     return plan->revert.pace == REVERT_STAGED && counts->state[NODE_REVERT_OFFERED] > 0 &&
            position >= plan->revert.given_up && !has_only_idle;
 }

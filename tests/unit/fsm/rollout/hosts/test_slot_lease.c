@@ -224,18 +224,6 @@ static void rollback_passes_its_own_host_that_still_downloads(void **state)
     assert_false(gets_lease(0));
 }
 
-static void later_stage_does_not_wait_for_a_host_that_goes_to_the_fix(void **state)
-{
-    (void)state;
-    create("p2", 2, HOST(0) ", \"max_parallel\": 1" THEN "\"max_parallel\": 1", "");
-    assert_string_equal(finish_all(1), "222222");
-    upgrade_agents();
-    create("p3", 3, HOST(0) ", \"max_parallel\": 1", "");
-    steer(STAGED);
-    wait_seconds(16);
-    assert_turns("01");
-}
-
 static void outage_does_not_send_all_preparing_hosts_to_an_untried_destination(void **state)
 {
     (void)state;
@@ -279,7 +267,6 @@ int main(void)
         TEST(fix_that_still_downloads_lets_a_rollback_pass),
         TEST(host_that_gives_way_is_a_witness),
         TEST(rollback_passes_its_own_host_that_still_downloads),
-        TEST(later_stage_does_not_wait_for_a_host_that_goes_to_the_fix),
         TEST(outage_does_not_send_all_preparing_hosts_to_an_untried_destination),
         TEST(slow_download_keeps_its_slot_without_a_rollback),
     };

@@ -54,10 +54,10 @@ static enum bearing weigh_host(const struct confirmation *self, const struct pla
         return BEARING_GOOD;
     if (!verdict_is_sick(verdict))
         return verdict->state == SERVING_CHANGING && self->answers != NULL ? BEARING_OPEN : BEARING_NONE;
-    const bool may_recover =
-        verdict->is_starting || verdict->state == SERVING_CRASHING ||
-        now_ms < verdict->since_ms + CONFIRM_PATIENCE_MS ||
-        (verdict->state == SERVING_ERRORS && now_ms < node->updated_ms + SERVING_RATE_MS);
+    const bool may_recover = verdict->is_starting ||
+                             (verdict->state == SERVING_CRASHING && verdict->is_just_up) ||
+                             now_ms < verdict->since_ms + CONFIRM_PATIENCE_MS ||
+                             (verdict_fails_most(verdict) && now_ms < node->updated_ms + SERVING_RATE_MS);
     return may_recover ? BEARING_OPEN : BEARING_BAD;
 }
 
@@ -85,7 +85,7 @@ static bool may_have_moved(const struct plan *plan, const struct plan_node *node
 
 /* @return NULL: nothing is wrong with the host */
 static const char *say_trouble(const struct search *search, const struct plan_node *node,
-                               const struct host_artifact *row, enum serving state)
+                               const struct host_artifact *row, const struct verdict *verdict)
 {
     static const char *const remarks[SERVING_COUNT] = {[SERVING_DOWN] = "not serving",
                                                        [SERVING_CRASHING] = "keeps crashing",
@@ -93,8 +93,8 @@ static const char *say_trouble(const struct search *search, const struct plan_no
                                                        [SERVING_UNKNOWN] = "can't be probed",
                                                        [SERVING_CHANGING] = "not serving"};
     const struct plan *plan = search->plan;
-    if (state != SERVING_ABSENT)
-        return remarks[state];
+    if (verdict->state != SERVING_ABSENT)
+        return remarks[verdict_fails_most(verdict) ? SERVING_ERRORS : verdict->state];
     const bool should_have_it = plan->phase == PLAN_COMPLETED &&
                                 !version_same(plan->artifact.version, HOST_NO_VERSION) &&
                                 node->stage != PLAN_STAGE_NONE;
@@ -134,7 +134,7 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
         (void)note_host(search, host->host_id,
                         is_silent ? "silent"
                         : owes    ? "doesn't answer"
-                                  : say_trouble(search, node, row, verdict.state));
+                                  : say_trouble(search, node, row, &verdict));
     self->awaited += owes && bearing == BEARING_OPEN;
     if (!counts || (bearing == BEARING_GOOD && needs_answer && !is_chosen))
         return; /* beyond the sample, a good record proves nothing */

@@ -255,10 +255,16 @@ bool verdict_is_up(const struct verdict *self)
     return self->state == SERVING_YES || self->state == SERVING_ERRORS || self->state == SERVING_CRASHING;
 }
 
+bool verdict_fails_most(const struct verdict *self)
+{
+    return verdict_is_up(self) && self->worker != NULL && self->worker->rating != ERRORS_ACCEPTABLE &&
+           fails_most(self->worker->errors, self->worker->requests);
+}
+
 bool verdict_is_usable(const struct verdict *self)
 {
-    return self->state == SERVING_YES || (self->state == SERVING_CRASHING && !self->is_just_up) ||
-           (self->state == SERVING_ERRORS && !fails_most(self->worker->errors, self->worker->requests));
+    return verdict_is_up(self) && !(self->state == SERVING_CRASHING && self->is_just_up) &&
+           !verdict_fails_most(self);
 }
 
 uint64_t verdict_recovery_ms(const struct verdict *self)
@@ -311,7 +317,7 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
         return "its agent is silent, so its health is unknown";
     if (self->is_starting)
         return "it hasn't come up yet";
-    if (self->state == SERVING_ERRORS)
+    if (self->state == SERVING_ERRORS || verdict_fails_most(self))
         return arena_printf(arena, "it fails %s of its requests", words_percent(rate_bps, arena));
     if (self->state == SERVING_CRASHING)
         return "its worker is up again, but not for long yet";

@@ -75,6 +75,8 @@ bool serving_is_calm(struct view *view);
 bool verdict_is_sick(const struct verdict *self);
 /** Does it pass its probe at this moment? */
 bool verdict_is_up(const struct verdict *self);
+/** Is it up, and of no use? That includes a worker whose verdict is `crashing`. */
+bool verdict_fails_most(const struct verdict *self);
 /** Is it good enough for a wait: up for more than a moment, and answering most of its requests? */
 bool verdict_is_usable(const struct verdict *self);
 /** For how long after its report it may not have been usable. */

@@ -183,6 +183,22 @@ static void rollback_waits_for_a_new_error_rate(void **state)
     assert_wait("q", "ab", 0, "failed: b (fails requests)");
 }
 
+static void earlier_crashes_hide_no_errors_from_a_wait(void **state)
+{
+    struct fixture *self = begin(state);
+    pass_time(self, 20 * MINUTE_MS);
+    report_both(self, DOWN("1"));
+    report_both(self, UP("1") ", \"restarts\": 3, \"restarts_since\": \"2026-01-01T00:01:00Z\"");
+    pass_time(self, SERVING_RECOVERY_MS);
+    (void)hear_worker((struct pulse_worker){
+        .host = "b", .version = "1", .errors = 9, .requests = 9, .rating = ERRORS_SERIOUS});
+    assert_wait("p", "ab", 0, "null: a (keeps crashing), b (fails requests)");
+    report_web(self, "a", DOWN("1"));
+    pass_time(self, CONFIRM_PATIENCE_MS);
+    assert_service("text", "serves on 1 of 2 hosts; 1 is down; 1 has crashed lately");
+    assert_wait("p", "ab", 0, "failed: a (not serving), b (fails requests)");
+}
+
 static void files_are_as_sick_as_the_reader_that_they_name(void **state)
 {
     struct fixture *self = begin(state);
@@ -343,6 +359,7 @@ int main(void)
         serving_test(one_exit_before_an_offer_excuses_nothing),
         serving_test(worker_that_exits_now_and_then_does_not_hold_a_wait),
         serving_test(rollback_waits_for_a_new_error_rate),
+        serving_test(earlier_crashes_hide_no_errors_from_a_wait),
         serving_test(files_are_as_sick_as_the_reader_that_they_name),
         serving_test(wait_needs_an_answer_and_names_who_gave_none),
         serving_test(wait_fails_once_nothing_has_served_for_a_while),

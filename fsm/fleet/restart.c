@@ -180,6 +180,10 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
     if (apply->level < LEVEL_5 || (row->holds_restart ? waits : !waits && !is_back) ||
         !restart_read(apply_reader(apply), row->told.name, apply->arena, &self))
         return;
+    /* An old agent's order is its lease, and a worker that is up again doesn't show that it has begun. */
+    if (apply->level >= LEVEL_6 && !lease_is_known_to(host) && self.phase == RESTART_RUNNING && !waits &&
+        !was_pending && !row->holds_restart)
+        return;
     const bool had_slot = has_name(self.out, self.out_count, host->host_id);
     drop_name(self.out, &self.out_count, host->host_id);
     restart_budget_tell(apply, &self, &host->host_id, 1);

@@ -493,6 +493,22 @@ static void host_that_recovers_before_its_restart_keeps_the_slot(void **state)
     assert_turns("0");
 }
 
+/* An agent before 0.5.0 sends no facts, so nothing says whether its worker has recovered or was restarted. */
+static void old_agent_keeps_the_slot_until_its_restart_has_ended(void **state)
+{
+    (void)state;
+    agents[0].is_down = true;
+    assert_turns("");
+    restart();
+    assert_turns("0");
+    create("p2", 2, "\"max_parallel\": 1, \"target\": {\"labels\": {\"pair\": \"1\"}}", "");
+    agents[0].is_down = false;
+    assert_turns("0");
+    agents[0].more =
+        TEXT(", \"restart\": {\"restart_id\": \"%s\", \"outcome\": \"restarted\"}", agents[0].order_id);
+    assert_turns("2");
+}
+
 static void host_that_recovers_is_not_restarted_while_another_is_down(void **state)
 {
     (void)state;
@@ -578,6 +594,7 @@ int main(void)
         TEST(restart_takes_the_host_that_is_down_first),
         TEST(release_inherits_the_host_that_a_restart_took_down),
         TEST(host_that_recovers_before_its_restart_keeps_the_slot),
+        TEST(old_agent_keeps_the_slot_until_its_restart_has_ended),
         TEST(host_that_recovers_is_not_restarted_while_another_is_down),
         TEST(restart_spares_the_partner_of_a_dead_machine),
     };

@@ -227,8 +227,11 @@ static const char *name_wrong_word(const struct sim_host *host, enum word word)
     const uint64_t *ended_ms =
         truth_of(host)->ended_ms; /* one that returns to the fault has been unheard since it left */
     const uint64_t unheard_ms = ended_ms[FACT_AWAY] > day.sick_ms ? world.now_ms - ended_ms[FACT_PRESENT] : 0;
-    return is_past_fault(host, age_ms) &&
-                   (is_word_true(host, word, PATIENCE_MS) || is_word_true(host, word, unheard_ms))
+    /* The time of a recovery passes while the report of the next exit is stuck. */
+    const bool seems_recovered = word == HEALTHY && !truth_has_held(host, FACT_STEADY, reported_ms) &&
+                                 is_word_true(host, CRASHING, PATIENCE_MS);
+    return is_past_fault(host, age_ms) && (is_word_true(host, word, PATIENCE_MS) ||
+                                           is_word_true(host, word, unheard_ms) || seems_recovered)
                ? "green/past-fault"
                : "green/verdict";
 }

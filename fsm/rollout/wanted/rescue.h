@@ -2,7 +2,8 @@
  *
  * The rollback is a diagnosis, and a destination that starts nowhere puts it in doubt. One host tries at a time, and the others keep
  * starting the destination as a control. Never if a person began the rollback, or after a verdict on errors or signs. Repeating
- * the rollback or giving it up changes nothing about that. An agent whose data was restored doesn't ask. */
+ * the rollback or giving it up keeps the rescue, unless that overrides no_rollback or takes the immediate pace.
+ * An agent whose data was restored doesn't ask. */
 #pragma once
 
 #include "fsm/rollout/wanted/seat.h"

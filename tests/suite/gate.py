@@ -9,8 +9,10 @@ from tiers import ROOT
 
 PASSED = ROOT / "build/gate-passed"  # holds the commit, for tools/release
 MARKS = ROOT / "build/gate"
-DOCUMENT = re.compile(r"\t(?!docs/runbooks/quorum-loss\.md).*\.md$")  # that runbook is compiled into the console
+DOCUMENT = re.compile(r"(?!docs/runbooks/quorum-loss\.md).*\.md$")  # that runbook is compiled into the console
 READS_DOCUMENTS = re.compile(r"""["}]/?docs\b|\.md"|curl_with_token|tools/(package|image)""")
+TEST = re.compile(r"tests/e2e/(.*/)?test_\w+\.py$")
+READS_TESTS = re.compile(r"""["}]/?tests("|/e2e)|tools/test\b|e2e/run\b""")
 IMPORT = re.compile(r"^ *(?:from ([\w.]+) )?import (\w+)", re.M)
 
 
@@ -29,10 +31,15 @@ def list_sources(program: pathlib.Path) -> list[pathlib.Path]:
     return found
 
 
-def reads_documents(job: Job) -> bool:
+def list_inputs(job: Job, files: dict[str, str]) -> list[str]:
+    """Git's lines for the files that the job may depend on: all but the documents and the end-to-end tests that it doesn't read."""
+    if job.name.startswith("tidy/"):
+        return list(files.values())
     name = job.name.removeprefix("tsan/").replace("/secure_", "/").partition(":")[0]
     programs = [path for suffix in ("c", "py") if (path := ROOT / f"tests/{name}.{suffix}").exists()]
-    return name.startswith("tidy/") or any(READS_DOCUMENTS.search(path.read_text()) for one in programs for path in list_sources(one))
+    own = {str(path.relative_to(ROOT)): path.read_text() for program in programs for path in list_sources(program)}
+    unread = [kind for kind, reads in ((DOCUMENT, READS_DOCUMENTS), (TEST, READS_TESTS)) if not any(map(reads.search, own.values()))]
+    return [line for path, line in files.items() if path in own or not any(kind.match(path) for kind in unread)]
 
 
 class Record:
@@ -40,11 +47,10 @@ class Record:
 
     def __init__(self, seed: int) -> None:
         self.commit, self.seed = changes.committed_head(), seed
-        files = changes.git_lines("ls-tree", "-r", "HEAD") or []
-        self.source, self.code = hash_text(str(files)), hash_text(str([line for line in files if not DOCUMENT.search(line)]))
+        self.files = {line.partition("\t")[2]: line for line in changes.git_lines("ls-tree", "-r", "HEAD") or []}
 
     def name_mark(self, job: Job) -> str:
-        return hash_text(f"{self.source if reads_documents(job) else self.code} {self.seed} {job.name}")
+        return hash_text(f"{list_inputs(job, self.files)} {self.seed} {job.name}")
 
     def is_current(self) -> bool:
         return self.commit is not None and self.commit == changes.committed_head()

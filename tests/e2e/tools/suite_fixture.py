@@ -80,7 +80,7 @@ def plan_jobs(*arguments, changed=(), functions=(), seed=7, base=""):
           mock.patch.multiple(jobs, list_cmake_jobs=lambda _: known, count_all=lambda *_: jobs.Counts(1, 0, 0),
                               run_jobs=lambda made, name, _: runs.append((name, made)) or {}),
           mock.patch.multiple(gate, PASSED=mock.Mock(), MARKS=pathlib.Path("/nonexistent")), mock.patch.object(plan, "build_for"),
-          mock.patch.object(gate, "reads_documents"),
+          mock.patch.object(gate, "list_inputs"),
           mock.patch.dict(os.environ, AUTONOMY_TEST_BASE=base, AUTONOMY_SEED=str(seed))):
         assert call_suite(*arguments) == 0
     return runs, {row.name for call in report.call_args_list for row in call.args[0]}

@@ -102,7 +102,9 @@ def test_gate_repeats_only_what_a_commit_concerns():
         assert run_gate("chaos") == names and not gate.PASSED.exists()
         names += ["e2e/test_page", "tidy/docs"]
         assert run_gate() == names[1:] and run_gate() == []
-        for path, repeated in ("docs/page.md", names[1:]), ("docs/runbooks/quorum-loss.md", names), ("fsm/fsm.c", names):
+        for path, repeated in (("docs/page.md", names[1:]), ("docs/runbooks/quorum-loss.md", names), ("fsm/fsm.c", names),
+                               ("tests/e2e/test_other.py", names[2:]), ("tests/e2e/harness.py", names),
+                               ("tests/e2e/api/test_proxy.py", names[1:])):
             write(path)
             assert run_gate() == names and not gate.PASSED.exists(), "a change that isn't committed"
             head = commit()

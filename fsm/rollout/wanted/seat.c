@@ -180,6 +180,10 @@ struct wanted seats_find_planned(const struct seats *self, struct arena *arena)
         }
     }
     struct wanted wanted = wanted_version(plans, self->count, &host, true);
+    /* It would try a version that it has given up again, whenever nothing serves on it. */
+    const struct wanted_plan *retry = wanted_find_retry(plans, self->count, &host, false);
+    if (self->level >= LEVEL_6 && retry != NULL && wanted.why == WANTED_RUNS_IT)
+        wanted = (struct wanted){.version = retry->version, .by = retry, .why = WANTED_OFFERED};
     wanted.by = wanted.by != NULL ? &self->plans[wanted.by - plans] : NULL;
     wanted.waits_for = NULL;
     return wanted;

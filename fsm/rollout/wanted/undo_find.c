@@ -187,7 +187,7 @@ static bool has_left_plans(const struct seats *seats, struct arena *arena)
         return false;
     const struct wanted planned = seats_find_planned(seats, arena);
     return wanted_decider(seats->plans, seats->count, seats->is.on) == NULL ||
-           (planned.why == WANTED_OFFERED && planned.by->is_suspended);
+           (planned.why == WANTED_OFFERED && planned.by->is_suspended && planned.by->failed_ms == 0);
 }
 
 /* @param plan  by which it runs its version; NULL: by any that isn't meant, or by none */

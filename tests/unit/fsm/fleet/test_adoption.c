@@ -149,6 +149,33 @@ static void release_pauses_when_a_host_that_had_it_returns_without_it(void **sta
     assert_string_equal(read_plan("p2", "phase"), "active");
 }
 
+/* The lost history may have rolled that version back. */
+static void adopted_host_retries_a_failed_release_only_when_a_person_says_so(void **state)
+{
+    (void)state;
+    add_agent("a", "");
+    struct agent *host = add_agent("b", "");
+    publish_version("2", "", "");
+    host->failure = "it stopped";
+    publish_version("3", "'gates': [{'kind': 'success_ratio', 'min_percent': 50}]", "");
+    pass_time(fixture, 60000);
+    settle();
+    assert_string_equal(read_plan("p3", "phase"), "completed");
+    host->is_down = true;
+    host->web = ", 'facts': {'installed': '2', 'health': 'unhealthy', 'wants_retry': true}";
+    assert_string_equal(preview_report(describe_agent(host)).version, "3");
+
+    report_ahead(host, "2");
+    assert_string_equal(read_preview("histories.0.versions.0.planned"), "3");
+    adopt("");
+    host->members = "";
+    commit_report(describe_agent(host));
+    assert_string_equal(preview_report(describe_agent(host)).version, "");
+    assert_ok(SEND("rollout.recover", "{'plan_id': 'p3', 'strategy': 'retry', 'reason': 'r'}"));
+    tick(fixture);
+    assert_string_equal(preview_report(describe_agent(host)).version, "3");
+}
+
 /* --- the preview --- */
 
 static void preview_counts_each_history_separately(void **state)
@@ -188,6 +215,7 @@ int main(void)
         AGENT_TEST(changed_flag_goes_on_record),
         AGENT_TEST(kept_version_that_its_agent_gives_up_is_forgotten),
         AGENT_TEST(release_pauses_when_a_host_that_had_it_returns_without_it),
+        AGENT_TEST(adopted_host_retries_a_failed_release_only_when_a_person_says_so),
         AGENT_TEST(preview_counts_each_history_separately),
         AGENT_TEST(preview_names_a_plan_only_where_it_wants_another_version),
     };

@@ -614,9 +614,10 @@ void hosts_forget(struct hosts *self, const char *host_id, uint64_t before_ms)
 
 /* --- who has all flags --- */
 
+/* A leader also has entries for hosts that have never asked here. */
 static bool has_left(const struct heard *host, uint64_t now_ms)
 {
-    if (host->has_moved)
+    if (host->has_moved || host->heard_ms == 0)
         return true;
     return link_is_empty(&host->waiting) &&
            (host->sent_away_ms != 0 ? host->sent_away_ms + MOVED_MS : host->heard_ms + GONE_MS) < now_ms;

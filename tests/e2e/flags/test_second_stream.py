@@ -208,6 +208,19 @@ def test_node_that_missed_a_reset_kills_only_by_a_new_activation():
             wait_for("the new activation", lambda: cart(host) is False)
 
 
+def test_node_that_has_just_booted_confirms_no_host_that_it_has_not_heard():
+    with cluster_with_switch(1) as (cluster, token), Host([cluster.nodes[0].url], **token) as host:
+        node = cluster.nodes[0]
+        wait_for("flags on the host", lambda: cart(host) is True)
+        with stopped(host):
+            node.kill()
+            node.start(prefix=("unshare", "--time", "--monotonic", str(2 - int(time.monotonic()))))
+            cluster.wait_ready()
+            change(cluster, node, "POST", f"{SWITCH}/activate", {"reason": "test"})
+            assert cli(cli_env(cluster), "kill-switch", "status", "STOP", "--wait", "2s", check=False).returncode == 1
+            assert cart(host) is True
+
+
 def test_refused_twin_gets_the_switch_and_counts_until_then():
     def is_everywhere():
         return json.loads(cli(cli_env(cluster), "kill-switch", "status", "STOP", "--output", "json").stdout)["everywhere"]

@@ -178,7 +178,8 @@ static enum error_code check_host(struct request *request, const char *artifact,
     const struct host_artifact *row = host_read_artifact(
         view_reader(view), request->prover + strlen(PRINCIPAL_HOST), artifact, &request->decoded);
     service_view_close(request->service, view);
-    return row != NULL && row->offer_id != NULL
+    /* A drain drops an open offer, and the host may still be told to retry a version. */
+    return row != NULL && (row->offer_id != NULL || row->offered_ms != 0)
                ? ERROR_OK
                : error_set(error, ERROR_DENIED, "no plan has offered %s to %s", artifact, request->prover);
 }

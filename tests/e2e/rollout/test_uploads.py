@@ -1,4 +1,5 @@
 """The cluster carries the archive: uploads, copies between nodes, downloads, and what goes wrong on the way."""
+import contextlib
 import json
 import os
 import pathlib
@@ -241,6 +242,22 @@ def test_rights():
                                headers={"Authorization": f"Bearer {token}"})
             assert connection.getresponse().status == status, (method, artifact, token == team)
             connection.close()
+
+
+def test_host_may_download_after_a_drain_has_dropped_its_offer():
+    """It may have to retry a version, for which it gets no new offer."""
+    with fleet(1, nodes=1, secure=True) as (cluster, hosts):
+        archive, node = pack_rules(hosts[0], "1"), cluster.nodes[0]
+        release(cluster, archive)
+        plan = {"plan_id": "p", "artifact": {"name": "rules", "version": "2", "url": "http://127.0.0.1:1/rules.tar", "sha256": "0" * 64},
+                "publish": True, "stages": [{}]}
+        assert node.ask("POST", "/v1/rollouts", plan).status == 201
+        wait_for("a failed download", lambda: "still trying" in node.ask("GET", "/v1/hosts/web-0").body.decode())
+        run(cluster, "fleet", "drain", "web-0", "--despite", "down,max_parallel", "--wait")
+        with contextlib.closing(node.connect()) as connection:
+            token = (cluster.folder / "web-0.token").read_text().split()[0]
+            connection.request("GET", f"/v1/artifacts/rules/files/{archive.sha256}", headers={"Authorization": f"Bearer {token}"})
+            assert connection.getresponse().status == 200
 
 
 def test_memory_does_not_grow_with_the_file():

@@ -32,7 +32,7 @@ def test_runbook_on_three_nodes():
         allow_drills(laptop, nodes, hosts)
         shell(laptop, printed_blocks("runbooks/failover.md", "your machine"))
         check_last_drill(laptop, 1 + 6 * 3, hosts)
-        assert laptop.path("/root/drill.html").read_text().count("<svg") == 16
+        assert laptop.path("/root/drill.html").read_text().count("<svg") == 1 + 6 * 3
         assert all(shell(node, "systemctl show -P NRestarts autonomyd") == "1\n" for node in nodes)
         shell(laptop, printed_blocks("drills.md", "your machine"))
 

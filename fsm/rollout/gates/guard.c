@@ -180,8 +180,8 @@ enum plan_blocker guard_find_blocker(const struct plan *plan)
         return BLOCKER_NONE;
     if (guard_count_scope(plan) > 0)
         return guard_awaits_chosen_canary(plan) ? BLOCKER_NO_CANARY : BLOCKER_HOSTS_UNAVAILABLE;
-    return plan->level >= LEVEL_6 && plan->outside.state[NODE_FAILED] > 0 ? BLOCKER_FAILED_HOSTS
-                                                                          : BLOCKER_EMPTY_SCOPE;
+    const uint64_t passed_over = plan->outside.state[NODE_FAILED] + plan->outside.state[NODE_ACTIVATED];
+    return plan->level >= LEVEL_6 && passed_over > 0 ? BLOCKER_FAILED_HOSTS : BLOCKER_EMPTY_SCOPE;
 }
 
 bool guard_may_cross_check(const struct plan *plan)

@@ -19,18 +19,18 @@ static bool may_return_to(const struct seats *seats, const struct wanted_plan *p
     return plan->phase == PLAN_ROLLED_BACK && seat_of(seats, plan)->plan->budget.may_rescue;
 }
 
-/* It passed its probe before it failed, and must not hide the version that served before. */
+/* It passed its probe before it failed or was taken back, and must not hide the version that served before. */
 static bool is_failed_fix(const struct seats *seats, const char *version)
 {
     const struct wanted_plan *plan = wanted_decider(seats->plans, seats->count, version);
-    return plan != NULL && plan->failed_ms != 0 && !may_return_to(seats, plan);
+    return plan != NULL && (plan->failed_ms != 0 || wanted_taken_back(plan)) && !may_return_to(seats, plan);
 }
 
 /* A host that was offline for as long as a version served has never reported it as healthy. */
 static const char *find_last_served(const struct seats *seats)
 {
     const struct wanted_plan *newest = seats->plans;
-    if (seats->count > 0 && newest->ran && wanted_taken_back(newest) &&
+    if (seats->count > 0 && newest->ran && wanted_taken_back(newest) && may_return_to(seats, newest) &&
         evidence_is_down_since(&seats->host, seats->row, newest->ended_ms) &&
         !has_left(seats->row, newest->version))
         return newest->version;

@@ -480,6 +480,21 @@ def test_stranded_host_returns_after_a_fix_that_served_for_a_moment():
         site.wait_serving("2", 400)
 
 
+def test_stranded_host_returns_after_the_advice_for_a_fix_that_died_late():
+    with open_site(hosts=1) as site:
+        reach_last_stage(site)
+        site.set("nostart-1", "crash-2")
+        wait_for("the rollback", lambda: describe(site.cluster, "app-2")["phase"] == "rolled_back")
+        site.start_release("3", "-f", site.work / "plan.yaml")
+        site.wait_serving("3")
+        assert steady(lambda: site.history()[-1] == "3", 65)
+        site.set("crash-3")
+        site.clear("crash-2")
+        site.wait_status("it has failed on too many hosts", 300)
+        site.follow_advice("--version 3")
+        site.wait_serving("2", 400)
+
+
 def test_no_host_returns_to_a_version_whose_no_rollback_was_overridden():
     with open_site(hosts=1) as site:
         reach_last_stage(site, no_rollback=True)

@@ -3,6 +3,7 @@ import contextlib
 import hashlib
 import json
 import os
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -209,6 +210,8 @@ def test_node_that_missed_a_reset_kills_only_by_a_new_activation():
 
 
 def test_node_that_has_just_booted_confirms_no_host_that_it_has_not_heard():
+    if subprocess.run(["unshare", "--time", "true"], check=False).returncode != 0:
+        raise Skip("NOT CHECKED: a node with a short uptime needs a time namespace")
     with cluster_with_switch(1) as (cluster, token), Host([cluster.nodes[0].url], **token) as host:
         node = cluster.nodes[0]
         wait_for("flags on the host", lambda: cart(host) is True)

@@ -3,6 +3,7 @@
 
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -19,18 +20,28 @@ static bool is_under_way(const struct plan *plan)
     return !plan_phase_terminal(plan->phase) || plan->revert.state == REVERT_RUNNING;
 }
 
+static bool has_left_in_switch(const struct plan *plan, const struct plan_node *node, const struct host *host,
+                               const struct host_artifact *row)
+{
+    return is_under_way(plan) && node->budget.slot != SLOT_NONE && node->budget.slot <= SLOT_LOST &&
+           (host_row_has_offer(row) || !evidence_host_is_up(host, row));
+}
+
+/* A rollback waits for every answer, so it would never end if it kept a host whose slot nobody wants. */
+static bool needs_slots_kept(const struct apply *apply, const struct plan *plan)
+{
+    return is_under_way(plan) &&
+           (apply->level < LEVEL_6 || !plan_phase_terminal(plan->phase) || budget_has_waiting(plan));
+}
+
 /* In a guarded plan, the canary has run the version for longest, and vouches for later hosts that were last seen healthy. */
-static bool may_have_silenced(const struct plan *plan, const struct plan_node *node, const struct host *host,
-                              const struct host_artifact *row)
+static bool may_have_silenced(const struct plan *plan, const struct plan_node *node, const struct host *host)
 {
     if (plan->guard.lost_canary && version_same(plan->guard.canary, host->host_id) &&
         host->returned_ms < plan->ended_ms)
         return true;
     if (!is_under_way(plan))
         return false;
-    const bool is_out = node->budget.slot != SLOT_NONE && node->budget.slot <= SLOT_LOST;
-    if (is_out && (host_row_has_offer(row) || !evidence_host_is_up(host, row)))
-        return true;
     if (plan_phase_terminal(plan->phase))
         return version_same(plan->budget.failed, host->host_id);
     if (node->failed_ms != 0 || node->harmed)
@@ -48,7 +59,7 @@ static bool is_needed_for(struct apply *apply, const struct host *host, const st
     const struct reader reader = apply_reader(apply);
     const char *plan_ids[PLAN_STARTED_MAX];
     const uint32_t count = plan_started(reader, row->told.name, apply->arena, PLAN_STARTED_MAX, plan_ids);
-    bool is_needed = false, is_running = false, is_replaced = false;
+    bool is_needed = false, is_running = false, is_replaced = false, is_out = false, keeps_slots = false;
     uint64_t running = 0;
     for (uint32_t i = 0; i < count && !is_needed; i++) {
         struct apply_part part;
@@ -57,7 +68,10 @@ static bool is_needed_for(struct apply *apply, const struct host *host, const st
         apply_part_begin(apply, &part);
         if (plan_read_alone(reader, plan_ids[i], apply->arena, &plan)) {
             is_needed = plan_node_read(reader, &plan, host->host_id, apply->arena, &node) &&
-                        may_have_silenced(&plan, &node, host, row);
+                        may_have_silenced(&plan, &node, host);
+            is_out |= has_left_in_switch(&plan, &node, host, row);
+            keeps_slots |= needs_slots_kept(apply, &plan); /* the plans of an undo share them */
+            is_needed |= is_out && keeps_slots;
             is_needed |= (i == 0 || node.exposed || is_under_way(&plan)) && group_of(host, plan.one_per) != 0;
             is_running |= node.exposed && !plan_stages_flags(&plan);
             const struct candidate who = candidate_host(&plan, host);

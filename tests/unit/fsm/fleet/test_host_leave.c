@@ -51,6 +51,39 @@ static void last_host_of_a_removed_artifact_is_forgotten(void **state)
     assert_true(is_forgotten(host));
 }
 
+/** Rolls three hosts back, one at a time. @return whether the one that falls silent in its switch is forgotten */
+static bool is_forgotten_in_rollback(size_t position)
+{
+    struct agent *hosts[] = {join_host("web-1"), join_host("web-2"), join_host("web-3")},
+                 *lost = hosts[position];
+    publish_version("2", "'target': {'labels': {'role': 'web'}}, 'max_parallel': 1", "");
+    lost->is_busy = true;
+    assert_ok(SEND("rollout.recover",
+                   "{'plan_id': 'p2', 'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'}"));
+    for (uint32_t second = 0; !text_given(preview_report(describe_agent(lost)).offer_id); second++) {
+        assert_true(second < 60);
+        pass_time(fixture, 1000);
+        settle();
+    }
+    lost->web = ", 'facts': {'installed': '2', 'activity': 'switching', 'next': '1'}";
+    commit_report(describe_agent(lost));
+    return is_forgotten(lost);
+}
+
+static void lost_host_keeps_its_slot_while_another_waits_for_it(void **state)
+{
+    (void)state;
+    assert_false(is_forgotten_in_rollback(1));
+    assert_string_equal(agents[agent_count - 1].version, "2");
+}
+
+static void rollback_ends_without_its_lost_last_host(void **state)
+{
+    (void)state;
+    assert_true(is_forgotten_in_rollback(2));
+    assert_string_equal(read_plan("p2", "revert.state"), "done");
+}
+
 static void forgotten_host_returns_with_its_pin(void **state)
 {
     (void)state;
@@ -80,6 +113,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(last_host_of_an_artifact_stays),
         TEST(last_host_of_a_removed_artifact_is_forgotten),
+        TEST(lost_host_keeps_its_slot_while_another_waits_for_it),
+        TEST(rollback_ends_without_its_lost_last_host),
         TEST(forgotten_host_returns_with_its_pin),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,6 +23,8 @@ static struct {
     struct alarm replacement;
     uint32_t started;           /* machines, which are named by their number */
     uint64_t died_ms[DEAD_MAX]; /* by that number; 0: it lives */
+    uint32_t undone;            /* the version whose undo is under way; 0: none */
+    bool has_lost_first_host;   /* of that undo */
 } group;
 
 /* Simulated hosts have no tokens. */
@@ -143,9 +145,25 @@ static uint32_t number_machine(const char *name)
     return number;
 }
 
+static bool has_begun_undo(const struct sim_host *host)
+{
+    const struct sim_program *web = &host->programs[PROGRAM_WEB];
+    return host->newest_tried == group.undone &&
+           (program_is_switching(web) || fleet_number(web->version) != group.undone);
+}
+
+static bool is_first_of_undo(const struct sim_host *mine)
+{
+    EACH_HOST (host)
+        if (has_begun_undo(host) != (host == mine))
+            return false;
+    return group.undone != 0;
+}
+
 static void replace_host(void *context)
 {
     struct sim_host *host = choose_victim();
+    group.has_lost_first_host |= is_first_of_undo(host);
     REQUIRE(group.started < DEAD_MAX, "forget/length", "the run is too long for %u names", DEAD_MAX);
     if (strncmp(host->name, NAME_HEAD, strlen(NAME_HEAD)) == 0)
         group.died_ms[number_machine(host->name)] = world.now_ms;
@@ -201,6 +219,18 @@ static void try_kill_switch(void)
                    "{'reason': 'r', 'approver': 'second@example.com', 'root_cause': 'c'}");
 }
 
+/* The loss of the first host looks like the work of the destination, so a person must decide whether the others follow. After any
+ * other loss, nobody helps. */
+static void watch_first_host(uint32_t destination)
+{
+    const uint64_t end_ms = world.now_ms + END_MS;
+    for (; fleet_count_running(text_of("1.%u", destination)) < 2; pass_time(5 * SECOND_MS)) {
+        REQUIRE(world.now_ms < end_ms, "forget/undo", "the undo of 1.%u gets no further", group.undone);
+        if (group.has_lost_first_host)
+            way_out_follow_status();
+    }
+}
+
 /* A machine that has died during the rollback makes it `failed`, until that host is forgotten. */
 static void await_rollback(uint32_t version)
 {
@@ -252,9 +282,13 @@ static uint32_t play_round(uint32_t round, uint32_t good)
     if (round % 4 == 1)
         pass_time(world_draw(0, 2 * REPLACE_MS));
     stop_watch_begin();
+    group.undone = round % 4 == 1 ? version : 0;
+    group.has_lost_first_host = false;
     if (round % 4 == 1)
         undo_version(version);
     try_kill_switch();
+    if (round % 4 == 1)
+        watch_first_host(good);
     good = round % 2 == 0 ? version : good;
     await_version(good);
     stop_watch_end();

@@ -134,7 +134,9 @@ static void follow_status(void)
         (void)run_command(text_of("/v1/monitors/h%u/acknowledge", number), "{'reason': 'r'}");
         return;
     }
-    const char *way = advises("retry --despite down")                ? "'retry', 'despite_down': true"
+    const char *way = advises("rollback --pace staged --despite down")
+                          ? "'rollback', 'pace': 'staged', 'despite_down': true"
+                      : advises("retry --despite down")              ? "'retry', 'despite_down': true"
                       : advises("retry --despite one_per")           ? "'retry', 'despite_one_per': true"
                       : advises("skip_failed")                       ? "'skip_failed'"
                       : advises("retry") && !is_any_host_switching() ? "'retry'"

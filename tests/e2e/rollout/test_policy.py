@@ -24,7 +24,7 @@ forward_change forward_changes confirm_leadership offer_authority exchange_scrub
 tell_local_switches forward_hosts exchange_pulses ask_hosts ask_for_logs forward_samples find_file echo
 define_alert_target remove_alert_target test_alert_target define_alert_rule remove_alert_rule
 sync_host await_stops report_sample report_node approve_gates acknowledge_monitor set_policy remove_policy
-invite_hosts revoke_host_invitation set_retention
+invite_hosts revoke_host_invitation set_retention drain_host undrain_host
 """.split()
 # Whatever its body, it gives no host another version.
 HARMLESS = """

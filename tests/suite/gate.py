@@ -12,7 +12,7 @@ MARKS = ROOT / "build/gate"
 DOCUMENT = re.compile(r"(?!docs/runbooks/quorum-loss\.md).*\.md$")  # that runbook is compiled into the console
 READS_DOCUMENTS = re.compile(r"""["}]/?docs\b|\.md"|curl_with_token|tools/(package|image)""")
 TEST = re.compile(r"tests/e2e/(.*/)?test_\w+\.py$")
-READS_TESTS = re.compile(r"""["}]/?tests("|/e2e)|tools/test\b|e2e/run\b""")
+READS_TESTS = re.compile(r"""["}]/?tests("|/e2e)|["/]tools/test["']""")  # as a path, and not in a sentence
 IMPORT = re.compile(r"^ *(?:from ([\w.]+) )?import (\w+)", re.M)
 
 

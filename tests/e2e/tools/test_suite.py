@@ -93,7 +93,7 @@ def test_gate_repeats_only_what_a_commit_concerns():
         return sorted((root / "build/ran").read_text().split())
 
     with checkout() as root:
-        write("tests/e2e/test_code.py")
+        write("tests/e2e/test_code.py", 'HINT = "no curl; tools/test installs it"')
         write("tests/e2e/test_page.py", "from api.test_proxy import PAGE")
         write("tests/e2e/api/test_proxy.py", 'PAGE = ROOT / "docs/page.md"')
         write("build/ran")

@@ -6,7 +6,7 @@ import statistics
 import subprocess
 import time
 
-from harness import BIN, ROOT, Cluster, Node, main, wait_for
+from harness import ROOT, Cluster, Node, main, wait_for
 from released import git, last_release, last_released
 from resident import without_huge_pages
 from rivals import Autonomy
@@ -28,6 +28,12 @@ def test_reads_and_changes_are_as_fast_as_in_the_last_release() -> None:
     assert "build/against" not in git("worktree", "list").stdout, "the release's tree is gone again"
 
 
+def build_both_nodes() -> tuple[object, object]:
+    """This tree's node and the last release's, built alike. The suite's own build may have sanitizers, which multiply time and memory."""
+    subprocess.run(["bash", "-ec", ". tools/lib.sh; build release autonomyd"], cwd=ROOT, check=True)
+    return ROOT / "build/release/bin/autonomyd", last_released(preset="release")
+
+
 def measure_waiting_host_kib(program: object, secure: bool) -> float:
     with without_huge_pages(), contextlib.ExitStack() as stack:
         system = Autonomy(stack, program=program, secure=secure)
@@ -40,8 +46,9 @@ def measure_waiting_host_kib(program: object, secure: bool) -> float:
 
 
 def test_a_waiting_host_takes_at_most_a_tenth_more_memory_than_in_the_last_release() -> None:
+    programs = build_both_nodes()
     for secure in False, True:
-        now, old = (measure_waiting_host_kib(program, secure) for program in ("autonomyd", last_released(preset="release")))
+        now, old = (measure_waiting_host_kib(program, secure) for program in programs)
         print(f"# {'with' if secure else 'without'} TLS: {now:.1f} KiB for each host; in the last release {old:.1f}")
         assert now < 1.1 * old
 
@@ -69,9 +76,8 @@ def time_status_ms(node: Node, change: int | None) -> float:
 
 
 def test_status_of_a_large_fleet_is_as_fast_as_in_the_last_release() -> None:
-    preset = "optimised" if "optimised" in str(BIN) else "release"
     with contextlib.ExitStack() as stack:
-        nodes = [start_large_fleet(stack, program) for program in ("autonomyd", last_released(preset=preset))]
+        nodes = [start_large_fleet(stack, program) for program in build_both_nodes()]
         for changes in True, False:
             rounds = [[time_status_ms(node, i if changes else None) for node in nodes] for i in range(200)]
             now, old = map(statistics.median, zip(*rounds))

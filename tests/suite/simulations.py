@@ -20,6 +20,7 @@ PINNED = {
     "crashes_hide_errors": "sim-whole --scenario bad-day --minutes 2 --seeds 17989282530462..17989282530462",
     "adoption_resumes_a_retry": "sim-whole --scenario bad-day --minutes 2 --seeds 17989367370153..17989367370153",
     "undo_loses_its_first_host": "sim-whole --scenario churn --minutes 2 --seeds 8055502000..8055502000",
+    "election_within_a_round_of_views": "sim-whole --scenario churn --minutes 2 --seeds 138078694000..138078694000",
     "harm_outlasts_a_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810052..17988677810052",
     "undrain_comes_before_overrides": "sim-whole --scenario drain-day --minutes 1 --nodes 1 --seeds 212..212",
     "sick_neighbours_go_first": "sim-whole --scenario sick-day --minutes 1 --seeds 17988677810356..17988677810356",

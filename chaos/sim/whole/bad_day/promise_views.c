@@ -360,9 +360,19 @@ static bool has_quorum(const struct process *node)
            !(is_sick && views.began_ms < day.sick_until_ms + TRUTH_REPORT_MS);
 }
 
+static void note_leader(void)
+{
+    const struct process *leader = world_leader();
+    if (leader != views.leader || leader == NULL || views.elections != world.report.elections)
+        views.elected_ms = views.unpaged_ms = world.now_ms;
+    views.leader = leader;
+    views.elections = world.report.elections;
+}
+
 /* A node without a quorum may be wrong, as long as it shows no tick. */
 static void judge_round(void)
 {
+    note_leader(); /* a whole election can fit into one round */
     const bool is_still =
         views.index == reference_index() && json_equal(views.answers[HOSTS], views.answers[HOSTS_AGAIN]);
     const bool has_tick = is_still && has_text(views.answers[SERVICE], "health", "healthy");
@@ -411,11 +421,7 @@ static void ask_next_view(void)
 
 void views_check(void)
 {
-    const struct process *leader = world_leader();
-    if (leader != views.leader || leader == NULL || views.elections != world.report.elections)
-        views.elected_ms = views.unpaged_ms = world.now_ms;
-    views.leader = leader;
-    views.elections = world.report.elections;
+    note_leader();
     if (reader_meta(view_reader(reference_view()))->level < LEVEL_5)
         views.level_4_ms = views.unpaged_ms = world.now_ms;
     if (reader_meta(view_reader(reference_view()))->level < LEVEL_6)
@@ -429,7 +435,7 @@ void views_check(void)
         return;
     do
         views.node = &world.processes[views.rounds++ % world.count];
-    while (leader != NULL && !process_is_awake(views.node));
+    while (views.leader != NULL && !process_is_awake(views.node));
     views.began_ms = world.now_ms;
     views.index = reference_index();
     views.count = 0;

@@ -25,7 +25,7 @@ def base_with(*packages):
 
 def shell(machine, script, code=0):
     ended = machine.run("bash", "-eo", "pipefail", "-c", f"cd /root; {script}", check=False, timeout_s=900)
-    assert ended.returncode == code, (machine.name, script, ended.returncode, ended.stdout[-3000:], ended.stderr[-3000:])
+    assert ended.returncode == code, (machine.name, script, ended.returncode, ended.stdout, ended.stderr)
     return ended.stdout if code == 0 else ended.stdout + ended.stderr
 
 

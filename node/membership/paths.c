@@ -2,7 +2,8 @@
  *
  * Invariants:
  *   (1) A path is blocked only while its target sends pulses. A member that is silent is away, which is Raft's business.
- *   (2) Results are told only when no path is in doubt. So if all ports close at once, no node looks like a good successor. */
+ *   (2) Results are told only when no path is in doubt. So if all ports close at once, no node looks like a good successor.
+ *   (3) A leader hands over only when its own path to the successor isn't in doubt. */
 #include "node/membership/paths.h"
 
 #include <jansson.h>
@@ -25,6 +26,7 @@
 
 struct path {
     uint64_t node_id;
+    uint64_t open_ms;    /* when the last answered call began */
     uint64_t failing_ms; /* when the first failed call began; 0: the last call was answered */
     bool is_blocked;
 };
@@ -59,7 +61,7 @@ static void on_answer(void *context, uint32_t place, const struct canvass_answer
     if (is_open) {
         if (path->is_blocked)
             log_info("paths", "a node can be called again", "node=%s", member_name(service, path->node_id));
-        *path = (struct path){.node_id = path->node_id};
+        *path = (struct path){.node_id = path->node_id, .open_ms = self->round_ms};
     } else if (path->failing_ms == 0) {
         path->failing_ms = self->round_ms;
     } else if (!path->is_blocked && clock_now_ms(&service->clock) >=
@@ -117,6 +119,16 @@ static void on_failover(void *context, const struct act_answer *answer)
     (void)context, (void)answer; /* failover.c logs and records the outcome */
 }
 
+/* The rest of this round may take long, if another member is blocked too. The followers would be stale by then. */
+static bool has_successor_answered(const struct paths *self)
+{
+    const uint64_t successor = consensus_find_callable_successor(self->service->consensus);
+    for (uint32_t i = 0; i < self->service->now.member_count; i++)
+        if (self->to[i].node_id == successor)
+            return self->to[i].open_ms == self->round_ms;
+    return false;
+}
+
 static void hand_over(struct paths *self, uint64_t now_ms)
 {
     struct service *service = self->service;
@@ -160,8 +172,11 @@ void paths_turn(struct paths *self)
     } else if (self->hand_over_ms == 0) {
         self->hand_over_ms = now_ms;
     }
-    if (!canvass_is_over(&self->canvass))
+    if (!canvass_is_over(&self->canvass)) {
+        if (self->hand_over_ms != 0 && now_ms >= self->hand_over_ms && has_successor_answered(self))
+            hand_over(self, now_ms);
         return;
+    }
     const bool is_off = has_older_member(service);
     for (uint32_t i = 0; i < now->member_count; i++) {
         if (is_off || self->to[i].node_id != now->members[i].node_id || !is_alive(&now->members[i]))

@@ -63,6 +63,7 @@ FIXED = {
     "whole_recoveries": "sim-whole --scenario recovery --seeds 1..150",
     "whole_held_flags": "sim-whole --scenario held-flags --seeds 1..100",
     "whole_blocked_ports": "sim-whole --scenario blocked-port --seeds 1..60",
+    "whole_blocked_zones": "sim-whole --scenario blocked-zone-drills --seeds 1..40",
     "whole_churn": "sim-whole --scenario churn --seeds 1..2 --minutes 35",
     "whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1",
     "whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20",

@@ -46,6 +46,7 @@ static const struct scenario {
     {"recovery", play_recovery, 0},
     {"held-flags", play_held_flags, 0},
     {"blocked-port", play_blocked_port, 0},
+    {"blocked-zone-drills", play_blocked_zone_drills, 0},
     {"churn", play_churn, 0},
     {"wrong-silence", play_wrong_silence, 0},
     {"sick-day", play_sick_day, 0},

@@ -13,9 +13,10 @@
 #include "node/drill/drills.h"
 #include "node/node_internal.h"
 
-#define RESTART_MS (5 * SECOND_MS)  /* as the package's unit */
-#define LATE_MS    200u             /* for a loop to get to the end of a fault */
-#define RETURN_MS  (12 * SECOND_MS) /* to notice a hung disk, end the fault, and elect a leader */
+#define RESTART_MS     (5 * SECOND_MS)  /* as the package's unit */
+#define LATE_MS        200u             /* for a loop to get to the end of a fault */
+#define RETURN_MS      (12 * SECOND_MS) /* to notice a hung disk, end the fault, and elect a leader */
+#define BLOCKED_GAP_MS 3600u            /* twelve election timeouts */
 
 static struct injection {
     const struct node *node; /* NULL: it has no fault */
@@ -168,15 +169,31 @@ static bool blames_only_older_agent(const json_t *drill)
     return false;
 }
 
+static void pass_drill(const char *request)
+{
+    (void)world_do("POST", "/v1/ha/drills", request);
+    const json_t *drill = await_end();
+    REQUIRE(strcmp(member_text(drill, "state"), "passed") == 0 || blames_only_older_agent(drill),
+            name_failure(member_text(drill, "detail")), "a healthy cluster doesn't pass: %s",
+            member_text(drill, "detail"));
+}
+
 void play_healthy_drills(void)
 {
     prepare_cluster(world_chance(70) ? 3 : 5, world_draw(6000, 10000));
-    for (uint32_t i = 0; i < 2; i++) {
-        (void)world_do("POST", "/v1/ha/drills", draw_request(DRILL_HANDOVER, DRILL_BLOCK_API));
-        const json_t *drill = await_end();
-        REQUIRE(strcmp(member_text(drill, "state"), "passed") == 0 || blames_only_older_agent(drill),
-                name_failure(member_text(drill, "detail")), "a healthy cluster doesn't pass: %s",
-                member_text(drill, "detail"));
+    for (uint32_t i = 0; i < 2; i++)
+        pass_drill(draw_request(DRILL_HANDOVER, DRILL_BLOCK_API));
+}
+
+/* Four of the five nodes share their zone with another, so the leader is mostly blocked together with a follower. */
+void play_blocked_zone_drills(void)
+{
+    prepare_cluster(5, world_draw(6000, 10000));
+    for (uint32_t i = 0; i < 4; i++) {
+        world_run(world_draw(0, 5000));
+        pass_drill(text_of("{'fault': 'block-api', 'zone': 'z%u', 'for_ms': %" PRIu64
+                           ", 'bounds': {'gap_ms': %u}, 'reason': 'r'}",
+                           world_await_leader()->number % 3, fault_ms, BLOCKED_GAP_MS));
     }
 }
 

@@ -40,6 +40,7 @@ void play_forced_fork(void);
 
 /* scenario_drills.c */
 void play_healthy_drills(void);
+void play_blocked_zone_drills(void);
 void play_drills_among_faults(void);
 void play_second_failure(void);
 

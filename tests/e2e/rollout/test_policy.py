@@ -161,8 +161,8 @@ def test_no_route_takes_a_second_host_past_the_canary():
         assert steady(lambda: versions(hosts) == before)
         assert b"only agents" in node.ask("POST", "/v1/rollouts/p2/nodes/web-2", {"state": "activated"}).body
 
-        while describe(cluster, "p2")["current_stage_id"] != "rest":  # only the right was missing
-            run(cluster, "rollout", "recover", "p2", "skip_failed")
+        run(cluster, "rollout", "recover", "p2", "skip_failed")  # only the right was missing
+        wait_for("the empty stages to pass", lambda: describe(cluster, "p2")["current_stage_id"] == "rest")
         wait_for("the second host", lambda: versions(hosts) == ["2", "2", "1"])
         run(cluster, "kill-switch", "activate", "DISABLE_NEW")
         run_as(cluster, CI, "rollout", "undo", "rules", "--version", "2", "--pace", "immediate", "--wait")

@@ -333,8 +333,8 @@ def test_skipping_stages_lifts_no_limit_and_completes_nothing():
         site.set("slow-2", text="600")
         site.start_release("2")
         site.wait_serving("-11")
-        while describe(site.cluster, "app-2")["current_stage_id"] != "rest":
-            run(site.cluster, "rollout", "recover", "app-2", "skip_failed", "--yes")
+        run(site.cluster, "rollout", "recover", "app-2", "skip_failed", "--yes")
+        wait_for("the empty stages to pass", lambda: describe(site.cluster, "app-2")["current_stage_id"] == "rest")
         assert "has started on no host" in run(site.cluster, "rollout", "recover", "app-2", "skip_failed", "--yes", code=1)
         assert "has started on no host" in run(site.cluster, "rollout", "monitor", "acknowledge", "app-2", "--yes", code=1)
         site.wait_serving("111")

@@ -28,5 +28,8 @@
 /** Release 0.5.0. docs/reference/versions.md lists what it added. */
 #define LEVEL_5 5u
 
-/** Release 0.6.0, in development: all new behaviour belongs here. docs/reference/versions.md lists what it adds. */
+/** Release 0.6.0. docs/reference/versions.md lists what it added. */
 #define LEVEL_6 6u
+
+/** Release 0.7.0, in development: all new behaviour belongs here. docs/reference/versions.md lists what it adds. */
+#define LEVEL_7 7u

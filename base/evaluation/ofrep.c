@@ -1,6 +1,7 @@
 #include "base/evaluation/ofrep.h"
 
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -18,7 +19,8 @@
 
 void ofrep_refuse(const char *key, const char *code, const char *details, struct bytes *out)
 {
-    json_t *json = json_pack("{s:s, s:s}", "errorCode", code, "errorDetails", details);
+    /* Java's provider throws at an answer without metadata, before it looks at the status. */
+    json_t *json = json_pack("{s:s, s:s, s:{}}", "errorCode", code, "errorDetails", details, "metadata");
     if (key != NULL)
         json_object_set_new(json, "key", json_string(key));
     const bool written = json_text(json, JSON_COMPACT, out);
@@ -89,8 +91,14 @@ uint32_t ofrep_answer(const struct flag_snapshot *flags, const struct ofrep_ques
 {
     json_t *body = NULL;
     const json_t *context = NULL;
+    struct ofrep_question asked = *question;
+    char *key = question->key != NULL ? text_copy(question->key) : NULL;
+    for (char *at = key; at != NULL && (at = strchr(at, '+')) != NULL;)
+        *at = ' '; /* Ruby escapes a space in this way, and no key has a plus */
+    asked.key = key;
     const uint32_t status =
-        read_context(question, &body, &context, out) ? evaluate(flags, question, context, out) : 400;
+        read_context(&asked, &body, &context, out) ? evaluate(flags, &asked, context, out) : 400;
+    free(key);
     json_decref(body);
     return status;
 }

@@ -16,7 +16,7 @@
 
 /* A value as it stands in an answer. */
 struct choice {
-    const char *variant; /* NULL: it has no name */
+    const char *variant; /* every value has one */
     const char *value;   /* JSON; NULL: none */
 };
 
@@ -26,7 +26,7 @@ struct compiled {
     char key[NAME_BYTES_MAX + 1];
     struct span source; /* what a change is told by */
     struct arena arena;
-    bool off, has_needs;
+    bool off, has_needs, has_fractions;
     struct choice set, fallback, safe;
     struct choice *variants;
     size_t variant_count;
@@ -70,12 +70,50 @@ static const char *keep_json(struct compiled *self, const json_t *json)
     return kept;
 }
 
-static const char *name_of(const struct compiled *self, const char *value)
+/* Python and Java refuse a whole number where the program asks for a float, so 0 is written as 0.0 beside 0.5. */
+static const char *keep_value(struct compiled *self, const json_t *value)
 {
-    for (size_t i = 0; value != NULL && i < self->variant_count; i++)
+    json_t *real = self->has_fractions && json_is_integer(value) ? json_real(json_number_value(value)) : NULL;
+    const char *kept = keep_json(self, real != NULL ? real : value);
+    json_decref(real);
+    return kept;
+}
+
+static bool has_fractions(const struct flag_terms *terms)
+{
+    bool found = json_is_real(terms->set) || json_is_real(terms->fallback) || json_is_real(terms->safe);
+    const char *name;
+    json_t *value;
+    json_object_foreach(json_object_get(terms->definition, "variants"), name, value)
+    {
+        found |= json_is_real(value);
+    }
+    return found;
+}
+
+static const struct choice *variant_of(const struct compiled *self, const char *name)
+{
+    for (size_t i = 0; i < self->variant_count; i++)
+        if (strcmp(self->variants[i].variant, name) == 0)
+            return &self->variants[i];
+    return NULL;
+}
+
+/* Python and Ruby use no value that comes without a variant. One that has none gets the name that it has in the hosts' file.
+ * @param spare  that name, unless a variant has it */
+static const char *name_value(struct compiled *self, const char *value, const char *spare)
+{
+    const char *name = spare;
+    if (value == NULL)
+        return NULL;
+    for (size_t i = 0; i < self->variant_count; i++)
         if (strcmp(self->variants[i].value, value) == 0)
             return self->variants[i].variant;
-    return NULL;
+    if (self->safe.variant != NULL && strcmp(self->safe.value, value) == 0)
+        return self->safe.variant;
+    for (unsigned i = 2; variant_of(self, name) != NULL; i++)
+        name = arena_printf(&self->arena, "%s-%u", spare, i);
+    return name;
 }
 
 static void add_variant(struct compiled *self, const char *name, const char *value)
@@ -105,7 +143,7 @@ static void take_definition(struct compiled *self, const json_t *definition)
     self->variants = arena_new(&self->arena, (json_object_size(variants) + 1) * sizeof *self->variants);
     json_object_foreach(variants, name, value)
     {
-        add_variant(self, name, keep_json(self, value));
+        add_variant(self, name, keep_value(self, value));
     }
     if (metadata != NULL && strlen(metadata) > 2)
         self->metadata = arena_text(&self->arena, metadata + 1, strlen(metadata) - 2);
@@ -117,9 +155,10 @@ static void take_terms(struct compiled *self, const struct flag_terms *terms)
     self->metadata = "";
     self->off = terms->off;
     self->has_needs = json_object_size(json_object_get(terms->definition, "needs")) > 0;
-    self->set.value = keep_json(self, terms->set);
-    self->fallback.value = keep_json(self, terms->fallback);
-    self->safe.value = keep_json(self, terms->safe);
+    self->has_fractions = has_fractions(terms);
+    self->set.value = keep_value(self, terms->set);
+    self->fallback.value = keep_value(self, terms->fallback);
+    self->safe.value = keep_value(self, terms->safe);
     if (terms->definition != NULL) {
         take_definition(self, terms->definition);
     } else {
@@ -127,11 +166,11 @@ static void take_terms(struct compiled *self, const struct flag_terms *terms)
         add_variant(self, "default", self->fallback.value);
         add_variant(self, "safe", self->safe.value);
     }
-    self->set.variant = name_of(self, self->set.value);
-    self->safe.variant = name_of(self, self->safe.value);
     const char *named = json_string_value(json_object_get(terms->definition, "defaultVariant"));
-    self->fallback.variant =
-        named != NULL ? arena_text(&self->arena, named, strlen(named)) : name_of(self, self->fallback.value);
+    self->safe.variant = name_value(self, self->safe.value, "safe");
+    self->set.variant = name_value(self, self->set.value, "set");
+    self->fallback.variant = named != NULL ? arena_text(&self->arena, named, strlen(named))
+                                           : name_value(self, self->fallback.value, "default");
 }
 
 /* --- a snapshot --- */
@@ -286,14 +325,6 @@ struct verdict {
     const char *problem; /* in the asker's arena */
 };
 
-static const struct choice *variant_of(const struct compiled *self, const char *name)
-{
-    for (size_t i = 0; i < self->variant_count; i++)
-        if (strcmp(self->variants[i].variant, name) == 0)
-            return &self->variants[i];
-    return NULL;
-}
-
 static struct verdict target(const struct compiled *self, const struct flag_asker *asker)
 {
     const struct logic_subject subject = {.context = asker->context,
@@ -312,13 +343,15 @@ static struct verdict target(const struct compiled *self, const struct flag_aske
     return (struct verdict){.choice = self->fallback, .reason = FLAG_REASON_FALLBACK, .problem = problem};
 }
 
+/* DISABLED never comes with a value: for that reason, Go and Ruby return the default in the program's code. */
 static struct verdict judge(const struct held *held, const struct flag_asker *asker)
 {
     const struct compiled *flag = held->flag;
     if (flag->off)
         return (struct verdict){.reason = "DISABLED"};
     if (held->switch_name[0] != '\0')
-        return (struct verdict){.choice = flag->safe, .reason = "DISABLED"};
+        return (struct verdict){.choice = flag->safe,
+                                .reason = flag->safe.value != NULL ? "STATIC" : "DISABLED"};
     if (flag->set.value != NULL)
         return (struct verdict){.choice = flag->set, .reason = "STATIC"};
     if (flag->logic != NULL)
@@ -364,10 +397,8 @@ static void evaluate(const struct held *held, const struct flag_asker *asker, co
     if (verdict.choice.value != NULL) {
         bytes_append_text(out, ",\"value\":");
         bytes_append_text(out, verdict.choice.value);
-        if (verdict.choice.variant != NULL) {
-            bytes_append_text(out, ",\"variant\":");
-            append_quoted(out, verdict.choice.variant);
-        }
+        bytes_append_text(out, ",\"variant\":");
+        append_quoted(out, verdict.choice.variant);
     }
     bytes_append_text(out, ",\"metadata\":{");
     append_metadata(held, &verdict, more, out);

@@ -3,7 +3,7 @@
  *
  * What a flag evaluates to, the first that holds:
  *   1. its state is DISABLED: no value, and the program's own default holds (DISABLED);
- *   2. an active kill switch covers it: its safe value (DISABLED);
+ *   2. an active kill switch covers it: its safe value (STATIC), and `metadata.killSwitch` names the switch;
  *   3. somebody has set a value: that one (STATIC);
  *   4. its targeting names a variant: that one (TARGETING_MATCH);
  *   5. its default: without targeting STATIC, else UNKNOWN. Without a default there is no value (UNKNOWN).
@@ -47,7 +47,7 @@ struct flag_killed {
     const char *key, *switch_name;
     const char *more_switches; /* see flag_snapshot_more_switches() */
     bool off;
-    const char *variant, *value; /* the safe one, as JSON; NULL: it has no name, and none */
+    const char *variant, *value; /* the safe one, as JSON; NULL: it has none */
 };
 typedef void flag_killed_fn(void *context, const struct flag_killed *flag);
 void flag_snapshot_killed(const struct flag_snapshot *self, flag_killed_fn *visit, void *context);

@@ -35,9 +35,11 @@ static const struct schema ofrep_context_schema = SHAPE("evaluation context", co
 
 static const struct field answer_fields[] = {
     SHAPE_TEXT("key"),
-    SHAPE_TEXT("reason", .help = "STATIC, TARGETING_MATCH, DISABLED, or UNKNOWN if no rule matched"),
+    SHAPE_TEXT(
+        "reason",
+        .help = "STATIC, also under a kill switch; TARGETING_MATCH; DISABLED; or UNKNOWN if no rule matched"),
     SHAPE_ANY("value", .help = "without one, the default in the program's code holds", OR_LEFT_OUT),
-    SHAPE_TEXT("variant", OR_LEFT_OUT),
+    SHAPE_TEXT("variant", .help = "comes with every value", OR_LEFT_OUT),
     SHAPE_ANY("metadata",
               .help = "of the flag; index and age_ms of one; killSwitch; problem: a mistake in targeting"),
 };
@@ -54,6 +56,7 @@ static const struct field refusal_fields[] = {
     SHAPE_TEXT("errorCode", .help = "PARSE_ERROR, INVALID_CONTEXT, FLAG_NOT_FOUND or GENERAL"),
     SHAPE_TEXT("errorDetails"),
     SHAPE_TEXT("key", OR_LEFT_OUT),
+    SHAPE_ANY("metadata", .help = "empty", OR_LEFT_OUT),
 };
 static const struct schema ofrep_refusal_shape = SHAPE("evaluation refused", refusal_fields);
 

@@ -380,7 +380,9 @@ def test_kill_switch_and_setting_come_before_targeting() -> None:
         assert evaluate(node, "new-checkout", staff)["variant"] == "on"
         assert node.ask("POST", "/v1/kill-switches/DISABLE_NEW/activate", {"reason": "test"}).status == 200
         answer = evaluate(node, "new-checkout", staff)
-        assert (answer["value"], answer["reason"], answer["metadata"]["killSwitch"]) == (False, "DISABLED", "DISABLE_NEW")
+        assert (answer["value"], answer["reason"], answer["metadata"]["killSwitch"]) == (False, "STATIC", "DISABLE_NEW")
+        for command in "evaluate", "get":
+            assert json.loads(cli(cli_env(cluster), "flags", command, "new-checkout", "--output", "json").stdout)["reason"] == "DISABLED"
         assert "value" not in evaluate(node, "later"), "a flag that is off leaves programs to their own default"
 
 

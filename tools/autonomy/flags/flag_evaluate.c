@@ -200,6 +200,8 @@ static enum cli_exit run_flags_evaluate(struct cli *cli)
     const char *reason = json_string_value(json_object_get(answer, "reason"));
     if (reason != NULL && strcmp(reason, "UNKNOWN") == 0) /* OFREP lacks the more helpful word */
         json_object_set_new(answer, "reason", json_string("DEFAULT"));
+    if (json_object_get(json_object_get(answer, "metadata"), "killSwitch") != NULL) /* as in `flags get` */
+        json_object_set_new(answer, "reason", json_string("DISABLED"));
     if (exit == CLI_DONE && cli->json)
         json_print(cli, answer);
     else if (exit == CLI_DONE)

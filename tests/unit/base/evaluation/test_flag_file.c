@@ -147,9 +147,8 @@ static void what_may_be_old_turns_off_only(void **state)
     host_flag_kill(json_object_get(json_object_get(news, "flags"), "f"), none, "k2");
     assert_true(flag_file_kill_too(file, news));
     assert_false(flag_file_kill_too(file, news));
-    assert_answer(file,
-                  "{\"key\":\"f\",\"reason\":\"DISABLED\",\"value\":0,\"variant\":\"safe\",\"metadata\":"
-                  "{\"killSwitch\":\"k2\"}}");
+    assert_answer(file, "{\"key\":\"f\",\"reason\":\"STATIC\",\"value\":0,\"variant\":\"safe\",\"metadata\":"
+                        "{\"killSwitch\":\"k2\"}}");
     json_decref(none);
     json_decref(before);
     json_decref(news);

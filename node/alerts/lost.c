@@ -17,7 +17,7 @@
 #include "node/client/outside.h"
 #include "node/requests/internal.h"
 
-#define TRIES_MAX   6u    /* for one target: afterwards the record tells it */
+#define LOOK_MS     100u  /* between two looks at the targets */
 #define FIRST_MS    2000u /* before the second try */
 #define TIMEOUT_MS  5000u
 #define ARENA_BYTES (8u << 20)
@@ -37,6 +37,7 @@ struct lost {
     uint64_t losses;      /* as the service has counted them */
     uint64_t restored_ms; /* the last end that it has seen */
     uint64_t round;       /* rises with each loss and each end */
+    uint64_t look_ms;     /* not before */
     bool telling, is_over;
     char term[24], text[ERROR_MESSAGE_BYTES];
     struct told told[ALERT_TARGETS_MAX];
@@ -90,7 +91,17 @@ static void tell(struct lost *self, struct told *told, const struct alert_target
     bytes_done(&body);
 }
 
-/** In the order of the targets: while there is no quorum, nobody changes them. */
+/* Targets can change while an end is told, and then their places do. */
+static struct told *find_told(struct lost *self, uint32_t place, const struct alert_target *target)
+{
+    struct told *told = &self->told[place];
+    if (!told->under_way && strcmp(told->name, target->name) != 0) {
+        *told = (struct told){.owner = self};
+        snprintf(told->name, sizeof told->name, "%s", target->name);
+    }
+    return told;
+}
+
 static void tell_all(struct lost *self, uint64_t now_ms)
 {
     struct arena arena;
@@ -102,16 +113,16 @@ static void tell_all(struct lost *self, uint64_t now_ms)
     const struct alert_kind *kind = alert_kind_of(&seen);
     const uint32_t count = alert_targets(view_reader(view), &arena, targets);
     self->telling = !self->is_over;
+    self->look_ms = now_ms + LOOK_MS;
     for (uint32_t i = 0; i < count; i++) {
-        struct told *told = &self->told[i];
+        struct told *told = find_told(self, i, &targets[i]);
         if (targets[i].off || !alert_wants(&targets[i], kind, &seen) || told->done ||
-            told->tries >= TRIES_MAX || (self->is_over && targets[i].form != ALERT_PAGERDUTY))
+            (self->is_over && targets[i].form != ALERT_PAGERDUTY))
             continue;
         self->telling = true;
         if (told->under_way || now_ms < told->next_ms)
             continue;
         told->next_ms = now_ms + backoff_ms(FIRST_MS, DELIVERY_LAST_MS, told->tries);
-        snprintf(told->name, sizeof told->name, "%s", targets[i].name);
         tell(self, told, &targets[i], view, &arena);
     }
     state_view_close(service->state, view);
@@ -142,7 +153,7 @@ void lost_turn(struct lost *self)
         begin_round(self, true);
     }
     self->telling = self->telling && (out || self->is_over);
-    if (self->telling)
+    if (self->telling && clock_now_ms(&service->clock) >= self->look_ms)
         tell_all(self, clock_now_ms(&service->clock));
 }
 

@@ -1,7 +1,7 @@
 /* Tells targets that the quorum is lost, while it is lost.
  *
  * Each node that sees it does so by itself, from the targets in its own state. All of them use one id. A target that is
- * away then hears of it when it is over: what tells of its end says when it began.
+ * away is tried again, at least once a minute, for as long as the loss lasts. The alert about its end says when it began.
  * PagerDuty gets one alert from each node. The record has only the first node's end, so each also resolves its own.
  *
  * Threads: the loop thread. */

@@ -17,8 +17,9 @@
 
 /* Fuzzed by: answer */
 
-#define LOSSES_MAX      16u /* kept; the oldest goes first: a person reads the log by then */
-#define SILENT_TIMEOUTS 4u  /* elections ask everybody; a voter that answered none of two is away */
+#define LOSSES_MAX      16u    /* kept; the oldest goes first: a person reads the log by then */
+#define SILENT_TIMEOUTS 4u     /* elections ask everybody; a voter that answered none of two is away */
+#define START_MS        30000u /* after a start, the other nodes may need so long to come up too */
 
 struct loss {
     uint64_t number, lost_ms, restored_ms; /* restored_ms 0: it lasts */
@@ -35,6 +36,8 @@ struct quorum {
     bool writing, dirty;
     uint64_t gone_since_ms, gone_wall_ms; /* no contact since then; 0: there is */
     bool had;                             /* contact, at the last look */
+    bool is_starting;                     /* it has had neither contact nor a loss yet */
+    uint64_t member_since_ms;             /* as far as it knows; 0: it isn't one */
 };
 
 /* --- the file --- */
@@ -131,6 +134,7 @@ struct quorum *quorum_open(struct service *service)
     struct quorum *self = memory_zero(1, sizeof *self);
     self->service = service;
     self->outbox = outbox_open(service);
+    self->is_starting = true;
     snprintf(self->path, sizeof self->path, "%s/quorum", service->config->data_dir);
     file_read(self);
     while (self->incarnation == 0) { /* 53 bits, so that it stays whole in JSON */
@@ -198,8 +202,8 @@ static bool is_present(const struct service *service, const struct consensus_mem
     return member->connected && (lost_ms < silent_ms || member->heard_ms < silent_ms);
 }
 
-/** Says who is missing for a majority; "" when nobody is. */
-static void look(struct service *service)
+/** Says who is missing for a majority; "" when nobody is. @return whether this node is a member */
+static bool look(struct service *service)
 {
     const struct consensus_status *now = &service->now;
     char *out = service->quorum.missing, missing[160] = "";
@@ -218,11 +222,13 @@ static void look(struct service *service)
                                      name[0] ? name : now->members[i].address);
     }
     out[0] = 0;
-    if (!service->joined || voters == 0 || now->removed)
+    const bool is_member = service->joined && voters > 0 && !now->removed;
+    if (!is_member)
         snprintf(out, bytes, "%s", absence(service));
     else if (present <= voters / 2 && (now->role == CONSENSUS_LEADER || !now->quorum))
         snprintf(out, bytes, "%u of %u voters %s in contact, %u are needed: %s %s missing", present, voters,
                  present == 1 ? "is" : "are", voters / 2 + 1, missing, voters - present == 1 ? "is" : "are");
+    return is_member;
 }
 
 /* --- losses --- */
@@ -237,9 +243,13 @@ static struct loss *loss_open(struct quorum *self)
 static void lost(struct quorum *self, uint64_t wall_ms)
 {
     struct service *service = self->service;
+    const struct loss *open = loss_open(self); /* from before a restart */
+    self->is_starting = false;
     service->quorum.losses++;
-    service->quorum.last_lost_ms = wall_ms;
+    service->quorum.last_lost_ms = open ? open->lost_ms : wall_ms;
     log_warn("quorum", "lost", "term=%" PRIu64 " why=\"%s\"", service->now.term, service->quorum.missing);
+    if (open)
+        return;
     if (self->count == LOSSES_MAX)
         loss_drop(self, self->losses[0].number);
     self->losses[self->count++] =
@@ -265,7 +275,10 @@ void quorum_look(struct quorum *self)
     uint64_t wall_ms = clock_wall_ms(&service->clock), now = clock_now_ms(&service->clock);
     if (service->stopping || service->consensus_closed)
         return;
-    look(service);
+    if (!look(service))
+        self->member_since_ms = 0;
+    else if (self->member_since_ms == 0)
+        self->member_since_ms = now;
     bool has = service->quorum.missing[0] == 0;
     if (has) {
         self->gone_since_ms = 0;
@@ -273,13 +286,16 @@ void quorum_look(struct quorum *self)
         if (!self->had)
             restored(self, wall_ms);
         self->had = true;
+        self->is_starting = false;
     } else if (self->gone_since_ms == 0) {
         self->gone_since_ms = service->now.contact_lost_ms != 0 ? service->now.contact_lost_ms : now;
         self->gone_wall_ms = wall_ms - (now - self->gone_since_ms);
     }
     if (!has && now >= self->gone_since_ms + service->config->election_timeout_ms) {
         service->quorum.out = service->joined;
-        if (self->had)
+        const bool is_late =
+            self->is_starting && self->member_since_ms != 0 && now >= self->member_since_ms + START_MS;
+        if (self->had || is_late)
             lost(self, self->gone_wall_ms);
         self->had = false;
     }

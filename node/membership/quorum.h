@@ -3,7 +3,8 @@
  * A voter counts as present when this node has a connection to it and, while no leader is heard, an answer
  * that isn't old: an election between present voters is no loss of quorum. Who is missing is said at once
  * (service->quorum.missing). After an election timeout it counts as a loss, and changes are refused at once
- * for it (service->quorum.out).
+ * for it (service->quorum.out). A node that starts without a majority counts a loss only after half a minute, so that an
+ * ordinary boot pages no one.
  *
  * A loss can't be committed while it lasts. So a node that saw one writes it into a small file
  * (DATA_DIR/quorum), and submits it afterwards as quorum.report under the request id

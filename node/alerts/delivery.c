@@ -27,7 +27,9 @@ struct courier {
     uint64_t proposed;  /* the same, as it was proposed last */
     uint64_t looked;    /* up to this record there is nothing else for it */
     uint64_t carries;   /* this record; 0: none */
-    uint32_t tries;     /* of that one */
+    uint64_t resolves;  /* the worsening for which it is sent, if it is an end; 0: this is its last letter */
+    uint64_t resolved;  /* the same, of its last letter that was taken */
+    uint32_t tries;     /* of that letter */
     uint32_t refusals;  /* among them */
     uint64_t refused_since_ms;
     uint64_t next_ms;  /* not before; 0: when the state has something new */
@@ -79,9 +81,11 @@ static uint64_t pause_ms(const struct courier *self, uint64_t asked_ms)
     return asked_ms > ms ? asked_ms : ms;
 }
 
-static void go_on(struct courier *self, uint64_t now_ms)
+/* Goes on to the next record, or to the next letter of this one. */
+static void go_on(struct courier *self, uint64_t resolved, uint64_t now_ms)
 {
-    self->handed = self->looked = self->carries;
+    self->resolved = resolved;
+    self->handed = self->looked = self->carries - (resolved != 0);
     self->carries = self->tries = self->refusals = 0;
     self->refused_since_ms = 0;
     self->next_ms = now_ms;
@@ -104,7 +108,7 @@ void delivery_answered(struct delivery *self, uint32_t courier, const struct del
     if (verdict == TAKEN) {
         if (who->tries > 1)
             log_info("alerts", "delivered again", "target=%s tries=%u", who->name, who->tries);
-        go_on(who, now_ms);
+        go_on(who, who->resolves, now_ms);
         return;
     }
     note(who, answer);
@@ -118,7 +122,7 @@ void delivery_answered(struct delivery *self, uint32_t courier, const struct del
     } else if ((verdict == REFUSED && ++who->refusals >= DELIVERY_TRIES) ||
                (verdict == SHUT && now_ms - who->refused_since_ms >= DELIVERY_REFUSE_MS)) {
         who->given_up = who->carries;
-        go_on(who, now_ms);
+        go_on(who, 0, now_ms);
         return;
     }
     if (verdict == LATER)
@@ -211,7 +215,10 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
     struct bytes body;
     char id[EVENT_ID_BYTES];
     event_id(record, id);
+    const uint64_t worsening =
+        target->form == ALERT_PAGERDUTY ? event_find_worsening(view, record, courier->resolved) : 0;
     const struct event event = {.id = id,
+                                .worsening = worsening,
                                 .type = kind->type,
                                 .severity = kind->severity,
                                 .subject = record->resource,
@@ -228,6 +235,7 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
     const struct delivery_letter letter = {.target = target, .id = id, .body = bytes_span(&body)};
     if (self->ports.post(self->ports.context, (uint32_t)(courier - self->couriers), &letter)) {
         courier->carries = record->seq;
+        courier->resolves = worsening != record->seq ? worsening : 0;
         courier->tries++;
     }
     bytes_done(&body);

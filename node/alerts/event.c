@@ -11,9 +11,12 @@
 #include "base/clock.h"
 #include "base/hash.h"
 #include "fsm/cluster/label.h"
+#include "fsm/trail/audit_index.h"
 
 #define ZERO_WIDTH_SPACE  "\xe2\x80\x8b"
 #define SUMMARY_BYTES_MAX 1024u /* PagerDuty's limit */
+#define RECORDS_MAX       1000u /* about a subject, between two of its alerts */
+#define RECORD_BYTES_MAX  (8u << 20)
 
 void event_lost_id(const char *term, char out[EVENT_ID_BYTES])
 {
@@ -194,6 +197,54 @@ static const struct pair *find_pair(const char *type)
     return NULL;
 }
 
+struct open_search {
+    struct reader reader;
+    const struct pair *pair;
+    const char *subject;
+    uint32_t records_left;
+    uint64_t found;
+};
+
+static bool look_for_open(void *context, uint64_t seq)
+{
+    struct open_search *self = context;
+    const struct store_key key = store_key_u64('a', seq);
+    const struct alert_kind *kind = NULL;
+    struct audit_record record;
+    struct arena arena;
+    arena_init(&arena, RECORD_BYTES_MAX);
+    if (reader_get_record(self->reader, &key, &audit_schema, &arena, &record) && record.resource != NULL &&
+        strcmp(record.resource, self->subject) == 0)
+        kind = alert_kind_of(&record);
+    arena_done(&arena);
+    if (kind == NULL || find_pair(kind->type) != self->pair)
+        return --self->records_left > 0;
+    self->found = strcmp(kind->type, self->pair->beginning) == 0 ? seq : 0;
+    return false;
+}
+
+/* The subject's last beginning before record `seq`. @return 0: there is none, or it has ended */
+static uint64_t find_open(struct view *view, const struct pair *pair, const char *subject, uint64_t seq)
+{
+    struct open_search search = {view_reader(view), pair, subject, RECORDS_MAX, 0};
+    const struct store_key prefix = index_prefix(INDEX_RESOURCE, subject);
+    index_scan(search.reader, &prefix, (struct seq_range){1, seq}, true, look_for_open, &search);
+    return search.found;
+}
+
+uint64_t event_find_worsening(struct view *view, const struct audit_record *record, uint64_t resolved)
+{
+    const char *type = alert_kind_of(record)->type;
+    const struct pair *pair = find_pair(type);
+    if (pair == NULL || !text_given(record->resource) || audit_field(record, "lost_at") != NULL)
+        return 0;
+    const uint64_t beginning =
+        strcmp(type, pair->beginning) == 0
+            ? record->seq
+            : find_open(view, pair, record->resource, resolved != 0 ? resolved : record->seq);
+    return beginning != 0 && find_open(view, pair, record->resource, beginning) != 0 ? beginning : 0;
+}
+
 static json_t *pagerduty_payload(const struct event *event, const char *cluster)
 {
     char time[TIME_TEXT_BYTES], summary[SUMMARY_BYTES_MAX + 1], drill[48] = "";
@@ -215,10 +266,13 @@ static json_t *pagerduty_event(const struct event *event, const char *routing_ke
     const struct pair *pair = find_pair(event->type);
     const bool resolves = pair != NULL && strcmp(event->type, pair->end) == 0;
     const char *subject = event->lost_at != NULL ? event->lost_at : event->subject;
-    json_t *key =
-        pair != NULL && subject != NULL
-            ? json_sprintf("%s/%s/%" PRIx64, cluster_id, pair->beginning, span_hash(span_text(subject)))
-            : json_sprintf("%s/%s", cluster_id, event->id);
+    char worsening[24] = "";
+    if (event->worsening != 0)
+        snprintf(worsening, sizeof worsening, "/%" PRIu64, event->worsening);
+    json_t *key = pair != NULL && subject != NULL
+                      ? json_sprintf("%s/%s/%" PRIx64 "%s", cluster_id, pair->beginning,
+                                     span_hash(span_text(subject)), worsening)
+                      : json_sprintf("%s/%s", cluster_id, event->id);
     json_t *json = json_pack("{s:s, s:s, s:o, s:o}", "routing_key", routing_key, "event_action",
                              resolves ? "resolve" : "trigger", "dedup_key", key, "payload",
                              pagerduty_payload(event, cluster));

@@ -17,7 +17,8 @@ struct event {
     const char *link;    /* NULL: it has none */
     const char *lost_at; /* when its reporter lost the quorum; NULL: it is about something else */
     uint64_t time_ms;
-    uint64_t drill;                    /* that has caused it; 0: none */
+    uint64_t worsening; /* the record of the one that it opens or resolves; 0: its subject's first alert */
+    uint64_t drill;     /* that has caused it; 0: none */
     const struct audit_record *record; /* NULL: it isn't about one */
 };
 
@@ -27,6 +28,10 @@ void event_lost_id(const char *term, char out[EVENT_ID_BYTES]);
 /** Where the console shows what a record is about; in the arena.
  * @param record  NULL: its first screen @return NULL: the cluster has no URL */
 const char *event_link(struct view *view, const struct audit_record *record, struct arena *arena);
+/** PagerDuty notifies no one of an alert whose key is open. So a subject that begins again before its end is a worsening, with a key
+ * of its own, and the end is sent once for each of them, from the newest on, and last for the first alert.
+ * @param resolved  the last worsening that this end has resolved; 0: none yet  @return event.worsening */
+uint64_t event_find_worsening(struct view *view, const struct audit_record *record, uint64_t resolved);
 /** Appends the request body. Markup and control characters in the event's text are made harmless.
  * @param view  for the cluster's name */
 void event_write(const struct event *event, const struct alert_target *target, struct view *view,

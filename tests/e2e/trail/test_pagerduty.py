@@ -40,6 +40,18 @@ def wait_open(alerts: Alerts, *components: str) -> None:
     wait_for(f"the open alerts {components}", lambda: list_open() == sorted(components), 240)
 
 
+def list_pages(alerts: Alerts) -> list[str]:
+    """The triggers that notify a person. One whose key is open is only logged."""
+    pages, keys = [], set()
+    for event in alerts.receiver.events("/pager"):
+        if event["event_action"] == "resolve":
+            keys.discard(event["dedup_key"])
+        elif event["dedup_key"] not in keys:
+            keys.add(event["dedup_key"])
+            pages.append(event["payload"]["summary"])
+    return pages
+
+
 def test_each_end_resolves_its_own_alert_and_the_key_stays_secret() -> None:
     with Cluster(3) as cluster:
         cluster.make_people_admins()
@@ -102,15 +114,19 @@ def test_each_node_resolves_its_own_lost_quorum() -> None:
         wait_open(alerts)
 
 
-def test_outage_is_one_alert_without_the_workers_output() -> None:
+def test_outage_pages_again_when_it_gets_worse_and_hides_the_workers_output() -> None:
     with outages.shop() as shop:
         alerts = add_pager(shop.cluster, "outage,problem,quorum")
-        outages.flag_crashes_workers(shop)
+        faults = [host.artifact("shop") / "data/database" for host in shop.hosts]
+        faults[0].touch()
         wait_open(alerts, "shop")
-        alerts.run("flags", "undo", "NEW_CART", "--reason", "a test")
+        for fault in faults[1:]:
+            fault.touch()
+        wait_for("a page about all hosts", lambda: any("It got worse" in page and "0 of 3" in page for page in list_pages(alerts)), 240)
+        for fault in faults:
+            fault.unlink()
         wait_open(alerts)
-        events = alerts.receiver.events("/pager")
-        assert len({event["dedup_key"] for event in events}) == 1 and outages.CRASH_LINE not in str(events), events
+        assert outages.DATABASE_LINE not in str(alerts.receiver.events("/pager"))
 
 
 if __name__ == "__main__":

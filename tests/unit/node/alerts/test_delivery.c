@@ -20,6 +20,8 @@ struct receiver {
     const char *received[RECEIVED_MAX]; /* ids, in the order in which they came */
     uint32_t count, asked;
     const char *last; /* the body that came last */
+    json_t *open;     /* the keys that PagerDuty would have open; NULL: it takes another form */
+    uint32_t pages;   /* triggers whose key wasn't open */
 };
 
 struct world {
@@ -36,6 +38,19 @@ struct world {
 
 /* --- what delivery.h asks for --- */
 
+static void play_pagerduty(struct receiver *receiver)
+{
+    json_t *event = json_loads(receiver->last, 0, NULL);
+    const char *key = json_string_value(json_object_get(event, "dedup_key"));
+    if (strcmp(json_string_value(json_object_get(event, "event_action")), "resolve") == 0) {
+        json_object_del(receiver->open, key);
+    } else {
+        receiver->pages += json_object_get(receiver->open, key) == NULL;
+        json_object_set(receiver->open, key, json_true());
+    }
+    json_decref(event);
+}
+
 static bool post(void *context, uint32_t courier, const struct delivery_letter *letter)
 {
     struct world *world = context;
@@ -50,6 +65,8 @@ static bool post(void *context, uint32_t courier, const struct delivery_letter *
         receiver->last = arena_text(&world->fixture->arena, letter->body.data, letter->body.bytes);
         if (receiver->status != 0)
             receiver->received[receiver->count++] = fixture_copy(world->fixture, letter->id);
+        if (receiver->status != 0 && receiver->open != NULL)
+            play_pagerduty(receiver);
         return true;
     }
     fail_msg("no receiver %s", letter->target->name);
@@ -363,6 +380,49 @@ static void late_text_says_when_it_was(void **state)
     assert_says(far, " UTC: Kill switch DISABLE_NEW was activated by ");
 }
 
+static void report(struct world *world, const char *artifact, unsigned hosts, const char *condition)
+{
+    const char *json =
+        arena_printf(&world->fixture->arena,
+                     "{\"outages\": [{\"artifact\": \"%s\", \"hosts\": %u}], \"items\": [{\"id\": "
+                     "\"hosts/%s\", \"rank\": \"harm\", \"hosts\": %u%s}]}",
+                     artifact, hosts, artifact, hosts, condition);
+    assert_result(fixture_run_as(world->fixture, "attention.report", "system", "", json), RESULT_OK);
+}
+
+/* Goal: each worsening pages once, and an end resolves all alerts of its subject and no others, whenever the leader changes.
+ * Method: an outage and a problem worsen twice. In each round, the failover comes one step later in their end. */
+static void worsening_pages_and_the_end_resolves_all(void **state)
+{
+    static const char silent[] = ", \"condition\": \"silent\"";
+    struct world *world = *state;
+    struct receiver *pager = &world->receivers[0];
+    pager->open = json_object();
+    fixture_raise(world->fixture, FSM_LEVEL);
+    assert_result(
+        fixture_run(world->fixture, "alert.target.set",
+                    "{\"name\": \"far\", \"url\": \"http://h/x\", \"form\": \"pagerduty\", \"secret\": "
+                    "\"0123456789abcdef0123456789abcdef\", \"reason\": \"r\"}"),
+        RESULT_OK);
+    report(world, "db", 1, silent);
+    for (uint32_t round = 1; round <= 8; round++) {
+        for (unsigned hosts = 1; hosts <= 4; hosts *= 2)
+            report(world, "web", hosts, silent);
+        pass(world, MINUTE_MS);
+        assert_int_equal(pager->pages, 2 + 6 * round);
+        assert_int_equal(json_object_size(pager->open), 2 + 6);
+        report(world, "web", 0, "");
+        pass(world, round * STEP_MS);
+        fail_over(world);
+        pager->status = 0;
+        pass(world, 10 * STEP_MS);
+        pager->status = 202;
+        pass(world, MINUTE_MS);
+        assert_int_equal(json_object_size(pager->open), 2);
+    }
+    json_decref(pager->open);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -374,6 +434,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(outage_leaves_all_tries_for_refusals, set_up, tear_down),
         cmocka_unit_test_setup_teardown(patience_depends_on_the_answer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(lost_quorum_is_told_once_it_is_over, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(worsening_pages_and_the_end_resolves_all, set_up, tear_down),
         cmocka_unit_test_setup_teardown(late_text_says_when_it_was, set_up, tear_down),
         cmocka_unit_test_setup_teardown(gone_target_is_asked_no_more, set_up, tear_down),
     };

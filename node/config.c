@@ -60,6 +60,9 @@ struct raw_rollout {
 struct raw_ofrep {
     const char *origins, *url;
 };
+struct raw_outside {
+    const char *proxy, *no_proxy;
+};
 struct raw_files {
     const char *bytes, *total_bytes, *bytes_per_s;
 };
@@ -89,6 +92,7 @@ struct raw {
     struct raw_audit audit;
     struct raw_rollout rollout;
     struct raw_ofrep ofrep;
+    struct raw_outside outside;
     struct raw_files files;
     struct raw_prometheus prometheus;
     struct raw_fleet fleet;
@@ -173,6 +177,8 @@ static const struct setting settings[] = {
     SETTING("rollout.monitor", KIND_TEXT, rollout.monitor, rollout_monitor, 1, 1024, NULL, false),
     SETTING("ofrep.origins", KIND_TEXT, ofrep.origins, ofrep_origins, 1, 4096, NULL, false),
     SETTING("ofrep.url", KIND_URL, ofrep.url, ofrep_url, 0, 0, NULL, false),
+    SETTING("outside.proxy", KIND_TEXT, outside.proxy, outside_proxy, 1, 1024, NULL, false),
+    SETTING("outside.no_proxy", KIND_TEXT, outside.no_proxy, outside_no_proxy, 1, 4096, NULL, false),
     SETTING("prometheus.url", KIND_TEXT, prometheus.url, prometheus_url, 1, 1024, NULL, false),
     SETTING("prometheus.token_file", KIND_TEXT, prometheus.token_file, prometheus_token_file, 1, 1024, NULL,
             false),
@@ -244,6 +250,8 @@ static const struct field rollout_fields[] = {WRITTEN(raw_rollout, stuck_after),
 SECTION_SCHEMA(rollout);
 static const struct field ofrep_fields[] = {WRITTEN(raw_ofrep, origins), WRITTEN(raw_ofrep, url)};
 SECTION_SCHEMA(ofrep);
+static const struct field outside_fields[] = {WRITTEN(raw_outside, proxy), WRITTEN(raw_outside, no_proxy)};
+SECTION_SCHEMA(outside);
 static const struct field files_fields[] = {WRITTEN(raw_files, bytes), WRITTEN(raw_files, total_bytes),
                                             WRITTEN(raw_files, bytes_per_s)};
 SECTION_SCHEMA(files);
@@ -289,6 +297,7 @@ static const struct field raw_fields[] = {
     SECTION(audit),
     SECTION(rollout),
     SECTION(ofrep),
+    SECTION(outside),
     SECTION(files),
     SECTION(prometheus),
     SECTION(fleet),

@@ -59,7 +59,8 @@ struct config {
     uint64_t rollout_stuck_after_ms;
     char *rollout_monitor; /* settings of health monitors, "production error_rate_bps=10%"; NULL: none */
     char *prometheus_url, *prometheus_token_file, *prometheus_ca_file, *prometheus_tenant; /* NULL: none */
-    char *ofrep_origins;           /* of web pages that may evaluate flags; NULL: none */
+    char *outside_proxy, *outside_no_proxy; /* its URL; hosts that are called without it. NULL: none */
+    char *ofrep_origins;                    /* of web pages that may evaluate flags; NULL: none */
     char *ofrep_url;               /* the base URL that programs have for flags; NULL: wherever they ask */
     uint64_t fleet_stale_after_ms; /* nobody has heard a host for so long */
     char *backup_dir;              /* NULL: data_dir/backups */

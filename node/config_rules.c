@@ -194,6 +194,21 @@ static void check_tenant(struct source *source, const struct config *config)
         }
 }
 
+/** The refusal doesn't quote the URL, which may have a password. */
+static void check_outside(struct source *source, const struct config *config)
+{
+    const char *proxy = config->outside_proxy, *port = proxy ? strrchr(proxy, ':') : NULL;
+    const size_t digits = port ? strspn(port + 1, "0123456789") : 0;
+    if (proxy && (strncmp(proxy, "http://", 7) != 0 || !url_valid(proxy) || digits == 0 ||
+                  (port[1 + digits] != '\0' && strcmp(port + 1 + digits, "/") != 0)))
+        refuse(source, "outside.proxy",
+               "outside.proxy: write it as http://HOST:PORT, or http://USER:PASSWORD@HOST:PORT");
+    if (config->outside_no_proxy && strpbrk(config->outside_no_proxy, "*/[\t\n"))
+        refuse(source, "outside.no_proxy",
+               "outside.no_proxy: write names and single addresses with commas between, like "
+               "prometheus,example.net,10.0.0.5; a name covers the names below it");
+}
+
 void config_complete(struct source *source, struct config *config)
 {
     check_schemes(source, config);
@@ -207,4 +222,5 @@ void config_complete(struct source *source, struct config *config)
     check_needs(source, config);
     check_audit(source, config);
     check_tenant(source, config);
+    check_outside(source, config);
 }

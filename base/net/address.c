@@ -6,6 +6,8 @@
 void address_host(const char *text, char out[ADDRESS_BYTES_MAX])
 {
     const char *scheme = strstr(text, "://"), *begin = scheme ? scheme + 3 : text;
+    const char *login_end = scheme ? memrchr(begin, '@', strcspn(begin, "/?#")) : NULL;
+    begin = login_end ? login_end + 1 : begin;
     const bool is_bracketed = begin[0] == '[';
     begin += is_bracketed;
     const size_t length = strcspn(begin, is_bracketed ? "]" : ":/");

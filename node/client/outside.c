@@ -3,15 +3,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 #include <uv.h>
 
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/disk/file.h"
+#include "base/net/address.h"
 #include "base/net/http_call.h"
 #include "base/net/resolver.h"
 #include "node/client/locate.h"
+#include "node/config.h"
 
 #define IDLE_MS 1000 /* without anything to do; a new request wakes the thread */
 
@@ -34,6 +37,7 @@ struct outside_post {
 };
 
 struct outside {
+    const struct config *config;
     uv_thread_t thread;
     uv_mutex_t mutex; /* over what follows, up to the async handle */
     struct outside_post *asked, *finished;
@@ -109,8 +113,9 @@ static bool start(struct outside *self, struct outside_post *post)
     if (code == ERROR_BUSY && now < post->deadline_ms)
         return true;
     if (code != ERROR_OK) {
-        snprintf(post->answer.detail, sizeof post->answer.detail, "%s",
-                 code == ERROR_BUSY ? "no name server has said where the host is" : "the host isn't found");
+        snprintf(post->answer.detail, sizeof post->answer.detail,
+                 code == ERROR_BUSY ? "no name server has said where the %s is" : "the %s isn't found",
+                 post->proxy ? "proxy" : "host");
         return false;
     }
     post->started = true;
@@ -245,6 +250,29 @@ static void on_answered(uv_async_t *handle)
     answer_all(self, post);
 }
 
+/* A name in the list covers the names below it, too. */
+static bool is_listed(const char *list, const char *host)
+{
+    const size_t host_length = strlen(host);
+    while (list != NULL && *(list += strspn(list, ", .")) != '\0') {
+        const size_t length = strcspn(list, ", ");
+        const char *tail = length <= host_length ? host + host_length - length : NULL;
+        if (tail != NULL && strncasecmp(tail, list, length) == 0 && (tail == host || tail[-1] == '.'))
+            return true;
+        list += length;
+    }
+    return false;
+}
+
+/* @return NULL: the request goes directly */
+static const char *find_proxy(const struct config *config, const char *url)
+{
+    char host[ADDRESS_BYTES_MAX];
+    address_host(url, host);
+    const bool is_local = strncmp(host, "127.", 4) == 0 || is_listed("localhost,::1", host);
+    return is_local || is_listed(config->outside_no_proxy, host) ? NULL : config->outside_proxy;
+}
+
 struct outside_post *outside_post(struct outside *self, const struct outside_request *request)
 {
     if (self->count >= OUTSIDE_POSTS_MAX)
@@ -262,7 +290,8 @@ struct outside_post *outside_post(struct outside *self, const struct outside_req
     http_call_header(&post->headers, "Expect:"); /* no waiting for 100-continue */
     post->deadline_ms = clock_monotonic_ms() + request->timeout_ms;
     post->done = request->done;
-    post->proxy = request->proxy ? text_copy(request->proxy) : NULL;
+    const char *proxy = request->proxy ? request->proxy : find_proxy(self->config, request->url);
+    post->proxy = proxy ? text_copy(proxy) : NULL;
     post->ca = request->ca ? http_call_open_ca(span_text(request->ca), post->ca_path) : -1;
     post->ca_file = request->ca ? post->ca_path : request->ca_file;
     post->token_file = request->token_file;
@@ -282,10 +311,11 @@ void outside_forget(struct outside_post *post)
         post->done = NULL;
 }
 
-struct outside *outside_open(struct uv_loop_s *loop)
+struct outside *outside_open(struct uv_loop_s *loop, const struct config *config)
 {
     CHECK(curl_global_init(CURL_GLOBAL_DEFAULT) == 0, "libcurl has no memory");
     struct outside *self = memory_zero(1, sizeof *self);
+    self->config = config;
     self->answered = memory_zero(1, sizeof *self->answered);
     self->multi = curl_multi_init();
     CHECK(self->multi != NULL && uv_mutex_init(&self->mutex) == 0, "a thread needs memory");

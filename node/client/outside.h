@@ -2,7 +2,7 @@
  *
  * They prove who they are to the system's authorities, which are read for each new connection. That takes too
  * long for the loop, so all of this runs on a thread of its own; the loop hands requests over and gets answers.
- * Redirects and the environment's proxies are off. An answer never tells the URL, which may hold a secret.
+ * Redirects and the environment's proxies are off; the node has its own setting. An answer never tells the URL, which may hold a secret.
  *
  * Threads: the loop thread calls, and is called. */
 #pragma once
@@ -15,6 +15,7 @@
 #define OUTSIDE_ANSWER_BYTES 4096u /* read of an answer's body by default; the rest is left */
 #define OUTSIDE_DETAIL_BYTES 256u
 
+struct config;
 struct uv_loop_s;
 struct outside;
 struct outside_post;
@@ -37,13 +38,14 @@ struct outside_request { /* everything is copied */
     const char *ca_file;     /* in place of the system's authorities; borrowed until outside_close() */
     const char *token_file;  /* read for each request, and sent as a bearer token; likewise */
     const char *ca;          /* like `ca_file`, as PEM */
-    const char *proxy;       /* its URL; NULL: none */
+    const char *proxy;       /* its URL, in place of the node's; NULL: none */
     uint64_t timeout_ms;     /* of the whole exchange */
     outside_done_fn *done;
     void *context;
 };
 
-struct outside *outside_open(struct uv_loop_s *loop);
+/** @param config  for `outside.proxy`; borrowed until outside_close() */
+struct outside *outside_open(struct uv_loop_s *loop, const struct config *config);
 /** @return NULL: OUTSIDE_POSTS_MAX are under way */
 struct outside_post *outside_post(struct outside *self, const struct outside_request *request);
 /** Its `done` will not run. What has left is on its way. */

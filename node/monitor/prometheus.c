@@ -769,7 +769,8 @@ struct prometheus *prometheus_open(struct service *service)
 {
     struct prometheus *self = memory_zero(1, sizeof *self);
     self->service = service;
-    self->outside = service->config->prometheus_url != NULL ? outside_open(service->loop) : NULL;
+    self->outside =
+        service->config->prometheus_url != NULL ? outside_open(service->loop, service->config) : NULL;
     return self;
 }
 

@@ -101,8 +101,8 @@ def test_the_page_with_oidc_provider() -> None:
 
 
 @contextlib.contextmanager
-def egress_proxy(folder: pathlib.Path, port: int) -> Iterator[None]:
-    (folder / "tinyproxy.conf").write_text(f"Listen 127.0.0.1\nPort {port}\nTimeout 60\nLogLevel Error\n")
+def egress_proxy(folder: pathlib.Path, port: int, settings: str = "") -> Iterator[None]:
+    (folder / "tinyproxy.conf").write_text(f"Listen 127.0.0.1\nPort {port}\nTimeout 60\nLogLevel Error\n{settings}")
     with subprocess.Popen([unpacked("tinyproxy-bin") / "usr/bin/tinyproxy", "-d", "-c", folder / "tinyproxy.conf"]) as process:
         try:
             wait_for("tinyproxy", lambda: listens(port))
@@ -134,4 +134,5 @@ def test_the_page_with_lemonldap() -> None:
         authority_and_proxy_are_obeyed(world, url, site.ssl)
 
 
-main(globals())
+if __name__ == "__main__":
+    main(globals())

@@ -64,17 +64,18 @@ static void ask_probe(struct unit *self, const struct keeper_status *status, uin
 {
     const struct artifact_probe *wanted = &self->artifact.worker.probe;
     struct probe_result *result = &self->probe;
+    const uint32_t failures = result->failures;
     if (!wanted->http && !wanted->tcp) {
         *result = status->probe;
-        return;
+    } else if (clock_monotonic_ms() >= self->probe_at_ms) {
+        if (wanted->http ? fetch_probe(wanted, result) : probe_address(wanted->tcp, result))
+            *result = (struct probe_result){.passed = true};
+        else
+            result->failures++;
+        self->probe_at_ms = clock_monotonic_ms() + every_ms;
     }
-    if (clock_monotonic_ms() < self->probe_at_ms)
-        return;
-    if (wanted->http ? fetch_probe(wanted, result) : probe_address(wanted->tcp, result))
-        *result = (struct probe_result){.passed = true};
-    else
-        result->failures++;
-    self->probe_at_ms = clock_monotonic_ms() + every_ms;
+    if (!result->passed && !result->is_unanswered && result->failures > failures)
+        self->early_probes.unexplained += result->failures - failures;
 }
 
 void look_at_start(struct unit *self, struct unit_event *result)
@@ -176,8 +177,10 @@ static void take_sample(struct unit *self, const struct keeper_status *status)
     self->sample.is_reversible = self->artifact.apply_count == 0 && !self->artifact.is_external &&
                                  self->core.settings->window_count == 0;
     /* Without counts, the warm-up's last ones are unknown. */
-    if (!self->sample.unmeasured[0] || self->sample.counted.requests > 0)
+    if (!self->sample.unmeasured[0] || self->sample.counted.requests > 0) {
+        counters_drop_probes(&self->early_probes, status->began_ms, &self->sample.counted);
         counters_warm(&self->warm_up, metrics, status->began_ms, clock_monotonic_ms(), &self->sample.counted);
+    }
     self->sample_at_ms = clock_monotonic_ms() + self->artifact.worker.probe.every_ms;
 }
 

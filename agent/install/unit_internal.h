@@ -49,6 +49,7 @@ struct unit {
     uint64_t switch_ms, arrived_ms; /* when the last switch began, and the one to the version in use */
     uint64_t sample_at_ms;
     struct worker_sample sample;
+    struct early_probes early_probes;
     struct warm_up warm_up;
     struct counter_falls falls;
 };
@@ -64,6 +65,8 @@ bool unit_may_continue(void *self);
 bool unit_is_canary(struct unit *self);
 /** Lets other threads see the core's report. */
 void unit_publish(struct unit *self);
+/** Makes the folders that the artifact lacks. A person may have made some of them, with another owner. */
+enum error_code unit_make_folders(const struct unit *self, struct error *error) MUST_USE;
 /** Writes the journal. @return false: the disk doesn't take it */
 bool unit_record(struct unit *self);
 /** Writes and publishes a journal that the driver has changed. */

@@ -7,6 +7,7 @@
 #include "agent/install/fetch.h"
 #include "agent/worker/series.h"
 #include "base/archive/regexp.h"
+#include "base/archive/time_unit.h"
 #include "base/clock.h"
 #include "base/definitions.h"
 
@@ -14,7 +15,7 @@
 #define MB                (1024u * 1024u)
 #define COUNT_MAX         9e15 /* a double holds larger counts only roughly */
 #define NAME_BYTES        (SELECTOR_BYTES_MAX + sizeof "_bucket")
-#define LIST_BYTES        (COUNTERS_MATCHED_BYTES - NAME_BYTES - 80) /* leaves room for the words around the list */
+#define LIST_BYTES        (COUNTERS_MATCHED_BYTES - NAME_BYTES - 130) /* leaves room for the words around the list */
 #define LIMIT_TOLERANCE   1e-9 /* computed bucket limits look like 0.7999999999999999 */
 
 /* --- the series that match --- */
@@ -111,8 +112,8 @@ static enum error_code sum_counter(const char *page, const struct selector *sele
 /* --- histograms --- */
 
 struct buckets {
-    double seconds;      /* slow_after */
-    double limit;        /* the lowest bucket limit from `seconds` on */
+    double slow_after;   /* in the histogram's unit */
+    double limit;        /* the lowest bucket limit from there on */
     size_t count;        /* of all matching buckets */
     struct total within; /* the buckets with that limit */
     struct total all;    /* the buckets +Inf */
@@ -124,7 +125,7 @@ static void add_bucket(void *context, const struct series *series)
     self->count++;
     if (series->le >= INFINITY) {
         add_series(&self->all, series);
-    } else if (series->le >= self->seconds - LIMIT_TOLERANCE && series->le <= self->limit) {
+    } else if (series->le >= self->slow_after * (1 - LIMIT_TOLERANCE) && series->le <= self->limit) {
         if (series->le < self->limit)
             self->within = (struct total){0};
         self->limit = series->le;
@@ -132,12 +133,24 @@ static void add_bucket(void *context, const struct series *series)
     }
 }
 
+/* @param is_assumed  neither the page nor the name states it */
+static const struct time_unit *find_unit(const char *page, const char *name, bool *is_assumed)
+{
+    char declared[SERIES_TYPE_BYTES];
+    series_find_unit(page, name, declared);
+    const struct time_unit *unit = time_unit_find(declared, name);
+    *is_assumed = unit == NULL;
+    return unit != NULL ? unit : time_unit_assumed;
+}
+
 static enum error_code count_slow(const char *page, const struct selector *selector, uint64_t slow_after_ms,
                                   uint64_t *out, char matched[COUNTERS_MATCHED_BYTES], struct error *error)
 {
     const char *name = selector->name;
     char bucket[NAME_BYTES], type[SERIES_TYPE_BYTES];
-    struct buckets buckets = {.seconds = (double)slow_after_ms / 1000, .limit = INFINITY};
+    bool is_assumed;
+    const struct time_unit *unit = find_unit(page, name, &is_assumed);
+    struct buckets buckets = {.slow_after = (double)slow_after_ms * unit->per_ms, .limit = INFINITY};
     size_t existing = 0;
     snprintf(bucket, sizeof bucket, "%s_bucket", name);
     series_find_type(page, name, type);
@@ -153,6 +166,8 @@ static enum error_code count_slow(const char *page, const struct selector *selec
         return error_set(error, ERROR_INVALID, "only some series of %.48s have both the buckets %g and +Inf",
                          name, buckets.limit);
     describe_total(&buckets.within, bucket, existing, matched);
+    (void)text_print(matched + strlen(matched), COUNTERS_MATCHED_BYTES - strlen(matched),
+                     is_assumed ? "; it states no unit, so %s are assumed" : "; in %s", unit->name);
     return convert_count(buckets.all.sum - buckets.within.sum, name, out, error);
 }
 
@@ -195,7 +210,8 @@ static void sum_latency(const struct artifact_metrics *metrics, const char *page
     if (metrics->duration == NULL ||
         artifact_selector_init(metrics, COUNTER_DURATION, &selector, &error) != ERROR_OK)
         return;
-    out->latency_ms = sum_optional(page, &selector, "_sum", 1000);
+    out->latency_ms =
+        sum_optional(page, &selector, "_sum", 1 / find_unit(page, selector.name, &(bool){false})->per_ms);
     out->timed = out->latency_ms > 0 ? sum_optional(page, &selector, "_count", 1) : 0;
     selector_done(&selector);
 }
@@ -420,6 +436,25 @@ uint64_t counters_hash_definitions(const struct artifact_metrics *metrics)
 }
 
 /* --- the warm-up --- */
+
+/* @return how much of a count's rise the new probes explain */
+static uint64_t explain_rise(const struct early_probes *self, uint64_t now, uint64_t before)
+{
+    return since(now, before) < self->unexplained ? since(now, before) : self->unexplained;
+}
+
+void counters_drop_probes(struct early_probes *self, uint64_t began_ms, struct worker_counts *counts)
+{
+    if (self->began_ms != began_ms || counts->requests < self->seen.requests)
+        *self = (struct early_probes){.began_ms = began_ms, .unexplained = self->unexplained};
+    self->dropped.errors += explain_rise(self, counts->errors, self->seen.errors);
+    self->dropped.refused += explain_rise(self, counts->refused, self->seen.refused);
+    self->unexplained = 0;
+    self->seen = (struct process_counts){counts->requests, counts->errors, counts->refused};
+    counts->errors = since(counts->errors, self->dropped.errors);
+    counts->refused = since(counts->refused, self->dropped.refused);
+    counts->requests = since(counts->requests, self->dropped.errors + self->dropped.refused);
+}
 
 void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics, uint64_t began_ms,
                    uint64_t now_ms, struct worker_counts *counts)

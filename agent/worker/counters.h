@@ -30,6 +30,13 @@ struct process_counts {
     uint64_t requests, errors, refused;
 };
 
+/** The probes that a worker has refused before it passed its first one. Zeros at first. */
+struct early_probes {
+    uint64_t began_ms;    /* which worker */
+    uint64_t unexplained; /* since the last sample; the prober adds them */
+    struct process_counts seen, dropped;
+};
+
 /** Tells a page that several processes answer, each with its own counts, from a service that has restarted. Zeros at first. */
 struct counter_falls {
     uint64_t began_ms;         /* which worker */
@@ -75,6 +82,8 @@ void counters_note_falls(struct counter_falls *self, uint64_t began_ms, const st
 bool counters_keep_falling(const struct counter_falls *self);
 /** Their parts of base/definitions.h. Spaces, quotes and the order of matchers make no difference. */
 uint64_t counters_hash_definitions(const struct artifact_metrics *metrics);
+/** Leaves out one failed request for each early probe, since many services count those too. */
+void counters_drop_probes(struct early_probes *self, uint64_t began_ms, struct worker_counts *counts);
 /** Leaves out what the worker counted in its first `warm_up`.
  * @param began_ms  when it began, by the steady clock */
 void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics, uint64_t began_ms,

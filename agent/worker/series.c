@@ -158,6 +158,15 @@ static const char *skip_declaration(const char *line, const char *keyword, const
     return rest == NULL ? NULL : skip_word(rest, name);
 }
 
+void series_find_unit(const char *page, const char *name, char unit[SERIES_TYPE_BYTES])
+{
+    const char *rest = NULL;
+    for (const char *line = page; line != NULL && rest == NULL; line = next_line(line))
+        rest = skip_declaration(line, "UNIT", name);
+    snprintf(unit, SERIES_TYPE_BYTES, "%.*s", rest != NULL ? (int)selector_label_length(rest) : 0,
+             rest != NULL ? rest : "");
+}
+
 void series_find_type(const char *page, const char *name, char type[SERIES_TYPE_BYTES])
 {
     type[0] = '\0';

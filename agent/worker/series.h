@@ -29,5 +29,7 @@ enum error_code series_select(const char *page, const char *name, const struct s
                               series_visit_fn *visit, void *context, size_t *existing,
                               struct error *error) MUST_USE;
 bool series_exist(const char *page, const char *name);
+/** @param unit  from the UNIT line; "" if there is none */
+void series_find_unit(const char *page, const char *name, char unit[SERIES_TYPE_BYTES]);
 /** @param type  from the TYPE line; "untyped" if there is only a HELP line; "" if the page doesn't declare the metric */
 void series_find_type(const char *page, const char *name, char type[SERIES_TYPE_BYTES]);

@@ -542,6 +542,12 @@ enum error_code artifact_selector_init(const struct artifact_metrics *metrics, e
 
 enum error_code artifact_check_counters(const struct artifact *self, struct error *error)
 {
+    const char *url = self->worker.metrics.url;
+    if (url != NULL && url[0] != '$' && strstr(url, "://") != NULL && strncasecmp(url, "http://", 7) != 0)
+        return error_set(
+            error, ERROR_INVALID,
+            ARTIFACT_FILE
+            ": worker.metrics.url must begin with http://, since the agent reads it on the host without TLS");
     for (enum counter i = 0; i < COUNTERS; i++) {
         struct selector selector;
         if (artifact_counter(&self->worker.metrics, i) == NULL)

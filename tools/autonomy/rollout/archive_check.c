@@ -7,8 +7,10 @@
 #include <string.h>
 
 #include "base/archive/programs.h"
+#include "base/archive/selector.h"
 #include "base/archive/tarball.h"
 #include "base/archive/tarball_artifact.h"
+#include "base/archive/time_unit.h"
 #include "base/disk/disk.h"
 #include "base/disk/path.h"
 
@@ -21,6 +23,25 @@ static bool is_not_interrupted(void *context)
 static void add_warning(void *warnings, const char *warning)
 {
     json_array_append_new(warnings, json_string(warning));
+}
+
+/* Such a version runs, but its release can't judge it as its manifest asks. */
+static void warn_of_counters(json_t *warnings, const struct artifact *artifact)
+{
+    const char *duration = artifact->worker.metrics.duration;
+    struct selector selector;
+    struct error error = {0};
+    if (artifact_check_counters(artifact, &error) != ERROR_OK) {
+        utf8_mend(error.message);
+        add_warning(warnings, error.message);
+    } else if (duration != NULL && artifact_selector_init(&artifact->worker.metrics, COUNTER_DURATION,
+                                                          &selector, &error) == ERROR_OK) {
+        if (time_unit_find("", selector.name) == NULL)
+            json_array_append_new(warnings, json_sprintf("the name %s states no unit, so hosts assume %s "
+                                                         "unless the metrics page has a `# UNIT` line for it",
+                                                         selector.name, time_unit_assumed->name));
+        selector_done(&selector);
+    }
 }
 
 /* Hosts don't report their limits, so exceeding a default is no reason to refuse. */
@@ -57,6 +78,7 @@ static enum error_code unpack_as_host(struct cli *cli, const struct archive_chec
             return error_set(error, ERROR_NOT_FOUND, "links: the archive has no %.300s", out->links[i].from);
     if (check->warnings == NULL)
         return ERROR_OK;
+    warn_of_counters(check->warnings, out);
     warn_of_limit(check->warnings, totals.files, "files", "files", TARBALL_DEFAULT_FILES);
     warn_of_limit(check->warnings, totals.archive_bytes, "bytes", "archive_bytes",
                   TARBALL_DEFAULT_ARCHIVE_BYTES);

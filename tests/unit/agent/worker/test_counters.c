@@ -145,7 +145,7 @@ static void matched_series_are_listed_as_far_as_they_fit(void **state)
     expect(bytes_span(&page), &(struct row){"m{code=~\"50[03]\"}", 0, "2"});
     assert_string_equal(matched.text[COUNTER_ERRORS], "2 of 500 series of m: {code=\"500\"} {code=\"503\"}");
     expect(bytes_span(&page), &(struct row){"m", 0, "500"});
-    assert_non_null(strstr(matched.text[COUNTER_ERRORS], "{code=\"151\"} and 448 more"));
+    assert_non_null(strstr(matched.text[COUNTER_ERRORS], "{code=\"147\"} and 452 more"));
     bytes_done(&page);
 }
 
@@ -261,6 +261,63 @@ static void definitions_differ_by_meaning_and_not_by_spelling(void **state)
     assert_true((counters_hash_definitions(&defined) ^ before) & DEFINES_ERRORS);
 }
 
+/* Goal: `slow_after` and the mean latency mean the same in every unit. Method: of ten requests, two took over 500 ms, and all 4 s together. */
+static void histogram_is_read_in_its_own_unit(void **state)
+{
+    static const struct {
+        const char *name, *declared;
+        double per_s;
+        const char *said;
+    } rows[] = {{"d", "ms", 1e3, "; in milliseconds"},
+                {"d", "us", 1e6, "; in microseconds"},
+                {"d_seconds", "milliseconds\r", 1e3, "; in milliseconds"},
+                {"d_milliseconds", "", 1e3, "; in milliseconds"},
+                {"d_ms", "1", 1e3, "; in milliseconds"},
+                {"d_nanoseconds_histogram", "", 1e9, "; in nanoseconds"},
+                {"ms_orders_seconds", "", 1, "; in seconds"},
+                {"ms_us_east", "", 1, "; it states no unit, so seconds are assumed"}};
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const char *name = rows[i].name;
+        const double per_s = rows[i].per_s;
+        struct worker_counts counts;
+        struct bytes page;
+        bytes_init(&page, 0);
+        bytes_printf(&page, "# UNIT other_%s ns\n# UNIT %s %s\n%s_sum %f\n%s_count 10\n", name, name,
+                     rows[i].declared, name, 4 * per_s, name);
+        bytes_printf(&page, "%s_bucket{le=\"%g\"} 1\n%s_bucket{le=\"%g\"} 8\n%s_bucket{le=\"+Inf\"} 10\n",
+                     name, 0.005 * per_s, name, 0.5 * per_s, name);
+        assert_int_equal(counters_parse(&(struct artifact_metrics){.duration = name, .slow_after_ms = 500},
+                                        &page, &counts, &matched, &(struct error){0}),
+                         ERROR_OK);
+        assert_int_equal(counts.slow, 2);
+        assert_in_range(counts.latency_ms, 3999, 4000);
+        assert_non_null(strstr(matched.text[COUNTER_DURATION], rows[i].said));
+        bytes_done(&page);
+    }
+}
+
+/* Goal: early probes excuse no more errors than there were probes, and none that come later. */
+static void early_probes_excuse_only_themselves(void **state)
+{
+    static const struct {
+        uint64_t began_ms, probes, requests, errors, requests_left, errors_left;
+    } rows[] = {{1, 8, 9, 8, 1, 0},
+                {1, 0, 30, 13, 22, 5},
+                {2, 8, 0, 0, 0, 0},
+                {2, 0, 9, 9, 9, 9},
+                {3, 2, 50, 20, 48, 18}};
+    struct early_probes probes = {0};
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct worker_counts counts = {.requests = rows[i].requests, .errors = rows[i].errors};
+        probes.unexplained += rows[i].probes;
+        counters_drop_probes(&probes, rows[i].began_ms, &counts);
+        assert_int_equal(counts.requests, rows[i].requests_left);
+        assert_int_equal(counts.errors, rows[i].errors_left);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(pages_of_client_libraries_are_measured_alike),
@@ -270,6 +327,8 @@ int main(void)
                                        cmocka_unit_test(restarts_are_measured_and_several_processes_are_not),
                                        cmocka_unit_test(estimate_follows_a_late_outage_and_its_end),
                                        cmocka_unit_test(definitions_differ_by_meaning_and_not_by_spelling),
+                                       cmocka_unit_test(histogram_is_read_in_its_own_unit),
+                                       cmocka_unit_test(early_probes_excuse_only_themselves),
                                        cmocka_unit_test(cold_worker_counts_for_nobody)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -47,7 +47,10 @@ static bool put_back(const char *fresh, const char *version, const char *name)
     return disk_remove(to, &error) == ERROR_OK && rename(from, to) == 0; /* a folder stood there */
 }
 
-static enum error_code unpack_again(const struct unit *self, const char *fresh, bool composes_names,
+/** The agent that sealed a version may have unpacked it differently. */
+enum unpacker { UNPACKER_NOW, UNPACKER_BEFORE_0_7, UNPACKER_BEFORE_0_4, UNPACKER_COUNT };
+
+static enum error_code unpack_again(const struct unit *self, const char *fresh, enum unpacker unpacker,
                                     struct error *error)
 {
     const struct edge_limits *limits = &self->owner.settings->limits;
@@ -58,7 +61,8 @@ static enum error_code unpack_again(const struct unit *self, const char *fresh, 
                                           .links_to_count = self->owner.settings->links_to_count,
                                           .name = self->name,
                                           .version = self->core.journal.now.version,
-                                          .composes_names = composes_names};
+                                          .composes_names = unpacker >= UNPACKER_BEFORE_0_4,
+                                          .keeps_macos_files = unpacker >= UNPACKER_BEFORE_0_7};
     char archive[PATH_TEXT_BYTES];
     path_join(archive, self->archives, self->core.journal.now.sha256);
     if (disk_remove(fresh, error) == ERROR_OK && disk_folder_make(fresh, error) == ERROR_OK &&
@@ -80,11 +84,15 @@ static uint32_t mend(struct unit *self, const char *version, const char *seal, c
     char fresh[PATH_TEXT_BYTES], *rest = NULL;
     struct error ignored = {0};
     uint32_t count = 0;
-    bool differs = false;
+    enum error_code code = ERROR_OK;
+    bool differs = true;
     path_join(fresh, self->versions, FRESH);
-    enum error_code code = unpack_again(self, fresh, false, error);
-    if (code == ERROR_OK && seal_look(fresh, seal, note_fault, &differs, &ignored) == ERROR_OK && differs)
-        code = unpack_again(self, fresh, true, error); /* an agent before 0.4.0 sealed this version */
+    for (enum unpacker unpacker = 0; unpacker < UNPACKER_COUNT && differs; unpacker++) {
+        differs = false;
+        code = unpack_again(self, fresh, unpacker, error);
+        if (code == ERROR_OK)
+            (void)!seal_look(fresh, seal, note_fault, &differs, &ignored);
+    }
     if (code == ERROR_OK)
         for (const char *name = strtok_r(changed, "\n", &rest); name; name = strtok_r(NULL, "\n", &rest))
             count += put_back(fresh, version, name);

@@ -26,6 +26,7 @@
 #include "agent/worker/sockets.h"
 #include "agent/worker/temporary.h"
 #include "base/archive/artifact.h"
+#include "base/archive/programs.h"
 #include "base/arena.h"
 #include "base/backoff.h"
 #include "base/bytes.h"
@@ -256,10 +257,21 @@ _Noreturn static void execute_command(struct keeper *self, const char *const *wo
         dprintf(STDERR_FILENO, "edged: worker.environment_file: %s\n", error.message);
         _exit(127);
     }
-    execvpe(command[0], (char *const *)(uintptr_t)command, (char *const *)(uintptr_t)self->variables);
-    if (errno == ENOENT || errno == EACCES) /* not in PATH, so try the artifact's folder */
-        execve(command[0], (char *const *)(uintptr_t)command, (char *const *)(uintptr_t)self->variables);
-    dprintf(STDERR_FILENO, "edged: %s can't be started: %s\n", command[0], strerror(errno));
+    char *const *arguments = (char *const *)(uintptr_t)command, *const *variables =
+                                                                    (char *const *)(uintptr_t)self->variables;
+    /* execvpe() gives whatever the kernel refuses to sh, which is right only for a script without #!. */
+    const char *platform = programs_find_platform(command[0]);
+    const bool is_compiled_file = platform != NULL && strchr(command[0], '/') != NULL;
+    if (!is_compiled_file)
+        execvpe(command[0], arguments, variables);
+    if (is_compiled_file || errno == ENOENT ||
+        errno == EACCES) /* not in PATH, so try the artifact's folder */
+        execve(command[0], arguments, variables);
+    if (errno == ENOEXEC && platform != NULL)
+        dprintf(STDERR_FILENO, "edged: %s is built for %s, which this host can't run\n", command[0],
+                platform);
+    else
+        dprintf(STDERR_FILENO, "edged: %s can't be started: %s\n", command[0], strerror(errno));
     _exit(127);
 }
 

@@ -1,5 +1,6 @@
 #include "base/archive/programs.h"
 
+#include <elf.h>
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -20,7 +21,8 @@ enum fault {
     FAULT_CRLF,
     FAULT_CRLF_OPTION,
     FAULT_BOM,
-    FAULT_VENV
+    FAULT_VENV,
+    FAULT_MACOS
 };
 
 #define CRLF_TEXT "has Windows line endings (CRLF); convert it with dos2unix"
@@ -33,6 +35,7 @@ static const char *const fault_texts[] = {
     [FAULT_BOM] = "has a byte order mark, so its #! line is ignored; save it as UTF-8 without one",
     [FAULT_VENV] =
         "names the path where its venv was built, which hosts may lack; run the venv's bin/python with -m",
+    [FAULT_MACOS] = "is built for macOS; build it for Linux",
 };
 
 /* Relative links stay within the folder (tarball_rules.h). */
@@ -87,9 +90,39 @@ static bool is_venv_script(const char *path, const char *head)
            access(settings, F_OK) == 0;
 }
 
+static void read_head(const char *path, char head[HEAD_BYTES + 1])
+{
+    const int file = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    memset(head, 0, HEAD_BYTES + 1);
+    if (file >= 0) {
+        (void)!file_read_at(file, head, HEAD_BYTES, 0);
+        close(file);
+    }
+}
+
+/* A Java class begins like a universal binary, but has its version where that has a small count. */
+static bool is_for_macos(const char *head)
+{
+    return memcmp(head, "\xcf\xfa\xed\xfe", 4) == 0 ||
+           (memcmp(head, "\xca\xfe\xba\xbe\0\0\0", 7) == 0 && (unsigned char)head[7] < 16);
+}
+
+const char *programs_find_platform(const char *path)
+{
+    char head[HEAD_BYTES + 1];
+    Elf32_Ehdr elf;
+    read_head(path, head);
+    memcpy(&elf, head, sizeof elf);
+    if (memcmp(head, ELFMAG, SELFMAG) == 0)
+        return elf.e_machine == EM_X86_64    ? "Linux on amd64"
+               : elf.e_machine == EM_AARCH64 ? "Linux on arm64"
+                                             : "another processor";
+    return is_for_macos(head) ? "macOS" : memcmp(head, "MZ", 2) == 0 && strlen(head) < 64 ? "Windows" : NULL;
+}
+
 static enum fault find_fault(const char *folder, const char *program)
 {
-    char name[TARBALL_PATH_BYTES], path[PATH_TEXT_BYTES], head[HEAD_BYTES + 1] = "";
+    char name[TARBALL_PATH_BYTES], path[PATH_TEXT_BYTES], head[HEAD_BYTES + 1];
     struct error outside = {0};
     struct stat status;
     if (strstr(program, "${") || tarball_path(program, name, &outside) != ERROR_OK ||
@@ -100,11 +133,9 @@ static enum fault find_fault(const char *folder, const char *program)
         return FAULT_MISSING;
     if (S_ISDIR(status.st_mode))
         return FAULT_FOLDER;
-    const int file = open(path, O_RDONLY | O_CLOEXEC);
-    if (file >= 0) {
-        (void)!file_read_at(file, head, HEAD_BYTES, 0);
-        close(file);
-    }
+    read_head(path, head);
+    if (is_for_macos(head))
+        return FAULT_MACOS;
     const enum fault fault = is_venv_script(path, head) ? FAULT_VENV : find_script_fault(head);
     return fault != FAULT_CRLF && (status.st_mode & 0111) == 0 ? FAULT_MODE : fault;
 }

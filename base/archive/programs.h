@@ -10,6 +10,9 @@
 /** Whether a relative path passes a link to an absolute path, or is too long to tell. Only a host knows what is there. */
 bool programs_path_leaves(const char *folder, const char *name);
 
+/** What a compiled program is for, by its first bytes: "macOS", "Linux on arm64". @return NULL: it is none, or can't be read */
+const char *programs_find_platform(const char *path);
+
 typedef void programs_warn_fn(void *context, const char *warning);
 
 /** @param warn  gets each fault despite which the version may run, such as a missing file that a hook could create

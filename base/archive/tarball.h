@@ -43,6 +43,7 @@ struct tarball_bounds {
     size_t links_to_count;
     const char *name, *version; /* of the artifact that a single program becomes; NULL: one is refused */
     bool composes_names;        /* rewrites names to Unicode NFC where releases before 0.4.0 did */
+    bool keeps_macos_files;     /* unpacks `._NAME` and `__MACOSX`, as releases before 0.7.0 did */
     /** Asked about every megabyte; false ends it with ERROR_CLOSED. May be NULL. */
     bool (*go_on)(void *context);
     void *context;

@@ -182,6 +182,19 @@ static enum error_code make_entry(struct unpacking *self, struct archive_entry *
     }
 }
 
+/* macOS keeps a file's attributes in `._NAME`, which programs mistake for one of their own: Python stops at `._x.pth`. */
+static bool holds_macos_attributes(int folder, const char *name)
+{
+    char magic[4] = "";
+    const int file =
+        strncmp(name, "._", 2) == 0 ? openat(folder, name, O_RDONLY | O_NOFOLLOW | O_CLOEXEC) : -1;
+    if (file < 0)
+        return false;
+    (void)!file_read_at(file, magic, sizeof magic, 0);
+    close(file);
+    return memcmp(magic, "\x00\x05\x16\x07", sizeof magic) == 0;
+}
+
 static enum error_code take_entry(struct unpacking *self, struct archive_entry *entry, const char *path,
                                   struct error *error)
 {
@@ -193,10 +206,17 @@ static enum error_code take_entry(struct unpacking *self, struct archive_entry *
         return error->code;
     if (path[0] == '\0') /* "./", or the top folder */
         return ERROR_OK;
+    const bool drops_macos = !self->reader.bounds->keeps_macos_files;
+    if (drops_macos && self->reader.kind == TARBALL_ZIP && strcspn(path, "/") == 8 &&
+        strncmp(path, "__MACOSX", 8) == 0)
+        return ERROR_OK;
     const int folder = parent_open(self->root, path, &name);
     if (folder < 0)
         return failed(path, error);
-    const enum error_code code = make_entry(self, entry, folder, name, path, error);
+    enum error_code code = make_entry(self, entry, folder, name, path, error);
+    if (code == ERROR_OK && drops_macos && holds_macos_attributes(folder, name) &&
+        unlinkat(folder, name, 0) != 0)
+        code = failed(path, error);
     close(folder);
     return code;
 }

@@ -10,6 +10,7 @@
 #include "agent/confine/confine.h"
 #include "agent/confine/gaps.h"
 #include "agent/control/control.h"
+#include "agent/control/setup_checks.h"
 #include "agent/flags/flags.h"
 #include "agent/install/links.h"
 #include "agent/install/seal.h"
@@ -507,11 +508,18 @@ static void tell_exposed(void *context, const char *warning)
     check(context, "secrets", true, "", "warning: %s", warning);
 }
 
+static void tell_finding(void *context, const char *name, const char *detail, const char *fix)
+{
+    check(context, name, fix == NULL, fix, "%s", detail);
+}
+
 json_t *control_doctor(struct agent *agent, const struct control_relay *relay)
 {
     const struct edge_settings *settings = agent_settings(agent);
     struct doctor self = {.settings = settings, .checks = json_array(), .healthy = true};
     check_disk(&self, settings);
+    setup_check_folders(settings, tell_finding, &self);
+    setup_check_shutdown(settings, tell_finding, &self);
     check_contact(&self, agent);
     check_token(&self, agent);
     check(&self, "signatures", true, "",

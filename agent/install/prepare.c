@@ -296,6 +296,8 @@ static enum error_code bring(struct unit *self, const struct offer *offer, struc
                              struct error *error)
 {
     char archive[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
+    if (unit_make_folders(self, error) != ERROR_OK)
+        return error->code;
     archive_path(self, offer, release, archive);
     enum error_code code = is_unpacked(self, release, version)
                                ? ERROR_OK
@@ -345,10 +347,11 @@ static enum error_code name_source(const struct unit *self, const struct offer *
 {
     char url[FETCH_SHOWN_BYTES];
     const char *cause = strrchr(error->message, ':');
-    if (cause && strstr(error->message, self->folder)) {
+    if (strstr(error->message, self->folder)) {
         log_warn("unit", "a version can't be stored", "artifact=%s why=\"%s\"", self->name, error->message);
         (void)error_set(error, error->code,
-                        "this host can't store it in its state_dir%s; see `edgectl doctor`", cause);
+                        "this host can't store it in its state_dir%s; see `edgectl doctor`",
+                        cause ? cause : "");
     }
     if (!offer->url[0])
         return error->code;

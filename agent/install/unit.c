@@ -299,22 +299,31 @@ static void wake_thread(struct unit *self)
     (void)eventfd_write(self->wake_fd, 1);
 }
 
+enum error_code unit_make_folders(const struct unit *self, struct error *error)
+{
+    const char *state_dir = self->owner.settings->state_dir;
+    char artifacts[PATH_TEXT_BYTES], data[PATH_TEXT_BYTES];
+    path_join(artifacts, state_dir, "artifacts");
+    path_join(data, self->folder, DATA);
+    const bool are_made =
+        disk_folder_make(artifacts, error) == ERROR_OK && disk_folder_make(self->folder, error) == ERROR_OK &&
+        shared_make_versions(state_dir, self->name, self->versions, error) == ERROR_OK &&
+        disk_folder_make(data, error) == ERROR_OK && disk_folder_make(self->archives, error) == ERROR_OK &&
+        disk_folder_make(self->seals, error) == ERROR_OK;
+    return are_made ? ERROR_OK : error->code;
+}
+
 static enum error_code open_folders(struct unit *self, struct error *error)
 {
-    char artifacts[PATH_TEXT_BYTES], data[PATH_TEXT_BYTES];
+    char artifacts[PATH_TEXT_BYTES];
     path_join(artifacts, self->owner.settings->state_dir, "artifacts");
     path_join(self->folder, artifacts, self->name);
     path_join(self->versions, self->folder, "versions");
     path_join(self->archives, self->folder, "archives");
     path_join(self->seals, self->folder, "seals");
     path_join(self->journal_path, self->folder, "journal");
-    path_join(data, self->folder, DATA);
     const bool known = disk_exists(self->folder);
-    if (disk_folder_make(artifacts, error) == ERROR_OK && disk_folder_make(self->folder, error) == ERROR_OK &&
-        shared_make_versions(self->owner.settings->state_dir, self->name, self->versions, error) ==
-            ERROR_OK &&
-        disk_folder_make(data, error) == ERROR_OK && disk_folder_make(self->archives, error) == ERROR_OK &&
-        disk_folder_make(self->seals, error) == ERROR_OK)
+    if (unit_make_folders(self, error) == ERROR_OK)
         return ERROR_OK;
     if (!known)
         return error->code;

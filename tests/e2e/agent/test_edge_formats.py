@@ -17,6 +17,7 @@ from edge import ControlPlane, Host, Json, add_file, edgectl, fleet, get
 from harness import BIN, main, wait_for
 from live_files import text_of
 from network import free_port
+from released import last_released
 
 Entry = tuple[str, int, bytes]  # name, mode with its kind, content or where a link leads
 FILE, LINK = stat.S_IFREG | 0o644, stat.S_IFLNK | 0o777
@@ -174,6 +175,36 @@ def test_one_top_folder_is_left_out() -> None:
         assert sorted(os.listdir(current)) == ["artifact.yaml", "x"]
 
 
+def test_attributes_from_macos_are_left_out() -> None:
+    """An older agent has sealed them, so they are still put back there."""
+    attributes = b"\x00\x05\x16\x07\x00\x02\x00\x00Mac OS X"
+    with fleet() as (plane, host):
+        current = host.artifact("tools") / "current"
+        entries = about("1"), ("lib/._x.pth", FILE, attributes), ("lib/x.pth", FILE, b"x"), ("lib/._own", FILE, b"a file of its own")
+        assert not refusal(plane, offer_of(write(host.folder / "1.tgz", tarred(*entries)), "1"))
+        assert sorted(os.listdir(current / "lib")) == ["._own", "x.pth"]
+        assert not refusal(plane, offer_of(write(host.folder / "2.zip", zipped(about("2"), ("__MACOSX/._x", FILE, attributes))), "2"))
+        assert os.listdir(current) == ["artifact.yaml"]
+        host.stop()
+        host.start(program=last_released("edged", "0.6.0"))
+        assert not refusal(plane, offer_of(write(host.folder / "3.tgz", tarred(about("3"), *entries[1:], (DECOMPOSED, FILE, b"x"))), "3"))
+        host.stop()
+        host.start()
+        check_files_are_put_back(host, "lib/._x.pth", DECOMPOSED)
+
+
+def test_program_for_another_platform_is_named_and_a_bare_script_runs() -> None:
+    elf = pathlib.Path("/bin/true").read_bytes()
+    programs = {"another processor": elf[:18] + b"\x01\x00" + elf[20:], "Windows": b"MZ\x90\x00" * 40, "macOS": b"\xcf\xfa\xed\xfe" + bytes(60),
+                "": SCRIPT.partition(b"\n")[2]}
+    with fleet() as (plane, host):
+        for version, (platform, program) in enumerate(programs.items()):
+            archive = write(host.folder / f"{version}.tgz", tarred(about(str(version), "worker: {command: [./run]}"), ("run", 0o755, program)))
+            said = refusal(plane, offer_of(archive, str(version)))
+            assert f"./run is built for {platform}, which this host can't run" in said if platform else not said, said
+        wait_ran(host, "3")
+
+
 def refused_everywhere() -> dict[str, tuple[bytes, str]]:
     """Files that no host takes, and why."""
     good = zipped(about("1"), ("noise", FILE, bytes(range(256))))
@@ -251,9 +282,10 @@ def test_fault_of_the_disk_names_the_url_and_logs_the_path() -> None:
     with fleet() as (plane, host):
         assert not refusal(plane, offer_of(write(host.folder / "1.zip", zipped(about("1"))), "1"))
         shutil.rmtree(host.artifact("tools") / "seals")
+        (host.artifact("tools") / "seals").touch()
         said = refusal(plane, offer_of(write(host.folder / "2.zip", zipped(about("2"))), "2"))
         assert said.startswith(f"file://{host.folder}/2.zip: this host can't store it") and str(host.state) not in said, said
-        assert "No such file" in said and host.wait_logged(f"{host.artifact('tools')}/seals/")
+        assert host.wait_logged(f"{host.artifact('tools')}/seals")
 
 
 def test_signed_files_run_on_a_host_with_keys() -> None:

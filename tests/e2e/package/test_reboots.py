@@ -4,11 +4,12 @@ import os
 import re
 import subprocess
 
+from examples import example_files
 from harness import ROOT, main, wait_for
 from live_files import text_of
 from machine import Machine, plug_in
 from manual.test_recipes import SHOP
-from package.test_afternoon import shell, site, write_files
+from package.test_afternoon import serve, shell, site, write_files
 from recipes import PAGE, repeating
 
 LOOP, = re.findall(r"^for host in .*?^done\n", (ROOT / "docs/edge.md").read_text(), re.M | re.S)
@@ -106,6 +107,32 @@ def test_no_request_fails_and_no_job_is_cut_short() -> None:
         answers = text_of(balancer.path("/root/answers")).splitlines()
         assert set(answers) == {"v1"}, set(answers)
         print(f"{len(answers)} requests")
+
+
+def test_ordered_units_outlive_the_drain_and_doctor_names_the_others() -> None:
+    """The drain takes three seconds, and then asks the service of docs/services.md, and nginx for a released file."""
+    ask = "sleep 3; for url in 8081 8080/page; do curl -fs http://127.0.0.1:$url; done >$EDGED_DATA/seen"
+    nginx = "server { listen 8080; root /var/lib/edged/artifacts/shop/current; }"
+    units = {**example_files("/etc/polkit"), **example_files("/etc/systemd/system/shop"), **example_files("/etc/systemd/system/nginx")}
+    unordered = {path: text.replace("Before=edged.service", "") for path, text in units.items()}
+    with site(1, 1, "nginx", "polkitd", "dbus", "busybox-static", "iproute2") as (laptop, _, (host,)):
+        def power_off() -> list[str]:
+            host.run("systemctl", "poweroff", check=False)
+            host.process.wait(360)
+            host.boot_again()
+            wait_for("the undrain", lambda: "drain" not in (said := host.run("edgectl", "status", check=False).stdout) and "shop" in said)
+            return text_of(host.path("/var/lib/edged/artifacts/shop/data/seen")).split()
+        write_files(host, {**unordered, "/etc/nginx/conf.d/site.conf": nginx})
+        shell(host, "usermod -aG edged www-data; systemctl daemon-reload; systemctl enable shop nginx; systemctl restart nginx")
+        write_files(laptop, {"shop/bin/serve": f"#!/bin/sh\n{serve('shop', 8081)}", "shop/page": "nginx\n",
+                             "shop/artifact.yaml": f"{example_files('shop/')['shop/artifact.yaml']}drain: [sh, -c, '{ask}']\n"})
+        shell(laptop, "chmod -R 755 shop; autonomy artifact build shop; autonomy release shop-v1.tar.gz --prove 1s")
+        said = shell(host, "edgectl doctor", code=1)
+        assert "shop.service may stop before the agent has drained" in said and "warning: nginx.service may stop" in said, said
+        assert power_off() == []
+        write_files(host, units)
+        assert "may stop" not in shell(host, "systemctl daemon-reload; edgectl doctor || true")
+        assert power_off() == ["shop", "nginx"]
 
 
 if __name__ == "__main__":

@@ -180,6 +180,8 @@ struct cli {
     bool helps_fully; /* `help all COMMAND` */
     bool hinted;      /* the next step has been said */
     bool pending;     /* a page of a list said that it may be out of date */
+    const char *
+        expected_code; /* a refusal that cli_call() doesn't explain, but answers by clearing this; NULL: none */
     struct progress progress;
     struct wait *wait;             /* the command waits for an outcome; else NULL */
     struct watch *watch;           /* --watch is on; else NULL */

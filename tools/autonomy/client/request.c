@@ -295,7 +295,9 @@ enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, co
     if (!cli->progress.what[0])
         progress_wipe(&cli->progress);
     enum cli_exit exit = answer.exit;
-    if (exit != CLI_DONE)
+    if (exit != CLI_DONE && cli->expected_code != NULL && strcmp(answer.code, cli->expected_code) == 0)
+        cli->expected_code = NULL;
+    else if (exit != CLI_DONE)
         explain(cli, client, change, &answer);
     else if (!answer.json)
         exit = not_ours(cli, answer.url, "answered with something that isn't JSON");

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "base/document/document.h"
+#include "base/hash.h"
 #include "base/limits.h"
 #include "base/semver.h"
 #include "tools/autonomy/attention/wait.h"
@@ -381,11 +382,12 @@ static bool has_matchers(const struct artifact_metrics *metrics)
 static json_t *build_plan(struct cli *cli, const struct release *self)
 {
     json_t *plan = self->file.json;
+    json_object_set_new(plan, "plan_id", json_string(self->plan_id));
     json_object_update_missing_new(
-        plan, json_pack("{s:s, s:O, s:[{s:o*}], s:b, s:s*, s:s*, s:{}}", "plan_id", self->plan_id, "artifact",
-                        self->artifact, "stages", "target",
-                        self->scope ? json_pack("{s:O}", "labels", self->scope) : NULL, "publish", 1,
-                        "reason", cli_value(cli, "reason"), "start_at", cli_value(cli, "start-at"), "guard"));
+        plan,
+        json_pack("{s:O, s:[{s:o*}], s:b, s:s*, s:s*, s:{}}", "artifact", self->artifact, "stages", "target",
+                  self->scope ? json_pack("{s:O}", "labels", self->scope) : NULL, "publish", 1, "reason",
+                  cli_value(cli, "reason"), "start_at", cli_value(cli, "start-at"), "guard"));
     json_t *guard = json_object_get(plan, "guard");
     if (cli_typed(cli, "prove") || json_object_get(guard, "prove_seconds") == NULL)
         json_object_set_new(guard, "prove_seconds",
@@ -494,6 +496,35 @@ static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self
     return CLI_DONE;
 }
 
+/* Another job may take the plan's id at the same moment. Then the next id is free, or that job's plan is this release. */
+static enum cli_exit find_or_create_plan(struct cli *cli, struct release *self)
+{
+    json_t *overrides = json_deep_copy(self->file.json);
+    const char *taken_id = "";
+    enum cli_exit exit;
+    while ((exit = find_plan(cli, self)) == CLI_DONE && (exit = check_kept_versions(cli, self)) == CLI_DONE) {
+        if (self->existing != NULL) {
+            exit = say_plan_exists(cli, self);
+            break;
+        }
+        const bool may_repeat =
+            strcmp(self->plan_id, taken_id) != 0; /* else this caller can't see that plan */
+        cli->expected_code = may_repeat ? "plan_exists" : NULL;
+        exit = create_plan(cli, self);
+        if (!may_repeat || cli->expected_code != NULL)
+            break;
+        taken_id = self->plan_id;
+        json_decref(self->cautions);
+        self->cautions = NULL;
+        json_decref(self->file.json);
+        self->file.json = json_deep_copy(overrides);
+        random_id(cli->client->request_id); /* the next request has another body */
+    }
+    cli->expected_code = NULL;
+    json_decref(overrides);
+    return exit;
+}
+
 static enum cli_exit run_release(struct cli *cli)
 {
     struct release self = {0};
@@ -503,11 +534,7 @@ static enum cli_exit run_release(struct cli *cli)
     if (exit == CLI_DONE)
         exit = find_scope(cli, &self);
     if (exit == CLI_DONE)
-        exit = find_plan(cli, &self);
-    if (exit == CLI_DONE)
-        exit = check_kept_versions(cli, &self);
-    if (exit == CLI_DONE)
-        exit = self.existing != NULL ? say_plan_exists(cli, &self) : create_plan(cli, &self);
+        exit = find_or_create_plan(cli, &self);
     document_done(&self.file);
     json_decref(self.artifact);
     json_decref(self.scope);

@@ -49,6 +49,7 @@ struct suspects {
     bool has_records;
     uint64_t unhealthy, workers[HOSTS_MAX_SEEN]; /* the hashes of their names */
     struct suspect *rollback; /* stands for every return of a host; NULL: none has returned */
+    struct suspect *joining;  /* likewise, for every new host that has never run its version */
     struct suspect *last;     /* for the host that is being added, */
     uint64_t last_ms;         /* and when it came there */
 };
@@ -219,22 +220,44 @@ static void blame(struct suspects *self, struct suspect *suspect, uint64_t at_ms
     }
 }
 
+/* @return NULL: there is no room */
+static struct suspect *find_or_add(struct suspects *self, struct suspect **known, const char *deed)
+{
+    if (*known == NULL && self->count < SUSPECTS_MAX) {
+        *known = &self->all[self->count++];
+        **known = (struct suspect){.deed = deed, .is_release = true};
+    }
+    return *known;
+}
+
+static void blame_joining(struct suspects *self, const struct host *host, uint64_t joined_ms,
+                          uint64_t since_ms)
+{
+    struct suspect *joining = find_or_add(self, &self->joining, "");
+    if (joining == NULL || !is_shortly_before(joined_ms, since_ms))
+        return;
+    joining->deed =
+        ++joining->reached == 1 ? arena_printf(self->arena, "%s joined", host->host_id) : "new hosts joined";
+    blame(self, joining, joined_ms, since_ms);
+}
+
 /* A host's return belongs to the release that was withdrawn. An undo of the plan that took it back would go back yet another version. */
-static void blame_move(struct suspects *self, struct suspect *mover, const struct host_artifact *row,
-                       uint64_t at_ms, uint64_t since_ms)
+static void blame_move(struct suspects *self, struct suspect *mover, const struct host *host,
+                       const struct host_artifact *row, uint64_t at_ms, uint64_t since_ms)
 {
     if (mover == NULL)
         return;
+    const uint64_t joined_ms = store_wall_ms(reader_meta(view_reader(self->view)), host->enrolled_ms);
+    const bool is_new = mover->is_release && row->evidence.ran_count == 0 && mover->completed_ms != 0 &&
+                        joined_ms > mover->completed_ms && joined_ms > mover->overtaken_ms;
     const bool is_return =
         mover->is_release && mover->back_host == NULL &&
         (row->action == HOST_REVERT || (mover->overtaken_ms != 0 && at_ms >= mover->overtaken_ms));
     blame(self, mover, is_return ? 0 : plan_earlier(at_ms, mover->completed_ms), since_ms);
-    if (is_return && self->rollback == NULL && self->count < SUSPECTS_MAX) {
-        self->rollback = &self->all[self->count++];
-        *self->rollback = (struct suspect){.deed = "a rollback", .is_release = true};
-    }
-    if (is_return)
-        blame(self, self->rollback, at_ms, since_ms);
+    if (is_new)
+        blame_joining(self, host, joined_ms, since_ms);
+    else if (is_return)
+        blame(self, find_or_add(self, &self->rollback, "a rollback"), at_ms, since_ms);
 }
 
 struct suspects *suspects_new(struct view *view, struct arena *arena)
@@ -262,7 +285,7 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
         const bool is_recent = is_shortly_before(at_ms, since_ms);
         if (row->plan_id == NULL || !(row == worker || host_name_is_staged(row->told.name) || is_recent))
             continue;
-        blame_move(self, find_mover(self, host, row), row, at_ms, since_ms);
+        blame_move(self, find_mover(self, host, row), host, row, at_ms, since_ms);
     }
     if (self->last != NULL)
         self->last->last_for++;

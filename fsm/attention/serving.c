@@ -286,6 +286,12 @@ bool verdict_is_undated(const struct verdict *self)
            (self->state == SERVING_ERRORS && (self->worker->is_undated || self->worker->is_excused));
 }
 
+bool verdict_is_down_since(const struct verdict *self, struct view *view, uint64_t wall_ms)
+{
+    const uint64_t down_ms = self->row != NULL ? self->row->evidence.down_ms : 0;
+    return self->state != SERVING_YES && down_ms != 0 && to_wall_ms(view, down_ms) < wall_ms;
+}
+
 enum artifact_health verdict_health(const struct verdict *self)
 {
     if (self->keeps_exiting)

@@ -85,6 +85,8 @@ uint64_t verdict_recovery_ms(const struct verdict *self);
 bool verdict_is_harm(const struct verdict *self);
 /** May its trouble be older than `since_ms`, as from before its switch or its release? Then it points to no change. */
 bool verdict_is_undated(const struct verdict *self);
+/** Did it stop serving before that time of the wall clock, and hasn't served steadily since? */
+bool verdict_is_down_since(const struct verdict *self, struct view *view, uint64_t wall_ms);
 /** The released word of `fleet describe`. */
 enum artifact_health verdict_health(const struct verdict *self);
 /** Why it doesn't serve: "it fails 14 % of its requests". @param output  its worker's last lines, or NULL */

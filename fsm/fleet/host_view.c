@@ -464,6 +464,17 @@ static const struct field maintenance_fields[] = {
     SHAPE_TIME("since", OR_NULL),
 };
 static const struct schema maintenance_shape = SHAPE("host maintenance", maintenance_fields);
+
+const char *const return_state_names[RETURN_STATE_COUNT] = {"serving", "waiting", "sick", "failed"};
+static const struct field return_fields[] = {
+    SHAPE_WORD("state", return_state_names,
+               .help = "of what served before its last drain; sick: it may yet recover"),
+    SHAPE_TEXT("message"),
+    SHAPE_TEXT("artifact", .help = "that the message is about", OR_LEFT_OUT),
+    SHAPE_YES_NO("has_answered", .help = "within `asked_ms`"),
+    SHAPE_TEXTS("notes", .help = "about the artifacts that don't count"),
+};
+static const struct schema return_shape = SHAPE("host return", return_fields);
 static const struct field host_fields[] = {
     SHAPE_TEXT("host_id"),
     SHAPE_TEXT("agent_version", OR_NULL),
@@ -475,6 +486,7 @@ static const struct field host_fields[] = {
     SHAPE_STRUCT("relay", relay_shape, .help = "files that it brings elsewhere; null: nothing to tell",
                  OR_NULL),
     SHAPE_STRUCT("maintenance", maintenance_shape, OR_LEFT_OUT),
+    SHAPE_STRUCT("return", return_shape, .help = "only with `asked_ms`", OR_LEFT_OUT),
     SHAPE_TEXT("follows_cluster",
                .help =
                    "another cluster or a lost history; the host keeps what it has until POST /v1/fleet/adopt",

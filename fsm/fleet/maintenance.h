@@ -16,6 +16,10 @@
 #include "base/maintenance.h"
 #include "fsm/fleet/host.h"
 
+/** How far an undrained host is, the best first: fsm/attention/return_view.h. */
+enum return_state { RETURN_SERVING, RETURN_WAITING, RETURN_SICK, RETURN_FAILED, RETURN_STATE_COUNT };
+extern const char *const return_state_names[RETURN_STATE_COUNT];
+
 struct store_key maintenance_key(const char *host_id); /* "": the prefix of all */
 /** The caller writes the host, and has the plans look at it. */
 void maintenance_set_state(struct apply *apply, struct host *host, enum maintenance_state state);

@@ -90,8 +90,8 @@ enum error_code proof_check(struct request *request, struct error *error);
 /** Says whether it is the plan that isn't there, or what was asked for within it.
  * @param within  the code for that: "stage_not_found" */
 void rollout_missing(struct request *request, struct view *view, const char *plan_id, const char *within);
-/** The `fetch` of a plan: with `asked_ms`, it leaves a struct host_answers in `parsed`. */
-bool rollout_ask_hosts(struct request *request);
+/** The `fetch` of a plan or a host: with `asked_ms`, it leaves a struct host_answers in `parsed`. */
+bool wait_ask_hosts(struct request *request);
 /** A reset is asked for again under its id: answers with the switch, if it was approved since. @return false: not yet */
 bool switch_answer_fate(struct request *request);
 /** Takes `reason` and `expected_version` from the query of a DELETE. */

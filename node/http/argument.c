@@ -176,7 +176,8 @@ static const struct argument arguments[] = {
     {.name = "asked_ms",
      .type = ARGUMENT_NUMBER,
      .max = INT64_MAX,
-     .help = "asks the hosts of an ended plan, and gives a good `outcome` only on answers from the last so "
+     .help = "asks one host, or those of an ended plan, whose `outcome` is then good only on answers from "
+             "the last so "
              "many milliseconds; begin with 0, and repeat with the time since then. A stale read ignores it"},
     {.name = "nodes",
      .type = ARGUMENT_YES_NO,

@@ -8,6 +8,7 @@
 #include "base/schema/json_text.h"
 #include "fsm/answers.h"
 #include "fsm/attention/hosts_view.h"
+#include "fsm/attention/return_view.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/result.h"
@@ -289,7 +290,11 @@ static enum error_code host_list(struct request *request, struct view *view, jso
 static enum error_code host_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
     catch_up_with_clock(request, view);
-    return view_host(view, request_parameter(request, "host_id"), out, error);
+    const char *host_id = request_parameter(request, "host_id");
+    const enum error_code code = view_host(view, host_id, out, error);
+    if (code == ERROR_OK && request->parsed != NULL)
+        return_describe(view, host_id, request->parsed, *out);
+    return code;
 }
 
 static enum error_code preview_adoption(struct request *request, struct view *view, json_t **out,
@@ -353,8 +358,9 @@ const struct route hosts_routes[] = {
     LIST("/v1/hosts", host_list, "limit cursor find troubled", .id = "list_hosts",
          .about = "The hosts that run an agent, with what each has and should have.",
          ANSWERS(&host_page_shape)),
-    READ("/v1/hosts/{host_id}", host_get, "host_not_found", AGENTS_TOO, .id = "get_host",
-         .about = "One host, with what it has and should have.", ANSWERS(&host_shape)),
+    READ("/v1/hosts/{host_id}", host_get, "host_not_found", .query = "asked_ms", .fetch = wait_ask_hosts,
+         AGENTS_TOO, .id = "get_host", .about = "One host, with what it has and should have.",
+         ANSWERS(&host_shape)),
     CHANGE("DELETE", "/v1/hosts/{host_id}", &host_remove_command, .query = "reason", .prepare = query_reason,
            .id = "remove_host",
            .about = "Forgets a host: plans stop waiting for it. It reappears if its agent syncs again.",

@@ -90,7 +90,7 @@ static void take_answers(struct request *request)
     flow_read_again(request); /* the answers may have changed records */
 }
 
-bool rollout_ask_hosts(struct request *request)
+bool wait_ask_hosts(struct request *request)
 {
     struct error error = {0};
     struct view *view = NULL;
@@ -105,9 +105,13 @@ bool rollout_ask_hosts(struct request *request)
     struct host_answers *answers = arena_new(&request->arena, sizeof *answers);
     struct pulses *pulses = bulletin_hold_pulses(request->service);
     view_set_pulses(view, pulses);
-    confirmation_choose_hosts(view, request_parameter(request, "plan_id"),
-                              (struct wall_time){service_wall_ms(request->service)}, &request->arena,
-                              answers);
+    const char *host_id = route_parameter(request->route, "host_id", request->parts, request->part_count);
+    if (host_id == NULL)
+        confirmation_choose_hosts(view, request_parameter(request, "plan_id"),
+                                  (struct wall_time){service_wall_ms(request->service)}, &request->arena,
+                                  answers);
+    else if (name_valid(host_id))
+        answers->hosts[answers->count++] = host_id;
     service_view_close(request->service, view);
     bulletin_drop_pulses(pulses);
     answers->waited_ms = waited_ms;

@@ -233,7 +233,7 @@ const struct route rollout_routes[] = {
          .query = "threshold_seconds", AGENTS_TOO, .id = "list_stuck_rollouts",
          .about = "Plans that have not moved for a while, longest stall first.", ANSWERS(&plan_stuck_shape)),
     READ("/v1/rollouts/{plan_id}", rollout_get, "plan_not_found", .query = "nodes asked_ms",
-         .fetch = rollout_ask_hosts, AGENTS_TOO, .id = "get_rollout",
+         .fetch = wait_ask_hosts, AGENTS_TOO, .id = "get_rollout",
          .about = "One plan in full: its stages, gates and hosts.", ANSWERS(&plan_answer_shape)),
     CHANGE("DELETE", "/v1/rollouts/{plan_id}", &rollout_delete_command, .query = "reason",
            .prepare = query_reason, .id = "delete_rollout",

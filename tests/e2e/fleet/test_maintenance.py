@@ -6,7 +6,7 @@ import time
 from edge import Archive, Host, edgectl, text_of
 from harness import Cluster, cli, cli_env, main, wait_for
 from released import releases, unpack
-from rollout.test_release import release
+from rollout.test_release import release, run
 from rollout.test_turns import Site, open_site
 
 
@@ -98,6 +98,32 @@ def test_an_undrain_fails_without_the_wanted_version_or_a_steady_worker() -> Non
         fleet(site, "drain", "web-1", "--wait")
         site.set("frail-web-1")
         fleet(site, "undrain", "web-1", "--wait", code=9)
+
+
+def test_an_undrain_asks_only_about_what_served_before_the_drain() -> None:
+    """web-0 has given up an update of one artifact and the installation of another, and a third is down there."""
+    def publish(name: str, version: str, command: str) -> None:
+        archive = Archive(site.cluster.folder, {"name": name, "version": version, "worker": {"command": ["sh", "-c", command]}})
+        run(site.cluster, "rollout", "plan", "create", "--artifact-file", archive.path, "--publish")
+        wait_for(f"{name} {version} to have its turn", lambda: (name, "failed" if command == "false" else "current") in list_states())
+
+    def list_states() -> list[tuple[str, str]]:
+        return [(row["name"], row["state"]) for row in site.ask("/v1/hosts/web-0")["artifacts"]]
+    with open_site(1) as site:
+        publish("mail", "1", "exec sleep 600")
+        publish("mail", "2", "false")
+        publish("never", "1", "false")
+        publish("logs", "1", f"while [ ! -e {site.work}/no-logs ]; do sleep 0.2; done; exit 1")
+        time.sleep(2)  # past the agent's trial
+        site.set("no-logs")
+        wait_for("logs to be down", lambda: ("logs", "unwell") in list_states())
+        fleet(site, "drain", "web-0", "--wait", "--despite", "down")
+        for _ in range(2):
+            said = fleet(site, "undrain", "web-0", "--wait")
+            assert "logs doesn't serve there, and didn't before the drain" in said and site.history()[-1] == "1"
+        site.set("crash-web-0")
+        wait_for("app to be down", lambda: ("app", "unwell") in list_states())
+        assert "the state of app is" in fleet(site, "undrain", "web-0", "--wait", code=9)
 
 
 def test_a_shutdown_is_reported_and_a_dead_host_ends_no_wait() -> None:

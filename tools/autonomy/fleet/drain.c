@@ -1,4 +1,5 @@
 /* `autonomy fleet drain` and `fleet undrain`. The cluster keeps no queue, so the command asks until the host has its turn. */
+#include <inttypes.h>
 #include <jansson.h>
 #include <string.h>
 
@@ -11,9 +12,10 @@
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 
-#define PAUSE_MS   500u
-#define ASKING_MS  20000u /* without --wait: by then, hosts have answered or count as silent */
-#define FAILING_MS 15000u /* in which an agent has tried again */
+#define PAUSE_MS  500u
+#define ASKING_MS 20000u /* without --wait: by then, hosts have answered or count as silent */
+#define QUIET_MS  7500u  /* before a wait says what it waits for */
+#define ANSWER_MS 50000u /* for which a host's answer counts */
 
 struct errand {
     struct cli *cli;
@@ -22,6 +24,7 @@ struct errand {
     json_t *body, *answer;
     uint64_t deadline_ms;
     uint64_t healthy_ms; /* since when the host has been back; 0: it isn't */
+    bool cannot_ask;     /* a node before 0.7.0 has refused the question */
     const char *said;    /* the last reason for waiting */
 };
 
@@ -112,7 +115,7 @@ static enum cli_exit send_order(struct errand *self)
 
 struct outlook {
     const char *why; /* it isn't done; NULL: it is */
-    bool is_failing, is_over, is_sick;
+    bool is_over;
 };
 
 static struct outlook judge_drain(struct cli *cli, const json_t *host)
@@ -127,66 +130,103 @@ static struct outlook judge_drain(struct cli *cli, const json_t *host)
     return (struct outlook){.why = "its workers have yet to stop"};
 }
 
-static struct outlook judge_return(struct cli *cli, const json_t *host)
+/* All that a node before 0.7.0 can tell. Its hosts' trouble ends the wait only when the time is up. */
+static const char *find_trouble_on_record(struct cli *cli, const json_t *host)
 {
-    const json_t *maintenance = json_object_get(host, "maintenance"),
-                 *artifacts = json_object_get(host, "artifacts");
-    struct outlook outlook = {.why = maintenance != NULL ? "its workers have yet to serve" : NULL};
-    if (member_is(cli, maintenance, "state", "out") || member_is(cli, maintenance, "state", "draining"))
-        return (struct outlook){"it was drained again", .is_over = true};
-    if (member_is(cli, maintenance, "state", "undraining"))
-        return (struct outlook){.why = "its agent has yet to answer"};
-    for (size_t i = 0; i < json_array_size(artifacts) && !outlook.is_failing; i++) {
+    const json_t *artifacts = json_object_get(host, "artifacts");
+    for (size_t i = 0; i < json_array_size(artifacts); i++) {
         const json_t *artifact = json_array_get(artifacts, i);
-        if (member_is(cli, artifact, "state", "failed"))
-            return (struct outlook){
-                voice_fill(cli, "it has given up on {name} {wanted_version}[: {detail}]", artifact),
-                .is_over = true};
-        outlook.is_sick |= member_is(cli, artifact, "state", "unwell");
         if (json_object_get(artifact, "verdict") != NULL && !member_is(cli, artifact, "verdict", "healthy"))
-            outlook = (struct outlook){voice_fill(cli, "the state of {name} is {verdict}", artifact),
-                                       .is_sick = outlook.is_sick,
-                                       .is_failing = member_is(cli, artifact, "state", "unwell")};
-        else if (member_is(cli, artifact, "state", "changing") && json_object_get(artifact, "waits") == NULL)
-            outlook.why = voice_fill(cli, "the state of {name} is changing", artifact);
+            return voice_fill(cli, "the state of {name} is {verdict}", artifact);
     }
-    return outlook;
+    return json_object_get(host, "maintenance") != NULL ? "its workers have yet to serve" : NULL;
 }
 
-/* A worker may pass its probe and exit soon after, and then a loop must not continue with the next host. */
-static struct outlook watch_health(struct errand *self, struct outlook outlook, uint64_t now_ms)
+/* @return NULL: it serves */
+static const char *explain_return(struct cli *cli, const json_t *host, const json_t *back)
 {
-    outlook.is_over |= outlook.is_sick && self->healthy_ms != 0;
-    if (outlook.why != NULL || self->healthy_ms == 0)
-        self->healthy_ms = outlook.why != NULL ? 0 : now_ms;
-    if (outlook.why == NULL && now_ms < self->healthy_ms + cli_duration_ms(self->cli, "healthy-for"))
-        outlook.why = "it hasn't been healthy for long enough";
-    return outlook;
+    const json_t *artifacts = json_object_get(host, "artifacts");
+    const char *detail = "";
+    for (size_t i = 0; i < json_array_size(artifacts) && member_is(cli, back, "state", "failed"); i++)
+        if (member_is(cli, json_array_get(artifacts, i), "name", member_text(cli, back, "artifact")))
+            detail = voice_fill(cli, "[: {detail}]", json_array_get(artifacts, i));
+    return member_is(cli, back, "state", "serving")
+               ? NULL
+               : arena_printf(&cli->arena, "%s%s", member_text(cli, back, "message"), detail);
+}
+
+static uint64_t find_watch_end_ms(const struct errand *self)
+{
+    return self->healthy_ms != 0 ? self->healthy_ms + cli_duration_ms(self->cli, "healthy-for") : UINT64_MAX;
+}
+
+/* A worker may pass its probe and exit soon after, and then a loop must not continue with the next host. So the host is watched
+ * for a while, and must answer after that. @param asked_ms  when the request was sent */
+static struct outlook judge_return(struct errand *self, const json_t *host, uint64_t asked_ms)
+{
+    struct cli *cli = self->cli;
+    const json_t *back = json_object_get(host, "return");
+    const char *why = back == NULL ? find_trouble_on_record(cli, host) : explain_return(cli, host, back);
+    const bool has_relapsed = self->healthy_ms != 0 && member_is(cli, back, "state", "sick");
+    if (why != NULL) {
+        self->healthy_ms = 0;
+        return (struct outlook){why, .is_over = has_relapsed || member_is(cli, back, "state", "failed")};
+    }
+    const bool was_watched = asked_ms >= find_watch_end_ms(self);
+    self->healthy_ms = self->healthy_ms != 0 ? self->healthy_ms : clock_monotonic_ms();
+    if (!was_watched)
+        return (struct outlook){.why = "it hasn't been healthy for long enough"};
+    return (struct outlook){.why = json_is_false(json_object_get(back, "has_answered")) ? "it doesn't answer"
+                                                                                        : NULL};
+}
+
+static enum cli_exit read_host(struct errand *self, uint64_t now_ms, json_t **out)
+{
+    struct cli *cli = self->cli;
+    const uint64_t end_ms = find_watch_end_ms(self),
+                   asked_ms = now_ms >= end_ms && now_ms - end_ms < ANSWER_MS ? now_ms - end_ms : ANSWER_MS;
+    if (!self->drains && !self->cannot_ask) {
+        cli->expected_code = "invalid_field";
+        const enum cli_exit exit =
+            cli_call(cli, "GET", arena_printf(&cli->arena, "%s?asked_ms=%" PRIu64, self->host_path, asked_ms),
+                     NULL, out);
+        self->cannot_ask = cli->expected_code == NULL;
+        cli->expected_code = NULL;
+        if (!self->cannot_ask)
+            return exit;
+    }
+    return cli_call(cli, "GET", self->host_path, NULL, out);
+}
+
+static void print_notes(struct cli *cli, const json_t *host)
+{
+    const json_t *notes = json_object_get(json_object_get(host, "return"), "notes");
+    for (size_t i = 0; i < json_array_size(notes); i++)
+        fprintf(cli->err, "note: %s\n", printable(cli, json_string_value(json_array_get(notes, i))));
 }
 
 static enum cli_exit await_host(struct errand *self)
 {
     struct cli *cli = self->cli;
-    for (uint64_t hopeful_ms = clock_monotonic_ms();; clock_sleep(PAUSE_MS)) {
+    for (const uint64_t began_ms = clock_monotonic_ms();; clock_sleep(PAUSE_MS)) {
+        const uint64_t now_ms = clock_monotonic_ms();
         json_t *host = NULL;
-        const enum cli_exit exit = cli_call(cli, "GET", self->host_path, NULL, &host);
+        const enum cli_exit exit = read_host(self, now_ms, &host);
         if (exit != CLI_DONE && !may_ask_again(self, exit))
             return exit;
         struct outlook outlook = {.why = "no node answers"};
         if (exit == CLI_DONE)
-            outlook = self->drains ? judge_drain(cli, host)
-                                   : watch_health(self, judge_return(cli, host), clock_monotonic_ms());
-        const uint64_t now_ms = clock_monotonic_ms();
+            outlook = self->drains ? judge_drain(cli, host) : judge_return(self, host, now_ms);
+        if (outlook.why == NULL)
+            print_notes(cli, host);
         json_decref(host);
         if (outlook.why == NULL)
             return CLI_DONE;
-        hopeful_ms = outlook.is_failing ? hopeful_ms : now_ms;
-        const bool has_failed = outlook.is_over || now_ms >= hopeful_ms + FAILING_MS;
-        if (has_failed || now_ms >= self->deadline_ms)
-            return cli_fail(cli, has_failed ? CLI_HOSTS_FAILED : CLI_UNDER_WAY, "%s isn't %s: %s",
+        if (outlook.is_over || clock_monotonic_ms() >= self->deadline_ms)
+            return cli_fail(cli, outlook.is_over ? CLI_HOSTS_FAILED : CLI_UNDER_WAY, "%s isn't %s: %s",
                             self->host_id, self->drains ? "out of service" : "back in service",
                             printable(cli, outlook.why));
-        if (now_ms >= hopeful_ms + FAILING_MS / 2)
+        if (now_ms >= began_ms + QUIET_MS)
             say_waiting(self, outlook.why);
     }
 }
@@ -316,7 +356,8 @@ static const struct command fleet_undrain_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "It starts the versions that it should have by now.",
+    .detail = "It starts the versions that it should have by now. --wait asks only about what served before "
+              "the drain.",
     .example = "autonomy fleet undrain edge-17 --wait --reason \"it is patched\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it belongs to work on the machine itself"},
 };

@@ -286,6 +286,26 @@ def fill_level_5(operator: Operator) -> None:
     operator.do("POST", "/v1/rollouts/back-paused/pause", {"reason": "the old version may not start"})
 
 
+def fill_level_6(operator: Operator) -> None:
+    """A host in maintenance, whose reports are made up so that the real agents stay in service, and a release with a chosen canary."""
+    def report(**more: str) -> None:
+        operator.do("POST", "/v1/hosts/spare/sync?wait=0s", {"agent_version": "0.6.0", "labels": {"site": "depot"}, **more})
+
+    def is_known(state: str) -> bool:
+        hosts = ask(operator.cluster.nodes[0], "/v1/hosts")["items"]
+        return any(host["host_id"] == "spare" and host.get("maintenance", {}).get("state", "") == state for host in hosts)
+
+    report()
+    wait_for("the spare host", lambda: is_known(""))
+    artifact = {"name": "tiles", "version": "2", "url": "https://example.com/tiles-2.tar.gz", "sha256": "6" * 64}
+    operator.do("POST", "/v1/rollouts", {"plan_id": "chosen", "artifact": artifact, "stages": [{"target": {"labels": {"site": "depot"}}}],
+                                         "guard": {"prove_seconds": 60, "canary": "spare"}, "start_at": "2099-01-01T00:00:00Z",
+                                         "publish": True, "reason": "new tiles"})
+    operator.run("fleet", "drain", "spare", "--reason", "a new disk")
+    report(drain="finished")
+    wait_for("its maintenance", lambda: is_known("out"))
+
+
 def fill_hosts(operator: Operator, out: pathlib.Path) -> Json:
     """Killed while files wait, and stopped while others do. What has arrived by then, and what has not."""
     folder, picture, files = pathlib.Path(tempfile.mkdtemp(prefix="autonomy-hosts-")), {}, {}
@@ -294,6 +314,7 @@ def fill_hosts(operator: Operator, out: pathlib.Path) -> Json:
         run_versions(operator, pair, folder)
         fill_level_4(operator)
         fill_level_5(operator)
+        fill_level_6(operator)
         wait_for("flags on the host", lambda: FLAG in (pair.web.state / "flags.json").read_text())
         for state in ("killed", "stopped"):
             for name in ("arrived", "waits"):

@@ -26,7 +26,7 @@ from collections.abc import Iterator
 HERE = pathlib.Path(__file__).resolve().parent
 PERCENT_MIN = 90
 NEW = "new lines"
-EACH = ("slot_state.c", "slot_turns.c", "budget.c", "signs.c")  # must reach it alone, too
+EACH = ("lease.c", "slot_lease.c", "witness.c", "rescue.c", "drain_turn.c", "maintenance.c")  # must reach it alone, too
 SIMULATOR_SEEDS, STORY_SEEDS = 2, 12
 LOG_BYTES_MAX = 1 << 20
 WORKERS = 2 * (os.cpu_count() or 1)

@@ -3,44 +3,14 @@
  *   stories         lists the fixed stories
  *   stories NAME    plays one, and checks that it gets to its subject
  *   stories SEED    plays a random one */
-#include "story.h"
+#include "turn_stories.h"
 
 #include "chaos/sim/operator.h"
 #include "fsm/fleet/host_leave.h"
 
-#define RELEASE_STEPS 60u
-#define RANDOM_ACTS   40u
+#define RANDOM_ACTS 40u
 #define ONE_OF(...)                                                                                          \
     ((const char *[]){__VA_ARGS__}[draw(sizeof((const char *[]){__VA_ARGS__}) / sizeof(const char *))])
-#define assert_accepted(call) expect_accepted(call, __LINE__)
-
-static void expect_accepted(struct result result, int line)
-{
-    CHECK(result_succeeded(result.code), "line %d: %s", line, fixture_json_text(result.body));
-}
-
-static const char *newest_plan(void)
-{
-    return story.plans[story.plan_count - 1];
-}
-
-static void expect_newest(const char *path, const char *expected)
-{
-    json_t *plan = plan_get(story.fixture, newest_plan());
-    CHECK(version_same(json_string_value(json_at(plan, path)), expected), "%s isn't %s in %s", path, expected,
-          json_dumps(plan, 0));
-    json_decref(plan);
-}
-
-/* `artifact` and `guard` are further members of these objects, each behind a comma. */
-static struct result release(const char *version, const char *artifact, const char *guard)
-{
-    return command(
-        "rollout.create",
-        TEXT_OF("{'plan_id': 'p%u', 'artifact': {'name': 'web', 'version': '%s'%s}, 'publish': true, "
-                "'stages': [{}], 'guard': {'prove_seconds': 10%s}, 'reason': 'r'}",
-                story.plan_count, version, artifact, guard));
-}
 
 static struct result release_flag(uint32_t value, const char *guard)
 {
@@ -48,21 +18,6 @@ static struct result release_flag(uint32_t value, const char *guard)
         "flags.release",
         TEXT_OF("{'changes': [{'key': 'a', 'value': %u}], 'guard': {'prove_seconds': 10%s}, 'reason': 'r'}",
                 value, guard));
-}
-
-static void finish(struct result started, const char *phase)
-{
-    assert_accepted(started);
-    for (uint32_t i = 0; i < RELEASE_STEPS && strcmp(phase_of(story.fixture, newest_plan()), phase) != 0; i++)
-        pass_steps(1);
-    pass_steps(4);
-    expect_newest("phase", phase);
-}
-
-static struct result recover_plan(const char *plan_id, const char *strategy)
-{
-    return previewed_command("rollout.recover",
-                             TEXT_OF("{'plan_id': '%s', 'reason': 'r', 'strategy': %s}", plan_id, strategy));
 }
 
 static struct result set_need(const char *need)
@@ -217,11 +172,6 @@ static void release_harm(enum harm harm, enum course course, const char *guard)
     story.canary.course = course;
     release_next(guard);
     play_trial(24);
-}
-
-static void expect_records(const char *event, uint32_t least)
-{
-    CHECK(fixture_count(story.fixture, event, AUDIT_SUCCESS) >= least, "fewer than %u of %s", least, event);
 }
 
 static void begin_measuring(void)
@@ -702,7 +652,11 @@ int main(int argc, char **argv)
                  {"leaving", play_leaving},
                  {"turned-off", play_turned_off},
                  {"adoption", play_adoption},
-                 {"slow-requests", play_slow_requests}};
+                 {"slow-requests", play_slow_requests},
+                 {"leases", play_leases},
+                 {"witnesses", play_witnesses},
+                 {"rescues", play_rescues},
+                 {"drains", play_drains}};
     uint64_t seed;
     for (size_t i = 0; i < sizeof fixed / sizeof fixed[0]; i++) {
         if (argc == 1) {

@@ -34,7 +34,8 @@ static struct {
     uint32_t host_count, plan_count;
     const char *sums; /* what monitors measure */
     struct canary canary;
-    struct answer_comparison comparison; /* what every worker reports */
+    struct answer_comparison comparison;                    /* what every worker reports */
+    void (*report)(struct view *view, struct arena *arena); /* plays the hosts for one step */
 } story;
 
 static inline const char *with_double_quotes(const char *text)
@@ -199,10 +200,10 @@ static inline void pass_steps(uint32_t count)
     arena_init(&arena, 64u << 20);
     while (count-- > 0) {
         pass_time(story.fixture, STORY_STEP_MS);
-        tick(story.fixture);
+        fixture_run_as(story.fixture, "tick", "system", "", "{\"stuck_after_ms\": 3600000}");
         fleet_count_share(&(struct fleet){.fixture = story.fixture});
         struct view *view = view_open(story.fixture->fsm);
-        report_hosts(view, &arena);
+        story.report(view, &arena);
         for (uint32_t i = 0; i < story.plan_count; i++)
             watch_plan(view_reader(view), story.plans[i], &arena);
         view_close(view);
@@ -224,10 +225,64 @@ static inline void story_begin(uint32_t host_count)
     rmdir(story.fixture->folder); /* the store is in memory */
     story.host_count = host_count;
     story.sums = STORY_HEALTHY;
+    story.report = report_hosts;
     fixture_found(story.fixture, FSM_LEVEL);
     command("flag.define", "{'key': 'a', 'type': 'integer', 'default': 1, 'safe': 0}");
     command("flag.define", "{'key': 'b', 'type': 'integer', 'default': 1, 'safe': 0}");
     command("switch.define", "{'name': 'sale', 'artifacts': ['*']}");
     command("switch.define", "{'name': 'stop', 'flags': ['a']}");
     pass_steps(2);
+}
+
+/* --- operators --- */
+
+#define RELEASE_STEPS         60u
+#define assert_accepted(call) expect_accepted(call, __LINE__)
+
+static inline void expect_accepted(struct result result, int line)
+{
+    CHECK(result_succeeded(result.code), "line %d: %s", line, fixture_json_text(result.body));
+}
+
+static inline const char *newest_plan(void)
+{
+    return story.plans[story.plan_count - 1];
+}
+
+static inline void expect_newest(const char *path, const char *expected)
+{
+    json_t *plan = plan_get(story.fixture, newest_plan());
+    CHECK(version_same(json_string_value(json_at(plan, path)), expected), "%s isn't %s in %s", path, expected,
+          json_dumps(plan, 0));
+    json_decref(plan);
+}
+
+/* `artifact` and `guard` are further members of these objects, each behind a comma. */
+static inline struct result release(const char *version, const char *artifact, const char *guard)
+{
+    return command(
+        "rollout.create",
+        TEXT_OF("{'plan_id': 'p%u', 'artifact': {'name': 'web', 'version': '%s'%s}, 'publish': true, "
+                "'stages': [{}], 'guard': {'prove_seconds': 10%s}, 'reason': 'r'}",
+                story.plan_count, version, artifact, guard));
+}
+
+static inline void finish(struct result started, const char *phase)
+{
+    assert_accepted(started);
+    for (uint32_t i = 0; i < RELEASE_STEPS && strcmp(phase_of(story.fixture, newest_plan()), phase) != 0; i++)
+        pass_steps(1);
+    pass_steps(4);
+    expect_newest("phase", phase);
+}
+
+static inline struct result recover_plan(const char *plan_id, const char *strategy)
+{
+    return previewed_command("rollout.recover",
+                             TEXT_OF("{'plan_id': '%s', 'reason': 'r', 'strategy': %s}", plan_id, strategy));
+}
+
+static inline void expect_records(const char *event, uint32_t least)
+{
+    CHECK(fixture_count(story.fixture, event, AUDIT_SUCCESS) >= least, "fewer than %u of %s", least, event);
 }

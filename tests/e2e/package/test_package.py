@@ -209,6 +209,10 @@ def test_unattended_upgrade_from_0_4_keeps_what_init_wrote():
     upgrade_after_init(RELEASED / "0.4.0")
 
 
+def test_unattended_upgrade_from_0_5_keeps_what_init_wrote():
+    upgrade_after_init(RELEASED / "0.5.0")
+
+
 def test_the_command_line_alone_and_beside_a_node():
     with machine("laptop", init=NO_SYSTEMD) as where:
         install_unattended(where, current_package("--cli"))
@@ -517,6 +521,10 @@ def test_unattended_from_the_last_release_and_back_under_writes():
 
 def test_unattended_from_0_4_and_back_under_writes():
     upgrade_and_go_back_under_writes(RELEASED / "0.4.0")
+
+
+def test_unattended_from_0_5_and_back_under_writes():
+    upgrade_and_go_back_under_writes(RELEASED / "0.5.0")
 
 
 @contextlib.contextmanager

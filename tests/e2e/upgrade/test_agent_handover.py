@@ -75,8 +75,16 @@ def test_switch_of_0_4_is_finished():
     hand_over_switch("0.4.0")
 
 
+def test_switch_of_0_5_is_finished():
+    hand_over_switch("0.5.0")
+
+
 def test_return_of_0_4_is_finished():
     hand_over_return("0.4.0")
+
+
+def test_return_of_0_5_is_finished():
+    hand_over_return("0.5.0")
 
 
 if __name__ == "__main__":

@@ -185,6 +185,10 @@ def test_pipes_get_the_same_from_nodes_of_0_4_0() -> None:
     compare_all(last_released("autonomyd", "0.4.0"))
 
 
+def test_pipes_get_the_same_from_nodes_of_0_5_0() -> None:
+    compare_all(last_released("autonomyd", "0.5.0"))
+
+
 def test_pipes_get_the_same_from_nodes_of_the_last_release() -> None:
     compare_all(last_released())
 

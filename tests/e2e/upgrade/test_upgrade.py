@@ -2,7 +2,7 @@
 ends where its operator wants it.
 
 Method: the nodes are the release's own at first. Each artifact has four hosts and a story, told by what they run: "2111" is a canary of
-version 2. The hosts ask all the time, also while nodes are replaced. The last two tests have real agents and workers instead.
+version 2. The hosts ask all the time, also while nodes are replaced. The secure upgrades have real agents and workers instead.
 """
 import contextlib
 import fcntl
@@ -194,6 +194,10 @@ def test_rollouts_and_rollbacks_go_on_from_0_4() -> None:
     upgrade_under_way("0.4.0")
 
 
+def test_rollouts_and_rollbacks_go_on_from_0_5() -> None:
+    upgrade_under_way("0.5.0")
+
+
 def test_rollouts_and_rollbacks_go_on_from_the_last_release() -> None:
     upgrade_under_way(releases()[-1].name)
 
@@ -298,6 +302,10 @@ def upgrade_beside_workers(version: str) -> None:
 
 def test_secure_upgrade_from_0_4_changes_no_worker() -> None:
     upgrade_beside_workers("0.4.0")
+
+
+def test_secure_upgrade_from_0_5_changes_no_worker() -> None:
+    upgrade_beside_workers("0.5.0")
 
 
 def test_secure_upgrade_from_the_last_release_changes_no_worker() -> None:

@@ -17,6 +17,7 @@
 #include "base/document/document.h"
 #include "base/document/variables.h"
 #include "base/net/network.h"
+#include "base/process/memory_limit.h"
 #include "node/config_rules.h"
 #include "node/config_text.h"
 
@@ -630,6 +631,11 @@ void config_done(struct config *self)
     for (char **proxy = self->api_proxies; *proxy; proxy++)
         free(*proxy);
     memset(self, 0, sizeof *self);
+}
+
+uint64_t config_find_memory_bytes(const struct config *self)
+{
+    return self->memory_bytes != 0 ? self->memory_bytes : memory_limit_read("");
 }
 
 bool config_is_secure(const struct config *self)

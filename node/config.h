@@ -87,6 +87,8 @@ void config_dev(const char *data_dir, uint32_t port, struct config *out);
 void config_done(struct config *self);
 /** Everybody proves who he is, and what is said is encrypted. */
 bool config_is_secure(const struct config *self);
+/** What the node may use: `memory_bytes`, or else its control group's limit; 0: there is no limit. */
+uint64_t config_find_memory_bytes(const struct config *self);
 /** True when something listens beyond loopback (only possible with `security: on` or `insecure: true`). */
 bool config_is_exposed(const struct config *self);
 /** Whether a start would find a cluster. @return ERROR_INVALID for an empty data folder and neither

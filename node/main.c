@@ -9,7 +9,6 @@
 #include "base/document/document.h"
 #include "base/log_queue.h"
 #include "base/logger.h"
-#include "base/process/memory_limit.h"
 #include "base/process/portable.h"
 #include "base/process/reaper.h"
 #include "base/process/signals.h"
@@ -199,7 +198,7 @@ static int confirm_founding(const struct config *config)
 
 static void plan_memory(const struct config *config)
 {
-    const uint64_t bytes = config->memory_bytes != 0 ? config->memory_bytes : memory_limit_read("");
+    const uint64_t bytes = config_find_memory_bytes(config);
     const unsigned percent = heap_open(bytes);
     if (percent < 100)
         log_info("node", "smaller caches, to fit the memory limit", "limit_mib=%llu percent=%u",

@@ -665,6 +665,7 @@ static enum error_code http_start(struct node *self, struct error *error)
                                            ? config->api_connections_per_address
                                            : config->api_connections, /* no bound */
         .body_bytes_max = config->api_body_bytes,
+        .memory_bytes = config_find_memory_bytes(config),
         .allows_http2 = config->api_http2,
         .header_bytes_max = config->api_header_bytes,
         .header_timeout_s = (uint32_t)((config->api_header_timeout_ms + 999) / 1000),

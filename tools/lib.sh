@@ -56,6 +56,7 @@ packages() {
             chromium chromium-driver python3-selenium nghttp2-client fonts-dejavu-core \
             clang-tidy cppcheck shellcheck flake8 mypy lld \
             libmicrohttpd-dev # to build the releases up to 0.5.0
+        command -v javac >/dev/null || printf 'default-jdk-headless\n'
         command -v npm >/dev/null || printf 'npm\n' # some packages of nodejs bring it along
     fi
     # libsystemd-dev can force an upgrade of systemd, and only a node that runs as a service needs it.

@@ -265,22 +265,25 @@ void authority_permit(const struct authority *self, const struct permit *permit,
     mac_of(self, out, (size_t)length, out + length + 1);
 }
 
+uint64_t authority_permit_end_s(const char *text)
+{
+    return strtoull(strchr(text, '-') + 1, NULL, 10);
+}
+
 enum error_code authority_admit(const struct authority *self, const char *purpose, const char *text,
                                 uint64_t now_s, char holder[AUTHORITY_PERMIT_BYTES], struct error *error)
 {
     const char *mac = strrchr(text, '-');
-    char expected[MAC_DIGITS + 1] = "", digits[16] = "";
+    char expected[MAC_DIGITS + 1] = "";
     const size_t purpose_length = strlen(purpose), length = strlen(text);
-    uint64_t until_s = 0;
     if (length < AUTHORITY_PERMIT_BYTES && mac && strlen(mac + 1) == MAC_DIGITS)
         mac_of(self, text, (size_t)(mac - text), expected);
     if (expected[0] == '\0' || gnutls_memcmp(mac + 1, expected, MAC_DIGITS) != 0 ||
         strncmp(text, purpose, purpose_length) != 0 || text[purpose_length] != '-')
         return error_set(error, ERROR_DENIED, "this isn't one of this cluster, or not for this");
     /* From here on it is a text that authority_permit() has made. */
-    const char *seconds = text + purpose_length + 1, *name = strchr(seconds, '-') + 1;
-    snprintf(digits, sizeof digits, "%.*s", (int)(name - 1 - seconds), seconds);
-    if (!parse_u64(digits, UINT64_MAX, &until_s) || now_s >= until_s)
+    const char *name = strchr(text + purpose_length + 1, '-') + 1;
+    if (now_s >= authority_permit_end_s(text))
         return error_set(error, ERROR_DENIED, "it has expired; make a new one on any node");
     snprintf(holder, AUTHORITY_PERMIT_BYTES, "%.*s", (int)(mac - name), name);
     return ERROR_OK;

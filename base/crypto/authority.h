@@ -77,6 +77,8 @@ struct permit {
 };
 void authority_permit(const struct authority *self, const struct permit *permit,
                       char out[AUTHORITY_PERMIT_BYTES]);
+/** When an admitted permit ends, in Unix time. */
+uint64_t authority_permit_end_s(const char *text);
 /** @return ERROR_DENIED with the reason */
 enum error_code authority_admit(const struct authority *self, const char *purpose, const char *text,
                                 uint64_t now_s, char holder[AUTHORITY_PERMIT_BYTES],

@@ -25,6 +25,7 @@ struct exchange {
     struct connection *connection;
     struct http1_reader reader;
     struct http1_writer writer;
+    bool is_probed; /* see probe_client() */
 };
 
 static bool is_idle(const struct connection *self)
@@ -37,17 +38,24 @@ static const struct httpd_handlers *handlers_of(const struct connection *self)
     return self->loop->options->handlers;
 }
 
+/** A spare connection may be closed when a new one needs its place. */
+static void file_connection(struct connection *self)
+{
+    const bool is_paused = self->state == CONNECTION_PAUSED || self->state == CONNECTION_DRAINING;
+    const bool is_spare = is_idle(self) || (!self->is_proven && !is_paused);
+    if (is_spare == (self->spare_since_ms != 0))
+        return;
+    self->spare_since_ms = is_spare ? clock_monotonic_ms() : 0;
+    loop_file(self->loop, self, is_spare ? &self->loop->spare : &self->loop->busy);
+}
+
 static void enter_state(struct connection *self, enum connection_state state)
 {
-    const bool was_idle = is_idle(self);
     self->state = state;
     self->needs_deadline = true;
-    if (is_idle(self)) {
-        self->idle_since_ms = clock_monotonic_ms();
-        loop_file(self->loop, self, &self->loop->idle);
-    } else if (was_idle) {
-        loop_file(self->loop, self, &self->loop->busy);
-    }
+    if (state == CONNECTION_PAUSED || state == CONNECTION_DRAINING)
+        budget_charge(&self->loop->budget, &self->holding, 0);
+    file_connection(self);
 }
 
 /* --- the end --- */
@@ -117,6 +125,8 @@ void connection_cut(struct connection *self)
     if (self->client != NULL)
         handlers_of(self)->on_close(self->client);
     loop_file(self->loop, self, NULL);
+    budget_charge(&self->loop->budget, &self->holding, 0);
+    link_remove(&self->letter.link); /* it may have asked for a turn */
     bytes_done(&self->unread);
     (void)uv_timer_stop(&self->timer);
     uv_close((uv_handle_t *)&self->poll, on_poll_closed);
@@ -136,6 +146,7 @@ static void take_answer(struct handling *handling, const struct httpd_answer *an
         &exchange->writer, answer,
         (struct http1_writer_form){.is_head = strcmp(request->method, "HEAD") == 0,
                                    .is_old = reader->parsed.minor == 0,
+                                   .is_begun = exchange->is_probed,
                                    .keeps_alive = reader->keeps_alive && !connection->may_get_more});
 }
 
@@ -154,6 +165,7 @@ static void follow_verdict(struct connection *self)
 {
     struct exchange *exchange = self->exchange;
     const enum verdict verdict = handling_take_verdict(&exchange->handling);
+    self->is_proven |= exchange->handling.request.is_proven;
     if (verdict == VERDICT_CUT)
         connection_cut(self);
     else if (verdict == VERDICT_PAUSE)
@@ -416,6 +428,35 @@ static void start_timer(struct connection *self)
     (void)uv_timer_start(&self->timer, on_deadline, find_deadline_ms(self), 0);
 }
 
+static size_t count_held_bytes(const struct connection *self)
+{
+    const struct exchange *exchange = self->exchange;
+    size_t bytes = self->is_proven ? 0 : transport_count_held(&self->transport) + self->unread.capacity;
+    if (exchange != NULL)
+        bytes += handling_count_held(&exchange->handling,
+                                     exchange->reader.head.capacity + exchange->reader.line.capacity);
+    if (self->http2 != NULL)
+        bytes += http2_count_held(self->http2);
+    return bytes;
+}
+
+/** A proven HTTP/2 connection has other users, so it loses only a stream. */
+static void keep_to_budget(struct loop *loop)
+{
+    for (struct holding *excess; (excess = budget_find_excess(&loop->budget)) != NULL;) {
+        struct connection *self = CONTAINER_OF(excess, struct connection, holding);
+        loop->options->counts->cut++;
+        if (self->http2 != NULL && self->is_proven) {
+            http2_shed_stream(self->http2);
+            budget_charge(&loop->budget, excess, count_held_bytes(self));
+            watch_socket(self, UV_WRITABLE);
+        } else {
+            transport_abandon(&self->transport);
+            connection_cut(self);
+        }
+    }
+}
+
 /* A paused connection keeps watching its socket until something happens there, which saves two system calls for each request. */
 static void end_turn(struct connection *self, int events)
 {
@@ -427,8 +468,12 @@ static void end_turn(struct connection *self, int events)
     }
     if (states[self->state].step == NULL) {
         (void)uv_timer_stop(&self->timer);
+        if (self->events == 0 && self->state == CONNECTION_PAUSED)
+            watch_socket(self, UV_READABLE);
         return;
     }
+    file_connection(self);
+    budget_charge(&self->loop->budget, &self->holding, count_held_bytes(self));
     watch_socket(self, events);
     if (self->state == CONNECTION_STREAMS) {
         if (http2_find_activity(self->http2) == HTTP2_AWAITS_OWNER) {
@@ -465,13 +510,44 @@ static void take_turn(struct connection *self, bool may_read)
             needs_input = !states[self->state].step(self);
     if (self->state != CONNECTION_CLOSED)
         end_turn(self, needs_input && transport->unsent.length == 0 ? UV_READABLE : UV_WRITABLE);
+    keep_to_budget(self->loop);
+}
+
+/** A client that sends nothing more may still be reading. Only a write tells: a closed socket answers it with a reset. */
+static void probe_client(struct connection *self)
+{
+    struct exchange *exchange = self->exchange;
+    const bool has_answer = exchange->handling.has_answer;
+    if (exchange->is_probed || !(has_answer ? exchange->writer.is_chunked : exchange->handling.is_whole))
+        return;
+    exchange->is_probed = true;
+    transport_write(&self->transport, span_text(has_answer ? HTTP1_LEADING_ZERO : HTTP1_FIRST_BYTE));
+}
+
+/* After the client's end, only an error can wake a watch for urgent data. */
+static void watch_paused(struct connection *self, int events)
+{
+    const bool has_ended = (events & UV_DISCONNECT) != 0;
+    self->transport.is_broken |= self->events == UV_PRIORITIZED;
+    if (handlers_of(self)->on_gone == NULL) {
+        watch_socket(self, 0);
+    } else if (self->transport.is_broken) {
+        watch_socket(self, 0);
+        handling_tell_gone(&self->exchange->handling);
+    } else {
+        watch_socket(self, has_ended ? UV_PRIORITIZED : UV_DISCONNECT);
+        if (has_ended)
+            probe_client(self);
+    }
 }
 
 static void on_poll(uv_poll_t *poll, int status, int events)
 {
     struct connection *self = poll->data;
     self->transport.is_broken |= status < 0;
-    if (states[self->state].step == NULL)
+    if (self->state == CONNECTION_PAUSED)
+        watch_paused(self, events);
+    else if (self->state == CONNECTION_DRAINING)
         watch_socket(self, 0);
     else /* by HTTP/2, new requests arrive during a long answer */
         take_turn(self, (events & UV_READABLE) != 0 || self->http2 != NULL);
@@ -515,9 +591,9 @@ static void on_deadline(uv_timer_t *timer)
 
 bool connection_displace(struct connection *self)
 {
-    const uint64_t since_ms = self->idle_since_ms;
+    const uint64_t since_ms = self->spare_since_ms;
     take_turn(self, true);
-    if (!is_idle(self) || self->idle_since_ms != since_ms)
+    if (self->state == CONNECTION_CLOSED || self->spare_since_ms != since_ms)
         return false;
     connection_cut(self);
     return true;
@@ -536,7 +612,9 @@ void connection_new(struct loop *loop, int socket, const struct sockaddr_storage
     self->preface = loop->options->allows_http2 ? HTTP2_FIRST_LINE : NULL;
     self->letter.deliver = wake_connection;
     self->address = *address;
+    self->is_proven = loop->options->budget_bytes == 0;
     link_init(&self->in_loop);
+    link_init(&self->holding.link);
     if (address->ss_family != AF_UNIX) /* each write is all that there is to say */
         (void)setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     loop_post(loop, &self->letter);

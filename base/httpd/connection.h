@@ -34,6 +34,7 @@ struct http2;
 struct connection {
     struct loop *loop;
     struct link in_loop;
+    struct holding holding;
     struct loop_letter letter;
     enum connection_state state;
     struct transport transport;
@@ -52,18 +53,19 @@ struct connection {
     uv_poll_t poll;
     int events; /* that it watches */
     uv_timer_t timer;
-    uint64_t due_ms;     /* of the timer */
-    bool needs_deadline; /* a new one, when this turn ends */
-    uint32_t stalls;     /* looks in a row at which the client had taken nothing */
-    uint64_t taken;      /* transport_count_taken() at the last look */
-    uint64_t idle_since_ms;
+    uint64_t due_ms;         /* of the timer */
+    bool needs_deadline;     /* a new one, when this turn ends */
+    uint32_t stalls;         /* looks in a row at which the client had taken nothing */
+    uint64_t taken;          /* transport_count_taken() at the last look */
+    bool is_proven;          /* by one of its requests */
+    uint64_t spare_since_ms; /* 0: it isn't spare (loop.h) */
 };
 
 /** Posts it to the loop. @param socket  taken over; it doesn't block */
 void connection_new(struct loop *loop, int socket, const struct sockaddr_storage *address);
 /** A stream was resumed. The turn follows the rest of the inbox, so that many answers share one write. */
 void connection_ask_for_turn(struct connection *self);
-/** Closes an idle connection, unless a request has just arrived. @return whether it did */
+/** Closes a spare connection, unless a proven request has just arrived. @return whether it did */
 bool connection_displace(struct connection *self);
 /** Closes it now, unless a request is paused. */
 void connection_cut(struct connection *self);

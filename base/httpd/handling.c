@@ -5,6 +5,8 @@
 
 #include "base/check.h"
 
+#define REQUEST_BYTES 2048u /* our structs for one request, and the parser's */
+
 const struct httpd_fault fault_https_required = {400, "https_required",
                                                  "this port speaks HTTPS: begin the URL with https://"},
                          fault_bad_host = {400, "malformed", "a request must have exactly one Host header"},
@@ -51,6 +53,19 @@ enum verdict handling_take_verdict(struct handling *self)
     CHECK(verdict != VERDICT_NONE || self->has_answer || (!self->is_whole && self->request.fault == NULL),
           "a request that has ended needs an answer");
     return verdict;
+}
+
+size_t handling_count_held(const struct handling *self, size_t buffered_bytes)
+{
+    return self->request.is_proven && self->is_whole
+               ? 0
+               : REQUEST_BYTES + buffered_bytes + self->request.held_bytes;
+}
+
+void handling_tell_gone(struct handling *self)
+{
+    if (self->loop->options->handlers->on_gone != NULL)
+        self->loop->options->handlers->on_gone(&self->request);
 }
 
 const char *handling_format_date(void)

@@ -24,6 +24,11 @@ extern const struct httpd_fault fault_https_required, fault_bad_host, fault_long
 /** Returns the verdict, and forgets it. */
 enum verdict handling_take_verdict(struct handling *self);
 
+/** What counts against the budget, unless the request is paused. @param buffered_bytes  that the protocol keeps of it */
+size_t handling_count_held(const struct handling *self, size_t buffered_bytes);
+/** Tells the owner of a paused request. */
+void handling_tell_gone(struct handling *self);
+
 /** The value of an answer's Date header. */
 const char *handling_format_date(void);
 /** Whether an answer's header is sent. Its value may come from a client, who could forge headers with a line break. */

@@ -75,7 +75,8 @@ void http1_writer_init(struct http1_writer *self, const struct httpd_answer *ans
         self->rest = *answer;
     self->is_chunked = self->rest.stream != NULL && !form.is_old;
 
-    bytes_printf(&self->head, "HTTP/1.1 %u %s\r\n", answer->status, name_status(answer->status));
+    bytes_printf(&self->head, "%sTTP/1.1 %u %s\r\n", form.is_begun ? "" : HTTP1_FIRST_BYTE, answer->status,
+                 name_status(answer->status));
     if (!answer->omits_date)
         add_header(self, "Date", handling_format_date());
     for (uint32_t i = 0; i < answer->header_count; i++)

@@ -7,11 +7,16 @@
 
 #define WRITER_BLOCK_BYTES (48u * 1024u) /* three TLS records */
 
+/* What can be sent ahead of time, whatever follows: the first byte of an answer, and a zero before the size of a chunk. */
+#define HTTP1_FIRST_BYTE   "H"
+#define HTTP1_LEADING_ZERO "0"
+
 /** What the request means for the form of its answer. */
 struct http1_writer_form {
     bool is_head;     /* the method */
     bool is_old;      /* HTTP/1.0, which has no chunks */
     bool keeps_alive; /* another request may follow */
+    bool is_begun;    /* HTTP1_FIRST_BYTE has been sent */
 };
 
 struct http1_writer {

@@ -18,7 +18,7 @@
 
 #define STREAM_WINDOW_BYTES (HTTP2_WINDOW_BYTES / 2) /* so one paused upload doesn't hold up the others */
 #define BLOCK_BYTES         (32u * 1024u)            /* one more frame of 16 KiB may follow */
-#define PAUSED_MAX          (2 * HTTP2_STREAMS_MAX)  /* including those that the client has reset */
+#define SESSION_BYTES       (32u * 1024u)            /* of nghttp2, without streams */
 #define FIELD_EXTRA_BYTES   4u                       /* ": " and CR LF, so that a head counts as in HTTP/1 */
 #define LINGER_MS           2000u
 #define ANSWER_FIELDS_MAX   32u
@@ -29,6 +29,7 @@ struct stream {
     struct http2 *http2;
     int32_t id;
     struct link in_all, in_due;
+    struct holding holding; /* in http2.holders */
     struct loop_letter resumption;
     struct http2_head head;
     struct bytes body;        /* received, and not yet given to the owner */
@@ -47,6 +48,9 @@ struct http2 {
     const struct httpd_options *options;
     nghttp2_session *session;
     struct link all, due; /* streams; those with something to do */
+    struct link holders;  /* those that count against the budget, the oldest first */
+    size_t held_bytes;    /* by those */
+    size_t packed_bytes;  /* of the unfinished header block, which nghttp2 may be keeping */
     uint32_t stream_count, paused_count;
     size_t field_bytes;     /* of the header block that is being read */
     uint32_t continuations; /* likewise */
@@ -72,6 +76,20 @@ static void mark_due(struct stream *stream)
         link_append(&stream->http2->due, &stream->in_due);
 }
 
+/** Of a paused stream, only the body that has arrived since can be taken away. */
+static void charge_stream(struct stream *stream)
+{
+    const size_t head_bytes = stream->head.text.capacity + stream->head.cookies.capacity;
+    const size_t bytes =
+        stream->body.capacity + (stream->is_paused ? 0 : handling_count_held(&stream->handling, head_bytes));
+    stream->http2->held_bytes += bytes - stream->holding.bytes;
+    stream->holding.bytes = bytes;
+    if (bytes == 0)
+        link_remove(&stream->holding.link);
+    else if (link_is_empty(&stream->holding.link))
+        link_append(&stream->http2->holders, &stream->holding.link);
+}
+
 /* --- endings --- */
 
 /** The requests under way are still answered. The client sends later ones on a new connection. */
@@ -93,6 +111,9 @@ static void drop_client(struct http2 *self, uint32_t code)
 
 static void count_reset(struct http2 *self)
 {
+    const struct httpd_handlers *handlers = self->options->handlers;
+    if (handlers->is_proxy != NULL && handlers->is_proxy(self->connection->client))
+        return;
     const uint64_t now_ms = uv_now(&self->connection->loop->uv);
     if (now_ms - self->resets_since_ms >= HTTP2_RESETS_PERIOD_MS) {
         self->resets_since_ms = now_ms;
@@ -169,6 +190,8 @@ static void free_stream(struct stream *stream)
     }
     discard_body(stream);
     http2_head_done(&stream->head);
+    self->held_bytes -= stream->holding.bytes;
+    link_remove(&stream->holding.link);
     link_remove(&stream->in_all);
     link_remove(&stream->in_due);
     self->stream_count--;
@@ -187,6 +210,7 @@ static void follow_verdict(struct stream *stream)
 {
     struct handling *handling = &stream->handling;
     const enum verdict verdict = handling_take_verdict(handling);
+    stream->http2->connection->is_proven |= handling->request.is_proven;
     if (verdict == VERDICT_CUT) {
         reset_stream(stream, NGHTTP2_CANCEL);
     } else if (verdict == VERDICT_PAUSE) {
@@ -207,7 +231,6 @@ static void announce_head(struct stream *stream)
     struct httpd_request *request = &stream->handling.request;
     if (self->is_dropped || !take_place(stream)) {
         reset_stream(stream, NGHTTP2_REFUSED_STREAM);
-        begin_leaving(self);
         return;
     }
     if (request->tls == NULL && !tls_allows_plain(self->options->tls))
@@ -243,16 +266,27 @@ static bool step_stream(struct stream *stream)
     return true;
 }
 
+/** Frees a closed stream, or else has its owner resume it. */
+static void settle_stream(struct stream *stream)
+{
+    if (stream->is_closed && !stream->is_paused) {
+        free_stream(stream);
+        return;
+    }
+    if (stream->is_closed)
+        handling_tell_gone(&stream->handling);
+    if (stream->is_closed || stream->handling.has_answer)
+        discard_body(stream);
+    charge_stream(stream);
+}
+
 static void advance_stream(struct link *link)
 {
     struct stream *stream = CONTAINER_OF(link, struct stream, in_due);
     while (step_stream(stream))
         continue;
     link_remove(link);
-    if (stream->is_closed && !stream->is_paused)
-        free_stream(stream);
-    else if (stream->is_closed || stream->handling.has_answer)
-        discard_body(stream);
+    settle_stream(stream);
 }
 
 static void resume_stream(struct loop_letter *letter)
@@ -352,15 +386,16 @@ static void take_answer(struct handling *handling, const struct httpd_answer *an
     if (!answer->omits_date)
         fields[count++] = make_field("date", handling_format_date());
     for (uint32_t i = 0; i < answer->header_count; i++)
-        if (strcasecmp(answer->headers[i].name, "Connection") == 0)
-            begin_leaving(stream->http2);
-        else if (handling_allows_value(answer->headers[i].value))
+        if (strcasecmp(answer->headers[i].name, "Connection") != 0 &&
+            handling_allows_value(answer->headers[i].value))
             fields[count++] = make_field(answer->headers[i].name, answer->headers[i].value);
     if (!is_bodiless && answer->stream == NULL)
         fields[count++] = make_field("content-length", format_number(count_body_bytes(answer), length));
     if (!is_bodiless && strcmp(handling->request.method, "HEAD") != 0)
         stream->rest = *answer;
     stream->waited_ms = 0;
+    if (answer->is_last || (answer->makes_room && stream->http2->stream_count == 1))
+        begin_leaving(stream->http2);
 
     /* Answers take turns. By default, a download would hold up all later ones. */
     const nghttp2_extpri in_turns = {.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
@@ -377,9 +412,12 @@ static void take_answer(struct handling *handling, const struct httpd_answer *an
 static int on_frame_begun(nghttp2_session *session, const nghttp2_frame_hd *frame, void *context)
 {
     struct http2 *self = context;
+    const struct stream *cancelled =
+        frame->type == NGHTTP2_RST_STREAM ? find_stream(self, frame->stream_id) : NULL;
     (void)session;
     self->continuations = frame->type == NGHTTP2_CONTINUATION ? self->continuations + 1 : 0;
-    if (frame->type == NGHTTP2_RST_STREAM)
+    self->packed_bytes = frame->length + (self->continuations > 0 ? self->packed_bytes : 0);
+    if (cancelled != NULL && !cancelled->handling.has_answer)
         count_reset(self);
     return self->is_dropped || self->continuations > HTTP2_CONTINUATIONS_MAX ? NGHTTP2_ERR_CALLBACK_FAILURE
                                                                              : 0;
@@ -392,10 +430,11 @@ static int on_fields_begun(nghttp2_session *session, const nghttp2_frame *frame,
     self->field_bytes = 0;
     if (frame->headers.cat != NGHTTP2_HCAT_REQUEST)
         return 0;
-    if (self->is_leaving || self->paused_count >= PAUSED_MAX) {
-        begin_leaving(self);
-        return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
-                                         NGHTTP2_REFUSED_STREAM);
+    /* The budget is settled only after a turn, and one read can unpack to thousands of heads. */
+    if (self->is_leaving || self->held_bytes / 2 > self->connection->loop->budget.half_bytes_max) {
+        (void)nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
+                                        NGHTTP2_REFUSED_STREAM);
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     }
     struct stream *stream = memory_zero(1, sizeof *stream);
     stream->handling = (struct handling){
@@ -407,6 +446,7 @@ static int on_fields_begun(nghttp2_session *session, const nghttp2_frame *frame,
     stream->id = frame->hd.stream_id;
     stream->resumption.deliver = resume_stream;
     link_init(&stream->in_due);
+    link_init(&stream->holding.link);
     link_append(&self->all, &stream->in_all);
     self->stream_count++;
     return nghttp2_session_set_stream_user_data(session, stream->id, stream);
@@ -419,7 +459,7 @@ static int take_field(struct http2 *self, int32_t id, struct span name, struct s
     struct stream *stream = find_stream(self, id);
     self->field_bytes += name.bytes + value.bytes + FIELD_EXTRA_BYTES;
     if (self->field_bytes > (size_t)HTTP2_HEAD_FACTOR * self->options->head_bytes_max)
-        return NGHTTP2_ERR_CALLBACK_FAILURE;
+        return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE; /* it resets the stream, and skips the other fields */
     if (stream == NULL)
         return 0;
     const bool is_long = self->field_bytes > self->options->head_bytes_max;
@@ -429,6 +469,7 @@ static int take_field(struct http2 *self, int32_t id, struct span name, struct s
         stream->handling.request.fault = is_long ? &fault_long_headers : fault;
     else
         http2_head_add(&stream->head, name, value);
+    charge_stream(stream);
     return 0;
 }
 
@@ -471,8 +512,10 @@ static bool ends_stream(const nghttp2_frame *frame)
 
 static int on_frame_received(nghttp2_session *session, const nghttp2_frame *frame, void *context)
 {
-    struct stream *stream = find_stream(context, frame->hd.stream_id);
+    struct http2 *self = context;
+    struct stream *stream = find_stream(self, frame->hd.stream_id);
     (void)session;
+    self->packed_bytes = 0;
     if (stream == NULL)
         return 0;
     if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
@@ -572,8 +615,11 @@ void http2_note_progress(struct http2 *self)
 static void cut_stream(struct link *link)
 {
     struct stream *stream = CONTAINER_OF(link, struct stream, in_all);
-    if (stream->is_paused)
+    if (stream->is_paused) {
+        discard_body(stream);
+        handling_tell_gone(&stream->handling);
         return;
+    }
     reset_stream(stream, stream->handling.is_announced ? NGHTTP2_CANCEL : NGHTTP2_REFUSED_STREAM);
     free_stream(stream);
 }
@@ -583,6 +629,20 @@ void http2_cut(struct http2 *self, struct bytes *block)
     link_each(&self->all, cut_stream);
     begin_leaving(self);
     fill_block(self, block);
+}
+
+size_t http2_count_held(const struct http2 *self)
+{
+    return self->held_bytes + (self->connection->is_proven ? 0 : SESSION_BYTES + 2 * self->packed_bytes);
+}
+
+void http2_shed_stream(struct http2 *self)
+{
+    if (link_is_empty(&self->holders))
+        return;
+    struct stream *stream = CONTAINER_OF(self->holders.next, struct stream, holding);
+    reset_stream(stream, NGHTTP2_CANCEL);
+    settle_stream(stream);
 }
 
 enum http2_activity http2_find_activity(const struct http2 *self)
@@ -622,6 +682,8 @@ static void open_session(struct http2 *self)
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_closed);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
+    nghttp2_option_set_stream_reset_rate_limit(option, UINT32_MAX,
+                                               UINT32_MAX); /* count_reset() spares proxies */
     CHECK(nghttp2_session_server_new2(&self->session, callbacks, self, option) == 0, "out of memory");
     nghttp2_option_del(option);
     nghttp2_session_callbacks_del(callbacks);
@@ -629,8 +691,9 @@ static void open_session(struct http2 *self)
 
 struct http2 *http2_new(struct connection *connection)
 {
-    static const nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, HTTP2_STREAMS_MAX},
+    const nghttp2_settings_entry settings[] = {
+        {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE,
+         HTTP2_HEAD_FACTOR * connection->loop->options->head_bytes_max},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, STREAM_WINDOW_BYTES},
         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
     };
@@ -639,6 +702,7 @@ struct http2 *http2_new(struct connection *connection)
     self->options = connection->loop->options;
     link_init(&self->all);
     link_init(&self->due);
+    link_init(&self->holders);
     open_session(self);
     CHECK(nghttp2_submit_settings(self->session, NGHTTP2_FLAG_NONE, settings,
                                   sizeof settings / sizeof settings[0]) == 0 &&

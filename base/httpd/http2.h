@@ -2,7 +2,8 @@
  *
  * Invariants:
  *   (1) reading only notes what has arrived. Handlers run afterwards, so a request that is reset at once costs its owner nothing;
- *   (2) a request that the owner knows holds one of the server's places until on_done, even if its client has reset it;
+ *   (2) a request that the owner knows holds one of the server's places until on_done, even if its client has reset it. Only
+ *       the places bound the number of streams;
  *   (3) the windows open only as the owner takes a body, so a connection buffers at most HTTP2_WINDOW_BYTES of them.
  *
  * Threads: the connection's. */
@@ -12,13 +13,15 @@
 
 #define HTTP2_FIRST_LINE "PRI * HTTP/2.0\r\n" /* of the client's preface */
 
-/* A client that exceeds one of these loses its connection. */
-#define HTTP2_STREAMS_MAX       128u   /* open at once */
-#define HTTP2_RESETS_MAX        512u   /* streams that the client cancels, breaks or is refused ... */
+/* A client that exceeds one of these loses its connection. A proxy's resets aren't counted. */
+#define HTTP2_RESETS_MAX        512u /* unanswered streams that the client cancels, breaks or is refused ... */
 #define HTTP2_RESETS_PERIOD_MS  10000u /* ... in this time */
 #define HTTP2_CONTINUATIONS_MAX 8u     /* further frames of one header block */
-#define HTTP2_HEAD_FACTOR       4u     /* times head_bytes_max, once unpacked; a shorter block gets its 431 */
-#define HTTP2_WINDOW_BYTES      (1024u * 1024u)
+
+/* Times head_bytes_max, once unpacked. A head of up to this length gets its 431, and a longer one a reset. The limit is announced,
+ * so that a proxy doesn't send a field of more than 64 KiB, which nghttp2 takes as an error of the connection. */
+#define HTTP2_HEAD_FACTOR  2u
+#define HTTP2_WINDOW_BYTES (1024u * 1024u)
 
 #define HTTP2_TICK_MS 250u /* the precision of a stream's deadlines */
 
@@ -47,6 +50,10 @@ bool http2_tick(struct http2 *self);
 void http2_note_progress(struct http2 *self);
 /** Takes no more requests, and ends those that aren't paused. Appends what tells the client so. */
 void http2_cut(struct http2 *self, struct bytes *block);
+/** What counts against the loop's budget. On a proven connection, that is only streams. */
+size_t http2_count_held(const struct http2 *self);
+/** Resets the stream that has counted against the budget longest, if any does. */
+void http2_shed_stream(struct http2 *self);
 
 enum http2_activity http2_find_activity(const struct http2 *self);
 /** Whether a request has reached the owner since the last call. */

@@ -24,16 +24,16 @@ static void take_connection(void *context, int socket, const struct sockaddr_sto
     self->next_loop = (self->next_loop + 1) % self->options.threads;
 }
 
-static void make_room(void *context)
+static bool make_room(void *context)
 {
     struct httpd *self = context;
     const struct httpd_options *options = &self->options;
     if (options->handlers->on_crowded != NULL && options->handlers->on_crowded(options->context))
-        return;
+        return true;
     struct loop *longest = NULL;
     uint64_t earliest_ms = clock_monotonic_ms() - DISPLACE_AFTER_MS;
     for (uint32_t i = 0; i < options->threads; i++) {
-        const uint64_t since_ms = self->loops[i]->idle_since_ms;
+        const uint64_t since_ms = self->loops[i]->spare_since_ms;
         if (since_ms != 0 && since_ms <= earliest_ms) {
             longest = self->loops[i];
             earliest_ms = since_ms;
@@ -41,6 +41,7 @@ static void make_room(void *context)
     }
     if (longest != NULL)
         loop_ask_for_room(longest);
+    return longest != NULL;
 }
 
 struct httpd *httpd_open(const struct httpd_options *options, const struct listen_sockets *sockets)

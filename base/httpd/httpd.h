@@ -14,7 +14,8 @@
  * Invariants:
  *   (1) every on_head has one on_done, and every accepted on_open one on_close;
  *   (2) a paused request stays as it is, and its socket open, until httpd_resume(), even if the client has gone;
- *   (3) a request reaches on_whole without a fault only if it can be read in one way.
+ *   (3) a request reaches on_whole without a fault only if it can be read in one way;
+ *   (4) unfinished requests, and all that unproven clients hold, stay within budget_bytes. Paused requests are the owner's to bound.
  *
  * Threads: each connection stays on one of the server's threads, where all its handlers run. A handler that blocks holds up the
  * other connections of that thread. */
@@ -51,6 +52,10 @@ struct httpd_request {
     struct tls_session *tls; /* NULL: plain HTTP */
     void *client;            /* what on_open returned */
     void *owner;             /* for the owner's use */
+
+    /* For budget_bytes. The owner sets them in its handlers. */
+    bool is_proven;    /* the client has shown who it is, which also vouches for its connection */
+    size_t held_bytes; /* that the owner keeps for this request */
 };
 
 /** The first value of a header, without the blanks around it; NULL if there is none. Any thread. */
@@ -76,10 +81,12 @@ typedef bool httpd_stream_fn(void *context, struct span *piece);
 struct httpd_answer {
     uint32_t status;
     /** Copied; one without a value is left out. The server adds Date and the framing.
-     * "Connection: close" closes the connection after the answer. */
+     * "Connection: close" closes an HTTP/1 connection after the answer. */
     const struct httpd_header *headers;
     uint32_t header_count;
     bool omits_date;
+    bool is_last;         /* the owner is stopping: an HTTP/2 connection takes no further requests */
+    bool makes_room;      /* likewise, but only if no other request is using that connection */
     uint32_t patience_ms; /* for the client to take any of it; 0: idle_ms */
 
     /* The body is a stream, or else the parts and then the file. All are borrowed until on_done. */
@@ -112,20 +119,25 @@ struct httpd_handlers {
      * any thread may shut it down */
     void *(*on_open)(void *context, int socket, const struct sockaddr *address);
     void (*on_close)(void *client);
-    /** A client waits, and all connections are taken. Runs on the listener's thread, and may be NULL.
-     * @return true: the owner is ending one. Otherwise the server ends the one that has been idle longest */
+    /** A client or a stream waits, and all connections are taken. Runs on any of the server's threads, and may be NULL.
+     * @return true: the owner is ending one. Otherwise the server ends the one that has been idle or unproven longest */
     bool (*on_crowded)(void *context);
+    /** Whether it speaks for many clients, whose resets aren't its fault. May be NULL. */
+    bool (*is_proxy)(void *client);
 
     void (*on_head)(struct httpd_request *request);
     void (*on_body)(struct httpd_request *request, struct span piece); /* borrowed until return */
     void (*on_whole)(struct httpd_request *request);
     void (*on_resume)(struct httpd_request *request);
+    /** The client of a paused request has gone. The owner should resume the request soon, since it holds a
+     * place. This may come more than once, and while another thread uses the request. May be NULL. */
+    void (*on_gone)(struct httpd_request *request);
     void (*on_done)(struct httpd_request *request, bool was_sent); /* all of the answer, to the kernel */
 };
 
 struct httpd_counts {
     _Atomic uint64_t
-        cut; /* clients that missed a deadline, other than between requests, or broke HTTP/2's rules */
+        cut; /* clients that missed a deadline, other than between requests, broke HTTP/2's rules, or didn't fit the budget */
     _Atomic uint64_t displaced; /* idle connections that were closed for a waiting client */
 };
 
@@ -137,6 +149,7 @@ struct httpd_options {
     bool allows_http2;
     uint32_t threads;
     uint32_t connections_max; /* further clients wait in the kernel's queue */
+    size_t budget_bytes;      /* see budget.h; 0: there is none, and every client counts as proven */
     uint32_t head_bytes_max;  /* of the request line and the headers; likewise of trailers */
     uint32_t head_ms; /* for the handshake and a request's first byte; again for the rest of its head */
     uint32_t body_ms; /* for a whole body */

@@ -56,7 +56,7 @@ static void log_shortage(struct listener *self, int reason)
 static bool take_waiting(struct listener *self, int socket)
 {
     if (is_full(self)) {
-        self->crowded(self->context);
+        (void)self->crowded(self->context);
         return false;
     }
     for (uint32_t i = 0; i < TURN_MAX && !is_full(self) && !atomic_load(&self->stopping); i++) {
@@ -117,7 +117,8 @@ void listener_start(struct listener *self)
 
 bool listener_enter(struct listener *self)
 {
-    if (self == NULL || atomic_fetch_add(&self->connections, 1) < self->connections_max)
+    if (self == NULL || atomic_fetch_add(&self->connections, 1) < self->connections_max ||
+        self->crowded(self->context))
         return true;
     listener_left(self);
     return false;

@@ -20,15 +20,16 @@ struct listener;
 /** On the listener's thread. @param fd  taken over */
 typedef void listener_take_fn(void *context, int fd, const struct sockaddr_storage *address);
 
-/** On the listener's thread: a client waits, and all connections are taken. Called again while that lasts. */
-typedef void listener_crowded_fn(void *context);
+/** A client or a stream waits, and all connections are taken. Called again while that lasts. @return whether one is being ended */
+typedef bool listener_crowded_fn(void *context);
 
 /** @param sockets  taken over */
 struct listener *listener_new(const struct listen_sockets *sockets, uint32_t connections_max,
                               listener_take_fn *take, listener_crowded_fn *crowded, void *context);
 /** From now on connections are taken; before, they wait. */
 void listener_start(struct listener *self);
-/** Takes a connection's place for a stream. Any thread; NULL has room. @return false: all are taken */
+/** Takes a connection's place for a stream, which needn't wait until the place is empty. Any thread; NULL has room.
+ * @return false: all are taken, and none is being ended */
 bool listener_enter(struct listener *self);
 /** A connection that was taken has ended, or a stream that had entered. Any thread; NULL is fine. */
 void listener_left(struct listener *self);

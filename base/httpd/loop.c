@@ -16,8 +16,8 @@ void loop_file(struct loop *self, struct connection *connection, struct link *li
     if (list != NULL)
         link_append(list, &connection->in_loop);
     const uint64_t since_ms =
-        link_is_empty(&self->idle) ? 0 : CONNECTION_OF(self->idle.next, in_loop)->idle_since_ms;
-    atomic_store_explicit(&self->idle_since_ms, since_ms, memory_order_relaxed);
+        link_is_empty(&self->spare) ? 0 : CONNECTION_OF(self->spare.next, in_loop)->spare_since_ms;
+    atomic_store_explicit(&self->spare_since_ms, since_ms, memory_order_relaxed);
 }
 
 /* --- news from other threads --- */
@@ -34,7 +34,7 @@ void loop_post(struct loop *self, struct loop_letter *letter)
 
 void loop_ask_for_room(struct loop *self)
 {
-    self->needs_room = true;
+    self->wanted_places++;
     wake_send(self->wake);
 }
 
@@ -75,11 +75,12 @@ static void on_wake(void *context)
     struct loop *self = context;
     const bool is_stopping = self->is_stopping; /* first: every new connection was posted before the stop */
     empty_inbox(self);
-    if (atomic_exchange(&self->needs_room, false) && !link_is_empty(&self->idle))
-        self->options->counts->displaced += connection_displace(CONNECTION_OF(self->idle.next, in_loop));
+    for (unsigned wanted = atomic_exchange(&self->wanted_places, 0);
+         wanted > 0 && !link_is_empty(&self->spare); wanted--)
+        self->options->counts->displaced += connection_displace(CONNECTION_OF(self->spare.next, in_loop));
     if (!is_stopping)
         return;
-    link_each(&self->idle, cut_connection);
+    link_each(&self->spare, cut_connection);
     link_each(&self->busy, cut_connection);
     if (link_is_empty(&self->busy))
         uv_stop(&self->uv);
@@ -94,7 +95,9 @@ struct loop *loop_new(const struct httpd_options *options, struct listener *list
     self->options = options;
     self->listener = listener;
     link_init(&self->busy);
-    link_init(&self->idle);
+    link_init(&self->spare);
+    budget_init(&self->budget,
+                options->budget_bytes > 0 ? options->budget_bytes / options->threads : SIZE_MAX);
     link_init(&self->inbox);
     link_init(&self->deferred);
     pthread_mutex_init(&self->lock, NULL);
@@ -125,7 +128,7 @@ void loop_stop(struct loop *self)
 
 void loop_free(struct loop *self)
 {
-    CHECK(link_is_empty(&self->busy) && link_is_empty(&self->idle), "a connection is still open");
+    CHECK(link_is_empty(&self->busy) && link_is_empty(&self->spare), "a connection is still open");
     while (self->posters > 0) /* its connection has been served and closed already */
         sched_yield();
     wake_close(self->wake, NULL);

@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <uv.h>
 
+#include "base/httpd/budget.h"
 #include "base/httpd/httpd.h"
 #include "base/httpd/transport.h"
 #include "base/link.h"
@@ -29,9 +30,10 @@ struct loop {
     uv_loop_t uv;
     pthread_t thread;
 
-    struct link busy;               /* all connections that aren't idle */
-    struct link idle;               /* the one that has been idle longest is first */
-    _Atomic uint64_t idle_since_ms; /* of that one; 0: there is none */
+    struct link busy;                /* all connections that aren't spare */
+    struct link spare;               /* idle or unproven; the one that has been so longest is first */
+    _Atomic uint64_t spare_since_ms; /* of that one; 0: there is none */
+    struct budget budget;
     struct transport_buffers buffers;
     struct bytes block; /* of an answer, on its way to a transport */
 
@@ -40,7 +42,8 @@ struct loop {
     struct link inbox;    /* letters: of new connections, and of resumed requests */
     struct link deferred; /* letters that follow those of the inbox; the loop's thread alone */
     atomic_uint posters;  /* threads that are in loop_post() */
-    atomic_bool needs_room, is_stopping;
+    atomic_uint wanted_places;
+    atomic_bool is_stopping;
 };
 
 /** Without a thread: a test can turn the loop itself. */
@@ -55,7 +58,7 @@ void loop_free(struct loop *self);
 void loop_post(struct loop *self, struct loop_letter *letter);
 /** While a posted letter is delivered: delivers this one after the others, once however often it is deferred. */
 void loop_defer(struct loop *self, struct loop_letter *letter);
-/** Has the loop close the connection that has been idle longest. */
+/** Has the loop close the connection that has been spare longest. */
 void loop_ask_for_room(struct loop *self);
-/** Moves the connection to the end of its list. @param list  `busy` or `idle`; NULL: it has closed */
+/** Moves the connection to the end of its list. @param list  `busy` or `spare`; NULL: it has closed */
 void loop_file(struct loop *self, struct connection *connection, struct link *list);

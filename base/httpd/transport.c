@@ -11,6 +11,10 @@
 
 #define TLS_HANDSHAKE 22u /* the first byte that a TLS client sends */
 
+#define SOCKET_BYTES        4096u
+#define TLS_SESSION_BYTES   (32u * 1024u)
+#define HANDSHAKE_BYTES_MAX (128u * 1024u) /* that GnuTLS takes. It keeps a copy, and what it has parsed */
+
 /* --- writing --- */
 
 /** @return how much the kernel took */
@@ -112,6 +116,27 @@ struct span transport_read(struct transport *self, struct transport_buffers *buf
 bool transport_discard(struct transport *self, struct transport_buffers *buffers)
 {
     return receive_some(self, buffers, sizeof buffers->received).bytes > 0;
+}
+
+/* --- memory --- */
+
+size_t transport_count_held(const struct transport *self)
+{
+    size_t bytes = SOCKET_BYTES + self->unsent.capacity;
+    int unread_bytes_max = 0;
+    if (self->tls != NULL)
+        bytes += TLS_SESSION_BYTES + 2 * (self->received_bytes < HANDSHAKE_BYTES_MAX ? self->received_bytes
+                                                                                     : HANDSHAKE_BYTES_MAX);
+    if (self->unsent.length > 0) /* we read nothing meanwhile, so the client can fill that queue */
+        (void)getsockopt(self->socket, SOL_SOCKET, SO_RCVBUF, &unread_bytes_max, &(socklen_t){sizeof(int)});
+    return bytes + (size_t)unread_bytes_max + (size_t)(self->sent_bytes - transport_count_taken(self));
+}
+
+void transport_abandon(struct transport *self)
+{
+    const struct linger at_once = {.l_onoff = 1, .l_linger = 0};
+    (void)setsockopt(self->socket, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+    self->is_broken = true;
 }
 
 void transport_close(struct transport *self)

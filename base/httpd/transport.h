@@ -40,4 +40,8 @@ void transport_flush(struct transport *self);
 void transport_say_goodbye(struct transport *self);
 /** A figure that changes whenever the client takes something, also from the kernel's queue. */
 uint64_t transport_count_taken(const struct transport *self);
+/** About how much memory the client ties up, including the kernel's. */
+size_t transport_count_held(const struct transport *self);
+/** When the socket is closed, the kernel forgets what it hasn't sent. */
+void transport_abandon(struct transport *self);
 void transport_close(struct transport *self);

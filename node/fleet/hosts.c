@@ -442,16 +442,23 @@ static void hear_stream(struct hosts *self, const struct service_call *call, con
         host->has_moved = true;
         end_wait_with(self, host, ERROR_TIMEOUT, "the host has asked again");
     }
-    if (call->yields)
-        streams_send_away(self->streams, agent, UINT64_MAX);
     if (self->service->stopping)
         answer(self, call, ERROR_UNAVAILABLE, "this node is stopping");
     else if (is_known && !link_is_empty(&host->waiting))
         answer(self, call, ERROR_CONFLICT, "");
-    else if (call->yields || must_look_again(self, call))
+    else if (must_look_again(self, call))
         answer(self, call, ERROR_OK, "");
     else
         streams_hold(self->streams, agent, call);
+}
+
+static void end_dismissed(struct hosts *self, const struct service_call *call, const char *host_id)
+{
+    struct heard *host = find(self, span_hash(span_text(host_id)), host_id);
+    if (host != NULL && !link_is_empty(&host->waiting) && service_call_is_dismissed(&host->call))
+        end_wait_with(self, host, ERROR_TIMEOUT, "its client has gone");
+    streams_end_dismissed(self->streams, host_id);
+    answer(self, call, ERROR_OK, "");
 }
 
 static void hear(struct hosts *self, const struct service_call *call, struct host_report *report,
@@ -525,6 +532,8 @@ void hosts_hear(void *context, const struct service_call *call)
     if (call->report == NULL &&
         schema_unpack(&host_report_schema, call->command, &arena, &report, &error) != ERROR_OK)
         answer(self, call, ERROR_INVALID, error.message);
+    else if (call->yields)
+        end_dismissed(self, call, report.host_id);
     else if (call->is_stream)
         hear_stream(self, call, &report);
     else

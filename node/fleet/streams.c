@@ -96,6 +96,16 @@ void streams_send_away(struct streams *self, const struct host_report *agent, ui
         end_stream(self, stream, ERROR_CONFLICT);
 }
 
+void streams_end_dismissed(struct streams *self, const char *host_id)
+{
+    for (struct held_stream *stream = self->buckets[hash_text(host_id) % BUCKETS], *next; stream != NULL;
+         stream = next) {
+        next = stream->next;
+        if (service_call_is_dismissed(&stream->call))
+            end_stream(self, stream, ERROR_CONFLICT);
+    }
+}
+
 /* Wakes those whose deadline is `until_ms` or earlier. */
 static void wake_list(struct streams *self, struct link *list, uint64_t until_ms, bool also_shared_tokens)
 {

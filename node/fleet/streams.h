@@ -23,6 +23,8 @@ void streams_free(struct streams *self);
 void streams_hold(struct streams *self, const struct host_report *agent, const struct service_call *call);
 /** Ends the agent's stream with ERROR_CONFLICT, if its sync with this number is still the current one. */
 void streams_send_away(struct streams *self, const struct host_report *agent, uint64_t number);
+/** Likewise, the streams of this host that are dismissed. */
+void streams_end_dismissed(struct streams *self, const char *host_id);
 /** Wakes the streams that these changes concern. @param records  NULL: all */
 void streams_touch(struct streams *self, uint64_t index, const struct fsm_records *records);
 void streams_each(struct streams *self, hosts_stream_fn *visit, void *context);

@@ -1,5 +1,6 @@
 #include "node/http/access.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +24,7 @@
 
 #define INTERNAL        "/v1/internal/"
 #define RECORD_WAITS_MS 5000u
+#define UNTIL_MARK      '~'   /* in a ticket: an admin token's end follows, instead of a credential's id */
 #define SETTLE_MS       2000u /* for the question whether this node's state is up to date */
 
 /* --- what the node puts on record, without anybody waiting for it --- */
@@ -97,7 +99,11 @@ static const char *token_of(struct request *request)
 void access_ticket(const struct request *request, uint64_t seconds, char out[AUTHORITY_PERMIT_BYTES])
 {
     char holder[AUTHORITY_PERMIT_BYTES];
-    snprintf(holder, sizeof holder, "%s/%s", request->credential, request->principal);
+    if (request->permit_ends_s != 0)
+        snprintf(holder, sizeof holder, "%c%" PRIu64 "/%s", UNTIL_MARK, request->permit_ends_s,
+                 request->principal);
+    else
+        snprintf(holder, sizeof holder, "%s/%s", request->credential, request->principal);
     const struct permit permit = {.purpose = PERMIT_EVENTS,
                                   .holder = holder,
                                   .until_s = service_wall_ms(request->service) / 1000 + seconds};
@@ -109,7 +115,10 @@ static void take_ticket(struct request *request, const char *holder)
 {
     const size_t length = strcspn(holder, "/");
     CHECK(length < sizeof request->credential && holder[length] == '/', "access_ticket() has written it");
-    snprintf(request->credential, sizeof request->credential, "%.*s", (int)length, holder);
+    if (holder[0] == UNTIL_MARK)
+        request->permit_ends_s = strtoull(holder + 1, NULL, 10);
+    else
+        snprintf(request->credential, sizeof request->credential, "%.*s", (int)length, holder);
     snprintf(request->prover, sizeof request->prover, "%s", holder + length + 1);
 }
 
@@ -123,15 +132,20 @@ static bool take_permit(struct request *request, const char *text)
     const bool is_ticket = strncmp(text, PERMIT_EVENTS "-", strlen(PERMIT_EVENTS "-")) == 0;
     if (!is_ticket && strncmp(text, PERMIT_ADMIN "-", strlen(PERMIT_ADMIN "-")) != 0)
         return false;
-    if (is_ticket && !route_takes(request->route, "ticket"))
+    const bool has_opened_stream = is_ticket && request->prover[0] != '\0';
+    if (is_ticket && !route_takes(request->route, "ticket")) {
         unproven(request, "a ticket is for a stream of events only");
-    else if (authority_admit(authority, is_ticket ? PERMIT_EVENTS : PERMIT_ADMIN, text, now_s, holder,
-                             &error) != ERROR_OK)
+    } else if (authority_admit(authority, is_ticket ? PERMIT_EVENTS : PERMIT_ADMIN, text,
+                               has_opened_stream ? 0 : now_s, holder, &error) != ERROR_OK) {
         unproven(request, error.message);
-    else if (is_ticket)
+    } else if (is_ticket) {
         take_ticket(request, holder);
-    else /* a node's name */
+        if (request->permit_ends_s != 0 && now_s >= request->permit_ends_s)
+            unproven(request, "the admin token behind this ticket has expired; make a new one on any node");
+    } else { /* the holder is a node's name */
         snprintf(request->prover, sizeof request->prover, PRINCIPAL_ROOT "%.*s", (int)NAME_BYTES_MAX, holder);
+        request->permit_ends_s = authority_permit_end_s(text);
+    }
     return true;
 }
 
@@ -435,60 +449,24 @@ bool access_covers(struct request *request, const struct command_type *type, con
 
 /* --- what goes on for long --- */
 
-struct access_claim access_claim(struct request *request)
+bool access_is_kept(const struct request *request)
 {
-    struct access_claim claim = {.anybody = request->anybody,
-                                 .permission = request->prover[0] ? permission_needed(request) : ""};
-    snprintf(claim.principal, sizeof claim.principal, "%s", request->principal);
-    snprintf(claim.credential, sizeof claim.credential, "%s", request->credential);
-    return claim;
-}
-
-bool access_holds(const struct http_server *server, struct service *service, const struct access_claim *claim)
-{
-    struct view *view = NULL;
-    struct error error = {0};
-    if (claim->anybody)
-        return server_allows_plain(server);
-    if (!server_is_secure(server) || open_view(service, false, &view, &error) != ERROR_OK)
+    if (!server_is_secure(request->server))
         return true;
-    const bool holds = view_permits(view, claim->principal, claim->credential, claim->permission, &error);
-    service_view_close(service, view);
-    return holds || error.code != ERROR_DENIED;
-}
-
-/** As access_holds(), but by the token's digest: finding a token by its id takes a scan. @return false: no, or not sure */
-static bool token_still_permits(struct request *request)
-{
-    const char *token = token_of(request), *why;
-    uint8_t digest[DIGEST_BYTES];
-    struct credential found;
-    struct view *view = NULL;
-    struct error error = {0};
-    struct arena arena;
-    if (token == NULL || open_view(request->service, false, &view, &error) != ERROR_OK)
-        return false;
-    const struct reader reader = view_reader(view);
-    hash_once(token, strlen(token), digest);
-    arena_init(&arena, REQUEST_ARENA_MAX);
-    bool permits = credential_find(reader, &arena, span_of(digest, DIGEST_BYTES), &found, &why) &&
-                   strcmp(found.principal, request->principal) == 0;
-    if (permits) {
-        const struct rights rights = rights_of(reader, &arena, request->principal, &found);
-        permits = rights_permit(reader, &arena, &rights, permission_needed(request), &why);
-    }
-    permits = permits && view_result(view, &error) == ERROR_OK;
-    arena_done(&arena);
-    service_view_close(request->service, view);
-    return permits;
-}
-
-bool access_is_kept(struct request *request)
-{
-    if (request->prover[0] == '\0' || token_still_permits(request))
-        return true;
-    const struct access_claim claim = access_claim(request);
-    return access_holds(request->server, request->service, &claim);
+    struct request *again = request_new(request->server, request->service, request->http, request->method);
+    again->route = request->route;
+    again->part_count = request->part_count;
+    again->query_count = request->query_count;
+    memcpy(again->parts, request->parts, sizeof again->parts);
+    memcpy(again->query, request->query, sizeof again->query);
+    memcpy(again->principal, request->principal, sizeof again->principal);
+    memcpy(again->prover, request->prover, sizeof again->prover);
+    again->forwarded = request->forwarded;
+    again->trial = again->confirmed = true; /* it leaves no record, and doesn't wait */
+    access_check(again);
+    const bool is_kept = !again->answer.ready || again->answer.status >= 500;
+    request_free(again);
+    return is_kept;
 }
 
 bool access_goes_on(struct request *request)

@@ -9,9 +9,9 @@
 #include "base/crypto/authority.h"
 #include "fsm/access/credential.h"
 
-struct http_server;
+#define ACCESS_JUDGE_MS 2000u /* between two checks of a request that waits or streams */
+
 struct request;
-struct service;
 struct view;
 
 /** Answers a request that isn't allowed, and settles in whose name it is. Its route is known. */
@@ -33,22 +33,13 @@ void access_try(struct request *trial, const struct request *asker, struct view 
  * whoever asks? Otherwise the request is answered. */
 bool access_covers(struct request *request, const struct command_type *type, const void *body);
 
-/** For an answer that goes on for hours: with what it was asked for. */
-struct access_claim {
-    char principal[PRINCIPAL_BYTES_MAX + 1], credential[CREDENTIAL_ID_BYTES];
-    const char *permission;
-    bool anybody; /* see struct request */
-};
 /** A ticket for event streams, in the name of whoever asks; only where names are proven. */
 void access_ticket(const struct request *request, uint64_t seconds, char out[AUTHORITY_PERMIT_BYTES]);
-struct access_claim access_claim(struct request *request);
-/** For a request that has waited: is it still allowed? */
-bool access_is_kept(struct request *request);
+/** For a request that waits or streams: would access_check() still let it in? Only a ticket's own minute isn't checked again.
+ * @return true also if this node can't tell */
+bool access_is_kept(const struct request *request);
 /** The same, and otherwise it is answered. */
 bool access_goes_on(struct request *request);
-/** Would it still be allowed? */
-bool access_holds(const struct http_server *server, struct service *service,
-                  const struct access_claim *claim);
 
 /** Records that the request was refused for lack of this permission, without waiting for the log. */
 void access_record_denial(struct request *request, const char *permission);

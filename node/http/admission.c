@@ -25,37 +25,37 @@
     ((struct admission_ticket *)(void *)((char *)(link)-offsetof(struct admission_ticket, member)))
 
 enum standing { STANDING_SERVED, STANDING_SURPLUS, STANDING_CLOSED, STANDING_COUNT };
-enum use { USE_OTHER, USE_HOST, USE_STREAM };
+enum use { USE_OTHER, USE_HOST, USE_STREAM, USE_WAIT };
 
 struct admitted {
     struct admitted *next; /* in its bucket */
     struct in6_addr address;
     uint32_t connections[STANDING_COUNT];
-    struct link streams;
-    uint32_t stream_count;
+    struct link streams, waits;
+    uint32_t yielding_count; /* of both */
     bool is_proxy;
 };
 
 /* The connections of one listener. */
 struct pool {
     uint32_t connections, of_hosts; /* the latter includes second streams */
-    struct link streams;            /* the one that has waited longest is first */
+    uint32_t wait_count;
+    struct link streams, waits; /* the one that has waited longest is first */
     bool is_crowded;
 };
 
 struct admission_ticket {
     struct admitted *address;
     struct pool *pool;
-    struct link in_address, in_pool; /* while it is a second stream */
-    struct request
-        *request; /* of a second stream; NULL: it is idle. Only the connection's thread writes it */
-    _Atomic enum standing standing; /* written under the lock, like `use` */
+    struct link in_address, in_pool; /* while it is a second stream or a wait */
+    struct request *request;         /* of those; NULL: it is idle. Only the connection's thread writes it */
+    _Atomic enum standing standing;  /* written under the lock, like `use` */
     _Atomic enum use use;
     int socket;
 };
 
 struct admission {
-    uint32_t connections_max, of_hosts_max, per_address_max;
+    uint32_t connections_max, of_hosts_max, lasting_max, per_address_max; /* lasting: hosts and waits */
     struct network *proxies;
     uint32_t proxy_count;
     struct seldom address_lines, host_lines;
@@ -71,9 +71,12 @@ struct admission *admission_new(uint32_t connections_max, uint32_t per_address_m
     struct admission *self = memory_zero(1, sizeof *self);
     self->connections_max = connections_max;
     self->of_hosts_max = connections_max * 7 / 8;
+    self->lasting_max = connections_max * 15 / 16;
     self->per_address_max = per_address_max;
-    for (uint32_t i = 0; i < ADMISSION_LISTENERS; i++)
+    for (uint32_t i = 0; i < ADMISSION_LISTENERS; i++) {
         link_init(&self->pools[i].streams);
+        link_init(&self->pools[i].waits);
+    }
     uint32_t count = 0;
     while (proxies != NULL && proxies[count] != NULL)
         count++;
@@ -116,6 +119,7 @@ static struct admitted *meet_address(struct admission *self, const struct in6_ad
     struct admitted *fresh = *link = memory_zero(1, sizeof *fresh);
     fresh->address = *address;
     link_init(&fresh->streams);
+    link_init(&fresh->waits);
     for (uint32_t i = 0; i < self->proxy_count; i++)
         fresh->is_proxy |= network_has(&self->proxies[i], address);
     return fresh;
@@ -133,41 +137,62 @@ static void set_standing(struct admission_ticket *ticket, enum standing standing
     ticket->standing = standing;
 }
 
+static bool is_of_host(enum use use)
+{
+    return use == USE_HOST || use == USE_STREAM;
+}
+
+static bool can_yield(enum use use)
+{
+    return use == USE_STREAM || use == USE_WAIT;
+}
+
 static void set_use(const struct admission *self, struct admission_ticket *ticket, enum use use)
 {
     struct pool *pool = ticket->pool;
-    pool->of_hosts -= ticket->use != USE_OTHER;
-    pool->of_hosts += use != USE_OTHER;
+    struct admitted *address = ticket->address;
+    pool->of_hosts = pool->of_hosts - is_of_host(ticket->use) + is_of_host(use);
+    pool->wait_count = pool->wait_count - (ticket->use == USE_WAIT) + (use == USE_WAIT);
     pool->is_crowded =
         pool->of_hosts * 100 >= self->of_hosts_max * (pool->is_crowded ? RELIEVED_PERCENT : CROWDED_PERCENT);
-    ticket->address->stream_count -= ticket->use == USE_STREAM;
+    address->yielding_count = address->yielding_count - can_yield(ticket->use) + can_yield(use);
     ticket->use = use;
     link_remove(&ticket->in_pool);
     link_remove(&ticket->in_address);
-    if (use != USE_STREAM)
+    if (!can_yield(use))
         return;
-    ticket->address->stream_count++;
-    link_append(&pool->streams, &ticket->in_pool);
-    link_append(&ticket->address->streams, &ticket->in_address);
+    link_append(use == USE_WAIT ? &pool->waits : &pool->streams, &ticket->in_pool);
+    link_append(use == USE_WAIT ? &address->waits : &address->streams, &ticket->in_address);
 }
 
-static void evict_stream(struct admission *self, struct admission_ticket *ticket)
+/* A wait gets an answer, since a proxy would take a cut connection for a sick node. */
+static void evict(struct admission *self, struct admission_ticket *ticket)
 {
+    const bool is_stream = ticket->use == USE_STREAM;
     set_use(self, ticket, USE_OTHER);
-    set_standing(ticket, STANDING_CLOSED);
+    set_standing(ticket, is_stream ? STANDING_CLOSED : STANDING_SURPLUS);
     self->yielded_total++;
-    if (ticket->socket != HTTPD_SHARED_SOCKET)
+    if (is_stream && ticket->socket != HTTPD_SHARED_SOCKET)
         shutdown(ticket->socket, SHUT_RDWR);
-    if (ticket->request != NULL) /* a paused connection doesn't notice that */
-        ticket->request->route->yield(ticket->request);
+    if (ticket->request != NULL)
+        request_dismiss(ticket->request);
 }
 
-static bool evict_from_pool(struct admission *self, struct pool *pool)
+/** @param list  one of a pool's */
+static bool evict_from_pool(struct admission *self, const struct link *list)
 {
-    if (link_is_empty(&pool->streams))
+    if (link_is_empty(list))
         return false;
-    evict_stream(self, TICKET_OF(pool->streams.next, in_pool));
+    evict(self, TICKET_OF(list->next, in_pool));
     return true;
+}
+
+static void evict_from_address(struct admission *self, const struct admitted *address, enum use newcomer)
+{
+    if (!can_yield(newcomer) && !link_is_empty(&address->waits))
+        evict(self, TICKET_OF(address->waits.next, in_address));
+    else if (newcomer != USE_STREAM && !link_is_empty(&address->streams))
+        evict(self, TICKET_OF(address->streams.next, in_address));
 }
 
 static bool find_room(struct admission *self, const struct admission_ticket *ticket, enum use use)
@@ -177,9 +202,14 @@ static bool find_room(struct admission *self, const struct admission_ticket *tic
         return false;
     if (use == USE_OTHER || ticket->use != USE_OTHER)
         return true;
-    if (use == USE_STREAM) /* in the last place, it would only be evicted again */
-        return pool->of_hosts < self->of_hosts_max && pool->connections < self->connections_max;
-    return pool->of_hosts < self->of_hosts_max || evict_from_pool(self, pool);
+    if (use == USE_WAIT)
+        return pool->of_hosts + pool->wait_count < self->lasting_max;
+    if (use == USE_STREAM &&
+        (pool->of_hosts >= self->of_hosts_max || pool->connections >= self->connections_max))
+        return false; /* in the last place, it would only be evicted again */
+    if (pool->of_hosts >= self->of_hosts_max)
+        return evict_from_pool(self, &pool->streams);
+    return pool->of_hosts + pool->wait_count < self->lasting_max || evict_from_pool(self, &pool->waits);
 }
 
 /* --- connections --- */
@@ -209,7 +239,7 @@ struct admission_ticket *admission_enter(struct admission *self, uint32_t listen
     struct admitted *address = ticket->address = meet_address(self, &from);
     if (!address_has_room(self, address))
         ticket->standing =
-            address->connections[STANDING_SURPLUS] < ADMISSION_REFUSED_MAX + address->stream_count
+            address->connections[STANDING_SURPLUS] < ADMISSION_REFUSED_MAX + address->yielding_count
                 ? STANDING_SURPLUS
                 : STANDING_CLOSED;
     address->connections[ticket->standing]++;
@@ -244,7 +274,7 @@ void admission_leave(struct admission *self, struct admission_ticket *ticket)
 bool admission_make_room(struct admission *self, uint32_t listener)
 {
     pthread_mutex_lock(&self->lock);
-    const bool evicted = evict_from_pool(self, &self->pools[listener]);
+    const bool evicted = evict_from_pool(self, &self->pools[listener].streams);
     pthread_mutex_unlock(&self->lock);
     return evicted;
 }
@@ -253,10 +283,17 @@ bool admission_make_room(struct admission *self, uint32_t listener)
 
 static enum use find_use(const struct admission_ticket *ticket, struct request *request)
 {
-    if (request->route->yield != NULL) /* an eviction must not shut down the socket of other requests */
+    const struct route *route = request->route;
+    if (route->is_second_stream) /* an eviction must not shut down the socket of other requests */
         return request->http->is_multiplexed && ticket->socket != HTTPD_SHARED_SOCKET ? USE_HOST : USE_STREAM;
-    return request->route->for_hosts || request->is_agent || principal_is_host(request->prover) ? USE_HOST
-                                                                                                : USE_OTHER;
+    if (route->for_hosts || request->is_agent || principal_is_host(request->prover))
+        return USE_HOST;
+    return route->wake_dismissed != NULL || request_query(request, "wait") != NULL ? USE_WAIT : USE_OTHER;
+}
+
+bool admission_is_proxy(const struct admission_ticket *ticket)
+{
+    return ticket->address->is_proxy;
 }
 
 void admission_check_address(struct admission *self, struct admission_ticket *ticket, struct request *request)
@@ -264,17 +301,16 @@ void admission_check_address(struct admission *self, struct admission_ticket *ti
     struct admitted *address = ticket->address;
     if (ticket->standing != STANDING_SURPLUS)
         return;
-    const bool may_evict = !request->answer.ready && find_use(ticket, request) != USE_STREAM;
     pthread_mutex_lock(&self->lock);
-    if (may_evict && !address_has_room(self, address) && address->stream_count > 0)
-        evict_stream(self, TICKET_OF(address->streams.next, in_address));
+    if (!request->answer.ready && !address_has_room(self, address))
+        evict_from_address(self, address, find_use(ticket, request));
     if (address_has_room(self, address))
         set_standing(ticket, STANDING_SERVED);
     pthread_mutex_unlock(&self->lock);
     if (ticket->standing == STANDING_SERVED)
         return;
     note_refusal(self, &address->address);
-    answer_header(request, "Connection", "close");
+    request->answer.makes_room = true;
     if (!request->answer.ready)
         problem_answer(request, 429, "busy",
                        "your address has %u connections to this node, which is the limit "
@@ -294,23 +330,31 @@ static void note_refused_host(struct admission *self)
 bool admission_begin_request(struct admission *self, struct admission_ticket *ticket, struct request *request)
 {
     const enum use use = find_use(ticket, request);
-    if (use != USE_STREAM && use == ticket->use && ticket->standing == STANDING_SERVED)
+    if (!can_yield(use) && use == ticket->use && ticket->standing == STANDING_SERVED)
         return true;
     pthread_mutex_lock(&self->lock);
     const bool has_room = find_room(self, ticket, use);
     if (has_room) {
         set_use(self, ticket, use);
-        ticket->request = use == USE_STREAM ? request : NULL;
+        ticket->request = can_yield(use) ? request : NULL;
     }
     pthread_mutex_unlock(&self->lock);
     if (has_room)
         return true;
-    if (ticket->standing == STANDING_SERVED)
+    if (ticket->standing == STANDING_SERVED && is_of_host(use))
         note_refused_host(self);
-    answer_header(request, "Connection", "close");
+    request->answer.makes_room = true;
     problem_answer(request, 503, "busy",
-                   "this node has no connection left for hosts (api.connections); use another node");
+                   "this node has no connection left for %s (api.connections); use another node",
+                   use == USE_WAIT ? "long polls and event streams" : "hosts");
     return false;
+}
+
+void admission_answer_dismissed(struct request *request)
+{
+    request->answer.makes_room = true;
+    problem_answer(request, 503, "busy",
+                   "this node has ended your wait to make room (api.connections); ask again");
 }
 
 void admission_end_request(struct admission *self, struct admission_ticket *ticket)
@@ -319,6 +363,8 @@ void admission_end_request(struct admission *self, struct admission_ticket *tick
         return;
     pthread_mutex_lock(&self->lock);
     ticket->request = NULL;
+    if (ticket->use == USE_WAIT)
+        set_use(self, ticket, USE_OTHER);
     pthread_mutex_unlock(&self->lock);
 }
 

@@ -6,6 +6,9 @@
  * Hosts may use seven eighths of a listener's connections. A connection counts as what its latest request was, also while it is
  * idle. At each bound, a host's second stream yields to anything but another second stream.
  *
+ * Other clients' long polls and event streams are waits. Together with the hosts, they leave a sixteenth of the connections free.
+ * A wait yields to hosts there, and at its address's bound to anything but a wait or a second stream.
+ *
  * By HTTP/2, each request beside the first has a ticket of its own, without a socket.
  *
  * Threads: any. A ticket's socket is open from admission_enter() to admission_leave(). */
@@ -34,7 +37,7 @@ void admission_free(struct admission *self);
 struct admission_ticket *admission_enter(struct admission *self, uint32_t listener, int socket,
                                          const struct sockaddr *client);
 void admission_leave(struct admission *self, struct admission_ticket *ticket);
-/** Answers 429 if the address has too many connections. The request's route may be NULL. */
+/** Answers 429 if the address has too many connections. The request's route may be NULL; its query has been read. */
 void admission_check_address(struct admission *self, struct admission_ticket *ticket,
                              struct request *request);
 /** Counts the connection as what this authenticated request is. @return false: there is no room, and 503 was answered */
@@ -42,6 +45,9 @@ bool admission_begin_request(struct admission *self, struct admission_ticket *ti
                              struct request *request);
 /** Call it before any request is freed. */
 void admission_end_request(struct admission *self, struct admission_ticket *ticket);
+/** Answers a long poll that has yielded, or whose client has gone. */
+void admission_answer_dismissed(struct request *request);
+bool admission_is_proxy(const struct admission_ticket *ticket);
 /** Ends a second stream of a full listener. @return false: it has none */
 bool admission_make_room(struct admission *self, uint32_t listener);
 

@@ -15,6 +15,7 @@
 #include "fsm/view_pulses.h"
 #include "node/api/routes.h"
 #include "node/http/access.h"
+#include "node/http/admission.h"
 #include "node/http/body.h"
 #include "node/http/lane.h"
 #include "node/http/precheck.h"
@@ -23,8 +24,6 @@
 #include "node/requests/bulletin.h"
 
 /* Fuzzed by: route */
-
-#define JUDGE_MS 2000u /* between two looks at whether somebody who waits still may */
 
 void flow_outcome_problem(struct request *request)
 {
@@ -368,7 +367,7 @@ static void read_waited(struct request *request);
 /* Not all the time at once: whoever asks may lose his token meanwhile. */
 static void wait_on(struct request *request)
 {
-    const uint64_t next_ms = service_now_ms(request->service) + JUDGE_MS;
+    const uint64_t next_ms = service_now_ms(request->service) + ACCESS_JUDGE_MS;
     request_wait(request, request->poll_index,
                  next_ms < request->poll_end_ms ? next_ms : request->poll_end_ms, read_waited);
 }
@@ -379,6 +378,10 @@ static void read_waited(struct request *request)
     uint64_t now_ms = service_now_ms(request->service);
     if (request->outcome.error != ERROR_OK && request->outcome.error != ERROR_TIMEOUT) {
         flow_outcome_problem(request);
+        return;
+    }
+    if (request->is_dismissed) {
+        admission_answer_dismissed(request);
         return;
     }
     if (!access_goes_on(request))

@@ -104,6 +104,13 @@ bool request_is_host_poll(const struct request *self)
 
 /* --- waiting --- */
 
+void request_dismiss(struct request *self)
+{
+    self->is_dismissed = true;
+    if (self->route != NULL && self->route->wake_dismissed != NULL)
+        self->route->wake_dismissed(self);
+}
+
 void request_suspend(struct request *self, request_then_fn *then)
 {
     CHECK(self->then == NULL && (!self->answer.ready || self->answer.stream != NULL),
@@ -157,6 +164,7 @@ static void begin_call(struct request *self, service_call_fn *begin, struct serv
     struct error error = {0};
     request_suspend(self, then);
     call.forwarded = self->forwarded;
+    call.is_dismissed = &self->is_dismissed;
     call.done = on_outcome;
     call.context = self;
     self->call = call;
@@ -388,13 +396,16 @@ void answer_send(struct request *self)
     memcpy(list.items, answer->headers, sizeof answer->headers);
     if (!is_terse)
         add_common_headers(self, &list);
-    if (server_quiesced(self->server) || self->body_dropped)
+    const bool is_last = server_quiesced(self->server);
+    if (is_last || answer->makes_room || self->body_dropped)
         add_header(&list, "Connection", "close");
     httpd_answer(self->http,
                  &(struct httpd_answer){.status = answer->status,
                                         .headers = list.items,
                                         .header_count = list.count,
                                         .omits_date = is_terse,
+                                        .is_last = is_last,
+                                        .makes_room = answer->makes_room,
                                         .patience_ms = answer->stream != NULL ? STREAM_TAKE_S * 1000 : 0,
                                         .parts = {bytes_span(&answer->raw), answer->fixed},
                                         .file = {answer->fd, answer->fd_offset, answer->fd_bytes},

@@ -50,6 +50,7 @@ struct query_argument {
 
 struct answer {
     bool ready;
+    bool makes_room; /* its connection should close */
     uint32_t status;
     json_t *json; /* owned; else `raw` or `fd` */
     struct bytes raw;
@@ -89,6 +90,7 @@ struct request {
     char prover[PRINCIPAL_BYTES_MAX + 1]; /* whom the proof names, where one is asked for; "": a node */
     char credential
         [CREDENTIAL_ID_BYTES]; /* id of the token or certificate that has proven it; "": another proof */
+    uint64_t permit_ends_s;    /* of the admin token that has proven it; 0: another proof */
     char preview[PREVIEW_TOKEN_BYTES]; /* the header X-Autonomy-Preview; "": none */
     uint64_t started_ms;               /* monotonic: its headers were there */
     uint64_t started_us;               /* the same moment, for measuring */
@@ -112,6 +114,8 @@ struct request {
                    * Only HTTP's thread touches this flag */
     request_then_fn *then; /* runs when the service has answered */
     request_then_fn *delivered; /* runs when all of the answer has been sent; may be NULL */
+    atomic_bool is_dismissed;   /* see request_dismiss() */
+    size_t waiting_bytes;       /* of a stranger's request, while it waits */
     struct service_call call;
     struct bytes command;   /* of its change */
     struct outcome outcome; /* its answer, a copy */
@@ -138,6 +142,8 @@ const char *request_query(struct request *self, const char *name);
 const char *request_header(struct request *self, const char *name);
 /** Whether it is a host's sync or second stream. */
 bool request_is_host_poll(const struct request *self);
+/** Ends its wait soon, if it has one: the client has gone, or its place is needed. Any thread. */
+void request_dismiss(struct request *self);
 
 /* Waiting: suspends, asks the service, and goes on with `then` on an HTTP thread, also when the service
  * refuses to take the question (its error is the outcome then). */

@@ -49,9 +49,10 @@ struct route {
                                   `prepare` makes that of something else */
 
     bool for_hosts; /* its connections count in the hosts' share (admission.h), whoever asks */
-    /** Marks the route of second streams, and ends the wait of one whose connection was shut down to make room. It runs on any
-     * thread, at any point of the request's life, and must not block. */
-    void (*yield)(struct request *request);
+    bool is_second_stream;
+    /** Ends the wait of a dismissed request; a read's needs no help. It runs on any thread, at any point of the request's life, and
+     * must not block. */
+    void (*wake_dismissed)(struct request *request);
 
     /* For GET /openapi.json, beside what stands above. */
     const char *id;                                  /* operationId: "halt_rollout" */

@@ -19,6 +19,7 @@
 #include "node/flags/evaluator.h"
 #include "node/http/access.h"
 #include "node/http/admission.h"
+#include "node/http/allowance.h"
 #include "node/http/count.h"
 #include "node/http/descriptors.h"
 #include "node/http/headers.h"
@@ -58,6 +59,7 @@ struct http_server {
     _Atomic uint64_t frozen_until_ms;
     struct httpd_counts counts;
     struct admission *admission;
+    struct allowance allowance;
     struct http_count *count;
     struct lane *lanes[LANE_COUNT];
     struct stream_hub *streams;
@@ -232,6 +234,11 @@ static bool on_crowded(void *context)
     return admission_make_room(door->server->admission, door->number);
 }
 
+static bool is_proxy(void *client)
+{
+    return admission_is_proxy(((const struct connection *)client)->ticket);
+}
+
 static struct admission_ticket *ticket_of(const struct request *request)
 {
     return ((const struct connection *)request->http->client)->ticket;
@@ -259,9 +266,10 @@ static bool refuse_unread(struct http_server *self, struct request *request)
     const char *text = request_header(request, "Content-Length");
     if (text != NULL)
         (void)!parse_u64(text, UINT64_MAX, &length);
-    request->body_dropped = request->http->expects
-                                ? request->answer.ready || length > self->options.body_bytes_max
-                                : length > httpd_drain_bytes(self->options.body_bytes_max);
+    request->body_dropped =
+        request->http->expects
+            ? request->answer.ready || length > allowance_for_body(&self->allowance, request)
+            : length > httpd_drain_bytes(self->options.body_bytes_max);
     return request->body_dropped;
 }
 
@@ -269,7 +277,8 @@ static void refuse_body(struct http_server *self, struct request *request)
 {
     if (request->answer.ready)
         return;
-    problem_answer(request, 413, "too_big", "the body is longer than %u bytes", self->options.body_bytes_max);
+    problem_answer(request, 413, "too_big", "the body is longer than %u bytes",
+                   allowance_for_body(&self->allowance, request));
 }
 
 static void refuse_fault(struct request *request)
@@ -299,33 +308,35 @@ static void on_head(struct httpd_request *http)
     headers_read(request, http_target_path(http->path));
     if (!request->answer.ready)
         target_find_route(request, http_target_path(http->path));
-    admission_check_address(self->admission, ticket_of(request), request);
     if (!request->answer.ready)
         target_read_query(request, http->query);
+    admission_check_address(self->admission, ticket_of(request), request);
     /* Last, since access_settle() may have to wait, which a request that has its answer can't. */
     if (is_secure && !request->answer.ready)
         access_check(request);
     if (refuse_unread(self, request)) {
         refuse_body(self, request);
         answer_send(request);
-    } else if (request->doubted) {
+    } else if (request->doubted && allowance_begin_wait(&self->allowance, request)) {
         access_settle(request);
     }
+    allowance_update(&self->allowance, request);
 }
 
 static void on_body(struct httpd_request *http, struct span piece)
 {
     struct request *request = http->owner;
-    const uint32_t body_bytes_max = request->server->options.body_bytes_max;
+    struct http_server *self = request->server;
     request->received_bytes += piece.bytes;
-    if (request->received_bytes > httpd_drain_bytes(body_bytes_max)) {
+    if (request->received_bytes > httpd_drain_bytes(self->options.body_bytes_max)) {
         httpd_cut(http);
-    } else if (request->received_bytes > body_bytes_max) {
+    } else if (request->received_bytes > allowance_for_body(&self->allowance, request)) {
         request->body_dropped = true;
-        bytes_clear(&request->body);
+        request_drop_body(request);
     } else if (!request->answer.ready) {
         bytes_append(&request->body, piece.data, piece.bytes);
     }
+    allowance_update(&self->allowance, request);
 }
 
 static void serve(struct http_server *self, struct request *request)
@@ -338,7 +349,9 @@ static void serve(struct http_server *self, struct request *request)
         refuse_body(self, request);
     else if (!request->answer.ready && server_quiesced(self))
         problem_answer(request, 503, "closed", "this node is shutting down");
-    else if (!request->answer.ready && admission_begin_request(self->admission, ticket_of(request), request))
+    else if (!request->answer.ready &&
+             admission_begin_request(self->admission, ticket_of(request), request) &&
+             (request->route->kind == ROUTE_LOCAL || allowance_begin_wait(&self->allowance, request)))
         route_serve(request);
 }
 
@@ -351,6 +364,12 @@ static void on_resume(struct httpd_request *http)
     serve(request->server, request);
     if (request->whole && !request->waiting)
         answer_send(request);
+    allowance_update(&request->server->allowance, request);
+}
+
+static void on_gone(struct httpd_request *http)
+{
+    request_dismiss(http->owner);
 }
 
 static void on_whole(struct httpd_request *http)
@@ -418,10 +437,12 @@ static void open_door(struct http_server *self, uint32_t number, struct tls *tls
     static const struct httpd_handlers handlers = {.on_open = on_open,
                                                    .on_close = on_close,
                                                    .on_crowded = on_crowded,
+                                                   .is_proxy = is_proxy,
                                                    .on_head = on_head,
                                                    .on_body = on_body,
                                                    .on_whole = on_whole,
                                                    .on_resume = on_resume,
+                                                   .on_gone = on_gone,
                                                    .on_done = on_done};
     struct door *door = &self->doors[number];
     const struct httpd_options options = {.handlers = &handlers,
@@ -431,6 +452,7 @@ static void open_door(struct http_server *self, uint32_t number, struct tls *tls
                                           .allows_http2 = self->options.allows_http2,
                                           .threads = self->options.threads,
                                           .connections_max = self->options.connections_max,
+                                          .budget_bytes = self->allowance.budget_bytes,
                                           .head_bytes_max = self->options.header_bytes_max,
                                           .head_ms = self->options.header_timeout_s * 1000,
                                           .body_ms = self->options.header_timeout_s * 3000,
@@ -479,6 +501,7 @@ enum error_code http_server_open(const struct http_options *options, struct http
     copy_texts(self, options);
     fill_in(&self->options);
     descriptors_fit(&self->options);
+    allowance_init(&self->allowance, &self->options);
     struct listen_sockets sockets, own = {.count = 0};
     enum error_code code = listen_open(options->listen_address, &sockets, error);
     if (code == ERROR_OK && options->own_tls != NULL) {

@@ -40,6 +40,7 @@ struct http_options {
     uint32_t connections_max;             /* 16,384 */
     uint32_t connections_per_address_max; /* 1,024 */
     uint32_t body_bytes_max;              /* 1 MiB */
+    uint64_t memory_bytes;                /* that the node may use; 0: all of the machine's */
     uint32_t header_bytes_max;            /* 32 KiB, with the request line */
     uint32_t header_timeout_s; /* a client that is slower with its headers is cut off: 10; three times as long
                                   for a body */

@@ -277,19 +277,23 @@ static enum next next_of(struct stream *self)
     return self->out.length > 0 ? NEXT_SEND : NEXT_PARK;
 }
 
-/* Tokens are revoked and roles taken back while a stream is open. They also expire, and a busy stream has no
+/* Tokens are revoked, roles taken back and authorities renewed while a stream is open. Tokens also expire, and a busy stream has no
  * heartbeat to ask at. */
 static void judge_again(struct stream *self)
 {
     struct stream_hub *hub = self->hub;
     const uint64_t now_ms = clock_monotonic_ms();
+    const struct authority *authority = server_authority(hub->server);
     pthread_mutex_lock(&hub->lock);
-    const bool due =
-        now_ms >= self->judged_ms + hub->options.heartbeat_ms || self->judged_seq < hub->auth_seq;
+    const uint64_t every_ms =
+        hub->options.heartbeat_ms < ACCESS_JUDGE_MS ? hub->options.heartbeat_ms : ACCESS_JUDGE_MS;
+    const bool due = now_ms >= self->judged_ms + every_ms || self->judged_seq < hub->auth_seq ||
+                     self->judged_by != authority;
+    self->judged_by = authority;
     self->judged_seq = hub->auth_seq;
     self->judged_ms = due ? now_ms : self->judged_ms;
     pthread_mutex_unlock(&hub->lock);
-    if (!due || access_holds(hub->server, hub->service, &self->claim))
+    if (!due || access_is_kept(self->request))
         return;
     pthread_mutex_lock(&hub->lock);
     self->end_reason = "you may not read this any more";
@@ -311,7 +315,7 @@ static void gather(struct stream *self)
             bytes_done(&self->out); /* an idle stream holds no buffer */
             bytes_init(&self->out, 0);
             self->parked = true;
-            httpd_pause(self->http);
+            httpd_pause(self->request->http);
         } else {
             self->beat_at_ms = clock_monotonic_ms() + hub->options.heartbeat_ms;
         }
@@ -412,8 +416,7 @@ enum error_code stream_open(struct stream_hub *hub, struct request *request,
         return code;
     struct stream *self = memory_zero(1, sizeof(*self));
     self->hub = hub;
-    self->http = request->http;
-    self->claim = access_claim(request);
+    self->request = request;
     self->filter = *filter;
     self->event_types = filter->event_types != NULL ? text_copy(filter->event_types) : NULL;
     self->filter.event_types = self->event_types;

@@ -65,6 +65,8 @@ struct stream_hub *stream_hub_new(struct service *service, struct http_server *s
                                   const struct stream_options *options) __attribute__((returns_nonnull));
 /** A group was applied: the newest record's seq. Any thread; never waits for a stream. */
 void stream_hub_notify(void *hub, uint64_t audit_seq);
+/** For the row of a route that opens streams. */
+void stream_wake_dismissed(struct request *request);
 /** All streams end, and new ones end at once; returns before they have. */
 void stream_hub_quiesce(struct stream_hub *self);
 /** Ends the thread: afterwards no stream is suspended. */

@@ -117,7 +117,7 @@ static void wake_up(struct stream *stream)
     CHECK(stream->parked, "only a suspended stream is woken");
     stream->asked_seq = stream->hub->ring_last; /* it was as far as that, or had no use for it */
     stream->parked = false;
-    httpd_resume(stream->http);
+    httpd_resume(stream->request->http);
 }
 
 static void walk_streams(struct stream_hub *self, uint64_t now_ms)
@@ -126,6 +126,8 @@ static void walk_streams(struct stream_hub *self, uint64_t now_ms)
     for (struct stream *each = self->list; each != NULL; each = each->next) {
         if (self->end_reason != NULL && each->end_reason == NULL)
             each->end_reason = self->end_reason;
+        if (each->request->is_dismissed && each->end_reason == NULL)
+            each->end_reason = "this node needs the connection; connect again";
         if (!each->parked) {
             /* It comes for more by itself; one that lets too much pass before it does is too slow. */
             if (self->ring_last > each->asked_seq &&
@@ -270,6 +272,11 @@ void stream_hub_walk(struct stream_hub *self)
     self->walk = true;
     pthread_cond_signal(&self->news);
     pthread_mutex_unlock(&self->news_lock);
+}
+
+void stream_wake_dismissed(struct request *request)
+{
+    stream_hub_walk(server_streams(request->server));
 }
 
 void stream_hub_learn(struct stream_hub *self, uint64_t seq)

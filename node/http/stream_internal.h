@@ -25,7 +25,7 @@ struct notices {
 struct stream {
     struct stream *previous, *next; /* the hub's list */
     struct stream_hub *hub;
-    struct httpd_request *http;
+    struct request *request;
     char *event_types; /* of the filter */
     struct stream_filter filter;
     uint64_t seq;           /* looked at up to this record */
@@ -34,12 +34,12 @@ struct stream {
     uint64_t local_version; /* of the kill switches that hold here alone, when it last looked */
     uint64_t judged_seq;    /* the hub's auth_seq when it was last asked whether its reader may still read */
     uint64_t judged_ms;     /* ... and when that was */
-    uint64_t status_number; /* of the last status that it has sent */
+    const struct authority *judged_by; /* the one that held then */
+    uint64_t status_number;            /* of the last status that it has sent */
     struct notices notices;
     bool strayed;         /* its reader's id isn't one of this cluster, and no restore explains that yet */
     uint64_t strayed_seq; /* the newest record when one was last looked for */
-    struct access_claim claim;
-    bool parked; /* its connection is suspended */
+    bool parked;          /* its connection is suspended */
     bool beat, overflow;
     bool over; /* the last frame is in `out` */
     const char *end_reason;

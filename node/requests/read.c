@@ -269,6 +269,7 @@ void read_wait_start(struct service *self, const struct service_call *call)
 {
     struct read *read = read_new(self, call, &self->reads->waits);
     read->is_wait = true;
+    read->waiter.is_dismissed = call->is_dismissed;
     read->index = call->index + 1;
     if (self->reads->waits.count > READS_MAX)
         read_fail(read, ERROR_BUSY, "too many readers wait for changes; retry later");

@@ -6,6 +6,7 @@
  * call `done`. */
 #pragma once
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -52,7 +53,7 @@ struct service_call {
     bool differs;     /* of service_hear(): the host's record says something else */
     bool is_twin;     /* likewise: it is refused; see fsm/fleet/machine.h */
     bool is_stream;   /* likewise: it is a second stream, and `number` is that of the agent's sync */
-    bool yields;      /* likewise: it only ends the second stream of this host */
+    bool yields;      /* likewise: it only ends the dismissed waits of this host */
     bool is_repeat;   /* likewise: this request has been heard before */
     bool shares_token; /* likewise: the agent's token isn't that of a host */
     bool is_paused;    /* likewise: a kill switch ends its wait, but a changed flag doesn't */
@@ -66,9 +67,16 @@ struct service_call {
     uint64_t date_ms; /* of service_change(): request_id_date_ms() of a client's request id; 0: it has none */
     uint64_t deadline_ms; /* monotonic (the service's clock) */
     bool forwarded;       /* it came from another node: never forward again */
+    const atomic_bool
+        *is_dismissed; /* of a wait: once that is set, it may end as at its deadline. NULL: never */
     service_done_fn *done;
     void *context;
 };
+
+static inline bool service_call_is_dismissed(const struct service_call *call)
+{
+    return call->is_dismissed != NULL && *call->is_dismissed;
+}
 
 /** Commits a command, forwarding it to the leader when another node leads, again under the same request id
  * when that leader is lost, until the deadline.

@@ -19,7 +19,7 @@ void waiters_sweep(struct waiters *self, bool all)
     while (link != &self->all) {
         struct waiter *waiter = (struct waiter *)link;
         link = link->next;
-        if (all || now >= waiter->deadline_ms)
+        if (all || now >= waiter->deadline_ms || (waiter->is_dismissed != NULL && *waiter->is_dismissed))
             self->give_up(waiter);
         else if (now >= waiter->retry_at_ms)
             self->advance(waiter);

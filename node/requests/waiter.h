@@ -7,6 +7,7 @@
  * Threads: the loop thread. */
 #pragma once
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -19,7 +20,8 @@ struct waiter {
     struct link link;
     struct waiters *list;
     uint64_t deadline_ms, retry_at_ms;
-    uint32_t holds; /* the list's, and one for each callback that will come */
+    const atomic_bool *is_dismissed; /* it then counts as late; may be NULL */
+    uint32_t holds;                  /* the list's, and one for each callback that will come */
     bool ended;
     char last[ERROR_MESSAGE_BYTES]; /* why it isn't done yet; "": it was never tried */
 };

@@ -274,7 +274,8 @@ static void wait_for_change(struct request *request)
     service_view_close(request->service, view);
     if (seq >= receipt_of(request).seq)
         evaluate_all(request);
-    else if (request->outcome.error == ERROR_OK && service_now_ms(request->service) < request->poll_end_ms)
+    else if (request->outcome.error == ERROR_OK && !request->is_dismissed &&
+             service_now_ms(request->service) < request->poll_end_ms)
         request_wait(request, index, request->poll_end_ms, wait_for_change);
     else
         refuse(request, NULL, "this node doesn't have the change that you were told of yet");
@@ -333,7 +334,7 @@ const struct route ofrep_routes[] = {
      ANSWERS(&ofrep_answers_shape),
      OFREP_EXAMPLE},
     LOCAL("/ofrep/v1/events", ofrep_stream, .query = "ticket host", .permission = PERMISSION_READ_FLAGS,
-          .for_hosts = true, .id = "follow_flags",
+          .for_hosts = true, .wake_dismissed = stream_wake_dismissed, .id = "follow_flags",
           .about = "OFREP: announces flag changes as server-sent events; clients then evaluate again.",
           .content = EVENTS_CONTENT_TYPE, ANSWERS(&ofrep_news_shape)),
     {0},

@@ -116,11 +116,6 @@ static void answer_unless_had(struct request *request, const char *has, json_t *
     answer_raw(request, is_had ? 204 : 200, is_had ? NULL : JSON_CONTENT_TYPE, &text);
 }
 
-static bool is_second_stream(const struct request *request)
-{
-    return request->route->body == &host_stops_schema;
-}
-
 static void on_heard(struct request *request)
 {
     if (access_goes_on(request))
@@ -137,7 +132,7 @@ static void sync_answer(struct request *request, const struct host_sync_result *
     /* A load balancer may then choose another node. */
     if (json_is_true(json_object_get(result->json, "stale")) && json_object_get(result->json, "stay") == NULL)
         answer_header(request, "Connection", "close");
-    if (!is_second_stream(request))
+    if (!request->route->is_second_stream)
         json_object_set_new(result->json, "log_question",
                             log_desk_find_question(server_log_desk(request->server),
                                                    request_parameter(request, "host_id"),
@@ -168,8 +163,8 @@ static void sync_advance(struct request *request)
 {
     struct host_sync_result result;
     void *parsed = ((const struct host_request *)request->parsed)->record;
-    switch (is_second_stream(request) ? host_stops_advance(parsed, &request->outcome, &result)
-                                      : host_sync_advance(parsed, &request->outcome, &result)) {
+    switch (request->route->is_second_stream ? host_stops_advance(parsed, &request->outcome, &result)
+                                             : host_sync_advance(parsed, &request->outcome, &result)) {
     case HOST_SYNC_HEAR:
         result.call.shares_token = request->prover[0] != '\0' && !principal_is_host(request->prover);
         request_hear(request, &result.call, on_heard);
@@ -234,8 +229,8 @@ static void free_yielding(void *context, const struct outcome *outcome)
     free(self);
 }
 
-/* A stream that this misses ends with its wait. */
-static void yield_stream(struct request *request)
+/* A request that this misses ends with its wait. */
+static void wake_dismissed_poll(struct request *request)
 {
     const char *host_id = request_parameter(request, "host_id");
     struct error error = {0};
@@ -244,11 +239,8 @@ static void yield_stream(struct request *request)
     struct yielding *self = memory_zero(1, sizeof *self);
     bytes_init(&self->report, 0);
     schema_pack(&host_report_schema, &(struct host_report){.host_id = host_id}, &self->report);
-    self->call = (struct service_call){.command = bytes_span(&self->report),
-                                       .is_stream = true,
-                                       .yields = true,
-                                       .done = free_yielding,
-                                       .context = self};
+    self->call = (struct service_call){
+        .command = bytes_span(&self->report), .yields = true, .done = free_yielding, .context = self};
     if (service_hear(request->service, &self->call, &error) != ERROR_OK)
         free_yielding(self, NULL);
 }
@@ -408,13 +400,13 @@ const struct route hosts_routes[] = {
            .about = "Resumes a stopped restart with the hosts that haven't had their turn.",
            EXAMPLE("{\"reason\": \"web-3 is mended\"}")),
     ACT("POST", "/v1/hosts/{host_id}/sync", host_sync, .permission = PERMISSION_REPORT, .query = "wait pause",
-        .for_hosts = true, .id = "sync_host",
+        .for_hosts = true, .wake_dismissed = wake_dismissed_poll, .id = "sync_host",
         .about = "An agent reports everything its host has, and gets the changes to make.",
         .body = &host_sync_schema, ANSWERS(&host_orders_shape),
         EXAMPLE("{\"labels\": {\"region\": \"eu\"}, \"artifacts\": [{\"name\": \"checkout\", \"version\": "
                 "\"2.4.1\", \"offer_id\": \"871\"}]}")),
     ACT("POST", "/v1/hosts/{host_id}/stops", await_stops, .permission = PERMISSION_REPORT, .query = "wait",
-        .id = "await_stops", .yield = yield_stream,
+        .id = "await_stops", .is_second_stream = true, .wake_dismissed = wake_dismissed_poll,
         .about = "An agent waits at a second node for kill switches, and for notice of a rollback.",
         .body = &host_stops_schema, ANSWERS(&host_stops_shape),
         EXAMPLE("{\"incarnation\": \"5f3a\", \"seq\": 7}")),

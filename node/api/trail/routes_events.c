@@ -151,7 +151,7 @@ const struct route events_routes[] = {
                  "with that request.",
         ANSWERS(&ticket_shape)),
     LOCAL("/v1/events", events_stream, .query = "category event_type last_event_id status ticket",
-          .permission = PERMISSION_READ_AUDIT, .id = "follow_events",
+          .permission = PERMISSION_READ_AUDIT, .wake_dismissed = stream_wake_dismissed, .id = "follow_events",
           .about = "Every audit record as this node applies it, as an endless stream of server-sent events.",
           .content = EVENTS_CONTENT_TYPE, ANSWERS(&record_shape, &stream_status_shape)),
     {0},

@@ -2,19 +2,24 @@
 import contextlib
 import ctypes
 import hashlib
+import itertools
 import json
 import os
 import re
+import signal
 import socket
+import struct
 import subprocess
 from collections.abc import Iterator
 
 from harness import PATIENCE_S, Cluster, Node, main, wait_for
 
-DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY, CONTINUATION = 0, 1, 3, 4, 7, 9
+DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY, WINDOW_UPDATE, CONTINUATION = 0, 1, 3, 4, 7, 8, 9
 END_STREAM, END_HEADERS = 1, 4
-PROTOCOL_ERROR, REFUSED_STREAM, ENHANCE_YOUR_CALM = 1, 7, 11
+REFUSED_STREAM, ENHANCE_YOUR_CALM = 7, 11
+MAX_CONCURRENT_STREAMS, MAX_HEADER_LIST_SIZE = 3, 6
 FLAG = "/v1/flags/PROMPT_MODE"
+ACTIVATE = "/v1/kill-switches/DISABLE_NEW/activate"
 POLL = FLAG + "?index=1000000&wait=60s"
 
 
@@ -54,6 +59,20 @@ def get(stream: int, path: str, more: bytes = b"", flags: int = END_STREAM | END
     return frame(HEADERS, flags, stream, b"\x82\x86" + field(":authority", "x") + field(":path", path) + more)
 
 
+def post(stream: int, path: str, body: bytes) -> bytes:
+    head = b"\x83\x86" + field(":authority", "x") + field(":path", path) + field("content-type", "application/json")
+    head += field("x-autonomy-operator", "tester@example.com")
+    return frame(HEADERS, END_HEADERS, stream, head) + frame(DATA, END_STREAM, stream, body)
+
+
+def number_streams(count: int, first: int = 3) -> range:
+    return range(first, first + 2 * count, 2)
+
+
+def cancel(stream: int) -> bytes:
+    return frame(RST_STREAM, 0, stream, bytes(4))
+
+
 def repeat_field(times: int) -> bytes:
     """A field of 100 bytes enters the compression table, and each further byte repeats it."""
     return b"\x40" + field("a", "b" * 95)[1:] + b"\xbe" * (times - 1)
@@ -61,16 +80,20 @@ def repeat_field(times: int) -> bytes:
 
 class Client:
     """Raw frames, without TLS."""
+    was_sent_away = False
 
     def __init__(self, node: Node, stack: contextlib.ExitStack) -> None:
         self.socket = stack.enter_context(socket.create_connection(("127.0.0.1", node.port), timeout=PATIENCE_S))
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.file = stack.enter_context(self.socket.makefile("rb"))
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0))
-        self.hear(SETTINGS, 0)
-        self.socket.sendall(frame(SETTINGS, 1, 0))
+        said = self.hear(SETTINGS, 0)
+        self.settings = dict(struct.iter_unpack(">HI", said))
+        self.socket.sendall(frame(SETTINGS, 1, 0) + frame(WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4, "big")))
 
     def frames(self) -> Iterator[tuple[int, int, bytes]]:
         while head := self.file.read(9):
+            self.was_sent_away |= head[3] == GOAWAY
             yield head[3], int.from_bytes(head[5:], "big"), self.file.read(int.from_bytes(head[:3], "big"))
 
     def hear(self, kind: int, stream: int) -> bytes:
@@ -153,48 +176,84 @@ def test_a_setting_turns_it_off() -> None:
 
 
 def test_a_client_beyond_a_bound_is_dropped_while_others_are_served() -> None:
-    def many(count: int) -> range:
-        return range(3, 3 + 2 * count, 2)
-
-    excesses = {
-        "streams": (b"".join(get(i, FLAG, flags=END_HEADERS) for i in many(128)), PROTOCOL_ERROR),
-        "resets": (b"".join(get(i, FLAG) + frame(RST_STREAM, 0, i, bytes(4)) for i in many(513)), ENHANCE_YOUR_CALM),
-        "continuations": (get(3, FLAG, flags=0) + frame(CONTINUATION, 0, 3) * 9, ENHANCE_YOUR_CALM),
-        "unpacked headers": (get(3, FLAG, repeat_field(1400)), ENHANCE_YOUR_CALM),
-    }
+    excesses = {"resets": b"".join(get(i, POLL) + cancel(i) for i in number_streams(513)),
+                "continuations": get(3, FLAG, flags=0) + frame(CONTINUATION, 0, 3) * 9}
     with one_node() as cluster, contextlib.ExitStack() as stack:
-        node, streams = cluster.nodes[0], iter(many(100))
+        node, streams = cluster.nodes[0], iter(number_streams(100))
         other = Client(node, stack)
         other.ask(1, "/v1/events")
-        for name, (frames, code) in excesses.items():
+        for name, frames in excesses.items():
             client = Client(node, stack)
             client.ask(1, "/v1/events")
             client.socket.sendall(frames)
-            assert [payload[7] for kind, _, payload in client.frames() if kind == GOAWAY] == [code], name
+            assert [payload[7] for kind, _, payload in client.frames() if kind == GOAWAY] == [ENHANCE_YOUR_CALM], name
             assert b"PROMPT_MODE" in other.ask(next(streams), FLAG)
         client = Client(node, stack)  # it makes the server reset its streams
         for batch in range(9):
-            ids = many(513)[57 * batch:57 * (batch + 1)]
+            ids = number_streams(513)[57 * batch:57 * (batch + 1)]
             client.socket.sendall(b"".join(get(i, FLAG, field("connection", "close")) for i in ids))
             client.hear(RST_STREAM, ids[-1])
         assert client.hear(GOAWAY, 0)[7] == ENHANCE_YOUR_CALM
+        assert b"autonomy_http_connections_cut_total 3\n" in node.ask("GET", "/metrics").body
+
+
+def test_a_refused_request_fails_alone() -> None:
+    with one_node("body_bytes: 64KiB") as cluster, contextlib.ExitStack() as stack:
+        client, streams = Client(cluster.nodes[0], stack), iter(number_streams(1000))
+        assert client.settings[MAX_HEADER_LIST_SIZE] == 65536
+        client.ask(1, "/v1/events")
         for more, problem in ((repeat_field(400), b"headers_too_big"), (field("a", "b\r\nc: d"), b"invalid_header"),
                               (field("host", "y"), b"malformed")):
-            assert problem in other.ask(next(streams), FLAG, more)
-        assert b"autonomy_http_connections_cut_total 5\n" in node.ask("GET", "/metrics").body
+            assert problem in client.ask(next(streams), FLAG, more)
+        client.socket.sendall(get(stream := next(streams), FLAG, repeat_field(1400)))
+        client.hear(RST_STREAM, stream)
+        client.socket.sendall(get(stream := next(streams), FLAG, flags=END_HEADERS) + frame(DATA, 0, stream, bytes(16000)) * 5)
+        client.socket.sendall(frame(DATA, END_STREAM, stream))
+        assert b"too_big" in client.hear(DATA, stream)
+        for stream in itertools.islice(streams, 600):  # a proxy stops each body that is refused early
+            client.socket.sendall(get(stream, FLAG, field("content-length", "999999999"), flags=END_HEADERS))
+            assert b"too_big" in client.hear(DATA, stream)
+            client.socket.sendall(cancel(stream))
+        client.socket.sendall(post(next(streams), ACTIVATE, b'{"reason": "still heard"}'))
+        assert b"still heard" in client.hear(DATA, 1) and not client.was_sent_away
 
 
-def test_streams_count_as_connections_even_after_a_reset() -> None:
+def test_a_listed_proxy_outlasts_its_clients_timeouts() -> None:
+    """More than the thousand resets that nghttp2 allows by itself."""
+    with one_node("proxies: [127.0.0.1]") as cluster, contextlib.ExitStack() as stack:
+        node, streams = cluster.nodes[0], number_streams(1500)
+        client = Client(node, stack)
+        client.ask(1, "/v1/events")
+        node.kill(signal.SIGSTOP)
+        client.socket.sendall(b"".join(get(i, "/health") + cancel(i) for i in streams))
+        node.kill(signal.SIGCONT)
+        client.socket.sendall(post(streams.stop, ACTIVATE, b'{"reason": "still heard"}'))
+        assert b"still heard" in client.hear(DATA, 1) and not client.was_sent_away
+
+
+def test_a_kill_switch_passes_any_number_of_open_requests() -> None:
+    with one_node() as cluster, contextlib.ExitStack() as stack:
+        client, streams = Client(cluster.nodes[0], stack), number_streams(1024, 1)
+        assert MAX_CONCURRENT_STREAMS not in client.settings
+        client.socket.sendall(b"".join(get(i, POLL) for i in streams))
+        assert b"api.connections_per_address" in client.ask(streams.stop, POLL)
+        client.socket.sendall(post(streams.stop + 2, ACTIVATE, b'{"reason": "test"}'))
+        answers = {stream: body for _, stream, body in itertools.islice((each for each in client.frames() if each[0] == DATA), 2)}
+        assert b'"active":true' in answers[streams.stop + 2] and b"make room" in answers[1] and not client.was_sent_away, answers
+
+
+def test_streams_count_as_connections_until_they_are_reset() -> None:
     with one_node("connections_per_address: 8") as cluster, contextlib.ExitStack() as stack:
-        client = Client(cluster.nodes[0], stack)
-        client.socket.sendall(b"".join(get(i, POLL) for i in range(1, 13, 2)))
-        client.ask(13, FLAG)
-        client.socket.sendall(b"".join(frame(RST_STREAM, 0, i, bytes(4)) for i in range(1, 13, 2)) + get(15, POLL))
-        assert b"PROMPT_MODE" in client.ask(17, FLAG)
-        client.socket.sendall(get(19, POLL) + b"".join(get(i, FLAG, flags=END_HEADERS) for i in range(21, 87, 2)))
-        assert client.hear(RST_STREAM, 85)[3] == REFUSED_STREAM, "only 32 may wait for their 429"
-        client.socket.sendall(frame(DATA, END_STREAM, 21))
-        assert b"api.connections_per_address" in client.hear(DATA, 21)
+        node = cluster.nodes[0]
+        client = Client(node, stack)
+        client.socket.sendall(b"".join(get(i, POLL) for i in number_streams(7, 1)))
+        client.ask(15, FLAG)
+        client.socket.sendall(b"".join(cancel(i) for i in number_streams(7, 1)))
+        wait_for("the waits to end", lambda: b"autonomy_http_requests_in_flight 1\n" in node.ask("GET", "/metrics").body, 30)
+        client.socket.sendall(b"".join(get(i, FLAG, flags=END_HEADERS) for i in number_streams(41, 17)))
+        assert client.hear(RST_STREAM, 97)[3] == REFUSED_STREAM, "only 32 may wait for their 429"
+        client.socket.sendall(frame(DATA, END_STREAM, 95))
+        assert b"api.connections_per_address" in client.hear(DATA, 95) and not client.was_sent_away
 
 
 def test_a_second_stream_yields_without_its_connection() -> None:
@@ -203,9 +262,7 @@ def test_a_second_stream_yields_without_its_connection() -> None:
         node = cluster.nodes[0]
         client = Client(node, stack)
         for i in 1, 3, 5, 7:
-            head = b"\x83\x86" + field(":authority", "x") + field(":path", f"/v1/hosts/h{i}/stops?wait=60s")
-            head += field("content-type", "application/json")
-            client.socket.sendall(frame(HEADERS, END_HEADERS, i, head) + frame(DATA, END_STREAM, i, b'{"stream": true}'))
+            client.socket.sendall(post(i, f"/v1/hosts/h{i}/stops?wait=60s", b'{"stream": true}'))
             assert b"data: " in client.hear(DATA, i)
         assert b"PROMPT_MODE" in client.ask(9, FLAG)
         wait_for("the stream to end", lambda: re.search(rb"_in_flight [1-4]\n", node.ask("GET", "/metrics").body))

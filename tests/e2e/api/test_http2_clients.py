@@ -1,4 +1,5 @@
-"""h2load, Chromium and nginx speak HTTP/2 to a node."""
+"""h2load, Chromium, Java and nginx speak HTTP/2 to a node."""
+import pathlib
 import shutil
 import subprocess
 
@@ -28,6 +29,18 @@ def test_chromium_runs_the_console() -> None:
         assert node.ask("POST", "/v1/kill-switches/DISABLE_NEW/activate", {"reason": "seen at once"}).status == 200
         browser.sees("seen at once")
         assert set(browser.run("return performance.getEntriesByType('resource').map(each => each.nextHopProtocol)")) - {""} == {"h2"}
+
+
+def test_java_gets_a_kill_switch_past_its_own_long_polls() -> None:
+    if not shutil.which("javac"):
+        raise Skip("default-jdk-headless is not installed")
+    with one_node(secure=True) as cluster:
+        node, store = cluster.nodes[0], cluster.folder / "trust"
+        subprocess.run(["keytool", "-importcert", "-noprompt", "-file", cluster.security.authority, "-keystore", store, "-storepass", "public"],
+                       check=True, capture_output=True)
+        said = subprocess.check_output(["java", f"-Djavax.net.ssl.trustStore={store}", "-Djavax.net.ssl.trustStorePassword=public",
+                                        pathlib.Path(__file__).with_name("ManyPolls.java"), node.url, node.headers()["Authorization"]], text=True)
+        assert said == "HTTP_2 200, and 0 polls have ended\n", said
 
 
 def test_nginx_passes_it_through_or_speaks_it() -> None:

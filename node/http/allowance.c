@@ -1,0 +1,63 @@
+#include "node/http/allowance.h"
+
+#include <unistd.h>
+
+#include "base/crypto/jwt.h"
+#include "node/http/problem.h"
+#include "node/http/router.h"
+#include "node/http/server.h"
+
+#define MEMORY_SHARE        8u
+#define OPEN_BODY_BYTES_MAX (2 * JWT_BYTES_MAX + 8192u) /* a login has two tokens */
+#define BODY_COPIES         4u                  /* as it came, as JSON, as a struct, and the node's own */
+#define CONNECTION_BYTES    ((size_t)64 * 1024) /* with TLS and HTTP/2 */
+
+void allowance_init(struct allowance *self, const struct http_options *options)
+{
+    const uint64_t machine_bytes = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE);
+    const uint64_t share_bytes =
+        (options->memory_bytes != 0 ? options->memory_bytes : machine_bytes) / MEMORY_SHARE;
+    const uint64_t each_bytes = share_bytes / (options->own_tls != NULL ? 2 : 1);
+    /* In each thread, the heavy half must take two of the longest bodies. */
+    const uint64_t least_bytes = 4ull * options->threads * options->body_bytes_max;
+    *self = (struct allowance){.budget_bytes = each_bytes > least_bytes ? each_bytes : least_bytes,
+                               .body_bytes_max = options->body_bytes_max,
+                               .waiting_bytes_max = share_bytes / 2};
+}
+
+uint32_t allowance_for_body(const struct allowance *self, const struct request *request)
+{
+    const bool is_open = request->route != NULL && request->route->open;
+    return is_open && OPEN_BODY_BYTES_MAX < self->body_bytes_max ? OPEN_BODY_BYTES_MAX : self->body_bytes_max;
+}
+
+static size_t count_held_bytes(const struct request *request)
+{
+    return sizeof *request + request->arena.used + request->decoded.used + request->body.length +
+           request->answer.raw.capacity;
+}
+
+bool allowance_begin_wait(struct allowance *self, struct request *request)
+{
+    if (!request->stranger)
+        return true;
+    request->waiting_bytes = CONNECTION_BYTES + count_held_bytes(request) + 2 * request->http->headers.bytes +
+                             BODY_COPIES * request->body.length;
+    if ((self->waiting_bytes += request->waiting_bytes) <= self->waiting_bytes_max)
+        return true;
+    problem_answer(request, 503, "busy", "too many clients are waiting to be let in; try again");
+    return false;
+}
+
+void allowance_update(struct allowance *self, struct request *request)
+{
+    request->http->is_proven = !request->stranger;
+    if (request->waiting) /* the rest is another thread's */
+        return;
+    if (request->waiting_bytes > 0)
+        self->waiting_bytes -= request->waiting_bytes;
+    request->waiting_bytes = 0;
+    if (request->stranger && request->answer.ready)
+        request_drop_body(request);
+    request->http->held_bytes = count_held_bytes(request);
+}

@@ -39,7 +39,7 @@ static bool run_command(struct unit *self, const struct release *release, bool (
     if (code == ERROR_OK || code == ERROR_CLOSED)
         return code == ERROR_OK;
     keeper_last_lines(self->keepers.check, said, sizeof said);
-    masking_clean_text(self, said);
+    masking_clean_text(self, said, sizeof said);
     for (char *at = strchr(said, '\n'); at; at = strchr(at + 1, '\n'))
         *at = at[1] ? ' ' : '\0';
     (void)text_print(baseline->fault, sizeof baseline->fault, "%s the switch, %s%s%s",
@@ -116,7 +116,7 @@ static struct answer_diff judge_answers(struct unit *self)
     else
         diff = answer_diff_make(bytes_span(&baseline->runs[0]), bytes_span(&baseline->runs[1]),
                                 bytes_span(&after));
-    masking_clean_text(self, diff.text);
+    masking_clean_text(self, diff.text, sizeof diff.text);
     bytes_done(&after);
     compare_forget(self);
     return diff;

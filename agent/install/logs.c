@@ -8,25 +8,26 @@
 
 #include "agent/install/masking.h"
 #include "agent/install/unit_internal.h"
+#include "base/check.h"
 #include "base/disk/file.h"
 #include "base/output.h"
 
 #define STOPPED_FILE "worker/log.stopped"
-#define WITHHELD     "unknown\n(withheld: its manifest can't be read, so secrets can't be masked)\n"
 #define READ_BYTES   (LOG_TEXT_BYTES_MAX + 4096u) /* so that a secret is masked whole before the text is cut */
+#define MASKED_BYTES (2 * READ_BYTES)             /* with room for the names of variables */
 
 /** @return what log.stopped would have for the newest worker, to be freed; NULL: there is none */
 static char *read_newest(const char *folder)
 {
-    char run[PATH_TEXT_BYTES], version[ARTIFACT_VERSION_BYTES_MAX + 1], *record = NULL;
+    char run[PATH_TEXT_BYTES], version[ARTIFACT_VERSION_BYTES_MAX + 1] = "unknown", *record = NULL;
     struct keeper_status status;
     path_join(run, folder, "worker");
     if (!keeper_status_read(run, &status))
         return NULL;
-    char *text = keeper_read_log(run, READ_BYTES);
-    if (!masking_clean_log(folder, status.sha256, text, READ_BYTES, version))
-        record = status.worker != 0 ? strdup(WITHHELD) : NULL;
-    else if (asprintf(&record, "%s\n%s\n", version, log_take_lines(text, LOG_LINES_MAX)) < 0)
+    char *text = memory_resize(keeper_read_log(run, READ_BYTES), MASKED_BYTES);
+    const bool is_known = masking_clean_log(folder, status.sha256, text, MASKED_BYTES, version);
+    if ((is_known || status.worker != 0) &&
+        asprintf(&record, "%s\n%s\n", version, log_take_lines(text, LOG_LINES_MAX)) < 0)
         record = NULL;
     free(text);
     return record;

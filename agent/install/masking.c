@@ -9,91 +9,115 @@
 
 #define MASKING_MEMORY (128u * ARTIFACT_MEMORY) /* for two files of the shortest possible lines */
 
-static bool read_manifest(const char *folder, const char *sha256, struct arena *arena, struct artifact *out)
+/** Those of some versions of an artifact. */
+struct secrets {
+    const char *folder;
+    struct arena arena;
+    struct variable *variables;
+    const char *gap; /* why they aren't all known; NULL: they are */
+};
+
+static void secrets_init(struct secrets *self, const char *folder)
 {
-    char run[PATH_TEXT_BYTES], versions[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
-    struct error error = {0};
-    path_join(run, folder, "worker");
-    path_join(versions, folder, "versions");
-    path_join(version, versions, sha256);
-    return artifact_read(version, arena, out, &error) == ERROR_OK &&
-           keeper_fill_manifest(folder, run, out, arena, &error) == ERROR_OK;
+    *self = (struct secrets){.folder = folder};
+    arena_init(&self->arena, MASKING_MEMORY);
 }
 
-/** @return NULL: it has none, or it is the loaded version */
-static const char *find_other_file(const struct unit *self, struct arena *arena)
-{
-    const struct unit_action *action = &self->action;
-    const char *sha256 = action->kind == ACTION_CHECK ? action->release->sha256 : action->command.sha256;
-    struct artifact artifact;
-    if (!text_given(sha256) || strcmp(sha256, self->loaded) == 0)
-        return NULL;
-    return read_manifest(self->folder, sha256, arena, &artifact) ? artifact.worker.environment_file : NULL;
-}
-
-/** @return whether all of them are known */
-static bool add_variables(const char *folder, const char *path, struct arena *arena, struct variable **list)
+static void add_file(struct secrets *self, const char *path)
 {
     struct environment_file file;
     struct stat status;
+    if (path == NULL)
+        return;
     /* Reading a pipe would empty it, and no keeper can pass on a larger file. */
-    if (!path || stat(path, &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > ARTIFACT_MEMORY)
-        return path == NULL;
-    environment_file_read(path, arena, &file);
-    while (*list)
-        list = &(*list)->next;
-    const enum environment_syntax syntax = environment_syntax_of(folder);
-    *list = file.variables[syntax];
-    return file.faults[syntax].code == ERROR_OK;
+    if (stat(path, &status) == 0 && (!S_ISREG(status.st_mode) || status.st_size > ARTIFACT_MEMORY)) {
+        self->gap = "it is too large, or no regular file";
+        return;
+    }
+    environment_file_read(path, &self->arena, &file);
+    const enum environment_syntax syntax = environment_syntax_of(self->folder);
+    struct variable **end = &self->variables;
+    while (*end)
+        end = &(*end)->next;
+    *end = file.variables[syntax];
+    if (file.faults[syntax].code != ERROR_OK)
+        self->gap = arena_printf(&self->arena, "%s", file.faults[syntax].message);
 }
 
-void masking_clean_text(const struct unit *self, char *text)
+/** @return the version's name; NULL: its manifest can't be read */
+static const char *add_version(struct secrets *self, const char *sha256)
 {
-    struct variable *variables = NULL;
-    struct arena arena;
+    char run[PATH_TEXT_BYTES], versions[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
+    struct artifact artifact;
+    struct error error = {0};
+    path_join(run, self->folder, "worker");
+    path_join(versions, self->folder, "versions");
+    path_join(version, versions, sha256);
+    if (artifact_read(version, &self->arena, &artifact, &error) != ERROR_OK ||
+        keeper_fill_manifest(self->folder, run, &artifact, &self->arena, &error) != ERROR_OK) {
+        self->gap = "the manifest that names it can't be read";
+        return NULL;
+    }
+    add_file(self, artifact.worker.environment_file);
+    return artifact.version;
+}
+
+/** Frees the secrets. */
+static void mask_or_withhold(struct secrets *self, char *text, size_t bytes)
+{
+    if (self->gap == NULL) {
+        mask_secrets(text, bytes, self->variables);
+    } else {
+        (void)text_print(text, bytes,
+                         "(withheld: its environment_file can't be read, so secrets can't be masked: %s)",
+                         self->gap);
+        utf8_mend(text);
+    }
+    arena_done(&self->arena);
+}
+
+void masking_clean_text(const struct unit *self, char *text, size_t bytes)
+{
+    const struct unit_action *action = &self->action;
+    const char *in_use = self->core.journal.now.sha256,
+               *at_work = action->kind == ACTION_CHECK ? action->release->sha256 : action->command.sha256;
+    struct secrets secrets;
     if (!text[0])
         return;
-    arena_init(&arena, MASKING_MEMORY);
-    (void)add_variables(self->folder, self->artifact.worker.environment_file, &arena, &variables);
-    (void)add_variables(self->folder, find_other_file(self, &arena), &arena, &variables);
-    mask_values(text, variables);
-    mask_url_passwords(text);
-    arena_done(&arena);
+    secrets_init(&secrets, self->folder);
+    add_file(&secrets, self->artifact.worker.environment_file);
+    if (text_given(at_work) && strcmp(at_work, self->loaded) != 0)
+        (void)add_version(&secrets, at_work);
+    else if (!text_given(at_work) && !self->loaded[0] && in_use[0])
+        (void)add_version(&secrets, in_use);
+    mask_or_withhold(&secrets, text, bytes);
 }
 
 bool masking_clean_log(const char *folder, const char *sha256, char *text, size_t bytes,
                        char version[ARTIFACT_VERSION_BYTES_MAX + 1])
 {
-    struct variable *variables = NULL;
-    struct artifact artifact;
-    struct arena arena;
-    arena_init(&arena, MASKING_MEMORY);
-    const bool is_known = read_manifest(folder, sha256, &arena, &artifact);
-    if (is_known) {
-        (void)text_print(version, ARTIFACT_VERSION_BYTES_MAX + 1, "%s", artifact.version);
-        if (!add_variables(folder, artifact.worker.environment_file, &arena, &variables))
-            (void)text_print(text, bytes,
-                             "(withheld: its environment_file can't be read, so secrets can't be masked)");
-        mask_values(text, variables);
-        mask_url_passwords(text);
-    }
-    arena_done(&arena);
-    return is_known;
+    struct secrets secrets;
+    secrets_init(&secrets, folder);
+    const char *name = add_version(&secrets, sha256);
+    if (name != NULL)
+        (void)text_print(version, ARTIFACT_VERSION_BYTES_MAX + 1, "%s", name);
+    mask_or_withhold(&secrets, text, bytes);
+    return name != NULL;
 }
 
 /* The agent's own words stay whole, because nodes find the output by them. */
-static void clean_reason(const struct unit *self, char *reason)
+static void clean_reason(const struct unit *self, char reason[KEEPER_REASON_BYTES])
 {
     const char *output = output_take(reason);
     if (output)
-        masking_clean_text(self, reason + (output - reason));
+        masking_clean_text(self, reason + (output - reason), KEEPER_REASON_BYTES - (size_t)(output - reason));
 }
 
 void masking_clean_event(const struct unit *self, struct unit_event *event)
 {
-    masking_clean_text(self, event->output);
+    masking_clean_text(self, event->output, sizeof event->output);
     clean_reason(self, event->probe.why);
     clean_reason(self, event->look.why);
     if (self->action.kind == ACTION_HOLD && event->error.code == ERROR_BUSY)
-        masking_clean_text(self, event->error.message);
+        masking_clean_text(self, event->error.message, sizeof event->error.message);
 }

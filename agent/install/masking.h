@@ -1,4 +1,5 @@
-/* Masks what an artifact's commands have printed, before the core sees it. So no report, journal or log of the agent has the secrets. */
+/* Masks what an artifact's commands have printed, before the core sees it. So no report, journal or log of the agent has the secrets.
+ * If the secrets aren't all known, the text is withheld: it is replaced with the reason. */
 #pragma once
 
 #include "base/archive/artifact.h"
@@ -6,10 +7,11 @@
 struct unit;
 struct unit_event;
 
-/** Uses the `environment_file` of the loaded version, and of the one that the current action is about. */
-void masking_clean_text(const struct unit *self, char *text);
+/** Uses the `environment_file` of the version in use, and of the one that the current action is about.
+ * @param bytes  of the room that `text` is in */
+void masking_clean_text(const struct unit *self, char *text, size_t bytes);
 void masking_clean_event(const struct unit *self, struct unit_event *event);
 /** Uses the `environment_file` of one version in an artifact's folder. Any thread.
- * @return false: its manifest can't be read, so the text must not be shown */
+ * @return false: its manifest can't be read, so `version` isn't set */
 bool masking_clean_log(const char *folder, const char *sha256, char *text, size_t bytes,
                        char version[ARTIFACT_VERSION_BYTES_MAX + 1]) MUST_USE;

@@ -5,16 +5,33 @@
 
 #include "base/check.h"
 
-#define STARS    3u
-#define ELLIPSIS "..."
+#define STARS     "***"
+#define ELLIPSIS  "..."
+#define BLANKS    " \t\r\n"
+#define ESCAPINGS 2u /* JSON within JSON */
 
-/** @return what follows the stars */
-static char *put_stars(char *at, size_t length)
+/** What is known about one byte of the output. */
+struct mark {
+    size_t length;    /* of the longest secret that has it; 0: it is harmless */
+    const char *name; /* of that secret's variable, or NULL */
+};
+
+/** The output, with some of its escapes undone. */
+struct reading {
+    char *text;
+    size_t *origins;    /* for each byte and the NUL: where it begins in the output */
+    struct mark *marks; /* of the output */
+};
+
+static void mark_secret(const struct reading *self, const char *secret, size_t length, const char *name)
 {
-    const size_t stars = length < STARS ? length : STARS;
-    memset(at, '*', stars);
-    return memmove(at + stars, at + length, strlen(at + length) + 1);
+    const size_t *origins = self->origins + (secret - self->text);
+    for (struct mark *mark = self->marks + origins[0]; mark < self->marks + origins[length]; mark++)
+        if (mark->name == NULL || (name != NULL && length > mark->length))
+            *mark = (struct mark){length, name};
 }
+
+/* --- passwords in URLs --- */
 
 /** A password may hold an unescaped @ or /, and a text may be cut off before the @. @return NULL: there is none */
 static const char *find_password(const char *text, size_t *length)
@@ -34,49 +51,187 @@ static const char *find_password(const char *text, size_t *length)
     return NULL;
 }
 
-void mask_url_passwords(char *text)
-{
-    size_t length;
-    for (const char *password; (password = find_password(text, &length)) != NULL;)
-        text = put_stars(text + (password - text), length);
-}
+/* --- values of variables --- */
 
-/** Where a text was cut, a part of the secret counts too. */
-static void mark_secret(const char *text, const char *secret, size_t length, bool *is_secret)
+/** Where a text was cut, a part of the value counts too. */
+static void mark_value(const struct reading *self, const char *value, size_t length, const char *name)
 {
-    for (size_t at = 0; text[at] != '\0'; at++) {
-        const bool follows_cut = at == 0 || (at >= 3 && strncmp(text + at - 3, ELLIPSIS, 3) == 0);
+    for (const char *at = self->text; *at != '\0'; at++) {
+        const bool follows_cut =
+            at == self->text || (at >= self->text + 3 && strncmp(at - 3, ELLIPSIS, 3) == 0);
         for (size_t skipped = 0; skipped < (follows_cut ? length : 1); skipped++) {
             size_t same = 0;
-            while (skipped + same < length && text[at + same] == secret[skipped + same])
+            while (skipped + same < length && at[same] == value[skipped + same])
                 same++;
-            const char *next = text + at + same;
             if (same >= MASK_BYTES_MIN &&
-                (skipped + same == length || !*next || strncmp(next, ELLIPSIS, 3) == 0))
-                memset(is_secret + at, true, same);
+                (skipped + same == length || !at[same] || strncmp(at + same, ELLIPSIS, 3) == 0))
+                mark_secret(self, at, same, name);
         }
     }
 }
 
-/* All values are found before any is replaced, because one may contain another. */
-void mask_values(char *text, const struct variable *variables)
+static void mark_variable(const struct reading *self, const struct variable *variable)
 {
-    const size_t bytes = strlen(text);
-    bool *is_secret = memory_zero(bytes + 1, sizeof *is_secret);
-    for (const struct variable *one = variables; one; one = one->next) {
-        size_t length;
-        for (const char *line = one->value; *line; line += length + (line[length] != '\0')) {
-            length = strcspn(line, "\r\n");
-            mark_secret(text, line, length, is_secret);
+    size_t length;
+    for (const char *line = variable->value; *line; line += length + (line[length] != '\0')) {
+        length = strcspn(line, "\r\n");
+        mark_value(self, line, length, variable->name);
+    }
+    for (const char *at = variable->value; (at = find_password(at, &length)) != NULL; at += length)
+        mark_value(self, at, length, variable->name);
+}
+
+/* --- what follows a telling word --- */
+
+static bool is_quote(char letter)
+{
+    return letter == '"' || letter == '\'';
+}
+
+/** Up to the closing quote, or the end of the line. */
+static size_t measure_quoted(const char *value, char quote)
+{
+    size_t length = 0;
+    while (value[length] != '\0' && value[length] != '\n' && value[length] != quote)
+        length += value[length] == '\\' && value[length + 1] != '\0' ? 2 : 1;
+    return length;
+}
+
+/** After a colon only a quoted value counts, since "invalid token: expired" is a sentence. */
+static void mark_assigned(const struct reading *self, const char *after_key)
+{
+    const char *sign = after_key + is_quote(*after_key);
+    sign += strspn(sign, " ");
+    if ((*sign != '=' && *sign != ':') || sign[1] == '=')
+        return;
+    const char *value = sign + 1 + (sign[1] == '>');
+    const size_t blanks = strspn(value, " ");
+    if (is_quote(value[blanks])) {
+        mark_secret(self, value + blanks + 1, measure_quoted(value + blanks + 1, value[blanks]), NULL);
+    } else if (*sign == '=') {
+        value += sign[-1] == ' ' ? blanks : 0;
+        mark_secret(self, value, strcspn(value, BLANKS "\""), NULL);
+    }
+}
+
+static void mark_after_words(const struct reading *self)
+{
+    static const char *const keys[] = {"password",   "passwd",     "passphrase", "secret",
+                                       "token",      "apikey",     "api_key",    "api-key",
+                                       "secret_key", "access_key", "private_key"};
+    static const char *const schemes[] = {"bearer ", "authorization: basic "};
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
+        for (const char *at = self->text; (at = strcasestr(at, keys[i])) != NULL;)
+            mark_assigned(self, at += strlen(keys[i]));
+    for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++)
+        for (const char *at = self->text; (at = strcasestr(at, schemes[i])) != NULL;) {
+            at += strlen(schemes[i]);
+            const size_t length = strcspn(at, BLANKS "\"'");
+            mark_secret(self, at, length >= MASK_BYTES_MIN ? length : 0, NULL);
         }
-        for (const char *at = one->value; (at = find_password(at, &length)) != NULL; at += length)
-            mark_secret(text, at, length, is_secret);
+}
+
+/* --- escapes --- */
+
+static bool read_code_unit(const char *text, uint32_t *out)
+{
+    char digits[5] = "";
+    if (strncmp(text, "\\u", 2) != 0 || strspn(text + 2, "0123456789abcdefABCDEF") < 4)
+        return false;
+    memcpy(digits, text + 2, 4);
+    *out = (uint32_t)strtoul(digits, NULL, 16);
+    return *out != 0;
+}
+
+/** @return the length of the escape; 0: there is none */
+static size_t read_escape(const char *text, uint32_t *letter)
+{
+    static const char names[] = "nrtbf\"'\\/", meanings[] = "\n\r\t\b\f\"'\\/";
+    uint32_t low;
+    if (read_code_unit(text, letter)) {
+        if (*letter >> 10 != 0xd800 >> 10 || !read_code_unit(text + 6, &low))
+            return 6;
+        *letter = 0x10000 + ((*letter & 0x3ff) << 10) + (low & 0x3ff);
+        return 12;
     }
-    for (size_t at = bytes, run = 0; at-- > 0;) {
-        run = is_secret[at] ? run + 1 : 0;
-        if (run > 0 && (at == 0 || !is_secret[at - 1]))
-            (void)put_stars(text + at, run);
+    const char *name = text[0] == '\\' && text[1] != '\0' ? strchr(names, text[1]) : NULL;
+    *letter = name != NULL ? (uint8_t)meanings[name - names] : 0;
+    return name != NULL ? 2 : 0;
+}
+
+/** @return how many bytes it has in UTF-8 */
+static size_t write_letter(uint32_t letter, char *out)
+{
+    const size_t bytes = letter < 0x80 ? 1 : letter < 0x800 ? 2 : letter < 0x10000 ? 3 : 4;
+    for (size_t i = bytes - 1; i > 0; i--, letter >>= 6)
+        out[i] = (char)(0x80 | (letter & 0x3f));
+    out[0] = (char)(bytes == 1 ? letter : (0xf00u >> bytes) | letter);
+    return bytes;
+}
+
+/** @return false: there was nothing to undo */
+static bool undo_escapes(const struct reading *self)
+{
+    size_t from = 0, to = 0;
+    while (self->text[from] != '\0') {
+        uint32_t letter;
+        const size_t origin = self->origins[from], length = read_escape(self->text + from, &letter);
+        self->text[to] = self->text[from];
+        from += length > 0 ? length : 1;
+        for (size_t bytes = length > 0 ? write_letter(letter, self->text + to) : 1; bytes > 0; bytes--)
+            self->origins[to++] = origin;
     }
-    free(is_secret);
+    self->text[to] = '\0';
+    self->origins[to] = self->origins[from];
+    return to < from;
+}
+
+/* --- replacing --- */
+
+static void mark_all(const struct reading *self, const struct variable *variables)
+{
+    size_t length;
+    for (const struct variable *one = variables; one; one = one->next)
+        mark_variable(self, one);
+    for (const char *at = self->text; (at = find_password(at, &length)) != NULL; at += length)
+        mark_secret(self, at, length, NULL);
+    mark_after_words(self);
+}
+
+/** @param bytes  of the room from `at` on */
+static void put_stars(char *at, size_t length, size_t bytes, const char *name)
+{
+    const size_t rest = strlen(at + length) + 1,
+                 named = name != NULL ? strlen(name) + 2 * strlen(STARS) : SIZE_MAX,
+                 plain = length < strlen(STARS) ? length : strlen(STARS);
+    const bool shows_name = named <= bytes - rest;
+    memmove(at + (shows_name ? named : plain), at + length, rest);
+    memset(at, '*', shows_name ? named : plain);
+    if (shows_name)
+        memcpy(at + strlen(STARS), name, named - 2 * strlen(STARS));
+}
+
+/* All secrets are found before any is replaced, because one may contain another. The last lines get their names first. */
+void mask_secrets(char *text, size_t bytes, const struct variable *variables)
+{
+    const size_t length = strlen(text);
+    const struct reading reading = {text_copy(text), memory_zero(length + 1, sizeof(size_t)),
+                                    memory_zero(length + 1, sizeof(struct mark))};
+    for (size_t at = 0; at <= length; at++)
+        reading.origins[at] = at;
+    mark_all(&reading, variables);
+    for (uint32_t i = 0; i < ESCAPINGS && undo_escapes(&reading); i++)
+        mark_all(&reading, variables);
+    const char *name = NULL;
+    for (size_t at = length, run = 0; at-- > 0;) {
+        const struct mark *mark = &reading.marks[at];
+        run = mark->length > 0 ? run + 1 : 0;
+        name = mark->name != NULL || run <= 1 ? mark->name : name;
+        if (run > 0 && (at == 0 || mark[-1].length == 0))
+            put_stars(text + at, run, bytes - at, name);
+    }
+    free(reading.text);
+    free(reading.origins);
+    free(reading.marks);
     utf8_mend(text);
 }

@@ -11,6 +11,7 @@ from released import last_released
 from agent.test_edge_fleet import fleet
 from rollout.test_release import describe, release, run, versions
 from rollout.test_turns import open_site
+from trail.test_alerts import Receiver
 
 TALK = r'seq 300; printf "\tv$EDGED_VERSION $KEY \033[2J\377\n"; '
 # Each look at its counters finds more requests, of which version 2 has failed a third.
@@ -57,7 +58,7 @@ def test_logs_cross_nodes_and_need_no_quorum() -> None:
     with fleet(2, nodes=3, secure=True) as (cluster, hosts):
         release(cluster, pack(cluster, "1"), "--canary", "web-1")
         assert describe(cluster, "app-1")["guard"]["canary"] == "web-1" and versions(hosts, "app") == ["1", "1"]
-        wanted = dict.fromkeys(["web-0", "web-1"], ["300", "\tv1 *** ?[2J?"])
+        wanted = dict.fromkeys(["web-0", "web-1"], ["300", "\tv1 ***KEY*** ?[2J?"])
         for node in cluster.nodes:
             assert read_logs(cluster, "--lines 2", AUTONOMY_ORCHESTRATOR_URL=node.url) == wanted
         with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -84,7 +85,7 @@ def test_logs_of_a_deleted_version_are_masked_and_bounded() -> None:
         wait_for("its deletion", lambda: not list(hosts[0].artifact("app").glob("versions/*")))
         hosts[0].stop()
         hosts[0].start()
-        assert "\tv1 *** ?[2J?" in read_logs(cluster, "--host web-0 --previous")["web-0"]
+        assert "\tv1 ***KEY*** ?[2J?" in read_logs(cluster, "--host web-0 --previous")["web-0"]
         assert "app has no worker" in ask(cluster, "logs app --host web-0")
         release(cluster, pack(cluster, "2", r"""head -c 99999 /dev/zero | tr '\0' '"'; exec sleep 900"""))
         assert read_logs(cluster) == {"web-0": ['"' * 16384]}
@@ -100,7 +101,21 @@ def test_logs_of_a_deleted_version_are_masked_and_bounded() -> None:
         (cluster.folder / "secrets-2").unlink()
         assert "(withheld: " in ask(cluster, "logs app")
         (hosts[0].artifact("app") / "current/artifact.yaml").unlink()
-        assert "(withheld: its manifest" in ask(cluster, "logs app")
+        assert "the manifest that names it can't be read" in ask(cluster, "logs app")
+
+
+def test_a_broken_environment_file_withholds_the_output_everywhere() -> None:
+    with fleet(1, nodes=1) as (cluster, hosts), Receiver() as chat:
+        run(cluster, "alerts", "targets", "add", "chat", "--url", chat.url("/"), "--form", "text")
+        probe = {"command": ["sh", "-c", f'echo "probe $KEY"; test ! -e {cluster.folder}/sick'], "every": "1s"}
+        release(cluster, pack(cluster, "1", probe=probe), "--wait", prove="1s")
+        (cluster.folder / "secrets-1").write_text("rotated today\nKEY=secret-of-1\n")
+        (cluster.folder / "sick").touch()
+        wait_for("the alert", lambda: any(b"critical" in body for _, body in chat.heard.get("/", [])))
+        views = [cli(cli_env(cluster), *line.split(), check=False).stdout for line in ("logs app", "status app", "fleet describe web-0")]
+        assert "secret-of-1" not in f"{views} {chat.heard} {text_of(hosts[0].log_path)}"
+        assert all("withheld" in view and "secrets-1" in view for view in views[:2]), views
+        chat.stop()
 
 
 def test_logs_name_an_old_agent() -> None:
@@ -120,8 +135,8 @@ def test_rollback_for_errors_keeps_the_last_lines() -> None:
         one, two, three = (pack(cluster, version, f"exec python3 {program} {port}", metrics=metrics) for version in "123")
         release(cluster, one, "--wait", prove="5s")
         said = release(cluster, two, "--wait", prove="20s", code=8)
-        assert "The last lines of app 2 on web-0:" in said and "| KeyError ***" in said, said
-        assert "KeyError ***" in read_logs(cluster, "--previous")["web-0"] and "KeyError" not in ask(cluster, "logs app")
+        assert "The last lines of app 2 on web-0:" in said and "| KeyError ***KEY***" in said, said
+        assert "KeyError ***KEY***" in read_logs(cluster, "--previous")["web-0"] and "KeyError" not in ask(cluster, "logs app")
         for line in "rollout status app-2", "rollout hosts app-2", "rollout history app", "fleet describe web-0", "status app":
             assert "KeyError" not in cli(cli_env(cluster, **viewer), *line.split(), "--output", "json", check=False).stdout
         assert "KeyError" not in ask(cluster, "audit export --format jsonl") + text_of(hosts[0].log_path)
@@ -129,7 +144,7 @@ def test_rollback_for_errors_keeps_the_last_lines() -> None:
         release(cluster, three, "--wait")
         hosts[0].stop()
         for line in "rollout status app-2", "rollout hosts app-2 --output json":
-            assert "KeyError ***" in ask(cluster, line) and "KeyError" not in ask(cluster, line, 0, **viewer)
+            assert "KeyError ***KEY***" in ask(cluster, line) and "KeyError" not in ask(cluster, line, 0, **viewer)
         history = json.loads(ask(cluster, "rollout history app --output json", 0, **viewer))
         rows = [line.split()[:6] for line in ask(cluster, "rollout history app").splitlines()[1:]]
         assert rows == [[f"app-{version}", version, outcome, row["start_at"], "oncall@example.com", "test"]

@@ -190,6 +190,7 @@ def test_attributes_from_macos_are_left_out() -> None:
         assert not refusal(plane, offer_of(write(host.folder / "3.tgz", tarred(about("3"), *entries[1:], (DECOMPOSED, FILE, b"x"))), "3"))
         host.stop()
         host.start()
+        wait_for("the control plane's answer", lambda: host.read("/v1/status")["control_plane"].get("url"))
         check_files_are_put_back(host, "lib/._x.pth", DECOMPOSED)
 
 

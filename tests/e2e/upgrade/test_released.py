@@ -92,7 +92,7 @@ CORRECTED = ["/rollouts/back-unused/revert/version was '1', and is None"]
 ADDED = ["/rollouts/back-failed/actions was [], and is ['repeat', 'give_up']",
          "/rollouts/back-waits/actions was ['rollback'], and is ['rollback', 'pause']"]
 # From level 5 on, a restored cluster waits for its hosts to report.
-UNHEARD = re.compile(r"/rollouts/[^/]+/awaited was None, and is .web-1 \(hasn't reported since the restore\).")
+UNHEARD = re.compile(r"/rollouts/[^/]+/awaited was None, and is .((spare|web-1) \(hasn't reported since the restore\)(, )?)+.")
 
 
 def let_go(node: Node, difference: str) -> bool:

@@ -5,6 +5,7 @@
  *
  * A switch that has begun ends first. The wish is the whole host's, so the journal doesn't have it. */
 #include "agent/core/steps.h"
+#include "base/clock.h"
 
 #define AGAIN_MS     5000u   /* after a failure */
 #define PATIENCE_MS  120000u /* with other artifacts, which may be stuck, or need each other */
@@ -44,6 +45,7 @@ enum unit_state after_leave_loading(struct unit_core *self, const struct unit_ev
         self->drain_must_pass = report->well || (!report->was_looked_at && event->has_keeper);
         set_absence(self, event, ABSENCE_DRAINING);
         SET_TEXT(report->why, "its host is in maintenance");
+        report->drain_failure[0] = '\0';
     }
     if (event->wishes->leave == LEAVE_ANYWAY &&
         self->drain_must_pass) { /* the hook is no obstacle any more */
@@ -69,8 +71,13 @@ uint64_t leave_limit_drain_seconds(const struct unit_core *self)
 
 static enum unit_state fail_leaving(struct unit_core *self, const struct unit_event *event)
 {
-    SET_TEXT(self->report.why, "it can't go into maintenance: %s",
-             self->state == STATE_LEAVE_NOTING_DRAIN ? "the journal can't be written" : event->error.message);
+    const char *cause =
+        self->state == STATE_LEAVE_NOTING_DRAIN ? "the journal can't be written" : event->error.message;
+    char time[TIME_TEXT_BYTES], dated[DETAIL_BYTES];
+    time_format(event->wall_ms, time);
+    SET_TEXT(dated, "at %s, %s", time, cause);
+    report_describe(self->report.drain_failure, dated, event->output);
+    SET_TEXT(self->report.why, "it can't go into maintenance: %s", cause);
     log_error("unit", "the worker keeps running", "artifact=%s why=\"%s\"", self->report.name,
               self->report.why);
     set_absence(self, event, ABSENCE_FAILING);

@@ -24,6 +24,7 @@ void report_describe(char out[DETAIL_BYTES], const char *reason, const char *out
     const char *tail = find_tail(output, DETAIL_BYTES - used - 21);
     if (tail[0])
         (void)text_print(out + used, DETAIL_BYTES - used, "; last lines:\n%s", tail);
+    utf8_mend(out); /* a long line is cut anywhere */
 }
 
 void report_outcome(struct unit_core *self, const char *offer_id, const char *reason)
@@ -73,6 +74,7 @@ void unit_note_journal(struct unit_core *self, enum unit_doing doing)
     report->well &= !is_other && !is_switching;
     if (is_other) {
         report->comparison.verdict = COMPARISON_PENDING;
+        report->drain_failure[0] = '\0';
         report->worker = (struct keeper_status){0}; /* an owed `apply` may come before the next look */
     }
     report->doing = doing;

@@ -70,6 +70,7 @@ struct unit_report {
     bool files;                                          /* the version in use has no worker */
     char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
     enum absence absence;
+    char drain_failure[DETAIL_BYTES]; /* why it last couldn't leave, until the next try or another version */
     struct hold_report hold;
     char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
     struct restart_record restart;                        /* the newest that the control plane has ordered */

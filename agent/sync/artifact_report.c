@@ -192,6 +192,8 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         put(artifact, "left_version", json_string(report->left_version));
         put(artifact, "left_output", json_string(report->left_output));
     }
+    if (node_level >= LEVEL_7 && report->drain_failure[0])
+        put(artifact, "drain_failure", json_string(report->drain_failure));
     const struct answer_diff *diff = &report->comparison;
     if (node_level >= LEVEL_5 && diff->verdict != COMPARISON_PENDING)
         put(artifact, "comparison",

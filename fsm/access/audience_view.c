@@ -107,6 +107,7 @@ static void screen_host(struct screening *self, struct host *host)
         if (text_given(told->detail))
             screen_failure(self, &told->detail);
         choose_text(self, &told->left_output, NULL);
+        screen_text(self, &told->drain_failure);
         screen_comparison(self, &told->comparison);
         if (told->waits != NULL)
             choose_text(self, &told->waits, output_remove_from_wait(told->waits));

@@ -75,6 +75,9 @@ static json_t *artifact_json(struct reader reader, const struct host *host, cons
         json_object_set_new(json, "pinned_by", json_string(row->pin));
     if (host_waits(row) != NULL)
         json_object_set_new(json, "waits", json_string(host_waits(row)));
+    json_object_update_new(json, json_pack("{s:s*, s:s*}", "drain_failure",
+                                           output_remove(row->told.drain_failure, arena), "drain_output",
+                                           output_take(row->told.drain_failure)));
     if (row->told.changed_ms != 0)
         json_object_set_new(json, "files_changed_at", json_of_time(row->told.changed_ms));
     return view_shown(reader.view, json, "artifact", row->told.name);

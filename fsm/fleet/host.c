@@ -113,6 +113,8 @@ static const struct field told_fields[] = {
         .help = "the version that the host has just gone back from"),
     ROW(host_told, left_output, FIELD_TEXT, .max = HOST_DETAIL_BYTES_MAX, .omit_empty = true,
         .level = LEVEL_6, .help = "that worker's last lines"),
+    ROW(host_told, drain_failure, FIELD_TEXT, .max = HOST_DETAIL_BYTES_MAX, .omit_empty = true,
+        .level = LEVEL_7, .help = "when and why its last drain failed, with the hook's last lines"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -266,6 +268,8 @@ bool host_row_is_empty(const struct host_artifact *row)
 
 void host_told_limit(struct host_told *told, uint32_t level)
 {
+    if (level < LEVEL_7)
+        told->drain_failure = NULL;
     if (level < LEVEL_6) {
         told->worker.recent.definitions = told->lease = 0;
         told->facts.is_unprobed = false;

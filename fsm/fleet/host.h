@@ -103,6 +103,7 @@ struct host_told {
     uint64_t lease;     /* names the request for a lease that it makes or holds; 0: none. Since level 6 */
     /* A version that it has gone back from, and that worker's last lines. They are stored only with other news. Since level 6 */
     const char *left_version, *left_output;
+    const char *drain_failure; /* why its last drain failed, with the hook's last lines. Since level 7 */
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {

@@ -86,6 +86,7 @@ static void take_waits(struct host_artifact *row, const struct host_told *told)
     row->told.worker = (struct host_worker){0};
     row->told.waiting_id = told == NULL ? NULL : told->waiting_id;
     row->told.waits = told == NULL ? NULL : told->waits;
+    row->told.drain_failure = told == NULL ? NULL : told->drain_failure;
     row->told.restart = (struct host_restart_end){0};
 }
 

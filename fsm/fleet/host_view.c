@@ -34,7 +34,8 @@ static bool row_differs(const struct host_artifact *row, const struct host_told 
     return !host_told_same(&row->told, now) || !host_facts_same(&row->told.facts, &now->facts) ||
            row->told.lease != now->lease || row->told.comparison.verdict != now->comparison.verdict ||
            !host_text_same(row->told.waiting_id, now->waiting_id) ||
-           !host_text_same(row->told.waits, now->waits) || host_restart_has_ended(row, now);
+           !host_text_same(row->told.waits, now->waits) ||
+           !host_text_same(row->told.drain_failure, now->drain_failure) || host_restart_has_ended(row, now);
 }
 
 static bool differs_from(const struct host *host, const struct host_report *report, uint32_t level)
@@ -434,6 +435,9 @@ static const struct field artifact_fields[] = {
                OR_LEFT_OUT),
     SHAPE_TEXT("pinned_by", .help = "who has pinned it, and why", OR_LEFT_OUT),
     SHAPE_TEXT("waits", .help = "why the host doesn't begin with an offer or a restart yet", OR_LEFT_OUT),
+    SHAPE_TEXT("drain_failure", .help = "when and why its last drain failed", OR_LEFT_OUT),
+    SHAPE_TEXT("drain_output", .help = "the last lines of that hook, for those who may release the artifact",
+               OR_LEFT_OUT),
     SHAPE_TIME("files_changed_at", .help = "by the host's clock, if its files aren't those of the version",
                OR_LEFT_OUT),
     SHAPE_TEXT("why", .help = "it has this version, when one host is asked for", OR_LEFT_OUT),

@@ -58,6 +58,7 @@ void report_fit(struct host_report *report, size_t request_bytes, struct arena *
         for (size_t i = 0; i < report->artifact_count; i++) {
             report_cut_text(arena, &report->artifacts[i].detail, bytes_max);
             report_cut_text(arena, &report->artifacts[i].left_output, bytes_max);
+            report_cut_text(arena, &report->artifacts[i].drain_failure, bytes_max);
             report_cut_text(arena, &report->artifacts[i].waits, bytes_max);
             report_cut_text(arena, &report->artifacts[i].restart.detail, bytes_max);
         }

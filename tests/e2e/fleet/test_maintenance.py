@@ -8,6 +8,7 @@ from harness import Cluster, cli, cli_env, main, wait_for
 from released import releases, unpack
 from rollout.test_release import release, run
 from rollout.test_turns import Site, open_site
+from rollout.test_why import add_person
 
 
 def fleet(site: Site, *words: str, code: int = 0) -> str:
@@ -156,6 +157,17 @@ def test_a_broken_drain_keeps_the_worker_until_it_is_overridden() -> None:
         site.wait_status("app serves nowhere")
         site.start_release("2")
         assert "anyway" not in site.wait_status("its maintenance is done: autonomy fleet undrain web-0")
+
+
+def test_a_broken_drain_shows_its_output_to_those_who_may_release() -> None:
+    with open_site(1, secure=True, drain=["sh", "-c", "echo the balancer refuses password=hunter2; exit 3"]) as site:
+        for _ in range(2):
+            said = fleet(site, "drain", "web-0", "--wait", code=9)
+            assert "| the balancer refuses password=***" in said and "app couldn't be drained" in said and "exit code 3" in said
+            wait_for("the host to give up its turn", lambda: "maintenance" not in site.ask("/v1/hosts/web-0"))
+        seen = cli(cli_env(site.cluster, **add_person(site.cluster, "ann", "viewer")), "fleet", "describe", "web-0", "--output", "json").stdout
+        assert "exit code 3" in seen and "balancer" not in seen, seen
+        assert "balancer" not in cli(cli_env(site.cluster), "audit", "export", "--format", "jsonl").stdout
 
 
 def test_an_older_level_refuses_and_says_how_to_raise_it() -> None:

@@ -22,6 +22,7 @@ struct errand {
     const char *host_id, *host_path, *path;
     bool drains;
     json_t *body, *answer;
+    json_t *before; /* the host before a drain was ordered; NULL: unknown */
     uint64_t deadline_ms;
     uint64_t healthy_ms; /* since when the host has been back; 0: it isn't */
     bool cannot_ask;     /* a node before 0.7.0 has refused the question */
@@ -118,16 +119,55 @@ struct outlook {
     bool is_over;
 };
 
-static struct outlook judge_drain(struct cli *cli, const json_t *host)
+/** A host keeps the failure of an earlier drain until it begins another. Each one has its time. */
+static bool is_old_failure(const struct errand *self, const json_t *failure)
+{
+    const json_t *artifacts = json_object_get(self->before, "artifacts");
+    for (size_t i = 0; i < json_array_size(artifacts); i++)
+        if (json_equal(json_object_get(json_array_get(artifacts, i), "drain_failure"), failure))
+            return true;
+    return false;
+}
+
+/** @return NULL: the host has told of none */
+static const char *report_failure(struct errand *self, const json_t *host)
+{
+    struct cli *cli = self->cli;
+    const json_t *artifacts = json_object_get(host, "artifacts");
+    for (size_t i = 0; i < json_array_size(artifacts); i++) {
+        const json_t *artifact = json_array_get(artifacts, i);
+        json_t *failure = json_object_get(artifact, "drain_failure"),
+               *output = json_object_get(artifact, "drain_output");
+        if (failure == NULL || is_old_failure(self, failure))
+            continue;
+        json_object_update_new(self->answer,
+                               json_pack("{s:s, s:O, s:O*}", "artifact", member_text(cli, artifact, "name"),
+                                         "drain_failure", failure, "drain_output", output));
+        if (output != NULL && !cli->json) {
+            fprintf(cli->out, "%s\n",
+                    printable(cli, voice_fill(cli, "The last lines of the drain of {name}:", artifact)));
+            voice_quote(cli, json_string_value(output));
+            (void)fflush(cli->out);
+        }
+        return voice_fill(cli, "{name} couldn't be drained: {drain_failure} (override: --despite drain)",
+                          artifact);
+    }
+    return NULL;
+}
+
+static struct outlook judge_drain(struct errand *self, const json_t *host)
 {
     const json_t *maintenance = json_object_get(host, "maintenance");
-    if (member_is(cli, maintenance, "state", "out"))
+    if (member_is(self->cli, maintenance, "state", "out"))
         return (struct outlook){.why = NULL};
-    if (!member_is(cli, maintenance, "state", "draining"))
-        return (struct outlook){"a worker couldn't be drained (override: --despite drain), the order came "
-                                "too late, or it was undrained; its agent's log says which",
-                                .is_over = true};
-    return (struct outlook){.why = "its workers have yet to stop"};
+    if (member_is(self->cli, maintenance, "state", "draining"))
+        return (struct outlook){.why = "its workers have yet to stop"};
+    const char *failure = report_failure(self, host);
+    return (struct outlook){failure != NULL
+                                ? failure
+                                : "a worker couldn't be drained (override: --despite drain), the order came "
+                                  "too late, or it was undrained; its agent's log says which",
+                            .is_over = true};
 }
 
 /* All that a node before 0.7.0 can tell. Its hosts' trouble ends the wait only when the time is up. */
@@ -216,7 +256,7 @@ static enum cli_exit await_host(struct errand *self)
             return exit;
         struct outlook outlook = {.why = "no node answers"};
         if (exit == CLI_DONE)
-            outlook = self->drains ? judge_drain(cli, host) : judge_return(self, host, now_ms);
+            outlook = self->drains ? judge_drain(self, host) : judge_return(self, host, now_ms);
         if (outlook.why == NULL)
             print_notes(cli, host);
         json_decref(host);
@@ -244,6 +284,8 @@ static void print_message(const struct errand *self)
 static enum cli_exit carry_out(struct errand *self)
 {
     struct cli *cli = self->cli;
+    if (self->drains && cli_on(cli, "wait"))
+        self->before = voice_read(cli, self->host_path);
     enum cli_exit exit = send_order(self);
     if (exit != CLI_DONE)
         return exit;
@@ -299,6 +341,7 @@ static enum cli_exit run_maintenance(struct cli *cli)
             ? cli_fail(cli, CLI_USAGE, "--despite takes max_parallel, one_per, down and drain")
         : cli_on(cli, "dry-run") ? show_preview(&self)
                                  : carry_out(&self);
+    json_decref(self.before);
     json_decref(self.answer);
     json_decref(self.body);
     return exit;

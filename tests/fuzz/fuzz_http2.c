@@ -9,7 +9,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
     static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0";
     if (length == 0)
         return 0;
-    struct run run = {.random = data[0], .allows_http2 = true};
+    struct run run = {.random = data[0], .allows_http2 = true, .has_budget = true};
     struct bytes text = {0};
     bytes_append(&text, preface, sizeof preface - 1);
     bytes_append(&text, data + 1, length - 1);

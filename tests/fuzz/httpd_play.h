@@ -2,7 +2,8 @@
  *   h, b, w   it pauses at the head, at each piece of the body, when the request is whole
  *   e, c      it answers before the body; it cuts the connection
  *   l, f, s   the answer is long, from a file, a stream
- *   n, x      the answer is 304; it closes the connection */
+ *   n, x, r   the answer is 304; it is the connection's last; it makes room
+ *   p, m      the client is proven; the owner holds much memory */
 #pragma once
 
 #include <errno.h>
@@ -19,6 +20,7 @@
 #define LONG_BYTES     50000u /* more than a block, and than the socket holds */
 #define SOCKET_BYTES   8192
 #define WITH_TLS       0xFFu
+#define MUCH_BYTES     100000u /* three don't fit into half of the budget */
 #define NEVER_MS       3600000u
 
 struct call {
@@ -32,7 +34,7 @@ struct run {
     struct bytes seen, heard; /* by the owner, and by the client */
     uint32_t calls;           /* that have begun and not ended */
     uint32_t places;          /* on_open without on_close */
-    bool allows_http2;
+    bool allows_http2, has_budget;
     bool is_closed;
 
     struct loop *loop;
@@ -90,7 +92,9 @@ static void answer_call(struct httpd_request *request)
     struct httpd_answer answer = {.status = is_asked(request, 'n') ? 304 : 200,
                                   .headers = headers,
                                   .header_count = 1u + is_asked(request, 'x'),
-                                  .omits_date = true};
+                                  .omits_date = true,
+                                  .is_last = is_asked(request, 'x'),
+                                  .makes_room = is_asked(request, 'r')};
     if (request->fault != NULL) {
         answer.status = request->fault->status;
     } else if (is_asked(request, 's')) {
@@ -119,6 +123,8 @@ static void on_head(struct httpd_request *request)
     struct run *run = request->client;
     struct call *call = request->owner = memory_zero(1, sizeof *call);
     call->request = request;
+    request->is_proven = is_asked(request, 'p');
+    request->held_bytes = is_asked(request, 'm') ? MUCH_BYTES : 0;
     CHECK(++run->calls <= run->places, "a request has no place");
     bytes_printf(&run->seen, "\n%s %s %s ", request->method, request->path, request->query);
     bytes_append(&run->seen, request->headers.data, request->headers.bytes);
@@ -252,6 +258,7 @@ static void play(struct run *self, struct span text, bool is_encrypted)
     static struct httpd_counts counts;
     static struct httpd_options options = {.handlers = &handlers,
                                            .counts = &counts,
+                                           .threads = 1,
                                            .head_bytes_max = HEAD_BYTES_MAX,
                                            .head_ms = NEVER_MS,
                                            .body_ms = NEVER_MS,
@@ -261,6 +268,7 @@ static void play(struct run *self, struct span text, bool is_encrypted)
     CHECK(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends) == 0, "errno %d", errno);
     (void)setsockopt(ends[1], SOL_SOCKET, SO_SNDBUF, &(int){SOCKET_BYTES}, sizeof(int));
     options.context = self;
+    options.budget_bytes = self->has_budget ? 6 * MUCH_BYTES : 0;
     options.allows_http2 = self->allows_http2;
     options.tls = is_encrypted ? sample_node() : NULL;
     self->loop = loop = loop != NULL ? loop : loop_new(&options, NULL);

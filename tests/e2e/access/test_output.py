@@ -197,7 +197,7 @@ class Scene:
         assert node["detail"] == "version 2 failed to start: it stopped with exit code 1" and "output" not in node, node
         [whole] = self.node.ask("GET", "/v1/rollouts/start-2/nodes").json()["items"]
         assert whole["detail"] == f"{node['detail']}; last lines:\n{whole['output']}", whole
-        assert whole["output"].endswith("PRIVATE-start *** db://u:***@db")
+        assert whole["output"].endswith("PRIVATE-start ***KEY*** db://u:***@db")
         for who in sorted(set(tokens) - set(SEES)):
             check_answers(who, dict(self.send(tokens[who], changes)))
 

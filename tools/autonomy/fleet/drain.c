@@ -284,6 +284,8 @@ static void print_message(const struct errand *self)
 static enum cli_exit carry_out(struct errand *self)
 {
     struct cli *cli = self->cli;
+    if (cli_client(cli) == NULL)
+        return CLI_USAGE;
     if (self->drains && cli_on(cli, "wait"))
         self->before = voice_read(cli, self->host_path);
     enum cli_exit exit = send_order(self);

@@ -224,6 +224,9 @@ static void undo(struct play *play, const char *version)
     size_t i;
     struct view *view = view_open(play->fleet.fixture->fsm);
     const enum error_code code = view_undo(view, "web", version, &said, &error);
+    /* The version may be the only way back for some hosts, and then the operator has to insist. */
+    const char *how =
+        reader_meta(view_reader(view))->level >= LEVEL_5 ? ROLLBACK ", \"despite_way_back\": true" : ROLLBACK;
     view_close(view);
     assert_true(code == ERROR_OK || code == ERROR_NOT_FOUND);
     if (json_array_size(json_object_get(said, "plans")) == 0) {
@@ -232,12 +235,12 @@ static void undo(struct play *play, const char *version)
     }
     const char *taken_back = json_string_value(json_object_get(said, "version"));
     const json_int_t progress = progress_beside(play, taken_back);
-    const struct preview preview = preview_run(
-        play->fleet.fixture, "rollout.recover",
-        arena_printf(&play->fleet.fixture->arena, "{\"plan_id\": \"%s\", \"reason\": \"r\"" ROLLBACK "}",
-                     json_string_value(json_array_get(json_object_get(said, "plans"), 0))));
+    const struct preview preview =
+        preview_run(play->fleet.fixture, "rollout.recover",
+                    arena_printf(&play->fleet.fixture->arena, "{\"plan_id\": \"%s\", \"reason\": \"r\"%s}",
+                                 json_string_value(json_array_get(json_object_get(said, "plans"), 0)), how));
     json_array_foreach(json_object_get(said, "plans"), i, plan)
-        act(play->fleet.fixture, json_string_value(plan), "rollout.recover", ROLLBACK);
+        act(play->fleet.fixture, json_string_value(plan), "rollout.recover", how);
     settle_all(play);
     const bool stood_still = progress_beside(play, taken_back) == progress;
     const char *untruth = stood_still ? find_untruth(play, &before, said) : NULL;

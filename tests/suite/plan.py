@@ -14,7 +14,7 @@ from jobs import Job, call_shell
 from tiers import COSTLY_TIERS, MERGE_TIERS, ORDINARY, RELEASE_TIERS, ROOT, SCHEDULED_TIERS, Row
 
 QUICK_PROGRAMS = ["autonomyd", "autonomy", "edged", "edgectl", "sample-worker", "sim"]
-ALL_PROGRAMS = [*QUICK_PROGRAMS, "sim-whole", "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench",
+ALL_PROGRAMS = [*QUICK_PROGRAMS, "sim-whole", "model", "autonomyd-next", "chaos-workload", "chaos-check", "autonomy_bench", "audit_bench",
                 "state_edit", "slow-disk", "failing-calls"]
 REFERENCES = ("unit/tools/autonomy/test_reference", "unit/node/api/test_reference", "unit/node/api/test_metrics")  # of generated pages
 QUARTER_TIERS = ORDINARY, ("long",), ("upgrades",)

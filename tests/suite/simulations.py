@@ -87,6 +87,7 @@ DRAWN = {
     "sweep_blocked_ports": (3000, "sim-whole --scenario blocked-port"),
     "sweep_whole": (500, "sim-whole --minutes 3"),
 }
+MODEL_PARTS = ("small", "bugs", "designs", "exceptions", "large")
 SEEDS_MAX = max(count for count, _ in DRAWN.values())
 EACH_SCENARIO = """failed=0
 for name in $("$0" --help | sed -n 's/^Scenarios://p'); do
@@ -101,6 +102,7 @@ def list_jobs(seed: int, preset: str) -> dict[str, Job]:
     lines |= {name: f"{line} --seeds {first}..{first + count - 1}" for name, (count, line) in DRAWN.items()}
     commands = {name: [*line.split(), "--each"] for name, line in lines.items()}
     commands |= {"mutants": ["sim", "--mutants"], "whole_mutants": ["sim-whole", "--mutants"]}
+    commands |= {f"model_{part}": ["model", "--checks", str(ROOT / "chaos/model/checks.txt"), part] for part in MODEL_PARTS}
     commands = {name: [str(folder / program), *words] for name, (program, *words) in commands.items()}
     commands["drawn_scenarios"] = ["sh", "-c", EACH_SCENARIO, str(folder / "sim-whole"), str(first)]
     return {f"sim/{name}": Job(f"sim/{name}", command, {}) for name, command in commands.items()}

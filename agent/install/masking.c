@@ -76,7 +76,8 @@ static void mask_or_withhold(struct secrets *self, char *text, size_t bytes)
     arena_done(&self->arena);
 }
 
-void masking_clean_text(const struct unit *self, char *text, size_t bytes)
+/** @param is_of_action  only the action's own command has printed it, so a gap in another version's file hides nothing */
+static void clean_text(const struct unit *self, char *text, size_t bytes, bool is_of_action)
 {
     const struct unit_action *action = &self->action;
     const char *in_use = self->core.journal.now.sha256,
@@ -86,11 +87,18 @@ void masking_clean_text(const struct unit *self, char *text, size_t bytes)
         return;
     secrets_init(&secrets, self->folder);
     add_file(&secrets, self->artifact.worker.environment_file);
-    if (text_given(at_work) && strcmp(at_work, self->loaded) != 0)
+    if (text_given(at_work) && strcmp(at_work, self->loaded) != 0) {
+        secrets.gap = is_of_action ? NULL : secrets.gap;
         (void)add_version(&secrets, at_work);
-    else if (!text_given(at_work) && !self->loaded[0] && in_use[0])
+    } else if (action->kind == ACTION_LOOK && in_use[0] && strcmp(in_use, self->loaded) != 0) {
         (void)add_version(&secrets, in_use);
+    }
     mask_or_withhold(&secrets, text, bytes);
+}
+
+void masking_clean_text(const struct unit *self, char *text, size_t bytes)
+{
+    clean_text(self, text, bytes, false);
 }
 
 bool masking_clean_log(const char *folder, const char *sha256, char *text, size_t bytes,
@@ -113,11 +121,17 @@ static void clean_reason(const struct unit *self, char reason[KEEPER_REASON_BYTE
         masking_clean_text(self, reason + (output - reason), KEEPER_REASON_BYTES - (size_t)(output - reason));
 }
 
+void masking_clean_look(const struct unit *self, struct unit_event *look)
+{
+    masking_clean_text(self, look->output, sizeof look->output);
+    clean_reason(self, look->look.why);
+}
+
 void masking_clean_event(const struct unit *self, struct unit_event *event)
 {
-    masking_clean_text(self, event->output, sizeof event->output);
+    clean_text(self, event->output, sizeof event->output, true);
     clean_reason(self, event->probe.why);
     clean_reason(self, event->look.why);
     if (self->action.kind == ACTION_HOLD && event->error.code == ERROR_BUSY)
-        masking_clean_text(self, event->error.message, sizeof event->error.message);
+        clean_text(self, event->error.message, sizeof event->error.message, true);
 }

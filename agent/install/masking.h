@@ -10,6 +10,9 @@ struct unit_event;
 /** Uses the `environment_file` of the version in use, and of the one that the current action is about.
  * @param bytes  of the room that `text` is in */
 void masking_clean_text(const struct unit *self, char *text, size_t bytes);
+/** A look at the worker in the middle of an action. */
+void masking_clean_look(const struct unit *self, struct unit_event *look);
+/** The result of the action. */
 void masking_clean_event(const struct unit *self, struct unit_event *event);
 /** Uses the `environment_file` of one version in an artifact's folder. Any thread.
  * @return false: its manifest can't be read, so `version` isn't set */

@@ -94,7 +94,7 @@ bool unit_may_continue(void *context)
         unit_may_look(&self->core, now_ms)) {
         struct unit_event look = {.now_ms = now_ms};
         look_at_version(self, &look);
-        masking_clean_event(self, &look);
+        masking_clean_look(self, &look);
         unit_note_look(&self->core, &look);
         unit_publish(self);
         drift_look(self);

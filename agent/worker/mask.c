@@ -1,9 +1,12 @@
 #include "agent/worker/mask.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+
+/* Fuzzed by: edge */
 
 #define STARS     "***"
 #define ELLIPSIS  "..."
@@ -97,38 +100,64 @@ static size_t measure_quoted(const char *value, char quote)
     return length;
 }
 
-/** After a colon only a quoted value counts, since "invalid token: expired" is a sentence. */
+/** Up to a blank, or to the next argument of a URL. */
+static size_t measure_bare(const char *value)
+{
+    const size_t word = strcspn(value, BLANKS "\"");
+    for (size_t at = 1; at < word; at++) {
+        const size_t name = value[at] == '&' ? strspn(value + at + 1, "abcdefghijklmnopqrstuvwxyz_") : 0;
+        if (name > 1 && value[at + 1 + name] == '=')
+            return at;
+    }
+    return word;
+}
+
+/** After a colon, "invalid token: expired" and "unexpected token: '}'" are sentences. */
 static void mark_assigned(const struct reading *self, const char *after_key)
 {
-    const char *sign = after_key + is_quote(*after_key);
+    const bool is_member = is_quote(*after_key);
+    const char *sign = after_key + is_member;
     sign += strspn(sign, " ");
     if ((*sign != '=' && *sign != ':') || sign[1] == '=')
         return;
-    const char *value = sign + 1 + (sign[1] == '>');
-    const size_t blanks = strspn(value, " ");
-    if (is_quote(value[blanks])) {
-        mark_secret(self, value + blanks + 1, measure_quoted(value + blanks + 1, value[blanks]), NULL);
+    const char *value = sign + 1 + (sign[1] == '>'), *first = value + strspn(value, " ");
+    const char *quote = first + (*first == '[' || *first == 'b'); /* a list, or Python's bytes */
+    if (is_quote(*quote)) {
+        const size_t length = measure_quoted(quote + 1, *quote);
+        mark_secret(self, quote + 1, *sign == '=' || is_member || length > 2 ? length : 0, NULL);
     } else if (*sign == '=') {
-        value += sign[-1] == ' ' ? blanks : 0;
-        mark_secret(self, value, strcspn(value, BLANKS "\""), NULL);
+        value = sign[-1] == ' ' ? first : value;
+        mark_secret(self, value, measure_bare(value), NULL);
+    } else if (is_member) {
+        mark_secret(self, first, strspn(first, "0123456789"), NULL);
     }
 }
 
-static void mark_after_words(const struct reading *self)
+/** Neither case nor `separators` count. @return what follows the word; NULL: the text doesn't begin with it */
+static const char *skip_word(const char *text, const char *word, const char *separators)
 {
-    static const char *const keys[] = {"password",   "passwd",     "passphrase", "secret",
-                                       "token",      "apikey",     "api_key",    "api-key",
-                                       "secret_key", "access_key", "private_key"};
-    static const char *const schemes[] = {"bearer ", "authorization: basic "};
+    for (; *word != '\0'; word++) {
+        if (*word == '_')
+            text += strspn(text, separators);
+        else if (tolower((unsigned char)*text++) != *word)
+            return NULL;
+    }
+    return text;
+}
+
+static void mark_after_words(const struct reading *self, const char *at)
+{
+    static const char *const keys[] = {"password", "passwd",     "passphrase", "secret",     "token",
+                                       "api_key",  "secret_key", "access_key", "private_key"};
+    static const char *const schemes[] = {"bearer ", "authorization_basic "};
+    const char *rest;
     for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
-        for (const char *at = self->text; (at = strcasestr(at, keys[i])) != NULL;)
-            mark_assigned(self, at += strlen(keys[i]));
+        if ((rest = skip_word(at, keys[i], "_-")) != NULL)
+            mark_assigned(self, rest);
     for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++)
-        for (const char *at = self->text; (at = strcasestr(at, schemes[i])) != NULL;) {
-            at += strlen(schemes[i]);
-            const size_t length = strcspn(at, BLANKS "\"'");
-            mark_secret(self, at, length >= MASK_BYTES_MIN ? length : 0, NULL);
-        }
+        if ((rest = skip_word(at, schemes[i], "\"':=>[ ")) != NULL &&
+            strcspn(rest, BLANKS "\"']") >= MASK_BYTES_MIN)
+            mark_secret(self, rest, strcspn(rest, BLANKS "\"']"), NULL);
 }
 
 /* --- escapes --- */
@@ -169,12 +198,23 @@ static size_t write_letter(uint32_t letter, char *out)
     return bytes;
 }
 
-/** @return false: there was nothing to undo */
+/** @return its length; 0: there is none */
+static size_t measure_colour(const char *text)
+{
+    const size_t length = strncmp(text, "\033[", 2) == 0 ? 2 + strspn(text + 2, "0123456789;") : 0;
+    return length > 0 && text[length] == 'm' ? length + 1 : 0;
+}
+
+/** Colours go too. @return false: there was nothing to undo */
 static bool undo_escapes(const struct reading *self)
 {
     size_t from = 0, to = 0;
     while (self->text[from] != '\0') {
         uint32_t letter;
+        if (measure_colour(self->text + from) > 0) {
+            from += measure_colour(self->text + from);
+            continue;
+        }
         const size_t origin = self->origins[from], length = read_escape(self->text + from, &letter);
         self->text[to] = self->text[from];
         from += length > 0 ? length : 1;
@@ -195,16 +235,16 @@ static void mark_all(const struct reading *self, const struct variable *variable
         mark_variable(self, one);
     for (const char *at = self->text; (at = find_password(at, &length)) != NULL; at += length)
         mark_secret(self, at, length, NULL);
-    mark_after_words(self);
+    for (const char *at = self->text; *at != '\0'; at++)
+        mark_after_words(self, at);
 }
 
 /** @param bytes  of the room from `at` on */
 static void put_stars(char *at, size_t length, size_t bytes, const char *name)
 {
-    const size_t rest = strlen(at + length) + 1,
-                 named = name != NULL ? strlen(name) + 2 * strlen(STARS) : SIZE_MAX,
+    const size_t rest = strlen(at + length) + 1, named = name != NULL ? strlen(name) + 2 * strlen(STARS) : 0,
                  plain = length < strlen(STARS) ? length : strlen(STARS);
-    const bool shows_name = named <= bytes - rest;
+    const bool shows_name = name != NULL && named <= bytes - rest;
     memmove(at + (shows_name ? named : plain), at + length, rest);
     memset(at, '*', shows_name ? named : plain);
     if (shows_name)

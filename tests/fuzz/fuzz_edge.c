@@ -10,6 +10,7 @@
 #include "agent/sync/second_state.h"
 #include "agent/worker/counters.h"
 #include "agent/worker/environment_file.h"
+#include "agent/worker/mask.h"
 #include "base/archive/artifact.h"
 #include "base/archive/tarball_rules.h"
 #include "base/evaluation/flag_difference.h"
@@ -48,6 +49,10 @@ static void check_environment(struct span text, struct arena *arena)
 {
     struct environment_file file;
     environment_file_parse("app.env", text, arena, &file);
+    char *output = arena_text(arena, text.data,
+                              text.bytes < 1000 ? text.bytes : 1000); /* a worker prints its own file */
+    mask_secrets(output, strlen(output) + 1, file.variables[SYNTAX_SYSTEMD]);
+    CHECK(utf8_valid(output, strlen(output)), "masked output has no JSON form");
     if (environment_file_difference(&file, arena))
         return;
     for (const struct variable *old = file.variables[SYNTAX_LITERAL]; old; old = old->next) {

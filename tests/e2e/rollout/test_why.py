@@ -116,6 +116,9 @@ def test_a_broken_environment_file_withholds_the_output_everywhere() -> None:
         assert "secret-of-1" not in f"{views} {chat.heard} {text_of(hosts[0].log_path)}"
         assert all("withheld" in view and "secrets-1" in view for view in views[:2]), views
         chat.stop()
+        fix = {"name": "app", "version": "2", "check": ["sh", "-c", "echo unknown key; false"], "worker": {"command": ["sleep", "900"]}}
+        run(cluster, "rollout", "plan", "create", "--artifact-file", Archive(cluster.folder, fix, mode="w").path, "--publish")
+        wait_for("the output of the fix, whatever the old file", lambda: "unknown key" in text_of(hosts[0].log_path))
 
 
 def test_logs_name_an_old_agent() -> None:

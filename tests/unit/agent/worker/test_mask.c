@@ -55,6 +55,12 @@ static void secrets_become_stars(void **state)
         {"\"{\\\"password\\\":\\\"hunter2\\\"}\"", "\"{\\\"password\\\":\\\"***\\\"}\""},
         {"{ password: 'hunter2' } {\"token\"=>\"abcd\"}", "{ password: '***' } {\"token\"=>\"***\"}"},
         {"Authorization: Bearer ey.J-x_z= failed", "Authorization: Bearer *** failed"},
+        {"{\"authorization\":\"Basic dXNlcjpw\"} Authorization:[Basic dXNlcjpw]",
+         "{\"authorization\":\"Basic ***\"} Authorization:[Basic ***]"},
+        {"{\"secretAccessKey\":\"abcd\",\"password\":12345,\"token\":[\"abcd\"]}",
+         "{\"secretAccessKey\":\"***\",\"password\":***,\"token\":[\"***\"]}"},
+        {"\033[1mpassword\033[0m=hunter2 password=b'a bc'", "\033[1mpassword\033[0m=*** password=b'***'"},
+        {"/?token=abcd&error=denied", "/?token=***&error=denied"},
         {"authorization: Basic dXNlcjpw", "authorization: Basic ***"},
     };
     (void)state;
@@ -69,6 +75,8 @@ static void harmless_text_stays(void **state)
                                         "invalid token: expired; wrong password for me",
                                         "if token == null, password= is empty",
                                         "no Bearer token",
+                                        "Unexpected token: '}'",
+                                        "{\"token\":null}",
                                         "C:\\users\\u12 \\ud83d \\u0000 \\"};
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)

@@ -117,6 +117,8 @@ const char *programs_find_platform(const char *path)
         return elf.e_machine == EM_X86_64    ? "Linux on amd64"
                : elf.e_machine == EM_AARCH64 ? "Linux on arm64"
                                              : "another processor";
+    if (memcmp(head, "MZqFpD", 6) == 0) /* Cosmopolitan's programs are shell scripts too */
+        return NULL;
     return is_for_macos(head) ? "macOS" : memcmp(head, "MZ", 2) == 0 && strlen(head) < 64 ? "Windows" : NULL;
 }
 

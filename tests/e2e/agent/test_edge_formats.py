@@ -204,6 +204,10 @@ def test_program_for_another_platform_is_named_and_a_bare_script_runs() -> None:
             said = refusal(plane, offer_of(archive, str(version)))
             assert f"./run is built for {platform}, which this host can't run" in said if platform else not said, said
         wait_ran(host, "3")
+        portable = b"MZqFpD='\n\0\0'\n" + programs[""]  # as llamafile begins
+        archive = write(host.folder / "4.tgz", tarred(about("4", "worker: {command: [./run]}"), ("run", 0o755, portable)))
+        assert not refusal(plane, offer_of(archive, "4"))
+        wait_ran(host, "4")
 
 
 def refused_everywhere() -> dict[str, tuple[bytes, str]]:

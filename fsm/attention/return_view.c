@@ -40,6 +40,41 @@ static void find_drain(struct judgement *self)
                           look_for_drain, self, &latched);
 }
 
+/* When an artifact went down, by the drains and undrains before that. */
+struct fall {
+    struct view *view;
+    const struct verdict *verdict;
+    uint64_t undrained_ms; /* the oldest that has been met */
+    uint32_t records;
+    bool was_in_maintenance;
+};
+
+static bool look_before_fall(void *context, const struct audit_record *record)
+{
+    struct fall *self = context;
+    const bool is_done = record->outcome == AUDIT_SUCCESS;
+    if (is_done && strcmp(record->event_name, EVENT_HOST_UNDRAINED) == 0)
+        self->undrained_ms = record->timestamp;
+    if (!is_done || strcmp(record->event_name, EVENT_HOST_DRAINED) != 0 ||
+        verdict_is_down_since(self->verdict, self->view, record->timestamp))
+        return ++self->records < RECORDS_MAX;
+    self->was_in_maintenance =
+        verdict_is_down_since(self->verdict, self->view, self->undrained_ms + CONFIRM_PATIENCE_MS);
+    return false;
+}
+
+/* A second drain doesn't excuse what has never come back from the first. */
+static bool was_down_before(const struct judgement *self, const struct verdict *verdict)
+{
+    struct fall fall = {.view = self->view, .verdict = verdict};
+    struct error latched = {0};
+    if (!verdict_is_down_since(verdict, self->view, self->drained_ms))
+        return false;
+    (void)!view_audit(self->view, &(struct audit_filter){.resource = self->host->host_id}, false, 0,
+                      look_before_fall, &fall, &latched);
+    return !fall.was_in_maintenance;
+}
+
 /* The worst one stays. */
 static void conclude(struct judgement *self, enum return_state state, const char *message)
 {
@@ -59,8 +94,7 @@ static void judge_artifact(struct judgement *self, const struct host_artifact *r
     const char *name = self->judged = row->told.name;
     if (verdict.state == SERVING_ABSENT)
         return;
-    if ((row->evidence.ran_count == 0 && host_row_has_nothing(row)) ||
-        verdict_is_down_since(&verdict, self->view, self->drained_ms)) {
+    if ((row->evidence.ran_count == 0 && host_row_has_nothing(row)) || was_down_before(self, &verdict)) {
         json_array_append_new(self->notes,
                               json_sprintf("%s doesn't serve there, and didn't before the drain", name));
         return;

@@ -137,6 +137,15 @@ def test_a_shutdown_is_reported_and_a_dead_host_ends_no_wait() -> None:
         fleet(site, "undrain", "web-1", "--wait", "3s", "--healthy-for", "1s", code=11)
 
 
+def test_a_second_drain_excuses_nothing_that_the_first_has_broken() -> None:
+    with open_site(2) as site:
+        fleet(site, "drain", "web-0", "--wait")
+        site.set("nostart-web-0")
+        fleet(site, "undrain", "web-0", "--wait", code=9)
+        fleet(site, "drain", "web-0", "--wait")
+        assert "is in service" not in fleet(site, "undrain", "web-0", "--wait", code=9)
+
+
 def test_a_release_spares_the_last_host_and_names_the_way_out() -> None:
     with open_site(2) as site, site.keeps_serving(1):
         fleet(site, "drain", "web-0", "--wait")

@@ -216,8 +216,9 @@ static struct outlook judge_return(struct errand *self, const json_t *host, uint
     self->healthy_ms = self->healthy_ms != 0 ? self->healthy_ms : clock_monotonic_ms();
     if (!was_watched)
         return (struct outlook){.why = "it hasn't been healthy for long enough"};
-    return (struct outlook){.why = json_is_false(json_object_get(back, "has_answered")) ? "it doesn't answer"
-                                                                                        : NULL};
+    return (struct outlook){.why = json_is_false(json_object_get(back, "has_answered"))
+                                       ? "it has yet to confirm that it serves"
+                                       : NULL};
 }
 
 static enum cli_exit read_host(struct errand *self, uint64_t now_ms, json_t **out)

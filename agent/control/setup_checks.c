@@ -18,8 +18,6 @@
 #include "base/limits.h"
 #include "base/process/set_up.h"
 
-/* Not fuzzed. Input: what the host's own systemctl prints */
-
 #define UNITS_MAX        96u
 #define ANSWER_BYTES_MAX (1u << 20)
 #define ARENA_BYTES      (4u << 20)

@@ -93,8 +93,9 @@ uint32_t ofrep_answer(const struct flag_snapshot *flags, const struct ofrep_ques
     const json_t *context = NULL;
     struct ofrep_question asked = *question;
     char *key = question->key != NULL ? text_copy(question->key) : NULL;
-    for (char *at = key; at != NULL && (at = strchr(at, '+')) != NULL;)
-        *at = ' '; /* Ruby escapes a space in this way, and no key has a plus */
+    for (size_t i = 0; key != NULL && key[i] != '\0'; i++)
+        if (key[i] == '+') /* Ruby escapes a space in this way, and no key has a plus */
+            key[i] = ' ';
     asked.key = key;
     const uint32_t status =
         read_context(&asked, &body, &context, out) ? evaluate(flags, &asked, context, out) : 400;

@@ -311,7 +311,8 @@ struct alerts *alerts_open(struct service *service, struct readings *readings)
     struct alerts *self = memory_zero(1, sizeof *self);
     self->service = service;
     self->readings = readings;
-    self->outside = outside_open(service->loop, service->config);
+    self->outside =
+        outside_open(service->loop, service->config->outside_proxy, service->config->outside_no_proxy);
     self->lost = lost_open(service, self->outside);
     self->lookout = lookout_open(service);
     return self;

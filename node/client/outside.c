@@ -14,7 +14,6 @@
 #include "base/net/http_call.h"
 #include "base/net/resolver.h"
 #include "node/client/locate.h"
-#include "node/config.h"
 
 #define IDLE_MS 1000 /* without anything to do; a new request wakes the thread */
 
@@ -37,7 +36,8 @@ struct outside_post {
 };
 
 struct outside {
-    const struct config *config;
+    const char *proxy;
+    const char *no_proxy;
     uv_thread_t thread;
     uv_mutex_t mutex; /* over what follows, up to the async handle */
     struct outside_post *asked, *finished;
@@ -265,12 +265,12 @@ static bool is_listed(const char *list, const char *host)
 }
 
 /* @return NULL: the request goes directly */
-static const char *find_proxy(const struct config *config, const char *url)
+static const char *find_proxy(const struct outside *self, const char *url)
 {
     char host[ADDRESS_BYTES_MAX];
     address_host(url, host);
     const bool is_local = strncmp(host, "127.", 4) == 0 || is_listed("localhost,::1", host);
-    return is_local || is_listed(config->outside_no_proxy, host) ? NULL : config->outside_proxy;
+    return is_local || is_listed(self->no_proxy, host) ? NULL : self->proxy;
 }
 
 struct outside_post *outside_post(struct outside *self, const struct outside_request *request)
@@ -290,7 +290,7 @@ struct outside_post *outside_post(struct outside *self, const struct outside_req
     http_call_header(&post->headers, "Expect:"); /* no waiting for 100-continue */
     post->deadline_ms = clock_monotonic_ms() + request->timeout_ms;
     post->done = request->done;
-    const char *proxy = request->proxy ? request->proxy : find_proxy(self->config, request->url);
+    const char *proxy = request->proxy ? request->proxy : find_proxy(self, request->url);
     post->proxy = proxy ? text_copy(proxy) : NULL;
     post->ca = request->ca ? http_call_open_ca(span_text(request->ca), post->ca_path) : -1;
     post->ca_file = request->ca ? post->ca_path : request->ca_file;
@@ -311,11 +311,12 @@ void outside_forget(struct outside_post *post)
         post->done = NULL;
 }
 
-struct outside *outside_open(struct uv_loop_s *loop, const struct config *config)
+struct outside *outside_open(struct uv_loop_s *loop, const char *proxy, const char *no_proxy)
 {
     CHECK(curl_global_init(CURL_GLOBAL_DEFAULT) == 0, "libcurl has no memory");
     struct outside *self = memory_zero(1, sizeof *self);
-    self->config = config;
+    self->proxy = proxy;
+    self->no_proxy = no_proxy;
     self->answered = memory_zero(1, sizeof *self->answered);
     self->multi = curl_multi_init();
     CHECK(self->multi != NULL && uv_mutex_init(&self->mutex) == 0, "a thread needs memory");

@@ -15,7 +15,6 @@
 #define OUTSIDE_ANSWER_BYTES 4096u /* read of an answer's body by default; the rest is left */
 #define OUTSIDE_DETAIL_BYTES 256u
 
-struct config;
 struct uv_loop_s;
 struct outside;
 struct outside_post;
@@ -44,8 +43,8 @@ struct outside_request { /* everything is copied */
     void *context;
 };
 
-/** @param config  for `outside.proxy`; borrowed until outside_close() */
-struct outside *outside_open(struct uv_loop_s *loop, const struct config *config);
+/** @param proxy, no_proxy  the node's settings of these names, or NULL; borrowed until outside_close() */
+struct outside *outside_open(struct uv_loop_s *loop, const char *proxy, const char *no_proxy);
 /** @return NULL: OUTSIDE_POSTS_MAX are under way */
 struct outside_post *outside_post(struct outside *self, const struct outside_request *request);
 /** Its `done` will not run. What has left is on its way. */

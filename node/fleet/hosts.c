@@ -435,8 +435,7 @@ static void refuse_twin(struct hosts *self, struct heard *host, const struct ser
 static void hear_stream(struct hosts *self, const struct service_call *call, const struct host_report *agent)
 {
     struct heard *host = find(self, span_hash(span_text(agent->host_id)), agent->host_id);
-    const bool is_known =
-        host != NULL && agent->incarnation != NULL && strcmp(host->agent, agent->incarnation) == 0;
+    const bool is_known = host != NULL && agent->incarnation && strcmp(host->agent, agent->incarnation) == 0;
     if (is_known && call->number > host->number) {
         host->number = call->number;
         host->has_moved = true;

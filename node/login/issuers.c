@@ -67,7 +67,8 @@ static struct outside_post *send_request(const struct published *to, struct outs
     if (self->closing)
         return NULL;
     if (self->outside == NULL)
-        self->outside = outside_open(self->service->loop, self->service->config);
+        self->outside = outside_open(self->service->loop, self->service->config->outside_proxy,
+                                     self->service->config->outside_no_proxy);
     request.headers[0] = "Accept: application/json";
     request.ca = to->issuer.ca;
     request.proxy = to->issuer.proxy;

@@ -770,7 +770,9 @@ struct prometheus *prometheus_open(struct service *service)
     struct prometheus *self = memory_zero(1, sizeof *self);
     self->service = service;
     self->outside =
-        service->config->prometheus_url != NULL ? outside_open(service->loop, service->config) : NULL;
+        service->config->prometheus_url != NULL
+            ? outside_open(service->loop, service->config->outside_proxy, service->config->outside_no_proxy)
+            : NULL;
     return self;
 }
 

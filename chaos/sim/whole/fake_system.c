@@ -141,9 +141,9 @@ static void end_post(struct worker_job *job)
     free(post);
 }
 
-struct outside *outside_open(struct uv_loop_s *loop, const struct config *config)
+struct outside *outside_open(struct uv_loop_s *loop, const char *proxy, const char *no_proxy)
 {
-    (void)config;
+    (void)proxy, (void)no_proxy;
     struct outside *self = memory_zero(1, sizeof *self);
     CHECK(worker_open(loop, "outside", &self->worker, NULL) == ERROR_OK,
           "a simulated worker needs only memory");

@@ -1,4 +1,4 @@
-"""What a team meets on its first days: jobs that release together, a folder that root has made, a new host, and a service that counts its probes."""
+"""What a team meets on its first days: jobs that release together, a folder of root's, a new host, and a service that counts its probes."""
 import os
 import shutil
 import sys
@@ -70,7 +70,8 @@ def test_new_host_that_lacks_a_value_has_just_joined() -> None:
                 release(cluster, Archive(cluster.folder, {"name": "app", "version": version, "worker": {"command": ["sleep", "${PAUSE}"]}}))
             for name in "new", "newer":
                 with Host(urls, name=name, **enrol(cluster, name)):
-                    said = wait_for("a suspect", lambda: "It began" in (text := cli(cli_env(cluster), "status", "app", check=False).stdout) and text)
+                    said = wait_for("a suspect",
+                                    lambda: "It began" in (text := cli(cli_env(cluster), "status", "app", check=False).stdout) and text)
                     assert f"after {name} joined" in " ".join(said.split()) and "a rollback" not in said, said
                 run(cluster, "fleet", "remove", name, "--yes")
                 if name == "new":
@@ -83,7 +84,8 @@ def test_probes_of_a_warming_version_are_not_its_errors() -> None:
 
         def pack(version: str, warm_s: int, scheme: str = "http") -> Archive:
             metrics = {"url": f"{url}/metrics".replace("http", scheme), "requests": "requests", "errors": 'requests{code="503"}'}
-            worker = {"command": [sys.executable, "-S", "app.py", str(port), str(warm_s)], "probe": {"http": url, "every": "200ms"}, "metrics": metrics}
+            worker = {"command": [sys.executable, "-S", "app.py", str(port), str(warm_s)], "probe": {"http": url, "every": "200ms"},
+                      "metrics": metrics}
             return Archive(cluster.folder, {"name": "app", "version": version, "worker": worker}, lambda tar: add_file(tar, "app.py", WARMING))
         release(cluster, pack("1", 0))
         release(cluster, pack("2", 6), prove="10s")

@@ -13,7 +13,6 @@
 
 #include "base/net/resolver.h"
 #include "node/client/outside.h"
-#include "node/config.h"
 #include "support/canned.h"
 
 struct heard {
@@ -22,8 +21,6 @@ struct heard {
     size_t bytes;
     char detail[OUTSIDE_DETAIL_BYTES];
 };
-
-static const struct config config;
 
 struct part {
     uv_loop_t loop;
@@ -34,7 +31,7 @@ static int set_up(void **state)
 {
     static struct part part;
     assert_int_equal(uv_loop_init(&part.loop), 0);
-    part.outside = outside_open(&part.loop, &config);
+    part.outside = outside_open(&part.loop, NULL, NULL);
     *state = &part;
     return 0;
 }
@@ -150,7 +147,7 @@ static void end_answers_what_is_under_way(void **state)
     assert_int_equal(told.count, 1);
     assert_int_equal(told.status, 0);
     assert_int_equal(forgotten.count, 0);
-    part->outside = outside_open(&part->loop, &config);
+    part->outside = outside_open(&part->loop, NULL, NULL);
     canned_close(canned);
 }
 

@@ -27,5 +27,7 @@ void budget_charge(struct budget *self, struct holding *holding, size_t bytes)
 struct holding *budget_find_excess(const struct budget *self)
 {
     const struct budget_half *half = self->heavy.bytes > self->half_bytes_max ? &self->heavy : &self->light;
-    return half->bytes > self->half_bytes_max ? (struct holding *)half->holdings.next : NULL;
+    return (self->heavy.bytes + self->light.bytes) / 2 > self->half_bytes_max
+               ? (struct holding *)half->holdings.next
+               : NULL;
 }

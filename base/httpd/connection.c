@@ -165,7 +165,7 @@ static void follow_verdict(struct connection *self)
 {
     struct exchange *exchange = self->exchange;
     const enum verdict verdict = handling_take_verdict(&exchange->handling);
-    self->is_proven |= exchange->handling.request.is_proven;
+    self->is_proven = exchange->handling.request.is_proven || self->loop->options->budget_bytes == 0;
     if (verdict == VERDICT_CUT)
         connection_cut(self);
     else if (verdict == VERDICT_PAUSE)
@@ -440,11 +440,19 @@ static size_t count_held_bytes(const struct connection *self)
     return bytes;
 }
 
-/** A proven HTTP/2 connection has other users, so it loses only a stream. */
+static void take_steps(struct connection *self, bool may_read);
+
+/** A proven HTTP/2 connection has other users, so it loses only a stream. When many clients connect at once, the oldest may have sent
+ * its proof long ago, so it is heard first. */
 static void keep_to_budget(struct loop *loop)
 {
     for (struct holding *excess; (excess = budget_find_excess(&loop->budget)) != NULL;) {
         struct connection *self = CONTAINER_OF(excess, struct connection, holding);
+        if (!self->is_proven && !self->was_heard_last) {
+            self->was_heard_last = true;
+            take_steps(self, true);
+            continue;
+        }
         loop->options->counts->cut++;
         if (self->http2 != NULL && self->is_proven) {
             http2_shed_stream(self->http2);
@@ -493,7 +501,7 @@ static void end_turn(struct connection *self, int events)
 
 /** Takes steps until the connection has to wait, or has had its share. It gives way only within an answer, by waiting until it can
  * write: that is at once, unless its client is behind. */
-static void take_turn(struct connection *self, bool may_read)
+static void take_steps(struct connection *self, bool may_read)
 {
     struct transport *transport = &self->transport;
     bool needs_input = false;
@@ -510,6 +518,11 @@ static void take_turn(struct connection *self, bool may_read)
             needs_input = !states[self->state].step(self);
     if (self->state != CONNECTION_CLOSED)
         end_turn(self, needs_input && transport->unsent.length == 0 ? UV_READABLE : UV_WRITABLE);
+}
+
+static void take_turn(struct connection *self, bool may_read)
+{
+    take_steps(self, may_read);
     keep_to_budget(self->loop);
 }
 

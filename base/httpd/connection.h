@@ -57,7 +57,8 @@ struct connection {
     bool needs_deadline;     /* a new one, when this turn ends */
     uint32_t stalls;         /* looks in a row at which the client had taken nothing */
     uint64_t taken;          /* transport_count_taken() at the last look */
-    bool is_proven;          /* by one of its requests */
+    bool is_proven;          /* by its latest request; by HTTP/2, by any */
+    bool was_heard_last;     /* it has had a last turn before the budget cuts it */
     uint64_t spare_since_ms; /* 0: it isn't spare (loop.h) */
 };
 

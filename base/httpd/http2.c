@@ -20,16 +20,27 @@
 #define BLOCK_BYTES         (32u * 1024u)            /* one more frame of 16 KiB may follow */
 #define SESSION_BYTES       (32u * 1024u)            /* of nghttp2, without streams */
 #define FIELD_EXTRA_BYTES   4u                       /* ": " and CR LF, so that a head counts as in HTTP/1 */
+#define STRANGERS_SHARE     4u /* of few places, slow strangers get no more on one connection */
+#define SHED_CODE           NGHTTP2_ENHANCE_YOUR_CALM /* such a reset isn't held against the connection */
 #define LINGER_MS           2000u
 #define ANSWER_FIELDS_MAX   32u
 #define NUMBER_BYTES        21u
+
+/* The order in which streams give way. */
+enum rank {
+    RANK_SLOW_STRANGER, /* its owner knows no proof for it, and the request is unfinished */
+    RANK_OTHER,
+    RANK_LIGHT_AND_PROVEN,
+    RANK_COUNT
+};
 
 struct stream {
     struct handling handling; /* first: the owner's pointer leads here */
     struct http2 *http2;
     int32_t id;
     struct link in_all, in_due;
-    struct holding holding; /* in http2.holders */
+    struct holding holding; /* in http2.holders, unless it has 0 bytes */
+    enum rank rank;
     struct loop_letter resumption;
     struct http2_head head;
     struct bytes body;        /* received, and not yet given to the owner */
@@ -47,10 +58,11 @@ struct http2 {
     struct connection *connection;
     const struct httpd_options *options;
     nghttp2_session *session;
-    struct link all, due; /* streams; those with something to do */
-    struct link holders;  /* those that count against the budget, the oldest first */
-    size_t held_bytes;    /* by those */
-    size_t packed_bytes;  /* of the unfinished header block, which nghttp2 may be keeping */
+    struct link all, due;            /* streams; those with something to do */
+    struct link holders[RANK_COUNT]; /* those that count against the budget, the oldest first */
+    uint32_t holder_counts[RANK_COUNT];
+    size_t held_bytes;   /* by those */
+    size_t packed_bytes; /* of the unfinished header block, which nghttp2 may be keeping */
     uint32_t stream_count, paused_count;
     size_t field_bytes;     /* of the header block that is being read */
     uint32_t continuations; /* likewise */
@@ -76,18 +88,37 @@ static void mark_due(struct stream *stream)
         link_append(&stream->http2->due, &stream->in_due);
 }
 
+/* --- the budget --- */
+
+static enum rank find_rank(const struct stream *stream, size_t bytes)
+{
+    const struct handling *handling = &stream->handling;
+    if (handling->request.is_proven)
+        return bytes <= BUDGET_LIGHT_BYTES_MAX ? RANK_LIGHT_AND_PROVEN : RANK_OTHER;
+    return handling->is_announced && !stream->has_end && !stream->is_paused ? RANK_SLOW_STRANGER : RANK_OTHER;
+}
+
+static void set_holding(struct stream *stream, size_t bytes)
+{
+    struct http2 *self = stream->http2;
+    const enum rank rank = find_rank(stream, bytes);
+    self->holder_counts[stream->rank] -= stream->holding.bytes > 0;
+    self->holder_counts[rank] += bytes > 0;
+    self->held_bytes += bytes - stream->holding.bytes;
+    if (bytes == 0 || rank != stream->rank)
+        link_remove(&stream->holding.link);
+    if (bytes > 0 && link_is_empty(&stream->holding.link))
+        link_append(&self->holders[rank], &stream->holding.link);
+    stream->holding.bytes = bytes;
+    stream->rank = rank;
+}
+
 /** Of a paused stream, only the body that has arrived since can be taken away. */
 static void charge_stream(struct stream *stream)
 {
     const size_t head_bytes = stream->head.text.capacity + stream->head.cookies.capacity;
-    const size_t bytes =
-        stream->body.capacity + (stream->is_paused ? 0 : handling_count_held(&stream->handling, head_bytes));
-    stream->http2->held_bytes += bytes - stream->holding.bytes;
-    stream->holding.bytes = bytes;
-    if (bytes == 0)
-        link_remove(&stream->holding.link);
-    else if (link_is_empty(&stream->holding.link))
-        link_append(&stream->http2->holders, &stream->holding.link);
+    set_holding(stream, stream->body.capacity +
+                            (stream->is_paused ? 0 : handling_count_held(&stream->handling, head_bytes)));
 }
 
 /* --- endings --- */
@@ -190,8 +221,7 @@ static void free_stream(struct stream *stream)
     }
     discard_body(stream);
     http2_head_done(&stream->head);
-    self->held_bytes -= stream->holding.bytes;
-    link_remove(&stream->holding.link);
+    set_holding(stream, 0);
     link_remove(&stream->in_all);
     link_remove(&stream->in_due);
     self->stream_count--;
@@ -210,6 +240,7 @@ static void follow_verdict(struct stream *stream)
 {
     struct handling *handling = &stream->handling;
     const enum verdict verdict = handling_take_verdict(handling);
+    handling->request.is_proven |= stream->http2->options->budget_bytes == 0;
     stream->http2->connection->is_proven |= handling->request.is_proven;
     if (verdict == VERDICT_CUT) {
         reset_stream(stream, NGHTTP2_CANCEL);
@@ -531,7 +562,8 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
 {
     struct stream *stream = find_stream(context, frame->hd.stream_id);
     (void)session;
-    if (frame->hd.type == NGHTTP2_RST_STREAM && frame->rst_stream.error_code != NGHTTP2_NO_ERROR)
+    if (frame->hd.type == NGHTTP2_RST_STREAM && frame->rst_stream.error_code != NGHTTP2_NO_ERROR &&
+        frame->rst_stream.error_code != SHED_CODE)
         count_reset(context);
     if (frame->hd.type == NGHTTP2_GOAWAY && frame->goaway.error_code != NGHTTP2_NO_ERROR)
         drop_client(context, frame->goaway.error_code);
@@ -572,7 +604,11 @@ static void fill_block(struct http2 *self, struct bytes *block)
 
 bool http2_advance(struct http2 *self, struct bytes *block)
 {
+    const uint32_t share = self->options->connections_max / STRANGERS_SHARE,
+                   strangers_max = share > 0 && share < HTTP2_STRANGERS_MAX ? share : HTTP2_STRANGERS_MAX;
     link_each(&self->due, advance_stream);
+    for (; self->holder_counts[RANK_SLOW_STRANGER] > strangers_max; self->options->counts->cut++)
+        http2_shed_stream(self);
     fill_block(self, block);
     return block->length > 0 || !link_is_empty(&self->due);
 }
@@ -638,10 +674,13 @@ size_t http2_count_held(const struct http2 *self)
 
 void http2_shed_stream(struct http2 *self)
 {
-    if (link_is_empty(&self->holders))
+    const struct link *list = self->holders;
+    while (list < self->holders + RANK_COUNT && link_is_empty(list))
+        list++;
+    if (list == self->holders + RANK_COUNT)
         return;
-    struct stream *stream = CONTAINER_OF(self->holders.next, struct stream, holding);
-    reset_stream(stream, NGHTTP2_CANCEL);
+    struct stream *stream = CONTAINER_OF(list->next, struct stream, holding);
+    reset_stream(stream, SHED_CODE);
     settle_stream(stream);
 }
 
@@ -702,7 +741,8 @@ struct http2 *http2_new(struct connection *connection)
     self->options = connection->loop->options;
     link_init(&self->all);
     link_init(&self->due);
-    link_init(&self->holders);
+    for (uint32_t rank = 0; rank < RANK_COUNT; rank++)
+        link_init(&self->holders[rank]);
     open_session(self);
     CHECK(nghttp2_submit_settings(self->session, NGHTTP2_FLAG_NONE, settings,
                                   sizeof settings / sizeof settings[0]) == 0 &&

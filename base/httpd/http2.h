@@ -23,6 +23,9 @@
 #define HTTP2_HEAD_FACTOR  2u
 #define HTTP2_WINDOW_BYTES (1024u * 1024u)
 
+/* Unfinished requests without a proof, on one connection. Beyond that the oldest is reset, or they would take all places of a proxy. */
+#define HTTP2_STRANGERS_MAX 128u
+
 #define HTTP2_TICK_MS 250u /* the precision of a stream's deadlines */
 
 struct connection;
@@ -52,7 +55,7 @@ void http2_note_progress(struct http2 *self);
 void http2_cut(struct http2 *self, struct bytes *block);
 /** What counts against the loop's budget. On a proven connection, that is only streams. */
 size_t http2_count_held(const struct http2 *self);
-/** Resets the stream that has counted against the budget longest, if any does. */
+/** Resets one stream that counts against the budget, if any does: strangers' and heavy ones first, and among those the oldest. */
 void http2_shed_stream(struct http2 *self);
 
 enum http2_activity http2_find_activity(const struct http2 *self);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/httpd/connection.h"
 #include "base/process/thread.h"
 #include "base/process/wake.h"
@@ -70,13 +71,18 @@ static void cut_connection(struct link *link)
     connection_cut(CONNECTION_OF(link, in_loop));
 }
 
+static bool may_displace(const struct loop *self)
+{
+    return self->spare_since_ms != 0 && self->spare_since_ms + LOOP_DISPLACE_AFTER_MS <= clock_monotonic_ms();
+}
+
 static void on_wake(void *context)
 {
     struct loop *self = context;
     const bool is_stopping = self->is_stopping; /* first: every new connection was posted before the stop */
     empty_inbox(self);
-    for (unsigned wanted = atomic_exchange(&self->wanted_places, 0);
-         wanted > 0 && !link_is_empty(&self->spare); wanted--)
+    for (unsigned wanted = atomic_exchange(&self->wanted_places, 0); wanted > 0 && may_displace(self);
+         wanted--)
         self->options->counts->displaced += connection_displace(CONNECTION_OF(self->spare.next, in_loop));
     if (!is_stopping)
         return;

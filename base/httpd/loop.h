@@ -16,6 +16,8 @@ struct connection;
 struct listener;
 struct wake;
 
+#define LOOP_DISPLACE_AFTER_MS 1000u /* a client that pauses for less is still at work */
+
 #define CONTAINER_OF(pointer, type, member) ((type *)(void *)((char *)(pointer)-offsetof(type, member)))
 
 /** A call on the loop's thread. It is a member of what it concerns. */

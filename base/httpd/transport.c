@@ -12,7 +12,7 @@
 #define TLS_HANDSHAKE 22u /* the first byte that a TLS client sends */
 
 #define SOCKET_BYTES        4096u
-#define TLS_SESSION_BYTES   (32u * 1024u)
+#define TLS_SESSION_BYTES   (16u * 1024u)
 #define HANDSHAKE_BYTES_MAX (128u * 1024u) /* that GnuTLS takes. It keeps a copy, and what it has parsed */
 
 /* --- writing --- */

@@ -451,7 +451,7 @@ static json_t *request_body(struct document *self, const struct route *route)
     if (route->refusal != NULL)
         json_object_del(content, MSGPACK_TYPE);
     return json_pack("{s:b, s:I, s:o}", "required", (int)required, "x-max-bytes",
-                     (json_int_t)self->body_bytes_max, "content", content);
+                     (json_int_t)route_limit_body(route, self->body_bytes_max), "content", content);
 }
 
 /* --- what it answers --- */

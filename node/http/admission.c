@@ -12,6 +12,7 @@
 #include "base/logger.h"
 #include "base/net/network.h"
 #include "fsm/access/roles.h"
+#include "fsm/permissions.h"
 #include "node/http/metrics.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
@@ -198,8 +199,8 @@ static void evict_from_address(struct admission *self, const struct admitted *ad
 static bool find_room(struct admission *self, const struct admission_ticket *ticket, enum use use)
 {
     struct pool *pool = ticket->pool;
-    if (ticket->standing != STANDING_SERVED)
-        return false;
+    if (ticket->standing != STANDING_SERVED) /* only a kill switch gets this far as a surplus */
+        return ticket->standing == STANDING_SURPLUS && use == USE_OTHER;
     if (use == USE_OTHER || ticket->use != USE_OTHER)
         return true;
     if (use == USE_WAIT)
@@ -309,8 +310,10 @@ void admission_check_address(struct admission *self, struct admission_ticket *ti
     pthread_mutex_unlock(&self->lock);
     if (ticket->standing == STANDING_SERVED)
         return;
-    note_refusal(self, &address->address);
     request->answer.makes_room = true;
+    if (!request->answer.ready && strcmp(route_permission(request->route), PERMISSION_ACTIVATE_SWITCHES) == 0)
+        return;
+    note_refusal(self, &address->address);
     if (!request->answer.ready)
         problem_answer(request, 429, "busy",
                        "your address has %u connections to this node, which is the limit "

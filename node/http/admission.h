@@ -1,6 +1,6 @@
 /* Shares out connections, so that neither one client address nor the fleet can take them all.
  *
- * A connection past its address's bound is kept for one request, which is answered with 429. Of those, too, an address has
+ * A connection past its address's bound is kept for one request, which is answered with 429 unless it activates a kill switch. Of those, too, an address has
  * only a few; further ones are closed unanswered. A proxy speaks for many clients and has no such bound.
  *
  * Hosts may use seven eighths of a listener's connections. A connection counts as what its latest request was, also while it is

@@ -2,15 +2,13 @@
 
 #include <unistd.h>
 
-#include "base/crypto/jwt.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
 #include "node/http/server.h"
 
-#define MEMORY_SHARE        8u
-#define OPEN_BODY_BYTES_MAX (2 * JWT_BYTES_MAX + 8192u) /* a login has two tokens */
-#define BODY_COPIES         4u                  /* as it came, as JSON, as a struct, and the node's own */
-#define CONNECTION_BYTES    ((size_t)64 * 1024) /* with TLS and HTTP/2 */
+#define MEMORY_SHARE     8u
+#define BODY_COPIES      4u                  /* as it came, as JSON, as a struct, and the node's own */
+#define CONNECTION_BYTES ((size_t)64 * 1024) /* with TLS and HTTP/2 */
 
 void allowance_init(struct allowance *self, const struct http_options *options)
 {
@@ -27,8 +25,8 @@ void allowance_init(struct allowance *self, const struct http_options *options)
 
 uint32_t allowance_for_body(const struct allowance *self, const struct request *request)
 {
-    const bool is_open = request->route != NULL && request->route->open;
-    return is_open && OPEN_BODY_BYTES_MAX < self->body_bytes_max ? OPEN_BODY_BYTES_MAX : self->body_bytes_max;
+    return request->route != NULL ? route_limit_body(request->route, self->body_bytes_max)
+                                  : self->body_bytes_max;
 }
 
 static size_t count_held_bytes(const struct request *request)
@@ -43,7 +41,8 @@ bool allowance_begin_wait(struct allowance *self, struct request *request)
         return true;
     request->waiting_bytes = CONNECTION_BYTES + count_held_bytes(request) + 2 * request->http->headers.bytes +
                              BODY_COPIES * request->body.length;
-    if ((self->waiting_bytes += request->waiting_bytes) <= self->waiting_bytes_max)
+    self->waiting_bytes += request->waiting_bytes;
+    if (self->waiting_bytes <= self->waiting_bytes_max)
         return true;
     problem_answer(request, 503, "busy", "too many clients are waiting to be let in; try again");
     return false;

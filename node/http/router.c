@@ -182,6 +182,11 @@ const struct schema *route_body(const struct route *route)
     return route->command->schema;
 }
 
+uint32_t route_limit_body(const struct route *route, uint32_t bytes_max)
+{
+    return route->open && bytes_max > ROUTE_OPEN_BODY_BYTES_MAX ? ROUTE_OPEN_BODY_BYTES_MAX : bytes_max;
+}
+
 bool route_is_foretold(const struct route *route)
 {
     return route->kind == ROUTE_CHANGE || route->foretold;

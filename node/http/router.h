@@ -19,6 +19,8 @@ enum route_kind {
 };
 
 #define ROUTE_ANSWERS_MAX 4u
+#define ROUTE_OPEN_BODY_BYTES_MAX                                                                            \
+    (264u * 1024u) /* so that a login with an oversized token is still told what to do */
 
 struct route {
     const char *method;
@@ -95,6 +97,8 @@ const char *route_parameter(const struct route *route, const char *name, const c
 const char *route_permission(const struct route *route);
 /** What a request's body must be: of a change its command's, else the route's own; NULL: it takes none. */
 const struct schema *route_body(const struct route *route);
+/** Its longest body, where the node takes `bytes_max`. */
+uint32_t route_limit_body(const struct route *route, uint32_t bytes_max);
 /** Can a preview tell what it would do, and does it take the token of one? */
 bool route_is_foretold(const struct route *route);
 /** Arguments that every route of the kind takes, with blanks between. */

@@ -31,7 +31,7 @@ STORIES = {
     "trailers": head(1, "b", flags=4) + frame(DATA, 0, 1, b"a") + frame(HEADERS, 5, 1, fields(*LONG)),
     "wrong-length": head(1, "h", "content-length 1", flags=4) + frame(DATA, 1, 1, b"ab") + head(3, "", "content-length 1"),
     "continued": head(1, "hw", flags=1) + frame(CONTINUATION, 4, 1, fields("echo a")) + head(3, "", flags=1) + frame(CONTINUATION, 0, 3) * 9,
-    "shed": head(1, "p") + b"".join(head(3 + 2 * i, query, flags=4) for i, query in enumerate(("m", "hm", "me", "m", "bm", "pm"))) + head(15, "r"),
+    "shed": head(1, "p") + b"".join(head(3 + 2 * i, query, flags=4) for i, query in enumerate("m hm me m bm pm r".split())),
     "stranger": b"".join(head(1 + 2 * i, query, flags=4) for i, query in enumerate(("m", "hm", "me", "m", "m"))) + upload(11, "hw"),
     "huge": head(1, "hws") + head(3, "", *LONG * 4),
 }

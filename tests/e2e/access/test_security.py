@@ -754,7 +754,7 @@ def wait_without_sending(node):
     with socket.create_connection(("127.0.0.1", node.port), timeout=30) as plain:
         plain.sendall(b"GET /v1/flags?index=999999&wait=1s HTTP/1.1\r\nHost: localhost\r\n\r\n")
         plain.shutdown(socket.SHUT_WR)
-        assert plain.recv(12) == b"HTTP/1.1 200"
+        assert plain.makefile("rb").read(12) == b"HTTP/1.1 200"
 
 
 def test_a_cluster_is_turned_over_while_it_serves():

@@ -6,6 +6,7 @@ import http.client
 import itertools
 import json
 import os
+import resource
 import subprocess
 import time
 from collections.abc import Iterator
@@ -86,6 +87,23 @@ def test_one_clients_refusals_harm_no_other() -> None:
         refusals = sum((abuser.result() for abuser in abusers), collections.Counter[int]())
         print(f"# {number + 1} rounds succeeded beside these answers: {dict(refusals)}")
         assert {400, 401, 403, 404, 405, 413, 414, 431} <= set(refusals) and 200 not in refusals
+
+
+def test_slow_strangers_keep_no_kill_switch_out() -> None:
+    """First they have many places, and then much memory. The kill switch's own body is late too."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    body = b'{"reason": "test"}'
+    for count, path, sent in (1100, "/v1/kill-switches/x/activate", 1), (300, "/v1/login", 139000):
+        with Cluster(1, "memory_bytes: 256MiB\n", secure=True) as cluster, caddy(cluster) as port, contextlib.ExitStack() as stack:
+            proof = cluster.nodes[0].headers()
+            stop = stack.enter_context(connect(port))
+            stop.request("POST", "/v1/kill-switches/DISABLE_NEW/activate", body[:1], {**JSON, **proof, "Content-Length": str(len(body))})
+            assert ask(port, ("GET", FLAG, None, proof)) == 200
+            for _ in range(count):
+                stack.enter_context(connect(port)).request("POST", path, bytes(sent), {**JSON, "Content-Length": "139200"})
+            wait_for("strangers to give way", lambda: b"connections_cut_total 0" not in cluster.nodes[0].ask("GET", "/metrics").body)
+            stop.send(body[1:])
+            assert stop.getresponse().status == 200 and ask(port, ("GET", FLAG, None, proof)) == 200
 
 
 if __name__ == "__main__":

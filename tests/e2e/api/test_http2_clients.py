@@ -22,6 +22,18 @@ def test_h2load_gets_every_answer() -> None:
                 assert "Application protocol: h2" in report and "status codes: 1000 2xx" in report, report
 
 
+def test_a_small_node_serves_a_crowd_that_connects_at_once() -> None:
+    if not shutil.which("h2load"):
+        raise Skip("nghttp2-client is not installed")
+    cluster = one_node("connections_per_address: 0", secure=True)
+    node = cluster.nodes[0]
+    node.config.write_text(node.config.read_text() + "memory_bytes: 384MiB\n")
+    with cluster:
+        report = subprocess.check_output(["prlimit", "--nofile=4096", "h2load", "--h1", "-n1500", "-c1500", *header_options(node),
+                                          node.url + FLAG], text=True)
+        assert "status codes: 1500 2xx" in report, report
+
+
 def test_chromium_runs_the_console() -> None:
     with one_node(secure=True) as cluster, Browser() as browser:
         node = cluster.nodes[0]
@@ -39,7 +51,8 @@ def test_java_gets_a_kill_switch_past_its_own_long_polls() -> None:
         subprocess.run(["keytool", "-importcert", "-noprompt", "-file", cluster.security.authority, "-keystore", store, "-storepass", "public"],
                        check=True, capture_output=True)
         said = subprocess.check_output(["java", f"-Djavax.net.ssl.trustStore={store}", "-Djavax.net.ssl.trustStorePassword=public",
-                                        pathlib.Path(__file__).with_name("ManyPolls.java"), node.url, node.headers()["Authorization"]], text=True)
+                                        pathlib.Path(__file__).with_name("ManyPolls.java"), node.url, node.headers()["Authorization"]],
+                                       text=True)
         assert said == "HTTP_2 200, and 0 polls have ended\n", said
 
 

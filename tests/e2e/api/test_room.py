@@ -89,6 +89,15 @@ def test_a_kill_switch_passes_the_waits_of_its_own_address() -> None:
             assert last_words in read_answer(clients[0]).read()
 
 
+def test_a_kill_switch_passes_streams_of_its_own_address_that_never_yield() -> None:
+    with one_node("connections_per_address: 4") as cluster, contextlib.ExitStack() as stack:
+        node = cluster.nodes[0]
+        for _ in range(4):
+            assert read_answer(send(node, stack, spell_request("/ofrep/v1/events"))).status == 200
+        assert node.ask("GET", FLAG).status == 429
+        assert node.ask("POST", "/v1/kill-switches/DISABLE_NEW/activate", {"reason": "test"}).status == 200
+
+
 def test_waits_leave_room_for_a_kill_switch_and_yield_to_hosts() -> None:
     with one_node("connections: 320") as cluster, contextlib.ExitStack() as stack, selectors.DefaultSelector() as answered:
         node = cluster.nodes[0]

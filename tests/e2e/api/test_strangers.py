@@ -46,19 +46,20 @@ def many_heads(count: int, more: bytes, flags: int) -> bytes:
 HANDSHAKE = b"\x01\x01\xf0\x00" + bytes(120000)
 FLOODS_1 = {
     "logins of 1 MB": Flood(480, begin_login(1000000) + bytes(999999)),
-    "logins just within their limit": Flood(3000, begin_login(139000) + bytes(138999)),
+    "logins just within their limit": Flood(2000, begin_login(270000) + bytes(269999)),
     "unfinished heads": Flood(16000, b"GET / HTTP/1.1\r\n" + LONG_HEAD, False),
     "unfinished handshakes": Flood(4000, b"".join(b"\x16\3\1\x3e\x80" + HANDSHAKE[at:at + 16000] for at in range(0, 112000, 16000)), False),
     "idle connections": Flood(3000, b"GET /health HTTP/1.1\r\n" + LONG_HEAD + b"\r\n"),
     "answers that nobody reads": Flood(1000, b"GET /console/ HTTP/1.1\r\nHost: x\r\n\r\n" * 2000),
 }
 FLOODS_2 = {
-    "unfinished logins": Flood(600, PREFACE + b"".join(login_stream(i, bytes(139000), 0) for i in number_streams(7))),
+    "unfinished logins": Flood(600, PREFACE + b"".join(login_stream(i, bytes(260000), 0) for i in number_streams(4))),
     "compressed heads": Flood(100, PREFACE + many_heads(500, b"", END_HEADERS)),
     "wrong tokens": Flood(100, PREFACE + NO_WINDOW + many_heads(500, field("authorization", "Bearer x"), END_HEADERS | END_STREAM)),
-    "unfinished header blocks": Flood(3000, PREFACE + get(1, "/", b"\0\1a\x7f\xe1\xd3\x03" + b"x" * 16000, 0) + frame(CONTINUATION, 0, 1, b"x" * 16000) * 2),
-    "bodies that grow when parsed": Flood(30, PREFACE + NO_WINDOW + b"".join(login_stream(i, b'{"a":[' + b"[]," * 46000 + b"[]]}", END_STREAM)
-                                                                            for i in number_streams(7))),
+    "unfinished header blocks": Flood(3000, PREFACE + get(1, "/", b"\0\1a\x7f\xe1\xd3\x03" + b"x" * 16000, 0) +
+                                      frame(CONTINUATION, 0, 1, b"x" * 16000) * 2),
+    "bodies that grow when parsed": Flood(30, PREFACE + NO_WINDOW + b"".join(login_stream(i, b'{"a":[' + b"[]," * 86000 + b"[]]}", END_STREAM)
+                                                                            for i in number_streams(4))),
     "many small streams": Flood(100, PREFACE + b"".join(get(i, "/health", flags=END_HEADERS) for i in number_streams(1000))),
 }
 
@@ -126,8 +127,8 @@ def test_floods_by_http2() -> None:
 def test_open_routes_take_only_small_bodies() -> None:
     with Cluster(1, secure=True) as cluster:
         for path in "/v1/login", "/v1/invitations/join", "/v1/internal/trust":
-            answer = cluster.nodes[0].ask("POST", path, {"jwt": "x" * 140000})
-            assert answer.status == 413 and "139264 bytes" in answer.json()["detail"], answer
+            answer = cluster.nodes[0].ask("POST", path, {"jwt": "x" * 271000})
+            assert answer.status == 413 and "270336 bytes" in answer.json()["detail"], answer
 
 
 if __name__ == "__main__":

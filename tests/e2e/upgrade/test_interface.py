@@ -19,6 +19,7 @@ ALLOWED = {
     r"gone: POST /v1/rollouts body\.stages\[\]\.(target|gates) takes null": "a template's unset variable made a canary of every node, or a gate none",
     r"narrower: \w+ \S+ query \w+ minLength": "an argument that is there and empty was such a variable, too",
     rf"demanded: (autonomy rollout gate approve --operator|{GATE} header X-Autonomy-Operator) is required": "an approval by nobody is none",
+    r"narrower: POST /v1/(login\S*|invitations/join|internal/trust) body x-max-bytes": "anyone could fill a node's memory; no token is that long",
 }
 Files = Dict[str, str]
 

@@ -1,4 +1,4 @@
-/* Goal: the oldest holding of a full half gives way, and neither half pushes out the other.
+/* Goal: the oldest holding gives way on the side that has more than its half.
  * Method: a budget of four heavy holdings in each half. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -25,16 +25,19 @@ static void oldest_of_a_full_half_gives_way(void **state)
         budget_charge(&budget, &all[i], i < 8 ? LIGHT : HEAVY);
     assert_null(budget_find_excess(&budget));
 
-    budget_charge(&budget, &all[8], HEAVY + 1); /* growing doesn't make it younger */
+    budget_charge(&budget, &all[8], HEAVY + 2); /* growing doesn't make it younger */
     assert_ptr_equal(budget_find_excess(&budget), &all[8]);
     budget_charge(&budget, &all[8], 0);
     assert_null(budget_find_excess(&budget));
 
-    budget_charge(&budget, &all[12], 1);
-    assert_ptr_equal(budget_find_excess(&budget), &all[0]);
-    budget_charge(&budget, &all[0], HEAVY); /* it changes sides, and is the youngest there */
+    for (uint32_t i = 12; i < 14; i++) /* the light ones borrow what the heavy ones don't use */
+        budget_charge(&budget, &all[i], LIGHT);
     assert_null(budget_find_excess(&budget));
-    budget_charge(&budget, &all[13], HEAVY);
+    budget_charge(&budget, &all[14], HEAVY);
+    assert_ptr_equal(budget_find_excess(&budget), &all[0]);
+    budget_charge(&budget, &all[1], 0);
+    budget_charge(&budget, &all[2], 0);
+    budget_charge(&budget, &all[0], HEAVY); /* it changes sides, and is the youngest there */
     assert_ptr_equal(budget_find_excess(&budget), &all[9]);
 }
 

@@ -602,13 +602,29 @@ static void fill_block(struct http2 *self, struct bytes *block)
     self->connection->transport.is_broken |= bytes < 0;
 }
 
-bool http2_advance(struct http2 *self, struct bytes *block)
+static void shed_stream(struct link *link)
+{
+    struct stream *stream = CONTAINER_OF(link, struct stream, holding.link);
+    reset_stream(stream, SHED_CODE);
+    settle_stream(stream);
+}
+
+static void shed_slow_strangers(struct http2 *self)
 {
     const uint32_t share = self->options->connections_max / STRANGERS_SHARE,
-                   strangers_max = share > 0 && share < HTTP2_STRANGERS_MAX ? share : HTTP2_STRANGERS_MAX;
+                   most = share > 0 && share < HTTP2_STRANGERS_MAX ? share : HTTP2_STRANGERS_MAX;
+    for (struct link *link = self->holders[RANK_SLOW_STRANGER].next, *next;
+         self->holder_counts[RANK_SLOW_STRANGER] > most; link = next) {
+        next = link->next;
+        shed_stream(link);
+        self->options->counts->cut++;
+    }
+}
+
+bool http2_advance(struct http2 *self, struct bytes *block)
+{
     link_each(&self->due, advance_stream);
-    for (; self->holder_counts[RANK_SLOW_STRANGER] > strangers_max; self->options->counts->cut++)
-        http2_shed_stream(self);
+    shed_slow_strangers(self);
     fill_block(self, block);
     return block->length > 0 || !link_is_empty(&self->due);
 }
@@ -674,14 +690,11 @@ size_t http2_count_held(const struct http2 *self)
 
 void http2_shed_stream(struct http2 *self)
 {
-    const struct link *list = self->holders;
-    while (list < self->holders + RANK_COUNT && link_is_empty(list))
-        list++;
-    if (list == self->holders + RANK_COUNT)
-        return;
-    struct stream *stream = CONTAINER_OF(list->next, struct stream, holding);
-    reset_stream(stream, SHED_CODE);
-    settle_stream(stream);
+    for (uint32_t rank = 0; rank < RANK_COUNT; rank++)
+        if (self->holder_counts[rank] > 0) {
+            shed_stream(self->holders[rank].next);
+            return;
+        }
 }
 
 enum http2_activity http2_find_activity(const struct http2 *self)

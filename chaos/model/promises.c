@@ -113,7 +113,7 @@ void observe_move(const struct state *state, struct host *host, unsigned version
 void observe_change(struct state *state, bool by_person)
 {
     state->observed.has_target_started = false;
-    EACH_HOST (host, state) {
+    EDIT_EACH_HOST (host, state) {
         host->observed.has_failed = host->phase == PHASE_DOWN && host->version == state_target(state);
         host->observed.is_excused &= !by_person;
         host->observed.has_lost_data = false;
@@ -131,7 +131,7 @@ void observe_arrival(const struct state *state, struct host *host)
 
 void observe_advice(struct state *state)
 {
-    EACH_HOST (host, state)
+    EDIT_EACH_HOST (host, state)
         host->observed.was_up =
             setup_has(STRIKE_OVERRIDE) && !state->has_outage && is_steady(state, host) && host->order == 0;
 }

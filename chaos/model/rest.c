@@ -44,7 +44,7 @@ static const struct edge *next_edge(const struct search *self, uint32_t state, c
 }
 
 #define EACH_EDGE(edge, self, state)                                                                         \
-    for (const struct edge *edge = NULL; ((edge) = next_edge(self, state, edge)) != NULL;)
+    for (const struct edge *(edge) = NULL; ((edge) = next_edge(self, state, edge)) != NULL;)
 
 static void note_failure(const struct search *self, const char *promise, uint32_t state)
 {
@@ -63,7 +63,8 @@ static void judge_state(struct search *self, uint32_t number)
 static void add_part(struct search *self, uint32_t *states, uint32_t count)
 {
     struct part *part = memory_new(sizeof *part);
-    *part = (struct part){states, count, self->parts};
+    *part = (struct part){.count = count, .next = self->parts};
+    part->states = states;
     self->parts = part;
 }
 

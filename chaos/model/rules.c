@@ -123,7 +123,7 @@ void rules_begin_change(struct state *state, bool by_person)
 {
     state->is_open = true;
     state->is_proven = false;
-    EACH_HOST (host, state) {
+    EDIT_EACH_HOST (host, state) {
         host->tried = TRIED_NOT;
         host->seen_tried = false;
         if (setup_has(LEASE_PER_PLAN) ||
@@ -161,7 +161,7 @@ void rules_settle(struct state *state)
         observe_blame(state);
         rules_withdraw(state, CAUSE_FAILED_TURN);
     }
-    EACH_HOST (host, state) {
+    EDIT_EACH_HOST (host, state) {
         if (!serves_target(state, host))
             continue;
         state->is_proven |= state_is_trial(state) || host->seen_tried;

@@ -71,9 +71,10 @@ struct state {
     struct host hosts[HOSTS_MAX];
 };
 
-#define EACH_HOST(host, state)                                                                               \
-    for (__typeof__(&(state)->hosts[0]) host = (state)->hosts; (host) < (state)->hosts + setup.hosts;        \
-         (host)++)
+#define EACH_HOST(each, state)                                                                               \
+    for (const struct host *(each) = (state)->hosts; (each) < (state)->hosts + setup.hosts; (each)++)
+#define EDIT_EACH_HOST(each, state)                                                                          \
+    for (struct host * (each) = (state)->hosts; (each) < (state)->hosts + setup.hosts; (each)++)
 
 /* Each action before ACTION_UNFAIR is a class of fairness. The first three are one class for each `detail`. */
 enum action {

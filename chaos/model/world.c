@@ -62,7 +62,7 @@ static void take_report(struct state *state, struct host *host)
 
 static void finish_move(struct move *move)
 {
-    EACH_HOST (host, &move->state) {
+    EDIT_EACH_HOST (host, &move->state) {
         if (setup.lag == 0 && can_talk(host) && !is_reported(host))
             take_report(&move->state, host);
         host->observed.was_up &= move->step.action < ACTION_UNFAIR && move->step.fault == FAULT_NONE;
@@ -329,7 +329,7 @@ static void follow_advice(const struct listing *listing, enum action action, uns
         host_of(&move)->tried = TRIED_NOT;
         host_of(&move)->seen_tried = false;
     }
-    EACH_HOST (host, &move.state)
+    EDIT_EACH_HOST (host, &move.state)
         if (action == ACTION_OVERRIDE && rules_see_obstacle(host)) {
             host->lease = LEASE_WAIVED;
             host->observed.is_excused = true;

@@ -278,15 +278,16 @@ static enum next next_of(struct stream *self)
 }
 
 /* Tokens are revoked, roles taken back and authorities renewed while a stream is open. Tokens also expire, and a busy stream has no
- * heartbeat to ask at. */
+ * heartbeat to ask at. A notice tells nothing, and a kill switch's notices shouldn't wait for thousands of checks. */
 static void judge_again(struct stream *self)
 {
     struct stream_hub *hub = self->hub;
     const uint64_t now_ms = clock_monotonic_ms();
     const struct authority *authority = server_authority(hub->server);
     pthread_mutex_lock(&hub->lock);
-    const uint64_t every_ms =
-        hub->options.heartbeat_ms < ACCESS_JUDGE_MS ? hub->options.heartbeat_ms : ACCESS_JUDGE_MS;
+    const uint64_t every_ms = self->filter.refetch || hub->options.heartbeat_ms < ACCESS_JUDGE_MS
+                                  ? hub->options.heartbeat_ms
+                                  : ACCESS_JUDGE_MS;
     const bool due = now_ms >= self->judged_ms + every_ms || self->judged_seq < hub->auth_seq ||
                      self->judged_by != authority;
     self->judged_by = authority;

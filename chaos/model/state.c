@@ -5,27 +5,20 @@
 #include "base/check.h"
 
 /* Each member, and its width in bits. */
-#define HOST_MEMBERS(MEMBER)                                                                                 \
-    MEMBER(phase, 2)                                                                                         \
-    MEMBER(version, 2)                                                                                       \
-    MEMBER(broken, 4)                                                                                        \
-    MEMBER(is_cut, 1)                                                                                        \
-    MEMBER(order, 3)                                                                                         \
-    MEMBER(has_lease, 1)                                                                                     \
-    MEMBER(tried, 2) MEMBER(served, 4) MEMBER(seen, 2) MEMBER(seen_version, 2) MEMBER(seen_order, 3)         \
-        MEMBER(seen_tried, 1) MEMBER(lease, 2) MEMBER(observed.touch, 2) MEMBER(observed.has_failed, 1)      \
-            MEMBER(observed.is_excused, 1) MEMBER(observed.has_lost_data, 1) MEMBER(observed.was_up, 1)      \
-                MEMBER(observed.known, 4) MEMBER(observed.owed, 4)
-#define STATE_MEMBERS(MEMBER)                                                                                \
-    MEMBER(kinds, 8)                                                                                         \
-    MEMBER(outdated, 4)                                                                                      \
-    MEMBER(has_outage, 1)                                                                                    \
-    MEMBER(faults, 3)                                                                                        \
-    MEMBER(commands, 3)                                                                                      \
-    MEMBER(newest, 2)                                                                                        \
-    MEMBER(completed, 4) MEMBER(withdrawn, 4) MEMBER(banned, 4) MEMBER(no_rollback, 4) MEMBER(restores, 4)   \
-        MEMBER(is_open, 1) MEMBER(is_proven, 1) MEMBER(observed.served, 4)                                   \
-            MEMBER(observed.has_target_started, 1)
+/* clang-format off */
+#define HOST_MEMBERS(MEMBER) \
+    MEMBER(phase, 2) MEMBER(version, 2) MEMBER(broken, 4) MEMBER(is_cut, 1) \
+    MEMBER(order, 3) MEMBER(has_lease, 1) MEMBER(tried, 2) MEMBER(served, 4) \
+    MEMBER(seen, 2) MEMBER(seen_version, 2) MEMBER(seen_order, 3) MEMBER(seen_tried, 1) MEMBER(lease, 2) \
+    MEMBER(observed.touch, 2) MEMBER(observed.has_failed, 1) MEMBER(observed.is_excused, 1) \
+    MEMBER(observed.has_lost_data, 1) MEMBER(observed.was_up, 1) MEMBER(observed.known, 4) \
+    MEMBER(observed.owed, 4)
+#define STATE_MEMBERS(MEMBER) \
+    MEMBER(kinds, 8) MEMBER(outdated, 4) MEMBER(has_outage, 1) MEMBER(faults, 3) MEMBER(commands, 3) \
+    MEMBER(newest, 2) MEMBER(completed, 4) MEMBER(withdrawn, 4) MEMBER(banned, 4) MEMBER(no_rollback, 4) \
+    MEMBER(restores, 4) MEMBER(is_open, 1) MEMBER(is_proven, 1) \
+    MEMBER(observed.served, 4) MEMBER(observed.has_target_started, 1)
+/* clang-format on */
 
 #define PUT(member, bits)  put_bits(&word, self->member, bits);
 #define TAKE(member, bits) self->member = (__typeof__(self->member))take_bits(&word, bits);

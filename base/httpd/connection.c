@@ -506,7 +506,8 @@ static void take_steps(struct connection *self, bool may_read)
     struct transport *transport = &self->transport;
     bool needs_input = false;
     self->may_read = may_read;
-    link_remove(&self->letter.link); /* if it has asked for a turn, this is it */
+    if (self->http2 != NULL) /* it may have asked for a turn; by HTTP/1, the letter may be another thread's */
+        link_remove(&self->letter.link);
     transport_flush(transport);
     for (uint32_t steps = 0; states[self->state].step != NULL; steps++)
         if (transport->is_broken)

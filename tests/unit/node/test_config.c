@@ -92,76 +92,76 @@ struct refused {
     const char *text, *message; /* a part of it */
 };
 
+static const struct refused mistakes[] = {
+    {HEAD "nmae: x\n", "c.yaml:3: nmae: unknown field; did you mean name?"},
+    {HEAD "api:\n  listen: 127.0.0.1:1\n  thread: 4\n",
+     "c.yaml:5: api.thread: unknown field; did you mean threads?"},
+    {HEAD "api: {threads: 0}\n", "c.yaml:3: api.threads: 0 is not within 1 .. 64"},
+    {HEAD "\n\napi:\n  threads: -4\n", "c.yaml:6: api.threads: \"-4\" is not a whole number"},
+    {HEAD "api:\n  threads: 99999999999999999999\n", "c.yaml:4: api.threads"},
+    {HEAD "bootstrap: maybe\n", "c.yaml:3: bootstrap: \"maybe\" is not true or false"},
+    {HEAD "heartbeat_ms: 200\n", "c.yaml:3: heartbeat_ms: 200 must be at most a third"},
+    {HEAD "wire:\n  listen: 7201\n", "c.yaml:4: wire.listen: \"7201\" is not host:port"},
+    {HEAD "wire:\n  listen: a:70000\n", "c.yaml:4: wire.listen: \"a:70000\" is not host:port"},
+    {HEAD "rollout:\n  stuck_after: soon\n", "c.yaml:4: rollout.stuck_after: \"soon\" is not a duration"},
+    {HEAD "reserve_bytes: 1KiB\n", "c.yaml:3: reserve_bytes: 1KiB is not within 1048576"},
+    {HEAD "log_level: loud\n", "c.yaml:3: log_level: \"loud\" is not error, warn, info or debug"},
+    {HEAD "wire:\n  listen: 127.0.0.1:7101\n", "c.yaml:4: wire.listen: 127.0.0.1:7101 is also api.listen"},
+    {HEAD "api: {names: [a.example, 'https://b.example']}\n",
+     "c.yaml:3: api.names[1]: \"https://b.example\" is not a host"},
+    {HEAD "api: {names: ['a.example:443']}\n", "c.yaml:3: api.names[0]: \"a.example:443\" is not a host"},
+    {HEAD "api: {names: ['[::1]', '[::1]:443']}\n", "c.yaml:3: api.names[1]: \"[::1]:443\" is not a host"},
+    {HEAD "api: {proxies: ['::1', 10.0.0.0/33]}\n",
+     "c.yaml:3: api.proxies[1]: \"10.0.0.0/33\" is not an address"},
+    {HEAD "ofrep: {url: 'https://a/flags?x'}\n", "c.yaml:3: ofrep.url: it must end with its path"},
+    {HEAD "join: [ftp://x]\n", "c.yaml:3: join[0]: \"ftp://x\" is not a base URL"},
+    {"name: n1\ndata_dir: ~/data\nbackup: {dir: backups}\n",
+     "c.yaml:2: data_dir: \"~/data\" isn't expanded here; write the whole path, such as "
+     "/home/NAME/data\n"
+     "c.yaml:3: backup.dir: \"backups\" must be an absolute path"},
+    {HEAD "backup: {dir: '$HOME/b'}\n", "c.yaml:3: backup.dir: \"$HOME/b\" isn't expanded here"},
+    {HEAD "tls: {dir: keys}\n", "c.yaml:3: tls.dir: \"keys\" must be an absolute path"},
+    {HEAD "tls: {authority_key: /k}\n", "c.yaml:3: tls.authority_key: it needs `security: on`"},
+    {HEAD "rejoin_when_removed: true\n", "c.yaml:3: rejoin_when_removed: it needs `join`"},
+    {HEAD "prometheus: {tenant: 'X-Scope-OrgID: a'}\n", "c.yaml:3: prometheus.tenant: write only"},
+    {HEAD "prometheus: {tenant: \"a\\nb\"}\n", "c.yaml:3: prometheus.tenant: "},
+    {HEAD "outside: {proxy: 'proxy:3128'}\n", "c.yaml:3: outside.proxy: write it as http://HOST:PORT"},
+    {HEAD "outside: {proxy: 'http://ann:pw@proxy'}\n", "c.yaml:3: outside.proxy: write it as"},
+    {HEAD "outside: {no_proxy: '*.example.net'}\n", "c.yaml:3: outside.no_proxy: write names"},
+    {HEAD "outside: {no_proxy: 10.0.0.0/8}\n", "c.yaml:3: outside.no_proxy: write names"},
+    {HEAD "remove_dead_after: 2s\n", "c.yaml:3: remove_dead_after: a restart takes longer"},
+    {HEAD "audit: {keep: 400}\n",
+     "c.yaml:3: audit.keep: this would delete records after 400 seconds; write whole days"},
+    {HEAD "audit: {keep: 4s}\n", "c.yaml:3: audit.keep: this would delete records after 4 seconds"},
+    {HEAD "audit: {keep: 6d}\n", "c.yaml:3: audit.keep: this would delete"},
+    {HEAD "audit: {keep: 400h}\n", "c.yaml:3: audit.keep: this would delete"},
+    {HEAD "audit: {compress: true, segment_bytes: 1GiB}\n",
+     "c.yaml:3: audit.compress: it needs an audit.segment_bytes of at most 256MiB"},
+    {HEAD "memory_bytes: 128MiB\n", "c.yaml:3: memory_bytes: a node needs at least 256 MiB"},
+    {HEAD "---\nbootstrap: true\n", "c.yaml:3: a second document begins here (---)"},
+    {"name: '-x'\ndata_dir: /tmp/x\n", "c.yaml:1: name: \"-x\" is not a name"},
+    {"", "c.yaml: the file is empty"},
+    {"name: n1\n", "c.yaml: data_dir is missing: a text such as a path"},
+    {HEAD "name: n2\n", "c.yaml:3: name is given twice"},
+    {HEAD "api: 4\n", "c.yaml"},
+    {HEAD "api:\n  - b: [\n", "c.yaml"},
+    {HEAD "x: [\n", "c.yaml:"},
+    {HEAD "a: &a 1\nb: *a\n", "c.yaml"},
+};
+
 /* Goal: what is wrong is refused with its line, the value and what is allowed; nothing is taken by halves.
  * Method: one text for each mistake; line numbers are counted by hand. */
 static void mistakes_are_refused_with_their_line(void **state)
 {
     (void)state;
-    static const struct refused cases[] = {
-        {HEAD "nmae: x\n", "c.yaml:3: nmae: unknown field; did you mean name?"},
-        {HEAD "api:\n  listen: 127.0.0.1:1\n  thread: 4\n",
-         "c.yaml:5: api.thread: unknown field; did you mean threads?"},
-        {HEAD "api: {threads: 0}\n", "c.yaml:3: api.threads: 0 is not within 1 .. 64"},
-        {HEAD "\n\napi:\n  threads: -4\n", "c.yaml:6: api.threads: \"-4\" is not a whole number"},
-        {HEAD "api:\n  threads: 99999999999999999999\n", "c.yaml:4: api.threads"},
-        {HEAD "bootstrap: maybe\n", "c.yaml:3: bootstrap: \"maybe\" is not true or false"},
-        {HEAD "heartbeat_ms: 200\n", "c.yaml:3: heartbeat_ms: 200 must be at most a third"},
-        {HEAD "wire:\n  listen: 7201\n", "c.yaml:4: wire.listen: \"7201\" is not host:port"},
-        {HEAD "wire:\n  listen: a:70000\n", "c.yaml:4: wire.listen: \"a:70000\" is not host:port"},
-        {HEAD "rollout:\n  stuck_after: soon\n", "c.yaml:4: rollout.stuck_after: \"soon\" is not a duration"},
-        {HEAD "reserve_bytes: 1KiB\n", "c.yaml:3: reserve_bytes: 1KiB is not within 1048576"},
-        {HEAD "log_level: loud\n", "c.yaml:3: log_level: \"loud\" is not error, warn, info or debug"},
-        {HEAD "wire:\n  listen: 127.0.0.1:7101\n",
-         "c.yaml:4: wire.listen: 127.0.0.1:7101 is also api.listen"},
-        {HEAD "api: {names: [a.example, 'https://b.example']}\n",
-         "c.yaml:3: api.names[1]: \"https://b.example\" is not a host"},
-        {HEAD "api: {names: ['a.example:443']}\n", "c.yaml:3: api.names[0]: \"a.example:443\" is not a host"},
-        {HEAD "api: {names: ['[::1]', '[::1]:443']}\n",
-         "c.yaml:3: api.names[1]: \"[::1]:443\" is not a host"},
-        {HEAD "api: {proxies: ['::1', 10.0.0.0/33]}\n",
-         "c.yaml:3: api.proxies[1]: \"10.0.0.0/33\" is not an address"},
-        {HEAD "ofrep: {url: 'https://a/flags?x'}\n", "c.yaml:3: ofrep.url: it must end with its path"},
-        {HEAD "join: [ftp://x]\n", "c.yaml:3: join[0]: \"ftp://x\" is not a base URL"},
-        {"name: n1\ndata_dir: ~/data\nbackup: {dir: backups}\n",
-         "c.yaml:2: data_dir: \"~/data\" isn't expanded here; write the whole path, such as "
-         "/home/NAME/data\n"
-         "c.yaml:3: backup.dir: \"backups\" must be an absolute path"},
-        {HEAD "backup: {dir: '$HOME/b'}\n", "c.yaml:3: backup.dir: \"$HOME/b\" isn't expanded here"},
-        {HEAD "tls: {dir: keys}\n", "c.yaml:3: tls.dir: \"keys\" must be an absolute path"},
-        {HEAD "tls: {authority_key: /k}\n", "c.yaml:3: tls.authority_key: it needs `security: on`"},
-        {HEAD "rejoin_when_removed: true\n", "c.yaml:3: rejoin_when_removed: it needs `join`"},
-        {HEAD "prometheus: {tenant: 'X-Scope-OrgID: a'}\n", "c.yaml:3: prometheus.tenant: write only"},
-        {HEAD "prometheus: {tenant: \"a\\nb\"}\n", "c.yaml:3: prometheus.tenant: "},
-        {HEAD "outside: {proxy: 'proxy:3128'}\n", "c.yaml:3: outside.proxy: write it as http://HOST:PORT"},
-        {HEAD "outside: {proxy: 'http://ann:pw@proxy'}\n", "c.yaml:3: outside.proxy: write it as"},
-        {HEAD "outside: {no_proxy: '*.example.net'}\n", "c.yaml:3: outside.no_proxy: write names"},
-        {HEAD "outside: {no_proxy: 10.0.0.0/8}\n", "c.yaml:3: outside.no_proxy: write names"},
-        {HEAD "remove_dead_after: 2s\n", "c.yaml:3: remove_dead_after: a restart takes longer"},
-        {HEAD "audit: {keep: 400}\n",
-         "c.yaml:3: audit.keep: this would delete records after 400 seconds; write whole days"},
-        {HEAD "audit: {keep: 4s}\n", "c.yaml:3: audit.keep: this would delete records after 4 seconds"},
-        {HEAD "audit: {keep: 6d}\n", "c.yaml:3: audit.keep: this would delete"},
-        {HEAD "audit: {keep: 400h}\n", "c.yaml:3: audit.keep: this would delete"},
-        {HEAD "audit: {compress: true, segment_bytes: 1GiB}\n",
-         "c.yaml:3: audit.compress: it needs an audit.segment_bytes of at most 256MiB"},
-        {HEAD "memory_bytes: 128MiB\n", "c.yaml:3: memory_bytes: a node needs at least 256 MiB"},
-        {HEAD "---\nbootstrap: true\n", "c.yaml:3: a second document begins here (---)"},
-        {"name: '-x'\ndata_dir: /tmp/x\n", "c.yaml:1: name: \"-x\" is not a name"},
-        {"", "c.yaml: the file is empty"},
-        {"name: n1\n", "c.yaml: data_dir is missing: a text such as a path"},
-        {HEAD "name: n2\n", "c.yaml:3: name is given twice"},
-        {HEAD "api: 4\n", "c.yaml"},
-        {HEAD "api:\n  - b: [\n", "c.yaml"},
-        {HEAD "x: [\n", "c.yaml:"},
-        {HEAD "a: &a 1\nb: *a\n", "c.yaml"},
-    };
     size_t looked_at = 0;
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++, looked_at++) {
+    for (size_t i = 0; i < sizeof mistakes / sizeof mistakes[0]; i++, looked_at++) {
         struct config config;
         struct error error;
-        enum error_code code = parse(cases[i].text, &config, &error);
-        if (code != ERROR_INVALID || strncmp(error.message, cases[i].message, strlen(cases[i].message)) != 0)
-            fail_msg("case %zu: \"%s\" gave %s: %s", i, cases[i].text, error_name(code), error.message);
+        enum error_code code = parse(mistakes[i].text, &config, &error);
+        if (code != ERROR_INVALID ||
+            strncmp(error.message, mistakes[i].message, strlen(mistakes[i].message)) != 0)
+            fail_msg("case %zu: \"%s\" gave %s: %s", i, mistakes[i].text, error_name(code), error.message);
     }
     assert_true(looked_at > 20);
 }

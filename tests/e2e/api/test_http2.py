@@ -79,11 +79,11 @@ def repeat_field(times: int) -> bytes:
 
 
 class Client:
-    """Raw frames, without TLS."""
+    """Raw frames, without TLS. It has an address of its own: a node counts the harness's connections until it sees them close."""
     was_sent_away = False
 
     def __init__(self, node: Node, stack: contextlib.ExitStack) -> None:
-        self.socket = stack.enter_context(socket.create_connection(("127.0.0.1", node.port), timeout=PATIENCE_S))
+        self.socket = stack.enter_context(socket.create_connection(("127.0.0.1", node.port), PATIENCE_S, ("127.0.0.4", 0)))
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.file = stack.enter_context(self.socket.makefile("rb"))
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(SETTINGS, 0, 0))
@@ -220,7 +220,7 @@ def test_a_refused_request_fails_alone() -> None:
 
 def test_a_listed_proxy_outlasts_its_clients_timeouts() -> None:
     """More than the thousand resets that nghttp2 allows by itself."""
-    with one_node("proxies: [127.0.0.1]") as cluster, contextlib.ExitStack() as stack:
+    with one_node("proxies: [127.0.0.4]") as cluster, contextlib.ExitStack() as stack:
         node, streams = cluster.nodes[0], number_streams(1500)
         client = Client(node, stack)
         client.ask(1, "/v1/events")

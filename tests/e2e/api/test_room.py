@@ -17,6 +17,11 @@ def spell_request(path: str, body: str = "") -> bytes:
     return f"{head}\r\n\r\n{body}".encode()
 
 
+def spell_activation() -> bytes:
+    request = spell_request("/v1/kill-switches/DISABLE_NEW/activate", '{"reason": "test"}')
+    return request.replace(b"Host:", b"X-Autonomy-Operator: tester@example.com\r\nHost:")
+
+
 def send(node: Node, stack: contextlib.ExitStack, request: bytes, source: str = "127.0.0.1") -> socket.socket:
     client = stack.enter_context(socket.create_connection(("127.0.0.1", node.port), PATIENCE_S, (source, 0)))
     client.sendall(request)
@@ -83,9 +88,7 @@ def test_a_kill_switch_passes_the_waits_of_its_own_address() -> None:
             send(node, stack, spell_request(path), "127.0.0.2")
             wait_requests(node, 20)
             assert read_answer(send(node, stack, spell_request(path), "127.0.0.2")).status == 429
-            request = spell_request("/v1/kill-switches/DISABLE_NEW/activate", '{"reason": "test"}')
-            request = request.replace(b"Host:", b"X-Autonomy-Operator: tester@example.com\r\nHost:")
-            assert read_answer(send(node, stack, request, "127.0.0.2")).status == 200
+            assert read_answer(send(node, stack, spell_activation(), "127.0.0.2")).status == 200
             assert last_words in read_answer(clients[0]).read()
 
 
@@ -93,9 +96,9 @@ def test_a_kill_switch_passes_streams_of_its_own_address_that_never_yield() -> N
     with one_node("connections_per_address: 4") as cluster, contextlib.ExitStack() as stack:
         node = cluster.nodes[0]
         for _ in range(4):
-            assert read_answer(send(node, stack, spell_request("/ofrep/v1/events"))).status == 200
-        assert node.ask("GET", FLAG).status == 429
-        assert node.ask("POST", "/v1/kill-switches/DISABLE_NEW/activate", {"reason": "test"}).status == 200
+            assert read_answer(send(node, stack, spell_request("/ofrep/v1/events"), "127.0.0.2")).status == 200
+        assert read_answer(send(node, stack, spell_request(FLAG), "127.0.0.2")).status == 429
+        assert read_answer(send(node, stack, spell_activation(), "127.0.0.2")).status == 200
 
 
 def test_waits_leave_room_for_a_kill_switch_and_yield_to_hosts() -> None:

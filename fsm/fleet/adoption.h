@@ -1,6 +1,6 @@
 /* Hosts that know more than their cluster, after a restore, a forced quorum or reverted disks.
  *
- * A node finds out that a host is *ahead* (node/fleet/standing.h), and names the lost history in the host's report, as
+ * A node finds out that a host is *ahead* (node/fleet/lineage.h), and names the lost history in the host's report, as
  * `followed`: the id of another cluster, or LOST_HISTORY and a term. From level 5 on, the record then notes what the host has
  * of each artifact, and rule (8) of fsm/rollout/wanted/wanted.h keeps it there. So adoption itself moves no host. */
 #pragma once

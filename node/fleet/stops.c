@@ -23,7 +23,7 @@
 #include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
-#include "node/fleet/standing.h"
+#include "node/fleet/lineage.h"
 
 #define ARENA_BYTES   (16u * 1024u * 1024u)
 #define FILE_AFTER_MS 1000u /* however often flags change, a stream hears of it no more often */
@@ -287,7 +287,7 @@ static json_t *describe_news(const struct host_stops *self, struct view *view,
     if (news->file != NULL)
         return json;
     char history[HOST_HISTORY_BYTES];
-    standing_name_history(view, history);
+    lineage_name_history(view, history);
     if (!news->is_ahead)
         json_object_set_new(json, "history", json_string(history));
     json_object_set_new(json, "order",
@@ -380,19 +380,18 @@ static enum host_sync_step look_for_stops(struct host_stops *self, struct view *
 {
     struct service_status node;
     service_status(self->desk.service, &node);
-    const struct standing standing = standing_find(
+    const struct lineage lineage = lineage_find(
         view, &node.consensus, &(struct host_report){.host_id = self->host_id}, &self->seen, false);
-    if (node.copy || node.consensus.removed || standing.is_refused) {
+    if (node.copy || node.consensus.removed || lineage.is_refused) {
         (void)error_set(&out->error, ERROR_UNAVAILABLE, "%s",
                         node.copy                ? SERVICE_COPY
                         : node.consensus.removed ? node.removed
                                                  : "the host follows another cluster");
         return HOST_SYNC_REFUSE;
     }
-    struct stops_news news = {.is_stale = node.freshness != NODE_CURRENT,
-                              .is_lost = standing.lost[0] != '\0'};
-    news.is_ahead = news.is_lost || standing.is_newer;
-    news.since_ms = standing.since_ms;
+    struct stops_news news = {.is_stale = node.freshness != NODE_CURRENT, .is_lost = lineage.lost[0] != '\0'};
+    news.is_ahead = news.is_lost || lineage.is_newer;
+    news.since_ms = lineage.since_ms;
     enum host_sync_step step = HOST_SYNC_REFUSE;
     out->index = view_index(view);
     if (read_news(self, view, &news, &out->error) == ERROR_OK) {

@@ -21,9 +21,9 @@
 #include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
+#include "node/fleet/lineage.h"
 #include "node/fleet/report_fit.h"
 #include "node/fleet/report_output.h"
-#include "node/fleet/standing.h"
 
 #define SYNC_AFTER_MS   250   /* a host that was answered early asks again so soon at the earliest */
 #define OFFER_AFTER_MS  2000  /* one that installs something; its result ends the pause */
@@ -55,7 +55,7 @@ struct host_sync {
     enum host_sync_step step;  /* whose outcome comes next */
     bool is_heard, is_asked;   /* the leader, since it last waited */
     const char *unconfirmed;   /* why nothing may be activated; NULL: it may */
-    struct standing standing;
+    struct lineage lineage;
     const char *obstacle; /* why the host keeps what it has; NULL: it follows this cluster */
     bool must_compare;    /* its agent has yet to compare its flags with `file` */
     bool is_current;      /* the leader has confirmed this node's state since the host asked */
@@ -193,9 +193,9 @@ struct sync_next sync_next(const struct sync_facts *facts)
 /* Why this node can't tell the host anything new; NULL: it can. */
 static const char *find_hold(const struct host_sync *self)
 {
-    return self->node->copy          ? SERVICE_COPY
-           : self->standing.is_newer ? "the host has seen a newer state than this node has"
-                                     : self->obstacle;
+    return self->node->copy         ? SERVICE_COPY
+           : self->lineage.is_newer ? "the host has seen a newer state than this node has"
+                                    : self->obstacle;
 }
 
 /* The end of the last kill switch is to be seen, too: else a host would count as having the next one, if that is the same. */
@@ -244,14 +244,14 @@ static enum error_code read_flags(struct host_sync *self, struct view *view, str
     self->file = self->killed = NULL;
     if (self->flags == NULL)
         return ERROR_OK;
-    const uint64_t since_ms = self->flags[0] != '\0' ? self->standing.since_ms : 0;
+    const uint64_t since_ms = self->flags[0] != '\0' ? self->lineage.since_ms : 0;
     enum error_code code = evaluator_killed_since(evaluator, view, since_ms, &self->killed, error);
     /* All flags may take a while. An agent that doesn't say what it has seen would get nothing else for ever. */
     if (code == ERROR_OK &&
-        (self->flags_seen == NULL || !lacks_killed(self) || self->standing.lost[0] != '\0'))
+        (self->flags_seen == NULL || !lacks_killed(self) || self->lineage.lost[0] != '\0'))
         code = evaluator_file(evaluator, view, &self->file, error);
     self->file = evaluator_adapt_file(evaluator, view, &self->report, self->file);
-    if (code == ERROR_OK && self->file != NULL && (self->takes_staged || self->standing.lost[0] != '\0')) {
+    if (code == ERROR_OK && self->file != NULL && (self->takes_staged || self->lineage.lost[0] != '\0')) {
         const struct host_told *had[STAGED_CHANGES_MAX];
         self->staged_count = report_find_staged(&self->report, had);
         self->staged = host_flags_list_staged(view, self->report.host_id, had, self->staged_count);
@@ -295,7 +295,7 @@ static void note_memory(struct host_sync *self)
 static uint64_t answer_held_question(struct host_sync *self, struct view *view)
 {
     const uint64_t question =
-        self->standing.is_refused ? 0 : held_question_find_newest(view_reader(view), self->report.host_id);
+        self->lineage.is_refused ? 0 : held_question_find_newest(view_reader(view), self->report.host_id);
     const bool is_older_agent = self->memory.heard_index == 0 && !text_given(self->seen.history);
     if (question <= (is_older_agent ? self->began_index : self->memory.heard_index))
         return question;
@@ -307,12 +307,12 @@ static uint64_t answer_held_question(struct host_sync *self, struct view *view)
 static void complete_report(struct host_sync *self, struct view *view)
 {
     struct host_report *report = &self->report;
-    const bool is_ahead = self->standing.lost[0] != '\0';
+    const bool is_ahead = self->lineage.lost[0] != '\0';
     self->is_heard &= is_ahead == (report->followed != NULL);
     if (self->is_heard && !is_ahead)
         return; /* as it was heard */
-    report->followed = is_ahead ? self->standing.lost : NULL;
-    report->ahead_ms = self->standing.ahead_ms;
+    report->followed = is_ahead ? self->lineage.lost : NULL;
+    report->ahead_ms = self->lineage.ahead_ms;
     report->seen = !is_ahead && name_valid(self->seen.cluster_id) &&
                            self->seen.generation == self->node->consensus.generation
                        ? self->seen.index
@@ -331,15 +331,15 @@ static void complete_report(struct host_sync *self, struct view *view)
 static void judge_ahead(struct host_sync *self, struct view *view, struct host_orders *orders)
 {
     self->obstacle =
-        standing_find_obstacle(view, &self->standing, &self->report, !orders->differs, self->desk.arena);
+        lineage_find_obstacle(view, &self->lineage, &self->report, !orders->differs, self->desk.arena);
     if (self->obstacle != NULL)
-        standing_limit_orders(view, &self->standing, self->report.host_id, orders);
+        lineage_limit_orders(view, &self->lineage, self->report.host_id, orders);
     self->must_compare &= self->obstacle != NULL;
     orders->is_asked = self->obstacle == NULL;
-    if (self->obstacle != NULL || !self->standing.is_remembered)
+    if (self->obstacle != NULL || !self->lineage.is_remembered)
         return;
     self->is_freed = orders->differs = true;
-    self->standing = (struct standing){0};
+    self->lineage = (struct lineage){0};
     complete_report(self, view);
 }
 
@@ -377,10 +377,9 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
                                   struct error *error)
 {
     self->began_index = self->began_index != 0 ? self->began_index : view_index(view);
-    self->standing =
-        standing_find(view, &self->node->consensus, &self->report, &self->seen, self->is_current);
+    self->lineage = lineage_find(view, &self->node->consensus, &self->report, &self->seen, self->is_current);
     if (self->is_freed)
-        self->standing = (struct standing){0};
+        self->lineage = (struct lineage){0};
     self->obstacle = NULL;
     if (read_flags(self, view, error) != ERROR_OK)
         return error->code;
@@ -496,7 +495,7 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
         .node_is_fresh = self->node->cluster_write_ready && self->node->freshness == NODE_CURRENT &&
                          service_caught_up(service)};
     *hold = find_hold(self);
-    facts.follows = !self->node->copy && !self->standing.is_refused;
+    facts.follows = !self->node->copy && !self->lineage.is_refused;
     facts.is_ahead = *hold != NULL && *hold == self->obstacle && self->report.followed != NULL;
     facts.must_compare = self->must_compare && !self->node->copy;
     facts.is_held = *hold != NULL;
@@ -546,7 +545,7 @@ static void keep_readable(json_t *offers, struct arena *arena)
 static int sync_after_ms(const struct host_sync *self, const char *hold, bool has_offers,
                          enum sync_flags flags)
 {
-    const uint32_t hold_ms = self->standing.is_newer ? BEHIND_MS : HOLD_MS;
+    const uint32_t hold_ms = self->lineage.is_newer ? BEHIND_MS : HOLD_MS;
     uint32_t spread = 0;
     if (hold != NULL)
         random_bytes(&spread, sizeof spread);
@@ -679,7 +678,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
         return HOST_SYNC_REFUSE;
     out->index = view_index(view);
     const uint64_t time_ms = reader_meta(view_reader(view))->time_ms;
-    standing_name_history(view, self->history);
+    lineage_name_history(view, self->history);
     view_pass_time(view, service_state_time_ms(service));
     const enum error_code code = read_state(self, view, &orders, &out->error);
     if (code == ERROR_OK)

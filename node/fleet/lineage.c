@@ -1,4 +1,4 @@
-#include "node/fleet/standing.h"
+#include "node/fleet/lineage.h"
 
 #include <inttypes.h>
 #include <jansson.h>
@@ -31,7 +31,7 @@ struct mark {
     uint64_t time_ms;         /* of the state; 0: the host has no mark */
 };
 
-void standing_name_history(struct view *view, char out[HOST_HISTORY_BYTES])
+void lineage_name_history(struct view *view, char out[HOST_HISTORY_BYTES])
 {
     const struct store_meta *meta = reader_meta(view_reader(view));
     (void)text_print(out, HOST_HISTORY_BYTES, "%" PRIx64 ".%" PRIx64 ".%" PRIx64, meta->audit_seq,
@@ -170,7 +170,7 @@ static uint64_t find_leadership_ms(struct view *view, const struct consensus_sta
 }
 
 static void name_lost_history(struct view *view, const struct host *recorded, const struct mark *mark,
-                              struct arena *arena, struct standing *out)
+                              struct arena *arena, struct lineage *out)
 {
     struct epoch epoch = {0};
     (void)epoch_last(view_reader(view), arena, &epoch);
@@ -185,7 +185,7 @@ static void name_lost_history(struct view *view, const struct host *recorded, co
 }
 
 static void name_other_cluster(struct view *view, const char *cluster_id, struct arena *arena,
-                               struct standing *out)
+                               struct lineage *out)
 {
     const struct reader reader = view_reader(view);
     struct restored restored;
@@ -196,11 +196,10 @@ static void name_other_cluster(struct view *view, const char *cluster_id, struct
     out->since_ms = store_wall_ms(reader_meta(reader), out->ahead_ms);
 }
 
-struct standing standing_find(struct view *view, const struct consensus_status *node,
-                              const struct host_report *report, const struct host_seen *seen,
-                              bool is_confirmed)
+struct lineage lineage_find(struct view *view, const struct consensus_status *node,
+                            const struct host_report *report, const struct host_seen *seen, bool is_confirmed)
 {
-    struct standing found = {0};
+    struct lineage found = {0};
     if (!text_given(seen->cluster_id) || !text_given(node->cluster_id))
         return found;
     const struct mark mark = read_mark(seen->history);
@@ -224,7 +223,7 @@ struct standing standing_find(struct view *view, const struct consensus_status *
              (place == PLACE_LATER && is_confirmed))
         name_lost_history(view, &recorded, &mark, &arena, &found);
     else if (place == PLACE_LATER)
-        found = (struct standing){
+        found = (struct lineage){
             .is_newer = true, .since_ms = find_since_ms(view, &mark, find_leadership_ms(view, node, &arena))};
     found.is_remembered = found.lost[0] != '\0' && place == PLACE_PAST;
     found.is_later_generation = is_ours && seen->generation > node->generation;
@@ -252,14 +251,14 @@ static bool is_switching(const struct host *host)
 }
 
 /* From level 5 on, the state keeps an adopted host on its versions. */
-static bool may_follow(struct reader reader, const struct standing *standing, const struct host *host,
+static bool may_follow(struct reader reader, const struct lineage *lineage, const struct host *host,
                        const struct host_memory *memory)
 {
-    const struct adoption adoption = adoption_read(reader, standing->lost);
+    const struct adoption adoption = adoption_read(reader, lineage->lost);
     const bool keeps_versions = reader_meta(reader)->level >= LEVEL_5;
     if (adoption.is_overridden)
         return true;
-    if ((!adoption.is_adopted && (standing->is_foreign || standing->is_later_generation)) ||
+    if ((!adoption.is_adopted && (lineage->is_foreign || lineage->is_later_generation)) ||
         (keeps_versions && (!memory->is_complete || is_switching(host))))
         return false;
     if (keeps_versions ? !adoption_covers_flags(&adoption, host) : memory->flags_differ)
@@ -267,30 +266,30 @@ static bool may_follow(struct reader reader, const struct standing *standing, co
     return (keeps_versions && adoption.is_adopted) || !has_other_versions(reader, host);
 }
 
-const char *standing_find_obstacle(struct view *view, const struct standing *standing,
-                                   const struct host_report *report, bool is_recorded, struct arena *arena)
+const char *lineage_find_obstacle(struct view *view, const struct lineage *lineage,
+                                  const struct host_report *report, bool is_recorded, struct arena *arena)
 {
     struct host host;
     struct arena own;
     arena_init(&own, ARENA_BYTES);
     const bool follows = is_recorded && host_read(view_reader(view), report->host_id, &own, &host) &&
-                         may_follow(view_reader(view), standing, &host, &report->memory);
+                         may_follow(view_reader(view), lineage, &host, &report->memory);
     arena_done(&own);
     if (follows)
         return NULL;
-    if (standing->is_refused)
+    if (lineage->is_refused)
         return arena_printf(arena,
                             "the host has followed cluster %s, and this is another one. If it takes that "
                             "one's place: look at its plans, then autonomy fleet adopt %s",
-                            standing->lost, standing->lost);
+                            lineage->lost, lineage->lost);
     return arena_printf(
         arena,
         "the host has seen a newer state than the cluster has, and keeps its versions and flags. "
         "See what differs: autonomy fleet adopt %s --dry-run",
-        standing->lost);
+        lineage->lost);
 }
 
-static bool is_ordered_rollback(struct view *view, const struct standing *standing, const char *host_id,
+static bool is_ordered_rollback(struct view *view, const struct lineage *lineage, const char *host_id,
                                 const json_t *offer)
 {
     const char *action = json_string_value(json_object_get(offer, "action"));
@@ -301,17 +300,17 @@ static bool is_ordered_rollback(struct view *view, const struct standing *standi
                             reader_meta(view_reader(view))->level >= LEVEL_3 &&
                             plan_wanted(view_reader(view), host_id,
                                         json_string_value(json_object_get(offer, "name")), &arena, &wish) &&
-                            wish.recalled_ms > standing->since_ms;
+                            wish.recalled_ms > lineage->since_ms;
     arena_done(&arena);
     return is_ordered;
 }
 
-void standing_limit_orders(struct view *view, const struct standing *standing, const char *host_id,
-                           struct host_orders *orders)
+void lineage_limit_orders(struct view *view, const struct lineage *lineage, const char *host_id,
+                          struct host_orders *orders)
 {
     for (size_t i = json_array_size(orders->offers); i-- > 0;)
-        if (standing->is_refused || orders->differs ||
-            !is_ordered_rollback(view, standing, host_id, json_array_get(orders->offers, i)))
+        if (lineage->is_refused || orders->differs ||
+            !is_ordered_rollback(view, lineage, host_id, json_array_get(orders->offers, i)))
             json_array_remove(orders->offers, i);
     json_array_clear(orders->restarts);
     json_array_clear(orders->relay_orders);

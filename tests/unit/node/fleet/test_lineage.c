@@ -2,7 +2,7 @@
  * Method: a real state, and what an agent would return to it. */
 #include "node/flags/evaluator.h"
 #include "node/flags/flag_text.h"
-#include "node/fleet/standing.h"
+#include "node/fleet/lineage.h"
 #include "support/fleet_fixture.h"
 
 static const struct consensus_status node = {.cluster_id = "c"};
@@ -26,7 +26,7 @@ static void damaged_record_fails_no_answer(void **state)
     const struct host_seen seen = {.cluster_id = "c", .index = view_index(view), .history = history};
     const struct store_key key = store_key_u64('a', view_audit_last(view));
     const uint64_t seen_ms = view_wall_ms(view);
-    standing_name_history(view, history);
+    lineage_name_history(view, history);
     view_close(view);
     publish(self, "p", "2", "1", "[{\"stage_id\": \"all\"}]");
     fixture_plant_row(self, store_key_span(&key), span_text("rot"));
@@ -38,7 +38,7 @@ static void damaged_record_fails_no_answer(void **state)
         struct error error = {0};
         view = view_open(self->fsm);
         assert_string_equal(
-            standing_find(view, &node, &(struct host_report){.host_id = "h0"}, &seen, true).lost, "");
+            lineage_find(view, &node, &(struct host_report){.host_id = "h0"}, &seen, true).lost, "");
         assert_int_equal(evaluator_killed_since(evaluator, view, seen_ms, &killed, &error), ERROR_OK);
         assert_int_equal(adoption_finds_activation(view, "s", seen_ms, &self->arena), is_repeated);
         assert_int_equal(view_result(view, &error), ERROR_OK);
@@ -54,8 +54,8 @@ static bool is_ahead_with(struct fixture *self, const char *offer_id)
     struct host_told told = {.name = "web", .offer_id = offer_id};
     const struct host_report said = {.host_id = "h0", .artifacts = &told, .artifact_count = 1};
     struct view *view = view_open(self->fsm);
-    const struct standing found =
-        standing_find(view, &node, &said, &(struct host_seen){.cluster_id = "c", .index = 1}, true);
+    const struct lineage found =
+        lineage_find(view, &node, &said, &(struct host_seen){.cluster_id = "c", .index = 1}, true);
     view_close(view);
     return found.lost[0] != '\0';
 }

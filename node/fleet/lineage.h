@@ -18,9 +18,9 @@ struct host_seen {
 extern const struct schema host_seen_schema;
 
 /** The `history` of an answer from this view. */
-void standing_name_history(struct view *view, char out[HOST_HISTORY_BYTES]);
+void lineage_name_history(struct view *view, char out[HOST_HISTORY_BYTES]);
 
-struct standing {
+struct lineage {
     char lost[CLUSTER_ID_BYTES]; /* the history that the host is ahead by; "": it isn't */
     bool is_foreign;             /* that is another cluster's */
     bool is_remembered;          /* only its record says so */
@@ -31,15 +31,15 @@ struct standing {
     uint64_t since_ms; /* by the wall clock: it takes kill switches and rollbacks that were ordered later */
 };
 /** @param is_confirmed  the leader has confirmed this view since the host asked */
-struct standing standing_find(struct view *view, const struct consensus_status *node,
-                              const struct host_report *report, const struct host_seen *seen,
-                              bool is_confirmed);
+struct lineage lineage_find(struct view *view, const struct consensus_status *node,
+                            const struct host_report *report, const struct host_seen *seen,
+                            bool is_confirmed);
 
 /** May a host that is ahead follow this cluster now?
  * @param is_recorded  its record has that report, which includes `memory`
  * @return NULL: it may; else why not */
-const char *standing_find_obstacle(struct view *view, const struct standing *standing,
-                                   const struct host_report *report, bool is_recorded, struct arena *arena);
+const char *lineage_find_obstacle(struct view *view, const struct lineage *lineage,
+                                  const struct host_report *report, bool is_recorded, struct arena *arena);
 /** Leaves a host that is ahead only the rollbacks that a person has ordered since the recovery. */
-void standing_limit_orders(struct view *view, const struct standing *standing, const char *host_id,
-                           struct host_orders *orders);
+void lineage_limit_orders(struct view *view, const struct lineage *lineage, const char *host_id,
+                          struct host_orders *orders);

@@ -11,6 +11,7 @@
 #include "fsm/attention/serving.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
 
 #define NAMES_MAX  50u /* labels or artifacts whose values are counted */
 #define VALUES_MAX 20u /* of one of them; also groups, beside the one for all other hosts */
@@ -60,7 +61,7 @@ void host_group_add(json_t *group, const char *host_id, enum tile tile)
 
 static enum tile choose_tile(const struct census *self, const struct host *host)
 {
-    if (host_is_in_maintenance(host))
+    if (standing_of(host, NULL) == STANDING_DRAINED)
         return TILE_CHANGING;
     if (serving_silent_ms(self->view, host) != 0)
         return TILE_SILENT;

@@ -8,6 +8,7 @@
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/maintenance.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/view.h"
 
@@ -142,7 +143,7 @@ static json_t *host_json(struct reader reader, const struct host *host, struct p
              serving_judge(reader.view, host, &host->artifacts[i], time).state != SERVING_ABSENT) &&
             !host_name_is_staged(host->artifacts[i].told.name))
             json_array_append_new(artifacts, artifact_json(reader, host, &host->artifacts[i], time, arena));
-    if (pending != NULL && !host_is_in_maintenance(host))
+    if (pending != NULL && standing_of(host, NULL) != STANDING_DRAINED)
         pending_find_offers(pending, host, show_pending_offer, artifacts);
     json_t *json = json_pack("{s:s, s:s?, s:o, s:o, s:o, s:o, s:o}", "host_id", host->host_id,
                              "agent_version", host->agent_version, "enrolled_at",

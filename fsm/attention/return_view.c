@@ -5,6 +5,7 @@
 
 #include "fsm/attention/serving.h"
 #include "fsm/fleet/maintenance.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/trail/audit.h"
 
 #define ARENA_BYTES (16u << 20)
@@ -116,7 +117,7 @@ static void judge_artifact(struct judgement *self, const struct host_artifact *r
 static void judge_host(struct judgement *self)
 {
     const struct host *host = self->host;
-    if (host_is_in_maintenance(host)) {
+    if (standing_of(host, NULL) == STANDING_DRAINED) {
         conclude(self, RETURN_FAILED, "it was drained again");
     } else if (host->maintenance.state == MAINTENANCE_UNDRAINING) {
         conclude(self, RETURN_WAITING, "its agent has yet to answer");

@@ -13,6 +13,7 @@
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -93,7 +94,7 @@ static bool find_drained_host(void *context, struct span key, struct span value)
     arena_init(&one, PLAN_ARENA_BYTES);
     if (host_read(self->reader, arena_text(&one, (const char *)key.data + head, key.bytes - head), &one,
                   &host) &&
-        host_is_in_maintenance(&host)) {
+        standing_of(&host, NULL) == STANDING_DRAINED) {
         const struct candidate who = candidate_host(self->plan, &host);
         if (plan_stage_of(self->plan, &who) != PLAN_STAGE_NONE)
             self->host_id = arena_printf(self->arena, "%s", host.host_id);
@@ -464,7 +465,7 @@ static uint64_t find_patience_end(struct reader reader, const struct plan *plan,
                                   struct arena *arena)
 {
     const uint64_t state_ms = reader_meta(reader)->time_ms;
-    return budget_host_is_shaky(host_read_artifact(reader, host_id, plan->artifact.name, arena), state_ms)
+    return standing_is_shaky(host_read_artifact(reader, host_id, plan->artifact.name, arena), state_ms)
                ? store_wall_ms(reader_meta(reader), state_ms) + 2 * (uint64_t)BUDGET_ANSWER_MS
                : plan->budget.changed_ms + BUDGET_ANSWER_MS;
 }

@@ -5,7 +5,6 @@
 
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
-#include "fsm/fleet/lease.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/restart_budget.h"
 #include "fsm/rollout/gates/gates.h"
@@ -16,6 +15,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/turns/standing.h"
 
 #define ERRORS_MAX_BPS  2000u /* of a witness */
 #define FRESH_MS        5000u /* an older answer is asked for again */
@@ -63,15 +63,16 @@ static const char *find_trouble(struct apply *apply, const char *host_id, const 
     if (!host_read(apply_reader(apply), host_id, apply->arena, &host))
         return "is gone";
     const struct host_artifact *row = host_artifact(&host, artifact);
-    if (host_is_in_maintenance(&host))
+    if (standing_of(&host, NULL) == STANDING_DRAINED)
         return "is in maintenance";
     if (evidence_is_overdue(&host, row, apply->time_ms, BUDGET_ANSWER_MS))
         return "doesn't answer";
-    if (!evidence_host_is_up(&host, row) && host.maintenance.state != MAINTENANCE_NONE)
+    if (standing_last(&host, row) != STANDING_UP && host.maintenance.state != MAINTENANCE_NONE)
         return "hasn't come back from maintenance";
     if (row != NULL && evidence_is_switching(row) && !row->holds_offer && !row->holds_restart)
         return "is changing";
-    return !evidence_host_is_up(&host, row) || budget_host_is_shaky(row, apply->time_ms) ? "is down" : NULL;
+    return standing_last(&host, row) != STANDING_UP || standing_is_shaky(row, apply->time_ms) ? "is down"
+                                                                                              : NULL;
 }
 
 static bool fails_requests(const struct host_artifact *row)
@@ -107,7 +108,8 @@ static bool count_peer(void *context, const struct host *host, const struct host
     if (stake->peer_count++ == 0)
         stake->some_peer = arena_printf(stake->arena, "%s", host->host_id);
     const bool is_fresh = !host->answers || row->evidence.answered_ms + FRESH_MS >= stake->now_ms;
-    stake->has_serving_peer = lease_has_stake(host, row) && !(is_fresh && fails_requests(row)) &&
+    stake->has_serving_peer = standing_last(host, row) <= STANDING_PARTLY_UP &&
+                              !(is_fresh && fails_requests(row)) &&
                               !evidence_is_overdue(host, row, stake->now_ms, BUDGET_ANSWER_MS);
     stake->awaits_peer = stake->has_serving_peer && !is_fresh;
     if (stake->awaits_peer && row->evidence.asked == 0)
@@ -135,7 +137,7 @@ static void count_drained_host(const struct hearing *self, struct stake *stake, 
     if (!host_read(apply_reader(self->apply), host_id, self->apply->arena, &other))
         return;
     const struct host_artifact *row = host_artifact(&other, stake->name);
-    if (!evidence_host_is_down(&other, row) || version_same(row->told.version, HOST_NO_VERSION))
+    if (!standing_is_down(&other, row) || version_same(row->told.version, HOST_NO_VERSION))
         return;
     if (group_of(&other, label) != 0 && group_of(&other, label) == group_of(self->host, label))
         stake->drained_partner = host_id;

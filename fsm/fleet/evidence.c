@@ -10,7 +10,6 @@
 #define EXITS_MAX      3u
 #define OWN_TRIAL_MS   3600000u /* after which a worker that no plan has proven is no longer "being released" */
 #define RECENT_EXIT_MS 120000u /* a worker that has exited since then counts as failing */
-#define STEADY_MS      15000u  /* a crashing worker that runs for this long has recovered */
 #define RECYCLE_MS     60000u  /* in which a worker must be healthy again after a clean exit */
 
 static const struct field evidence_fields[] = {
@@ -70,38 +69,11 @@ static bool is_up(const struct host_artifact *row)
     return evidence_says_up(&row->told);
 }
 
-bool evidence_host_is_up(const struct host *host, const struct host_artifact *row)
-{
-    if (host_is_in_maintenance(host) || host->maintenance.state == MAINTENANCE_UNDRAINING)
-        return false; /* its workers may have stopped since that report */
-    return row != NULL && is_up(row) && (!host->answers || row->evidence.healthy_ms != 0);
-}
-
-bool evidence_host_is_down(const struct host *host, const struct host_artifact *row)
-{
-    if (row == NULL || host_version_on(row) == NULL)
-        return false;
-    return host->silent_ms != 0 || !evidence_host_is_up(host, row);
-}
-
-bool evidence_is_down_since(const struct host *host, const struct host_artifact *row, uint64_t time_ms)
-{
-    return row != NULL && (row->evidence.down_ms != 0 || !host_row_has_nothing(row)) &&
-           !evidence_host_is_up(host, row) && row->evidence.down_ms <= time_ms;
-}
-
 bool evidence_is_overdue(const struct host *host, const struct host_artifact *row, uint64_t now_ms,
                          uint64_t patience_ms)
 {
     return host->silent_ms != 0 || (host->answers && row != NULL && row->evidence.asked != 0 &&
                                     now_ms >= row->evidence.asked_ms + patience_ms);
-}
-
-bool evidence_is_shaky(const struct host_artifact *row, uint64_t now_ms, uint64_t steady_ms)
-{
-    return row != NULL && (row->told.restarts > 0 || row->told.facts.health == ARTIFACT_CRASHING) &&
-           is_up(row) &&
-           now_ms < (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) + steady_ms;
 }
 
 bool evidence_is_switching(const struct host_artifact *row)
@@ -242,7 +214,7 @@ static void date_downtime(struct host_artifact *row, uint64_t was_healthy_ms, ui
     struct evidence *self = &row->evidence;
     const bool is_healthy = self->healthy_ms != 0, is_unused = host_row_has_nothing(row) && !row->told.failed;
     if ((is_healthy && row->told.restarts == 0) ||
-        (was_healthy_ms != 0 && now_ms >= was_healthy_ms + STEADY_MS) || is_unused)
+        (was_healthy_ms != 0 && now_ms >= was_healthy_ms + EVIDENCE_STEADY_MS) || is_unused)
         self->down_ms = 0;
     if (!is_healthy && self->down_ms == 0 && !is_unused)
         self->down_ms = now_ms;

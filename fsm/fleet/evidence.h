@@ -10,6 +10,7 @@
 #include "fsm/fleet/host.h"
 
 #define EVIDENCE_UNHEALTHY_MS 120000u /* a worker that is unhealthy for this long has failed */
+#define EVIDENCE_STEADY_MS    15000u  /* a crashing worker that runs for this long has recovered */
 
 extern const struct schema evidence_schema;
 
@@ -26,17 +27,9 @@ void evidence_begin_trial(struct apply *apply, const struct host *host, struct h
 void evidence_ask(struct apply *apply, const char *host_id, const char *artifact);
 /** Does the report say that the artifact is up? An agent names a version only while it is healthy. Holds at every level. */
 bool evidence_says_up(const struct host_told *told);
-/** Is its worker, its probe or are its readers healthy, as of its last report? @param row  may be NULL */
-bool evidence_host_is_up(const struct host *host, const struct host_artifact *row);
-/** Does it have the artifact, and is unhealthy or silent? */
-bool evidence_host_is_down(const struct host *host, const struct host_artifact *row);
-/** Has it been down, or failed to start its first version, ever since that time? Since level 6. @param row  may be NULL */
-bool evidence_is_down_since(const struct host *host, const struct host_artifact *row, uint64_t time_ms);
 /** Is it silent, or has it left a question open for so long? @param row  may be NULL */
 bool evidence_is_overdue(const struct host *host, const struct host_artifact *row, uint64_t now_ms,
                          uint64_t patience_ms);
-/** Does its worker keep exiting, and has it been up for less than `steady_ms`? @param row  may be NULL */
-bool evidence_is_shaky(const struct host_artifact *row, uint64_t now_ms, uint64_t steady_ms);
 /** Is it changing its version, or restarting by order? That is neither silence nor health. */
 bool evidence_is_switching(const struct host_artifact *row);
 /** Is its own worker unhealthy, or has it just exited? */

@@ -12,6 +12,7 @@
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/older/older.h"
 #include "fsm/rollout/policy/enforce.h"
+#include "fsm/rollout/turns/standing.h"
 
 /* Fuzzed by: command, state */
 
@@ -294,10 +295,10 @@ static void run_timer(struct apply *apply, const struct timer *timer, uint64_t c
     } else if (!is_in_fleet) {
         erase_host(apply, &host, budget);
     } else if (after_ms != 0) {
-        const enum host_need need =
-            host_awaits_adoption(apply_reader(apply), &host) != NULL || host_is_in_maintenance(&host)
-                ? HOST_NEEDED
-                : host_find_need(apply, &host, budget);
+        const enum host_need need = host_awaits_adoption(apply_reader(apply), &host) != NULL ||
+                                            standing_of(&host, NULL) == STANDING_DRAINED
+                                        ? HOST_NEEDED
+                                        : host_find_need(apply, &host, budget);
         if (need == HOST_UNNEEDED)
             leave_fleet(apply, &host, false);
         else

@@ -1,7 +1,6 @@
 /* A leaving host's part in plans: whether they can do without it, and the rows that it leaves there. */
 #include "fsm/fleet/host_leave.h"
 
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -11,6 +10,7 @@
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 /* --- hosts that must stay --- */
@@ -24,7 +24,7 @@ static bool has_left_in_switch(const struct plan *plan, const struct plan_node *
                                const struct host_artifact *row)
 {
     return is_under_way(plan) && node->budget.slot != SLOT_NONE && node->budget.slot <= SLOT_LOST &&
-           (host_row_has_offer(row) || !evidence_host_is_up(host, row));
+           (host_row_has_offer(row) || standing_last(host, row) != STANDING_UP);
 }
 
 /* A rollback waits for every answer, so it would never end if it kept a host whose slot nobody wants. */

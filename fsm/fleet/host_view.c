@@ -20,6 +20,7 @@
 #include "fsm/rollout/older/older.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/pending.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/offers.h"
@@ -326,7 +327,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     for (size_t i = 0; known && !orders.is_twin && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         const struct host_told *now = host_told_of(report, row->told.name);
-        if (!host_name_is_staged(row->told.name) && !host_is_in_maintenance(&host) &&
+        if (!host_name_is_staged(row->told.name) && standing_of(&host, NULL) != STANDING_DRAINED &&
             (row->action == HOST_REVERT ||
              host_labels_same(&host, report))) /* else plans must see its new labels first */
             add_order(reader, &host, row, now, &one, &orders);

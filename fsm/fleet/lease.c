@@ -4,6 +4,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/rollout/turns/standing.h"
 
 #define SHARED_MS 1000u  /* requests this close to a question share its answer */
 #define STALE_MS  10000u /* an older answer is asked for again */
@@ -51,7 +52,7 @@ static const char *find_harmed(const struct host *host, const struct host_artifa
 {
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *other = &host->artifacts[i];
-        if (other == row || !other->evidence.has_worker || evidence_host_is_up(host, other))
+        if (other == row || !other->evidence.has_worker || standing_last(host, other) == STANDING_UP)
             continue;
         if (host_text_same(row->harmed, other->told.name) || has_failed_in_turn(row, other))
             return other->told.name;
@@ -87,19 +88,8 @@ bool lease_is_known_to(const struct host *host)
 
 bool lease_holds_back(const struct host *host, const struct host_artifact *row)
 {
-    return evidence_host_is_up(host, row) && row->lease != LEASE_HELD && host->followed == NULL &&
+    return standing_last(host, row) == STANDING_UP && row->lease != LEASE_HELD && host->followed == NULL &&
            lease_is_known_to(host);
-}
-
-bool lease_has_stake(const struct host *host, const struct host_artifact *row)
-{
-    for (size_t i = 0; row != NULL && row->told.files && i < host->artifact_count; i++) {
-        const struct host_artifact *other = &host->artifacts[i];
-        if (other->evidence.has_worker && evidence_is_reader(&row->told, other->told.name) &&
-            evidence_host_is_up(host, other))
-            return true;
-    }
-    return evidence_host_is_up(host, row);
 }
 
 bool lease_awaits_switch(const struct host *host, const struct host_artifact *row)

@@ -15,8 +15,6 @@ void lease_grant(struct host_artifact *row, uint64_t now_ms);
 bool lease_is_known_to(const struct host *host);
 /** Is the host sure not to have begun its offer, since it serves, and its agent would ask first? */
 bool lease_holds_back(const struct host *host, const struct host_artifact *row);
-/** Could a switch take a service away? Files have one to lose while any of their readers serves. @param row  may be NULL */
-bool lease_has_stake(const struct host *host, const struct host_artifact *row);
 /** Is the row's `harmed` worker in a switch of its own, which may be all that is wrong with it? */
 bool lease_awaits_switch(const struct host *host, const struct host_artifact *row);
 /** Does the host hold a lease for any artifact? */

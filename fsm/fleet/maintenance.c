@@ -1,8 +1,8 @@
 #include "fsm/fleet/maintenance.h"
 
 #include "fsm/apply.h"
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/rollout/turns/standing.h"
 
 #define ORDER_MS 10000u /* for which an order to drain is sent */
 #define LAPSE_MS 30000u /* after which an agent that hasn't begun never will */
@@ -54,7 +54,7 @@ static bool is_back(const struct host *host, const struct host_report *report)
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
         const bool is_next = host_row_has_offer(row) && !row->holds_offer && host_waits(row) == NULL;
-        if (!host_name_is_staged(row->told.name) && (is_next || evidence_host_is_down(host, row)))
+        if (!host_name_is_staged(row->told.name) && (is_next || standing_is_down(host, row)))
             return false;
     }
     return report->seen >= host->maintenance.ordered_index || report->followed != NULL;

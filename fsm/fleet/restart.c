@@ -17,6 +17,7 @@
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
 
 /* Fuzzed by: route */
 
@@ -101,9 +102,9 @@ static bool agent_restarts(const char *version)
 const char *restart_obstacle(const struct host *host)
 {
     return !agent_restarts(host->agent_version) ? "its agent is older than 0.3.0, and can't restart a worker"
-           : host_is_in_maintenance(host)       ? "it is in maintenance"
-           : host->silent_ms != 0               ? "it is silent"
-                                                : NULL;
+           : standing_of(host, NULL) == STANDING_DRAINED ? "it is in maintenance"
+           : host->silent_ms != 0                        ? "it is silent"
+                                                         : NULL;
 }
 
 void restart_name(struct restart_hosts *hosts, const char *host_id, const char *detail, struct arena *arena)
@@ -239,7 +240,7 @@ static void recall_orders(struct apply *apply, const struct restart *self)
         struct host host;
         apply_part_begin(apply, &part);
         if (host_read(apply_reader(apply), self->out[i], apply->arena, &host) && host.answers &&
-            evidence_host_is_up(&host, host_artifact(&host, artifact)))
+            standing_last(&host, host_artifact(&host, artifact)) == STANDING_UP)
             evidence_ask(apply, self->out[i], artifact);
         apply_part_end(apply, &part);
     }
@@ -535,8 +536,8 @@ static void write_turns(struct apply *apply, struct restart *self, const char *r
                                         : NULL;
         if (row != NULL) {
             row->restart_id = restart_id;
-            row->holds_restart =
-                restart_id != NULL && (row->holds_restart || (yields && evidence_host_is_up(&host, row)));
+            row->holds_restart = restart_id != NULL &&
+                                 (row->holds_restart || (yields && standing_last(&host, row) == STANDING_UP));
             if (row->holds_restart)
                 drop_name(self->out, &self->out_count, host.host_id);
             host_write(apply, &host);

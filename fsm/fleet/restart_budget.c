@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
@@ -12,6 +11,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 /* An open plan also counts a host on which this restart has failed. By resuming, the operator has continued past that one. */
@@ -70,11 +70,11 @@ static bool stays_busy(struct restart_budget *self, const char *artifact, const 
     const struct host_artifact *row = host_read(apply_reader(self->apply), host_id, self->apply->arena, &host)
                                           ? host_artifact(&host, artifact)
                                           : NULL;
-    if (row == NULL || host.silent_ms != 0 || host_is_in_maintenance(&host))
+    if (row == NULL || standing_of(&host, row) >= STANDING_SILENT)
         return true;
     if (row->evidence.asked != 0)
         return self->apply->time_ms >= row->evidence.asked_ms + BUDGET_ANSWER_MS;
-    return !evidence_host_is_up(&host, row) && !host_row_is_changing(row) && row->restart_id == NULL;
+    return standing_last(&host, row) != STANDING_UP && !host_row_is_changing(row) && row->restart_id == NULL;
 }
 
 /* The plan's timer wakes the restart if one of them doesn't answer. */
@@ -128,7 +128,7 @@ struct restart_verdict restart_budget_judge(struct restart_budget *self, const s
     const struct host_artifact *row = host_artifact(host, artifact);
     const uint64_t switching = self->switching + restart->out_count,
                    down = self->down > restart->excused ? self->down - restart->excused : 0;
-    const bool is_up = evidence_host_is_up(host, row);
+    const bool is_up = standing_last(host, row) == STANDING_UP;
     struct restart_verdict verdict = {.may_go = false};
     if (budget_count_free(restart->request.max_parallel, switching, down,
                           is_up ? CLAIM_SERVING : CLAIM_OUT) == 0) {

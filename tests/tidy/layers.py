@@ -20,9 +20,10 @@ NODE_ORDER = [f"node/{name}/" for name in ("offline drill backup split_brain mem
 # The layers of fsm/rollout, from the bottom. Each may use those before it; fsm/rollout/README.md describes them.
 # fsm/fleet has its places too, so that no call gets upwards through it.
 ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/agents.", "fsm/fleet/host_row.", "fsm/fleet/host_guess.", "fsm/fleet/host_status.",
-                 "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/fleet/lease.", "fsm/fleet/maintenance.", "fsm/fleet/host_offer.",
+                 "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/rollout/turns/standing.", "fsm/rollout/turns/levels.",
+                 "fsm/fleet/lease.", "fsm/fleet/maintenance.", "fsm/fleet/host_offer.",
                  "fsm/rollout/record/", "fsm/fleet/restart_record.", "fsm/rollout/storage/", "fsm/rollout/older/old_rules.",
-                 *(f"fsm/rollout/{name}/" for name in "gates wanted stages hosts progress older policy commands monitor".split()),
+                 *(f"fsm/rollout/{name}/" for name in "gates turns wanted stages hosts progress older policy commands monitor".split()),
                  "fsm/fleet/", "fsm/rollout/view/", "fsm/rollout/rollback/", "fsm/fleet/adoption_view.", "fsm/fleet/host_view."]
 
 # What a folder may include besides base/ and itself: folders, or single headers. The longest path that fits a file counts.
@@ -87,12 +88,15 @@ OWNERS = {
 }
 
 # What judges a worker's health, and the only files of fsm/ and node/ that may use it. Views ask fsm/attention/serving.h instead.
-# Handlers, and the previews and sentences that explain their decisions, ask fsm/fleet/evidence.h.
-JUDGES = ["fsm/attention/serving.c", *(f"fsm/fleet/{name}.?" for name in ("evidence", "host_status", "host_row", "host_guess")),
+# Handlers, and the previews and sentences that explain their decisions, ask fsm/rollout/turns/standing.h.
+STANDING = "fsm/rollout/turns/standing.c"
+JUDGES = ["fsm/attention/serving.c", STANDING, *(f"fsm/fleet/{name}.?" for name in ("evidence", "host_status", "host_row", "host_guess")),
           "fsm/incident/check_quiet.c"]  # a released check, which is bound by digests
 HEALTH_TESTS = {
     r"text_given\([\w>.\[\]-]*told(?:\.|->)version\)|ARTIFACT_(?:HEALTHY|UNHEALTHY|CRASHING)|(?:facts|status)(?:\.|->)health [!=]=": JUDGES,
-    r"evidence_(?:says_up|host_is_up|host_is_down|is_down_since|is_shaky|is_failing)\b": ["fsm/fleet/*", "fsm/rollout/*", "node/fleet/sync.c"],
+    r"evidence_says_up\b": [STANDING, "fsm/fleet/*", "node/fleet/sync.c"],
+    r"(?:standing_last|standing_is_down\w*|evidence_is_failing)\b": ["fsm/fleet/*", "fsm/rollout/*"],
+    r"host_is_in_maintenance\b": [STANDING, *(f"fsm/fleet/{name}" for name in ("host.h", "host_status.c", "maintenance.c", "drain.c"))],
 }
 
 # Calls of libraft that were seen to corrupt, drop or crash (docs/decisions/0002).
@@ -128,7 +132,7 @@ def check_file(path: str, text: str) -> Iterator[str]:
     code = strip_comments_and_strings(text)
     for pattern, judges in HEALTH_TESTS.items():
         if path.startswith(("fsm/", "node/")) and not any(fnmatch.fnmatch(path, judge) for judge in judges):
-            yield from (f"{path} judges health by {test}; ask serving.h, or evidence.h in a handler" for test in re.findall(pattern, code))
+            yield from (f"{path} judges health by {test}; ask serving.h, or standing.h in a handler" for test in re.findall(pattern, code))
     for name in re.findall(FORBIDDEN_CALLS, code):
         yield f"{path}: {name}() is one of libraft's calls that must not be used"
 
@@ -182,7 +186,8 @@ def self_test(files: dict[str, str]) -> list[str]:
         "node/kv.c": "#include <rocksdb/c.h>",
         "consensus/engine.c": "    raft_apply(raft, request, buffers, 2, done);",
         "fsm/attention/x.c": "    return text_given(row->told.version);",
-        "fsm/attention/y.c": "    return evidence_host_is_up(host, row);",
+        "fsm/attention/y.c": "    return standing_is_down(host, row);",
+        "fsm/rollout/hosts/y.c": "    return host_is_in_maintenance(host);",
         "fsm/rollout/hosts/x.c": "    return host_last_status(row).health == ARTIFACT_CRASHING;",
         "node/new/x.c": "",
         "fsm/rollout/x.c": "",

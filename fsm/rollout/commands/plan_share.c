@@ -12,6 +12,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
 
 #define HOST_ARENA_BYTES (1024u * 1024u)
 
@@ -68,7 +69,7 @@ static bool visit_host(void *context, struct span key, struct span value)
     if (whole) {
         const struct candidate who = candidate_host(counting->plan, &host);
         snprintf(counting->count->after, sizeof counting->count->after, "%s", host.host_id);
-        if ((host.silent_ms == 0 && !host_is_in_maintenance(&host)) || counting->plan->level < LEVEL_5)
+        if (standing_of(&host, NULL) < STANDING_SILENT || counting->plan->level < LEVEL_5)
             add(counting->count, counting->plan, &who);
     }
     arena_done(&one);

@@ -75,9 +75,6 @@ enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms);
 
 /* --- budget_hosts.c: reads hosts --- */
 
-/** Does its worker keep exiting, and has come up only just now? */
-bool budget_host_is_shaky(const struct host_artifact *row, uint64_t now_ms);
-
 struct budget_wait {
     const char *host_id; /* that has failed, is down, or is the awaited partner; NULL: none is known */
     const char *waiting; /* with STALL_PARTNER: a host that waits for it */

@@ -1,19 +1,12 @@
 /* The hosts behind the budget's counts: which are down, and whom a plan waits for. */
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
-#include "fsm/fleet/lease.h"
 #include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/gates/witness.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/slot_store.h"
-
-/* Agents call a worker crashing for an hour after its last exit, which is too long to hold up a rollback. */
-bool budget_host_is_shaky(const struct host_artifact *row, uint64_t now_ms)
-{
-    return evidence_is_shaky(row, now_ms, BUDGET_ANSWER_MS);
-}
+#include "fsm/rollout/turns/standing.h"
 
 static bool may_be_restarting(const struct restart *restart, const struct host *host,
                               const struct host_artifact *row)
@@ -21,14 +14,14 @@ static bool may_be_restarting(const struct restart *restart, const struct host *
     if (row->evidence.asked != 0 && row->evidence.asked_ms <= restart->updated_ms)
         return true;
     return host_has_facts(&row->told) ? row->told.facts.activity == ACTIVITY_RESTARTING
-                                      : evidence_host_is_down(host, row);
+                                      : standing_is_down(host, row);
 }
 
 /* Below level 6, it isn't known since when a host is down. */
 static bool is_left_down(const struct restart *restart, const struct host *host,
                          const struct host_artifact *row)
 {
-    return evidence_host_is_down(host, row) &&
+    return standing_is_down(host, row) &&
            (row->evidence.down_ms == 0 || row->evidence.down_ms >= restart->started_ms);
 }
 
@@ -40,7 +33,7 @@ static bool is_out(struct reader reader, const struct restart *restart, const ch
     arena_init(&one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read(reader, host_id, &one, &host) ? host_artifact(&host, restart->request.artifact) : NULL;
-    const bool is = row != NULL && host.silent_ms == 0 && !host_is_in_maintenance(&host) &&
+    const bool is = row != NULL && standing_of(&host, row) < STANDING_SILENT &&
                     row->offered_ms <= restart->updated_ms &&
                     (has_turn ? may_be_restarting(restart, &host, row) : is_left_down(restart, &host, row));
     arena_done(&one);
@@ -101,9 +94,9 @@ struct down_peer {
 static bool find_down_peer(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct down_peer *self = context;
-    if (host->silent_ms != 0 && !host_is_in_maintenance(host))
+    if (standing_of(host, row) == STANDING_SILENT)
         return true;
-    const bool is_down = !lease_has_stake(host, row);
+    const bool is_down = standing_last(host, row) > STANDING_PARTLY_UP;
     for (size_t i = 0; !is_down && i < host->artifact_count; i++)
         if (witness_lacks(&self->spared, host, &host->artifacts[i]))
             self->wait.worker = arena_printf(self->arena, "%s", host->artifacts[i].told.name);

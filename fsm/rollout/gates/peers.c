@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
@@ -10,6 +9,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
 
 #define RUN_HOSTS 32u /* of one range of keys */
 #define RUNS      4u
@@ -124,7 +124,7 @@ void peers_visit(const struct peers *self, peer_fn *visit, void *context)
 static bool count_serving(void *context, const struct host *host, const struct host_artifact *row)
 {
     uint32_t *count = context;
-    *count += !evidence_host_is_down(host, row);
+    *count += !standing_is_down(host, row);
     return *count < 2;
 }
 

@@ -8,6 +8,7 @@
 #include "fsm/fleet/lease.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/turns/standing.h"
 
 /* Of a peer that serves the artifact, while one of its other workers may be down. */
 enum lack { LACK_NONE, LACK_EXCUSED, LACK_AWAITED };
@@ -38,8 +39,8 @@ static bool may_stop_unasked(const struct census *self, const struct host_artifa
 
 bool witness_lacks(const struct host *host, const struct host *peer, const struct host_artifact *row)
 {
-    return row->evidence.has_worker && evidence_host_is_down(peer, row) &&
-           evidence_host_is_up(host, host_artifact(host, row->told.name));
+    return row->evidence.has_worker && standing_is_down(peer, row) &&
+           standing_last(host, host_artifact(host, row->told.name)) == STANDING_UP;
 }
 
 /* Once a host has had its try, a rollback waits neither for a worker that was sick before the release, nor for a neighbour that it
@@ -50,11 +51,11 @@ static bool is_left_out(const struct census *self, const struct host *host, cons
 {
     const struct plan *plan = self->plan;
     const uint64_t despite_ms = self->search->despite_down_ms;
-    if (despite_ms != 0 && evidence_is_down_since(host, down, despite_ms))
+    if (despite_ms != 0 && standing_is_down_since(host, down, despite_ms))
         return true;
     const bool is_bystander = down != row && row->harmed == NULL;
     if (plan == NULL || !plan_is_withdrawn(plan) || host_row_is_changing(row) ||
-        !(is_bystander || evidence_is_down_since(host, down, plan->stages[0].opened_ms)))
+        !(is_bystander || standing_is_down_since(host, down, plan->stages[0].opened_ms)))
         return false;
     return plan->budget.failed != NULL || host_row_has_nothing(row) ||
            strcmp(host_last_status(row).version, plan->artifact.version) != 0;
@@ -74,7 +75,7 @@ static enum lack find_lack(const struct census *self, const struct host *host,
 static bool is_unsteady(const struct host_artifact *row, uint64_t now_ms)
 {
     const struct evidence *evidence = &row->evidence;
-    return budget_host_is_shaky(row, now_ms) ||
+    return standing_is_shaky(row, now_ms) ||
            (evidence->exited_ms > row->offered_ms && !evidence->recent.has_recycled &&
             now_ms < evidence->exited_ms + BUDGET_ANSWER_MS);
 }
@@ -82,14 +83,14 @@ static bool is_unsteady(const struct host_artifact *row, uint64_t now_ms)
 static bool count_peer(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct census *self = context;
-    const bool has_stake = lease_has_stake(host, row);
+    const bool has_stake = standing_last(host, row) <= STANDING_PARTLY_UP;
     const enum lack lack = has_stake ? find_lack(self, host, row) : LACK_NONE;
     const bool is_up = has_stake && lack <= self->allowed,
                is_fresh = !host->answers || row->evidence.answered_ms >= self->search->fresh_ms;
     const bool is_busy =
         lease_is_any_held(host) || (is_up && (may_stop_unasked(self, row) || is_unsteady(row, self->now_ms)));
     self->peers++;
-    if (host_is_in_maintenance(host)) { /* also while it reboots, it is known not to serve */
+    if (standing_of(host, NULL) == STANDING_DRAINED) { /* also while it reboots, it is known not to serve */
         if (host->maintenance.since_ms > self->search->despite_down_ms)
             add_name(&self->down, host, self->arena);
         return true;

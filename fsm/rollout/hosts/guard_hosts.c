@@ -14,6 +14,7 @@
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/seat.h"
 
 #define CALL_MS      15000u  /* for an answer to a call */
@@ -334,7 +335,7 @@ static bool has_stayed_down(const struct apply *apply, const struct seats *seats
 {
     const uint64_t since_ms = apply->time_ms - EVIDENCE_UNHEALTHY_MS;
     return apply->level >= LEVEL_6 && !plan_stages_flags(plan) &&
-           evidence_is_down_since(&seats->host, seats->row, since_ms) &&
+           standing_is_down_since(&seats->host, seats->row, since_ms) &&
            seats->row->evidence.unhealthy_ms == 0 && seats->row->offered_ms <= since_ms;
 }
 

@@ -7,6 +7,7 @@
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/turns/standing.h"
 
 static bool applies(const struct seats *seats, const struct plan *plan)
 {
@@ -63,7 +64,7 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
         return true;
     return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) && can_be_sick(seats) &&
            seats->row->harmed == NULL &&
-           (evidence_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
+           (standing_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
             still_crashes(seats, plan));
 }
 
@@ -115,7 +116,7 @@ void guard_pass_over_host(const struct slots *slots, struct seat *seat)
     if (guard_has_passed_over(seat)) {
         const bool is_back =
             has_answered(seats, plan) && !still_crashes(seats, plan) &&
-            evidence_host_is_up(&seats->host, seats->row) &&
+            standing_last(&seats->host, seats->row) == STANDING_UP &&
             (seat->node.state != NODE_FAILED || version_same(seats->is.on, plan->artifact.version));
         seat->node.budget.passed_over_ms = is_back ? 0 : seat->node.budget.passed_over_ms;
         seat->changed |= is_back;

@@ -13,6 +13,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/roster.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/seat.h"
 
@@ -264,7 +265,7 @@ static void give_turn(struct party *self)
 
 static bool is_serving(const struct party *self)
 {
-    return self->seats.host.silent_ms == 0 && evidence_host_is_up(&self->seats.host, self->seats.row);
+    return standing_of(&self->seats.host, self->seats.row) == STANDING_UP;
 }
 
 /* One that is on its way stays on it, and one that doesn't serve has nothing to lose. */
@@ -375,7 +376,8 @@ static void offer_within_budget(struct party *self)
                         has_forgotten_refusal(self, home);
     if (!is_new && !slots_must_reenter(&self->slots))
         return;
-    const bool has_returned = home == NULL && is_new && !evidence_host_is_up(&self->seats.host, row) &&
+    const bool has_returned = home == NULL && is_new &&
+                              standing_last(&self->seats.host, row) != STANDING_UP &&
                               seats_action(&self->seats, &self->wanted) == HOST_REVERT;
     if (has_returned ||
         !take_seat(self, seat)) { /* its agent is on the way back already, or the plan is full */
@@ -671,7 +673,7 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
         return;
     }
     const bool is_host = plan_lineup_read_seats(apply, lineup, host_id, &party.seats);
-    if (!is_host || host_is_in_maintenance(&party.seats.host)) {
+    if (!is_host || standing_of(&party.seats.host, NULL) == STANDING_DRAINED) {
         plans = plan_lineup_plans(lineup, &count);
         slots_release(apply, plans, count, host_id, is_host ? &party.seats : NULL);
         for (uint32_t i = 0; i < count; i++)

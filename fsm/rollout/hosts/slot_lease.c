@@ -1,11 +1,11 @@
 /* Decides a plan's leases (fsm/fleet/lease.h), and spares the last host that serves. Since level 6. */
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
 #include "fsm/rollout/gates/witness.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/rescue.h"
 
 enum ruling { GRANT, ASK_AGAIN, YIELD };
@@ -35,7 +35,8 @@ void slots_review_spared(struct apply *apply, struct plan *plan)
     apply_part_begin(apply, &part);
     const bool is_last =
         budget_has_waiting(plan) && host_read(apply_reader(apply), host_id, apply->arena, &host) &&
-        (lease_has_stake(&host, host_artifact(&host, plan->artifact.name)) || lease_is_any_held(&host)) &&
+        (standing_last(&host, host_artifact(&host, plan->artifact.name)) <= STANDING_PARTLY_UP ||
+         lease_is_any_held(&host)) &&
         witness_judge(apply, plan, &host, 1, 0) == WITNESS_MISSING;
     if (is_last && host.artifact_count > 1) /* a plan isn't told when another artifact recovers */
         plan->budget.look_ms = plan_earlier(plan->budget.look_ms, apply->time_ms + BUDGET_ANSWER_MS);
@@ -67,10 +68,10 @@ static enum ruling judge_request(const struct slots *self)
     const enum slot slot = seat->node.budget.slot;
     if (slot != SLOT_SWITCHING)
         return slot == SLOT_PARKED || slot == SLOT_AWAY ? ASK_AGAIN : YIELD;
-    if (!lease_has_stake(host, self->seats->row))
+    if (standing_last(host, self->seats->row) > STANDING_PARTLY_UP)
         return GRANT;
-    const bool is_whole = evidence_host_is_up(host, self->seats->row); /* not if a reader is down */
-    const bool is_counted = !is_whole && !seat->node.budget.was_down;  /* we have taken it out already */
+    const bool is_whole = standing_last(host, self->seats->row) == STANDING_UP; /* not if a reader is down */
+    const bool is_counted = !is_whole && !seat->node.budget.was_down; /* we have taken it out already */
     if (!is_counted && !budget_allows_stop(seat->plan, seat->node.stage, host->host_id))
         return YIELD;
     const uint64_t fresh_ms = lease_fresh_ms(self->seats->row, self->apply->time_ms),

@@ -7,6 +7,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/turns/standing.h"
 
 #define RECALL_MS            60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
 #define WARY_MS              60000u /* in which a short outage ends */
@@ -47,7 +48,7 @@ static bool check_neighbour(void *context, const struct host *host, const struct
     (void)row;
     if (neighbour == NULL)
         return true;
-    search->is_down = host->silent_ms == 0 && evidence_host_is_down(host, neighbour);
+    search->is_down = host->silent_ms == 0 && standing_is_down(host, neighbour);
     return search->is_down;
 }
 
@@ -71,8 +72,8 @@ static bool has_harmed_neighbour(const struct slots *self)
 
 static bool is_down(const struct slots *self)
 {
-    return evidence_host_is_down(&self->seats->host, self->seats->row) ||
-           budget_host_is_shaky(self->seats->row, self->apply->time_ms) || has_harmed_neighbour(self);
+    return standing_is_down(&self->seats->host, self->seats->row) ||
+           standing_is_shaky(self->seats->row, self->apply->time_ms) || has_harmed_neighbour(self);
 }
 
 static bool is_overdue(const struct slots *self, uint64_t patience_ms)
@@ -396,7 +397,7 @@ static void watch_holder(const struct slots *self)
 static void watch_shaky_host(const struct slots *self)
 {
     const struct seats *seats = self->seats;
-    if (!budget_host_is_shaky(seats->row, self->apply->time_ms))
+    if (!standing_is_shaky(seats->row, self->apply->time_ms))
         return;
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {
         struct plan_budget *budget = &seat->plan->budget;
@@ -470,7 +471,7 @@ void slots_take(struct slots *self, struct seat *seat)
     const struct node_budget before =
         self->holder != NULL ? self->holder->node.budget : (struct node_budget){0};
     const bool was_out = before.slot != SLOT_NONE && before.slot <= SLOT_LOST;
-    const bool is_up = evidence_host_is_up(&seats->host, seats->row);
+    const bool is_up = standing_last(&seats->host, seats->row) == STANDING_UP;
     struct plan *plan = seat->plan;
     if (!self->applies || (!is_up && !was_out && host_row_has_nothing(seats->row)))
         return;
@@ -481,7 +482,7 @@ void slots_take(struct slots *self, struct seat *seat)
     move_slot(self, slots_is_away(self) && !may_be_out ? SLOT_AWAY : SLOT_SWITCHING);
     seat->node.budget.was_down = !is_up && (was_out ? before.was_down : !is_out_for_restart(self, plan));
     seat->node.budget.had_no_stake =
-        self->apply->level >= LEVEL_6 && !lease_has_stake(&seats->host, seats->row);
+        self->apply->level >= LEVEL_6 && standing_last(&seats->host, seats->row) > STANDING_PARTLY_UP;
     seat->changed = true;
     if (seat->node.budget.slot == SLOT_AWAY || !budget_is_limited(plan, seat->node.stage))
         return;

@@ -1,7 +1,6 @@
 /* Admits a host to a switch or lets it wait: for a slot, or for its partners under one_per. */
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
-#include "fsm/fleet/lease.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
@@ -9,6 +8,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/turns/standing.h"
 
 static enum slot find_slot(const struct slots *self)
 {
@@ -25,7 +25,7 @@ static bool is_on_its_way(const struct slots *self)
 static bool has_down_worker(const struct host *host)
 {
     for (size_t i = 0; i < host->artifact_count; i++)
-        if (host->artifacts[i].evidence.has_worker && evidence_host_is_down(host, &host->artifacts[i]))
+        if (host->artifacts[i].evidence.has_worker && standing_is_down(host, &host->artifacts[i]))
             return true;
     return false;
 }
@@ -35,8 +35,8 @@ enum claim slots_find_claim(const struct slots *self, const struct seat *seat)
     const struct host *host = &self->seats->host;
     if (!self->applies)
         return CLAIM_SERVING;
-    if (self->apply->level >= LEVEL_6 ? lease_has_stake(host, self->seats->row)
-                                      : evidence_host_is_up(host, self->seats->row)) {
+    if (self->apply->level >= LEVEL_6 ? standing_last(host, self->seats->row) <= STANDING_PARTLY_UP
+                                      : standing_last(host, self->seats->row) == STANDING_UP) {
         const bool goes_first = budget_only_spares(seat->plan) && has_down_worker(host);
         return find_slot(self) == SLOT_DOWN || goes_first ? CLAIM_OUT : CLAIM_SERVING;
     }
@@ -60,7 +60,7 @@ static bool needs_no_slot(const struct slots *self, const struct seat *seat, enu
     if (maintenance_awaits_start(&self->seats->host, self->seats->row) && seat->plan->budget.failed == NULL)
         return true; /* or it would start a version that it should have left */
     if (is_on_its_way(self))
-        return claim != CLAIM_SERVING && !evidence_host_is_up(&self->seats->host, self->seats->row);
+        return claim != CLAIM_SERVING && standing_last(&self->seats->host, self->seats->row) != STANDING_UP;
     return find_slot(self) != SLOT_DOWN && slots_is_away(self);
 }
 
@@ -92,7 +92,7 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
         if (budget_room(plan, seat->node.stage, claim) == 0)
             return refuse_host(self, seat, claim, 0);
         const uint64_t group =
-            evidence_host_is_up(host, self->seats->row) ? group_of(host, budget_one_per(plan)) : 0;
+            standing_last(host, self->seats->row) == STANDING_UP ? group_of(host, budget_one_per(plan)) : 0;
         const bool owes_answer = group != 0 && host->answers && self->seats->row->evidence.asked != 0;
         if (owes_answer ||
             group_find_busy(apply_reader(self->apply), self->artifact, group, host->host_id,
@@ -100,7 +100,7 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
             (group != 0 &&
              slots_ask_partners(self->apply, seat->plan, host, self->apply->time_ms - BUDGET_ANSWER_MS)))
             return refuse_host(self, seat, CLAIM_PARTNER, group);
-        if (lease_has_stake(host, self->seats->row) && slots_spare_last_host(self, seat))
+        if (standing_last(host, self->seats->row) <= STANDING_PARTLY_UP && slots_spare_last_host(self, seat))
             return refuse_host(self, seat, CLAIM_SERVING, 0);
     }
     self->admitted = seat;
@@ -198,7 +198,7 @@ static bool has_version(const struct seats *seats)
 static bool is_busy(const struct slots *self)
 {
     const struct seats *seats = self->seats;
-    if (host_is_in_maintenance(&seats->host))
+    if (standing_of(&seats->host, NULL) == STANDING_DRAINED)
         return has_version(seats);
     const struct budget_restart *restart = &seats->all->plan->pool->restart;
     if (!has_version(seats))
@@ -206,8 +206,8 @@ static bool is_busy(const struct slots *self)
     for (uint64_t i = 0; seats->row->restart_id != NULL && i < restart->switching; i++)
         if (version_same(restart->hosts[i], seats->host.host_id))
             return true;
-    return is_on_its_way(self) || budget_host_is_shaky(seats->row, self->apply->time_ms) ||
-           evidence_host_is_down(&seats->host, seats->row) ||
+    return is_on_its_way(self) || standing_is_shaky(seats->row, self->apply->time_ms) ||
+           standing_is_down(&seats->host, seats->row) ||
            seats->row->told.facts.activity >= ACTIVITY_SWITCHING ||
            (seats->host.answers && seats->row->evidence.asked != 0);
 }

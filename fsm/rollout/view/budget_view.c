@@ -1,7 +1,6 @@
 #include "fsm/rollout/view/budget_view.h"
 
 #include "fsm/fleet/agents.h"
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
 #include "fsm/rollout/gates/peers.h"
@@ -9,6 +8,7 @@
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 #define FIRST_HOSTS_MAX 8u /* that speak for a destination */
@@ -55,12 +55,12 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
     const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
     const struct host_status status = host_last_status(row);
     const enum host_arrival arrival = host_arrival(row);
-    if (host_is_in_maintenance(&host))
+    if (standing_of(&host, NULL) == STANDING_DRAINED)
         return arena_printf(arena, "%s is in maintenance", host_id);
     if (host.silent_ms != 0)
         return arena_printf(arena, "%s is silent", host_id);
     if (arrival == ARRIVAL_RETURNED && status.version != NULL && host_version_is_known(status.version) &&
-        !status.owes_undrain && !status.borrowed_hook_failed && evidence_host_is_down(&host, row))
+        !status.owes_undrain && !status.borrowed_hook_failed && standing_is_down(&host, row))
         return arena_printf(arena, "%s is down on %s, after %s failed there", host_id, status.version,
                             row->version);
     if (arrival == ARRIVAL_REFUSED)
@@ -82,11 +82,11 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
         return arena_printf(arena, "undrain fails on %s", host_id);
     if (status.borrowed_hook_failed)
         return arena_printf(arena, "the apply hook failed on the way back on %s", host_id);
-    if (arrival == ARRIVAL_ARRIVED && budget_host_is_shaky(row, reader_meta(reader)->time_ms))
+    if (arrival == ARRIVAL_ARRIVED && standing_is_shaky(row, reader_meta(reader)->time_ms))
         return arena_printf(arena, "%s has only just come up again", host_id);
     return arena_printf(arena, "%s %s", host_id,
                         host_activity_is_switch(status.activity) ? "is switching"
-                        : evidence_host_is_down(&host, row)      ? "is down"
+                        : standing_is_down(&host, row)           ? "is down"
                                                                  : "hasn't answered");
 }
 
@@ -133,7 +133,7 @@ static bool find_other_lease(void *context, const struct host *host, const struc
         if (other != row && other->lease == LEASE_HELD && self->holder == NULL && !host_row_has_offer(row))
             self->holder = arena_printf(self->arena, "%s must finish its turn on %s first", other->told.name,
                                         host->host_id);
-    self->has_witness = row->lease == LEASE_HELD || (!evidence_host_is_down(host, row) &&
+    self->has_witness = row->lease == LEASE_HELD || (!standing_is_down(host, row) &&
                                                      !lease_is_any_held(host) && !host_row_has_offer(row));
     return !self->has_witness;
 }

@@ -1,9 +1,8 @@
 #include "fsm/rollout/view/canary_view.h"
 
-#include "fsm/fleet/evidence.h"
-#include "fsm/fleet/lease.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -26,9 +25,10 @@ static enum fitness judge_fitness(const struct plan *plan, const struct host *ho
         return FIT_OUTSIDE;
     if (row != NULL && row->pin != NULL)
         return FIT_PINNED;
-    if (host_is_in_maintenance(host))
-        return FIT_DRAINED;
-    return host->silent_ms != 0 ? FIT_SILENT : lease_has_stake(host, row) ? FIT_SERVING : FIT_IDLE;
+    const enum standing standing = standing_of(host, row);
+    if (standing >= STANDING_SILENT)
+        return standing == STANDING_DRAINED ? FIT_DRAINED : FIT_SILENT;
+    return standing <= STANDING_PARTLY_UP ? FIT_SERVING : FIT_IDLE;
 }
 
 static bool visit_host(void *context, struct span key, struct span value)
@@ -41,8 +41,8 @@ static bool visit_host(void *context, struct span key, struct span value)
     if (reader_unpack(self->reader, &host_schema, value, &one, &host)) {
         const struct host_artifact *row = host_artifact(&host, self->plan->artifact.name);
         const enum fitness fitness = judge_fitness(self->plan, &host, row);
-        self->serving += fitness != FIT_OUTSIDE && host.silent_ms == 0 && lease_has_stake(&host, row);
-        self->down += fitness == FIT_IDLE && evidence_host_is_down(&host, row);
+        self->serving += fitness != FIT_OUTSIDE && standing_of(&host, row) <= STANDING_PARTLY_UP;
+        self->down += fitness == FIT_IDLE && standing_is_down(&host, row);
         if (fitness > self->best && guard_allows_canary(self->plan, &host)) {
             self->best = fitness;
             (void)text_print(self->host_id, sizeof self->host_id, "%s", host.host_id);

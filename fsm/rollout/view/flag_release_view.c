@@ -11,6 +11,7 @@
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/plan_view.h"
 
 #define NAMED_MAX 5u
@@ -36,8 +37,7 @@ static bool meets_needs(const struct census *self, const struct host *host)
 
 static void count_readers(struct census *self, const struct host *host)
 {
-    const bool is_canary =
-        host->silent_ms == 0 && !host_is_in_maintenance(host) && plan_flags_admits(self->plan, host);
+    const bool is_canary = standing_of(host, NULL) < STANDING_SILENT && plan_flags_admits(self->plan, host);
     self->taking_part++;
     self->canaries += is_canary;
     if (is_canary)

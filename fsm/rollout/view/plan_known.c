@@ -2,11 +2,11 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/view.h"
 
 #define HOST_ARENA_BYTES (1024u * 1024u)
@@ -54,7 +54,7 @@ static void note_health(struct walk *walk, const struct host *host, struct plan_
     const struct plan *plan = walk->plan;
     known->silent += host->silent_ms != 0;
     known->ungrouped += plan->one_per != NULL && group_of(host, plan->one_per) == 0;
-    if (evidence_host_is_down(host, host_artifact(host, plan->artifact.name)) && known->down++ == 0)
+    if (standing_is_down(host, host_artifact(host, plan->artifact.name)) && known->down++ == 0)
         known->first_down = arena_printf(walk->arena, "%s", host->host_id);
 }
 

@@ -3,8 +3,8 @@
 
 #include "base/clock.h"
 #include "fsm/fleet/adoption.h"
-#include "fsm/fleet/evidence.h"
 #include "fsm/rollout/storage/roster.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/rescue.h"
@@ -129,8 +129,9 @@ static void add_terms(const struct seats *seats, struct plan_wish *wish)
 static void keep_from_dead_end(struct reader reader, const struct seats *seats, const struct plan *left,
                                struct arena *arena, struct plan_wish *wish)
 {
-    const char *stranded =
-        evidence_host_is_up(&seats->host, seats->row) ? budget_find_dead_end(reader, left, arena) : NULL;
+    const char *stranded = standing_last(&seats->host, seats->row) == STANDING_UP
+                               ? budget_find_dead_end(reader, left, arena)
+                               : NULL;
     if (stranded == NULL)
         return;
     wish->version = arena_printf(arena, "%s", seats->is.on);

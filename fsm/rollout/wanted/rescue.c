@@ -1,9 +1,9 @@
 #include "fsm/rollout/wanted/rescue.h"
 
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/turns/standing.h"
 
 #define PATIENCE_MS 60000u  /* for the destination, and again for the first host that has returned */
 #define TRY_MS      300000u /* after which a try no longer holds up the others */
@@ -31,7 +31,7 @@ static const char *find_last_served(const struct seats *seats)
 {
     const struct wanted_plan *newest = seats->plans;
     if (seats->count > 0 && newest->ran && wanted_taken_back(newest) && may_return_to(seats, newest) &&
-        evidence_is_down_since(&seats->host, seats->row, newest->ended_ms) &&
+        standing_is_down_since(&seats->host, seats->row, newest->ended_ms) &&
         !has_left(seats->row, newest->version))
         return newest->version;
     for (size_t i = 0; i < seats->is.ran_count; i++)
@@ -73,7 +73,7 @@ struct others {
 static bool look_at_peer(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct others *self = context;
-    if (host->silent_ms != 0 || host_is_in_maintenance(host))
+    if (standing_of(host, row) >= STANDING_SILENT)
         return true;
     self->has_arrival |=
         rescue_is_arrival(self->plan, row) && version_same(row->evidence.ran[0], self->destination);
@@ -92,6 +92,6 @@ enum rescue_verdict rescue_judge(struct reader reader, const struct plan *plan, 
                 &others);
     const bool is_due = !others.has_try && now_ms >= others.serving_ms + PATIENCE_MS &&
                         seats_moment(reader, now_ms) >= plan->ended_ms + PATIENCE_MS &&
-                        evidence_is_down_since(&seats->host, seats->row, now_ms - PATIENCE_MS);
+                        standing_is_down_since(&seats->host, seats->row, now_ms - PATIENCE_MS);
     return !is_due ? RESCUE_LATER : others.has_arrival ? RESCUE_ALONE : RESCUE_IN_DOUBT;
 }

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/semver.h"
-#include "fsm/fleet/evidence.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/seat.h"
 #include "fsm/rollout/wanted/undo.h"
 
@@ -56,11 +56,11 @@ void undo_note_host(struct undo *self, const struct seats *seats, const char *to
 {
     struct undo_outlook *outlook = &self->outlook;
     const struct host *host = &seats->host;
-    if (to == NULL || version_same(to, seats->is.on) || host->silent_ms != 0 ||
-        host_is_in_maintenance(host) || seats->row == NULL)
+    if (to == NULL || version_same(to, seats->is.on) || standing_of(host, seats->row) >= STANDING_SILENT ||
+        seats->row == NULL)
         return;
     outlook->hosts++;
-    outlook->down += evidence_host_is_down(host, seats->row);
+    outlook->down += standing_is_down(host, seats->row);
     outlook->has_service |= !seats->row->told.files;
     note_archive(self, seats, to);
     note_last_switch(outlook, seats);

@@ -15,8 +15,9 @@
 #include "fsm/fleet/restart_budget.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/policy/enforce.h"
-#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/levels.h"
 #include "fsm/rollout/turns/standing.h"
 
 /* Fuzzed by: route */
@@ -73,21 +74,12 @@ struct restart_request restart_with_defaults(const struct restart_request *reque
     return whole;
 }
 
-static bool has_label(const struct host *host, const struct field_pair *label)
-{
-    for (size_t i = 0; i < host->label_count; i++)
-        if (strcmp(host->labels[i].key, label->key) == 0)
-            return strcmp(host->labels[i].value, label->value) == 0;
-    return false;
-}
-
 bool restart_concerns(const struct restart_request *request, const struct host *host)
 {
     const struct host_artifact *row = host_artifact(host, request->artifact);
-    for (size_t i = 0; i < request->label_count; i++)
-        if (!has_label(host, &request->labels[i]))
-            return false;
-    return row != NULL && host_version_on(row) != NULL;
+    const struct candidate who = {.labels = host->labels, .label_count = host->label_count};
+    return row != NULL && host_version_on(row) != NULL &&
+           candidate_has_labels(&who, request->labels, request->label_count);
 }
 
 /* Those before 0.3.0 pass the order over, and would never answer. */
@@ -150,7 +142,7 @@ static const char **make_room(const char **names, size_t count, struct arena *ar
 static struct restart_verdict claim_slot(struct restart_budget *budget, struct restart *self,
                                          const struct host *host)
 {
-    if (budget->apply->level < LEVEL_5)
+    if (!level_rules(budget->apply->level)->has_budget)
         return (struct restart_verdict){.may_go = true};
     const struct restart_verdict verdict = restart_budget_judge(budget, self, host);
     self->is_blocked |= !verdict.may_go;
@@ -178,11 +170,12 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
                                                           row->told.facts.activity != ACTIVITY_RESTARTING;
     struct restart_budget budget;
     struct restart self;
-    if (apply->level < LEVEL_5 || (row->holds_restart ? waits : !waits && !is_back) ||
+    const struct level_rules *rules = level_rules(apply->level);
+    if (!rules->has_budget || (row->holds_restart ? waits : !waits && !is_back) ||
         !restart_read(apply_reader(apply), row->told.name, apply->arena, &self))
         return;
     /* An old agent's order is its lease, and a worker that is up again doesn't show that it has begun. */
-    if (apply->level >= LEVEL_6 && !lease_is_known_to(host) && self.phase == RESTART_RUNNING && !waits &&
+    if (rules->has_leases && !lease_is_known_to(host) && self.phase == RESTART_RUNNING && !waits &&
         !was_pending && !row->holds_restart)
         return;
     const bool had_slot = has_name(self.out, self.out_count, host->host_id);
@@ -192,7 +185,7 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
     if (!row->holds_restart || self.phase != RESTART_RUNNING) {
         row->holds_restart |= waits;
         /* Saving a stopped restart renews its claim on the hosts that it left down. */
-        if (had_slot || self.phase == RESTART_RUNNING || apply->level < LEVEL_6)
+        if (had_slot || self.phase == RESTART_RUNNING || !rules->has_leases)
             save(apply, &self);
         return;
     }
@@ -278,7 +271,8 @@ static void count_turn(struct apply *apply, struct restart *self, const char *ho
     else
         note_failure(apply, self, host_id, detail);
     save(apply, self);
-    if (apply->level >= LEVEL_6) /* it may wait for a witness although the artifact has no plan */
+    if (level_rules(apply->level)
+            ->has_witness) /* it may wait for a witness although the artifact has no plan */
         restart_wake(apply, self->request.artifact);
 }
 
@@ -325,8 +319,9 @@ void restart_note_silent(struct apply *apply, struct host *host)
 {
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
-        if (row->restart_id != NULL && (host_waits(row) != NULL || row->holds_restart ||
-                                        (apply->level >= LEVEL_6 && lease_holds_back(host, row))))
+        if (row->restart_id != NULL &&
+            (host_waits(row) != NULL || row->holds_restart ||
+             (level_rules(apply->level)->has_leases && lease_holds_back(host, row))))
             end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it fell silent while it waited");
         else if (row->restart_id != NULL)
             end_turn(apply, host, row, HOST_RESTART_FAILED, "it fell silent, and its worker may be down");
@@ -523,7 +518,7 @@ bool restart_wants_tick(struct view *view)
 static void write_turns(struct apply *apply, struct restart *self, const char *restart_id)
 {
     /* While it was stopped, plans may have taken its slots. */
-    const bool yields = apply->level >= LEVEL_5 && self->phase == RESTART_RUNNING &&
+    const bool yields = level_rules(apply->level)->has_budget && self->phase == RESTART_RUNNING &&
                         plan_newest(apply_reader(apply), self->request.artifact, apply->arena) != NULL;
     self->is_blocked |= yields;
     restart_budget_tell(apply, self, self->turns, self->turn_count);

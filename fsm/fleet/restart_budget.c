@@ -11,6 +11,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/turns/levels.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -32,7 +33,7 @@ void restart_budget_init(struct restart_budget *self, struct apply *apply, const
     const char *plan_ids[PLAN_STARTED_MAX];
     *self = (struct restart_budget){.apply = apply};
     arena_init(&self->arena, PLAN_LINEUP_BYTES);
-    if (apply->level < LEVEL_5)
+    if (!level_rules(apply->level)->has_budget)
         return;
     const uint32_t found =
         plan_started(apply_reader(apply), request->artifact, &self->arena, PLAN_STARTED_MAX, plan_ids);
@@ -179,7 +180,7 @@ void restart_budget_tell(struct apply *apply, const struct restart *restart, con
                          size_t count)
 {
     const char *artifact = restart->request.artifact;
-    if (apply->level < LEVEL_5 || count == 0)
+    if (!level_rules(apply->level)->has_budget || count == 0)
         return;
     for (size_t i = 0; apply->errands != NULL && i < count; i++)
         plan_settle_ask(apply->errands, host_ids[i], artifact);

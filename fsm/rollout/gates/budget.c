@@ -7,6 +7,7 @@
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/turns/levels.h"
 
 static uint64_t excess(uint64_t a, uint64_t b)
 {
@@ -17,7 +18,7 @@ static uint64_t excess(uint64_t a, uint64_t b)
 
 bool budget_applies(const struct plan *plan)
 {
-    return plan->level >= LEVEL_5 && !plan_stages_flags(plan);
+    return level_rules(plan->level)->has_budget && !plan_stages_flags(plan);
 }
 
 static bool is_lifted(const struct plan *plan)

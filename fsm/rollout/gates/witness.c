@@ -8,6 +8,7 @@
 #include "fsm/fleet/lease.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/turns/levels.h"
 #include "fsm/rollout/turns/standing.h"
 
 /* Of a peer that serves the artifact, while one of its other workers may be down. */
@@ -125,7 +126,7 @@ struct witness witness_find(struct apply *apply, const struct witness_search *se
                                  .arena = arena,
                                  .now_ms = apply->time_ms};
     struct census census = empty;
-    if (apply->level >= LEVEL_6 && search->limit != 0)
+    if (level_rules(apply->level)->has_witness && search->limit != 0)
         peers_visit(&search->peers, count_peer, &census);
     if (census.candidates + census.busy == 0 &&
         census.worst == LACK_EXCUSED) { /* the artifact itself still needs a witness */

@@ -35,8 +35,8 @@ enum claim slots_find_claim(const struct slots *self, const struct seat *seat)
     const struct host *host = &self->seats->host;
     if (!self->applies)
         return CLAIM_SERVING;
-    if (self->apply->level >= LEVEL_6 ? standing_last(host, self->seats->row) <= STANDING_PARTLY_UP
-                                      : standing_last(host, self->seats->row) == STANDING_UP) {
+    if (standing_last(host, self->seats->row) <=
+        (self->rules->counts_readers ? STANDING_PARTLY_UP : STANDING_UP)) {
         const bool goes_first = budget_only_spares(seat->plan) && has_down_worker(host);
         return find_slot(self) == SLOT_DOWN || goes_first ? CLAIM_OUT : CLAIM_SERVING;
     }
@@ -265,10 +265,10 @@ void slots_end(const struct slots *self)
 }
 
 /* A canary that still runs enrols again at once. Replacing it would take a second host past a required policy. */
-static void await_removed_canary(const struct apply *apply, struct plan *plan, const char *host_id)
+static void await_removed_canary(const struct apply *apply, struct plan *plan)
 {
-    if (apply->level < LEVEL_6 || !plan->policy.keeps_to_scope || plan_phase_terminal(plan->phase) ||
-        plan->current > 0 || !version_same(plan->guard.canary, host_id))
+    plan->guard.misses = 0;
+    if (!plan->policy.keeps_to_scope || plan_phase_terminal(plan->phase) || plan->current > 0)
         return;
     plan->budget.canary = plan->guard.canary;
     plan->budget.canary_ms = apply->time_ms + BUDGET_ANSWER_MS;
@@ -290,9 +290,8 @@ void slots_release(struct apply *apply, struct plan *plans, uint32_t count, cons
         plan_node_save(apply, plan, &node);
         plan->budget.canary = version_same(plan->budget.canary, host_id) ? NULL : plan->budget.canary;
         plan->budget.failed = version_same(plan->budget.failed, host_id) ? NULL : plan->budget.failed;
-        if (apply->level >= LEVEL_6 && version_same(plan->guard.canary, host_id))
-            plan->guard.misses = 0;
-        await_removed_canary(apply, plan, host_id);
+        if (level_rules(apply->level)->awaits_canary && version_same(plan->guard.canary, host_id))
+            await_removed_canary(apply, plan);
     }
     tell_partners(apply, plans->pool, host_id,
                   drained != NULL ? &(struct slots){.apply = apply, .seats = drained} : NULL);

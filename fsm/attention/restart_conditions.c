@@ -2,9 +2,9 @@
 #include "base/output.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/restart_record.h"
-#include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 /* `stop` is also the only way to cancel a restart. */

@@ -9,13 +9,13 @@
 #include "fsm/fleet/restart_budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
-#include "fsm/rollout/gates/witness.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/turns/standing.h"
+#include "fsm/rollout/turns/witness.h"
 
 #define ERRORS_MAX_BPS  2000u /* of a witness */
 #define FRESH_MS        5000u /* an older answer is asked for again */
@@ -207,7 +207,7 @@ static void judge_partners(struct hearing *self, const struct stake *stake)
                  "risks a quorum)",
                  stake->name, label, partner, trouble);
     else if (partner != NULL || stake->grouping->budget.is_surveying ||
-             slots_ask_partners(apply, stake->grouping, self->host, apply->time_ms - FRESH_MS))
+             peers_ask_partners(apply, stake->grouping, self->host, apply->time_ms - FRESH_MS))
         self->turn.awaits_answers = true;
 }
 
@@ -216,7 +216,9 @@ static void judge_witness(struct hearing *self, const struct stake *stake)
 {
     const struct witness_search search = {
         .peers = stake->peers, .host = self->host, .fresh_ms = stake->now_ms - FRESH_MS, .limit = 1};
-    const struct witness witness = witness_find(self->apply, &search, stake->arena);
+    const struct witness witness = witness_find(&search, stake->arena);
+    for (uint32_t i = 0; i < witness.unasked.count; i++)
+        evidence_ask(self->apply, witness.unasked.ids[i], stake->name);
     self->turn.awaits_answers |= witness.verdict == WITNESS_AWAITED || stake->awaits_peer;
     if (stake->unasked != NULL)
         evidence_ask(self->apply, stake->unasked, stake->name);

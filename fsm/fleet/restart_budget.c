@@ -2,10 +2,10 @@
 
 #include <string.h>
 
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
-#include "fsm/rollout/gates/witness.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -13,6 +13,7 @@
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/turns/levels.h"
 #include "fsm/rollout/turns/standing.h"
+#include "fsm/rollout/turns/witness.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 /* An open plan also counts a host on which this restart has failed. By resuming, the operator has continued past that one. */
@@ -84,7 +85,7 @@ static bool ask_partners(struct restart_budget *self, const struct host *host, c
     struct plan *plan = self->plans;
     while (!version_same(plan->one_per, label))
         plan++;
-    if (!slots_ask_partners(self->apply, plan, host,
+    if (!peers_ask_partners(self->apply, plan, host,
                             self->fresh_ms != 0 ? self->fresh_ms : self->apply->time_ms - BUDGET_ANSWER_MS))
         return false;
     plan->budget.look_ms = self->apply->time_ms + BUDGET_ANSWER_MS;
@@ -110,7 +111,9 @@ static struct restart_verdict judge_witness(struct restart_budget *self, const s
                                           .fresh_ms = self->fresh_ms,
                                           .limit = restart->request.max_parallel,
                                           .despite_down_ms = restart->despite_down_ms};
-    const struct witness witness = witness_find(self->apply, &search, &self->arena);
+    const struct witness witness = witness_find(&search, &self->arena);
+    for (uint32_t i = 0; i < witness.unasked.count; i++)
+        evidence_ask(self->apply, witness.unasked.ids[i], restart->request.artifact);
     if (witness.verdict != WITNESS_MISSING)
         return (struct restart_verdict){.may_go = witness.verdict == WITNESS_FOUND || self->fresh_ms == 0};
     uint32_t next = 0;

@@ -73,15 +73,7 @@ enum stall {
  * @param now_ms  by the plan's clock; a stall counts only some seconds after `budget.changed_ms`. UINT64_MAX: at once */
 enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms);
 
-/* --- budget_hosts.c: reads hosts --- */
+/* --- budget_restart.c --- */
 
-struct budget_wait {
-    const char *host_id; /* that has failed, is down, or is the awaited partner; NULL: none is known */
-    const char *waiting; /* with STALL_PARTNER: a host that waits for it */
-    const char *worker;  /* that is down on the host, if it is another artifact */
-};
-/** Whom the plan waits for. STALL_PARTNER may also be asked about a plan that isn't stalled. */
-struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,
-                                    struct arena *arena);
 /** The hosts that are out because of the artifact's restart. */
 struct budget_restart budget_read_restart(struct reader reader, const char *artifact, struct arena *arena);

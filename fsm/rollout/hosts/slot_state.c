@@ -2,11 +2,11 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
-#include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
 #define RECALL_MS            60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */

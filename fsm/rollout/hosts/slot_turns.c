@@ -1,5 +1,4 @@
 /* Admits a host to a switch or lets it wait: for a slot, or for its partners under one_per. */
-#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -71,6 +70,36 @@ static bool is_in_turn_of_rollback(const struct slots *self)
            !self->holder->node.budget.had_no_stake && self->seats->row->lease == LEASE_HELD;
 }
 
+struct turn slots_judge_turn(const struct slots *self, const struct seat *seat, enum turn_asker asker)
+{
+    struct plan *plan = seat->plan;
+    const struct host *host = &self->seats->host;
+    const struct turn_request request = {
+        .asker = asker,
+        .host = host,
+        .row = self->seats->row,
+        .peers = {.reader = apply_reader(self->apply), .host_id = host->host_id, .plan = plan},
+        .limit = budget_limit(plan, seat->node.stage),
+        .grouping = budget_one_per(plan) != NULL ? plan : NULL,
+        .despite_down_ms = plan->budget.despite_down_ms,
+        /* A removal is meant to stop the last host. */
+        .despite[TURN_WITNESS] = !budget_is_limited(plan, seat->node.stage) ||
+                                 version_same(plan->artifact.version, HOST_NO_VERSION),
+        .node = &seat->node,
+        .claim = slots_find_claim(self, seat)};
+    return turn_judge(self->apply, &request, self->apply->arena);
+}
+
+/* No other host serves, so the plan gives turns only to hosts that are down. */
+static bool spare_last_host(struct slots *self, const struct seat *seat)
+{
+    struct plan_budget *budget = &seat->plan->budget;
+    if (budget->spared == NULL) /* a round finds the hosts that are down */
+        budget->changed_ms = budget->look_ms = self->apply->time_ms;
+    budget->spared = arena_printf(seat->plan->arena, "%s", self->seats->host.host_id);
+    return refuse_host(self, seat, CLAIM_SERVING, 0);
+}
+
 bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
 {
     const struct plan *plan = seat->plan;
@@ -86,22 +115,18 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
         return refuse_host(self, seat, is_ordinary ? CLAIM_SERVING : claim, 0);
     }
     if (!plan_is_withdrawn(plan) && seat->node.state == NODE_PENDING && is_in_turn_of_rollback(self) &&
-        slots_spare_last_host(self, seat))
-        return refuse_host(self, seat, CLAIM_SERVING, 0);
+        budget_is_limited(plan, seat->node.stage) &&
+        turn_find_witness(apply_reader(self->apply), plan, host, budget_limit(plan, seat->node.stage),
+                          self->apply->arena)
+                .verdict == WITNESS_MISSING)
+        return spare_last_host(self, seat);
     if (!needs_no_slot(self, seat, claim)) {
-        if (budget_room(plan, seat->node.stage, claim) == 0)
-            return refuse_host(self, seat, claim, 0);
-        const uint64_t group =
-            standing_last(host, self->seats->row) == STANDING_UP ? group_of(host, budget_one_per(plan)) : 0;
-        const bool owes_answer = group != 0 && host->answers && self->seats->row->evidence.asked != 0;
-        if (owes_answer ||
-            group_find_busy(apply_reader(self->apply), self->artifact, group, host->host_id,
-                            self->apply->arena) != NULL ||
-            (group != 0 &&
-             slots_ask_partners(self->apply, seat->plan, host, self->apply->time_ms - BUDGET_ANSWER_MS)))
-            return refuse_host(self, seat, CLAIM_PARTNER, group);
-        if (standing_last(host, self->seats->row) <= STANDING_PARTLY_UP && slots_spare_last_host(self, seat))
-            return refuse_host(self, seat, CLAIM_SERVING, 0);
+        const struct turn turn = slots_judge_turn(self, seat, TURN_PLAN_SLOT);
+        if (turn.verdict != TURN_GO)
+            return turn.rule == TURN_BUDGET ? refuse_host(self, seat, claim, 0)
+                   : turn.rule == TURN_PARTNERS
+                       ? refuse_host(self, seat, CLAIM_PARTNER, group_of(host, plan->one_per))
+                       : spare_last_host(self, seat);
     }
     self->admitted = seat;
     return true;
@@ -143,39 +168,6 @@ void slots_place(const struct slots *self, struct seat *seat)
 }
 
 /* --- partners --- */
-
-static bool ask_partner(struct apply *apply, const struct plan *plan, const char *host_id, uint64_t group,
-                        uint64_t fresh_ms)
-{
-    const char *artifact = plan->artifact.name;
-    struct apply_part part;
-    struct host host;
-    apply_part_begin(apply, &part);
-    const struct host_artifact *row =
-        host_read(apply_reader(apply), host_id, apply->arena, &host) ? host_artifact(&host, artifact) : NULL;
-    const bool is_stale =
-        row != NULL && group_of(&host, plan->one_per) == group && row->evidence.asked_ms < fresh_ms;
-    if (is_stale) {
-        evidence_ask(apply, host_id, artifact);
-        (void)group_set_busy(apply, artifact, plan->one_per, host_id, group);
-    }
-    apply_part_end(apply, &part);
-    return is_stale;
-}
-
-bool slots_ask_partners(struct apply *apply, struct plan *plan, const struct host *host, uint64_t fresh_ms)
-{
-    const uint64_t group = group_of(host, plan->one_per);
-    const struct slot_hosts members =
-        group_find_members(apply_reader(apply), plan->artifact.name, group, apply->arena);
-    bool has_asked = false;
-    for (uint32_t i = 0; i < members.count; i++)
-        has_asked |= !version_same(members.ids[i], host->host_id) &&
-                     ask_partner(apply, plan, members.ids[i], group, fresh_ms);
-    if (has_asked)
-        plan->budget.changed_ms = apply->time_ms;
-    return has_asked;
-}
 
 /* Such as a replaced machine on which the version doesn't start. */
 static bool lacks_its_version(const struct seats *seats)

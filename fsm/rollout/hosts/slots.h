@@ -4,6 +4,7 @@
 
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/turns/levels.h"
+#include "fsm/rollout/turns/turn.h"
 #include "fsm/rollout/wanted/seat.h"
 
 struct slots {
@@ -43,20 +44,16 @@ void slots_ask_host(const struct slots *self);
 
 /** Answers the host's request for a lease, if it makes one: it gets the lease, has to ask again, or loses its slot. */
 void slots_judge_lease(struct slots *self);
-/** Does no other host serve? Then the plan gives turns only to hosts that are down. */
-bool slots_spare_last_host(const struct slots *self, const struct seat *seat);
-/** Ends that once the host has a witness, or is down itself. */
+/** A plan spares the last host that serves only until that has a witness, or is down itself. */
 void slots_review_spared(struct apply *apply, struct plan *plan);
 
 /* --- slot_turns.c --- */
 
 enum claim slots_find_claim(const struct slots *self, const struct seat *seat);
+struct turn slots_judge_turn(const struct slots *self, const struct seat *seat, enum turn_asker asker);
 /** May the seat's plan switch the host now? If not, the host will wait in one of its lists.
  * @param has_place  by the stage's own rules */
 bool slots_admit(struct slots *self, struct seat *seat, bool has_place);
-/** Asks the host's partners that weren't asked since `fresh_ms`; they are busy until they answer.
- * @return whether there were any. Then the plan has changed */
-bool slots_ask_partners(struct apply *apply, struct plan *plan, const struct host *host, uint64_t fresh_ms);
 /** Files the seat as waiting or not, once its state is final. */
 void slots_place(const struct slots *self, struct seat *seat);
 /** Holds back an offer that has no slot, and tells the host's partners. */

@@ -3,12 +3,13 @@
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
-#include "fsm/rollout/gates/peers.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
+#include "fsm/rollout/turns/turn.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 #define FIRST_HOSTS_MAX 8u /* that speak for a destination */
@@ -94,6 +95,77 @@ bool budget_has_one_host_left(struct reader reader, const struct plan *plan)
 {
     return plan->budget.spared != NULL ||
            peers_have_one_left(&(struct peers){.reader = reader, .host_id = "", .plan = plan});
+}
+
+static const char *find_down_host(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    const char *plan_ids[PLAN_STARTED_MAX], *found = NULL;
+    const uint32_t count = plan_started(reader, plan->artifact.name, arena, PLAN_STARTED_MAX, plan_ids);
+    for (enum slot slot = SLOT_DOWN; slot <= SLOT_LOST && found == NULL; slot++)
+        found = slot_find_hosts(reader, plan, slot, arena).ids[0];
+    for (uint32_t i = 0; i < count && found == NULL; i++) {
+        struct arena one;
+        struct plan other;
+        arena_init(&one, PLAN_ARENA_BYTES);
+        if (plan_read_alone(reader, plan_ids[i], &one, &other)) {
+            const bool is_same_undo = other.budget.undo != 0 && other.budget.undo == plan->budget.undo;
+            if (is_same_undo || plans_overlap(plan, &other))
+                found = slot_find_hosts(
+                            reader, &other,
+                            is_same_undo && other.budget.slots[SLOT_LOST] > 0 ? SLOT_LOST : SLOT_DOWN, arena)
+                            .ids[0];
+        }
+        arena_done(&one);
+    }
+    if (found != NULL)
+        return found;
+    const struct budget_restart restart = budget_read_restart(reader, plan->artifact.name, arena);
+    return restart.down > 0 ? restart.hosts[restart.switching] : NULL;
+}
+
+struct down_peer {
+    struct arena *arena;
+    struct host spared;
+    struct budget_wait wait;
+};
+
+static bool find_down_peer(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct down_peer *self = context;
+    if (standing_of(host, row) == STANDING_SILENT)
+        return true;
+    const bool is_down = standing_last(host, row) > STANDING_PARTLY_UP;
+    for (size_t i = 0; !is_down && i < host->artifact_count; i++)
+        if (witness_lacks(&self->spared, host, &host->artifacts[i]))
+            self->wait.worker = arena_printf(self->arena, "%s", host->artifacts[i].told.name);
+    if (is_down || self->wait.worker != NULL)
+        self->wait.host_id = arena_printf(self->arena, "%s", host->host_id);
+    return self->wait.host_id == NULL;
+}
+
+struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,
+                                    struct arena *arena)
+{
+    struct plan_node node;
+    if (stall == STALL_FIRST_FAILED)
+        return (struct budget_wait){.host_id = plan->budget.failed};
+    if (stall == STALL_LAST_HOST) {
+        struct down_peer down = {.arena = arena};
+        if (host_read(reader, plan->budget.spared, arena, &down.spared))
+            peers_visit(&(struct peers){.reader = reader, .host_id = plan->budget.spared, .plan = plan},
+                        find_down_peer, &down);
+        return down.wait;
+    }
+    if (stall == STALL_HOSTS_DOWN)
+        return (struct budget_wait){.host_id = find_down_host(reader, plan, arena)};
+    const char *waiting = stall == STALL_PARTNER && plan->one_per != NULL
+                              ? slot_find_waiting(reader, plan, CLAIM_PARTNER, 0, arena).ids[0]
+                              : NULL;
+    if (waiting == NULL || !plan_node_read(reader, plan, waiting, arena, &node))
+        return (struct budget_wait){.host_id = NULL};
+    return (struct budget_wait){
+        .host_id = group_find_busy(reader, plan->artifact.name, node.budget.group, waiting, arena),
+        .waiting = waiting};
 }
 
 const char *budget_say_stall(struct reader reader, const struct plan *plan, enum stall stall,

@@ -3,6 +3,14 @@
 
 #include "fsm/rollout/gates/budget.h"
 
+struct budget_wait {
+    const char *host_id; /* that has failed, is down, or is the awaited partner; NULL: none is known */
+    const char *waiting; /* with STALL_PARTNER: a host that waits for it */
+    const char *worker;  /* that is down on the host, if it is another artifact */
+};
+/** Whom the plan waits for. STALL_PARTNER may also be asked about a plan that isn't stalled. */
+struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,
+                                    struct arena *arena);
 /** Below level 5, a host that stays on a destination that doesn't start counts as reverted, and the wave would take all others there.
  * Nodes withhold the offers of serving hosts meanwhile. @return such a host of a staged rollback; NULL: none, or another has arrived */
 const char *budget_find_dead_end(struct reader reader, const struct plan *plan, struct arena *arena);

@@ -52,7 +52,7 @@ static bool visit_host(void *context, struct span key, struct span value)
     return ++self->looks < PLAN_KNOWN_MAX;
 }
 
-/* Only a forecast: the witness (gates/witness.h) decides when the turn comes. */
+/* Only a forecast: the witness (turns/witness.h) decides when the turn comes. */
 static bool is_last_host(const struct canary_search *self)
 {
     return self->best == FIT_SERVING && self->serving == 1 && self->down > 0 &&

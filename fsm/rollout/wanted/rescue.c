@@ -1,8 +1,8 @@
 #include "fsm/rollout/wanted/rescue.h"
 
 #include "fsm/fleet/host_status.h"
-#include "fsm/rollout/gates/peers.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
 #define PATIENCE_MS 60000u  /* for the destination, and again for the first host that has returned */

@@ -8,10 +8,10 @@
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/drain_turn.h"
 #include "fsm/rollout/gates/budget.h"
-#include "fsm/rollout/gates/witness.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/turns/witness.h"
 #include "fsm/rollout/wanted/rescue.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -117,12 +117,12 @@ WRAP(budget_allows_stop, bool, const struct plan *plan, uint64_t stage, const ch
     return ignores_budget(plan) || REAL(budget_allows_stop)(plan, stage, host_id);
 }
 
-WRAP(witness_judge, enum witness_verdict, struct apply *apply, const struct plan *plan,
-     const struct host *host, uint64_t limit, uint64_t fresh_ms)
+WRAP(witness_find, struct witness, const struct witness_search *search, struct arena *arena)
 {
-    return ignores_budget(plan) || mutant_is("witness-unneeded")
-               ? WITNESS_FOUND
-               : REAL(witness_judge)(apply, plan, host, limit, fresh_ms);
+    const bool is_plan = search->peers.restart == NULL;
+    return is_plan && (ignores_budget(search->peers.plan) || mutant_is("witness-unneeded"))
+               ? (struct witness){.verdict = WITNESS_FOUND}
+               : REAL(witness_find)(search, arena);
 }
 
 WRAP(drain_turn_judge, struct drain_turn, struct apply *apply, const struct drain_request *request,

@@ -3,9 +3,10 @@
  * Any worker on a host may depend on the one that stops, so none that serves there may be down on the witness. */
 #pragma once
 
-#include "fsm/rollout/gates/peers.h"
+#include "fsm/rollout/turns/peers.h"
 
 #define WITNESS_NAMES_MAX 3u
+#define WITNESS_FRESH_MS  5000u /* for a drain */
 
 struct witness_search {
     struct peers peers;
@@ -28,13 +29,18 @@ struct witness_names {
 
 struct witness {
     enum witness_verdict verdict;
-    struct witness_names down;
+    struct witness_names down, unasked; /* the latter need a question; an open one is never replaced */
 };
 
-/** Asks peers if the search needs fresh answers. An open question is never replaced. @param arena  for the names */
-struct witness witness_find(struct apply *apply, const struct witness_search *search, struct arena *arena);
-/** The same for a host that a plan moves. */
-enum witness_verdict witness_judge(struct apply *apply, const struct plan *plan, const struct host *host,
-                                   uint64_t limit, uint64_t fresh_ms);
+/** @param arena  for the names */
+struct witness witness_find(const struct witness_search *search, struct arena *arena);
+
+/** A peer that could carry the service for a long time. */
+struct witness_standby {
+    enum witness_verdict verdict;
+    const char *some_peer; /* of any kind; NULL: there is none */
+    const char *unasked;   /* the standby, if it needs a question */
+};
+struct witness_standby witness_find_standby(const struct peers *peers, struct arena *arena);
 /** Is this row of the peer a worker that is down there, and serves on `host`? */
 bool witness_lacks(const struct host *host, const struct host *peer, const struct host_artifact *row);

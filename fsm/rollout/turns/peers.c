@@ -1,13 +1,15 @@
-#include "fsm/rollout/gates/peers.h"
+#include "fsm/rollout/turns/peers.h"
 
 #include <string.h>
 
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
 
@@ -133,4 +135,39 @@ bool peers_have_one_left(const struct peers *self)
     uint32_t count = 0;
     peers_visit(self, count_serving, &count);
     return count == 1;
+}
+
+/* --- partners --- */
+
+static bool ask_partner(struct apply *apply, const struct plan *plan, const char *host_id, uint64_t group,
+                        uint64_t fresh_ms)
+{
+    const char *artifact = plan->artifact.name;
+    struct apply_part part;
+    struct host host;
+    apply_part_begin(apply, &part);
+    const struct host_artifact *row =
+        host_read(apply_reader(apply), host_id, apply->arena, &host) ? host_artifact(&host, artifact) : NULL;
+    const bool is_stale =
+        row != NULL && group_of(&host, plan->one_per) == group && row->evidence.asked_ms < fresh_ms;
+    if (is_stale) {
+        evidence_ask(apply, host_id, artifact);
+        (void)group_set_busy(apply, artifact, plan->one_per, host_id, group);
+    }
+    apply_part_end(apply, &part);
+    return is_stale;
+}
+
+bool peers_ask_partners(struct apply *apply, struct plan *plan, const struct host *host, uint64_t fresh_ms)
+{
+    const uint64_t group = group_of(host, plan->one_per);
+    const struct slot_hosts members =
+        group_find_members(apply_reader(apply), plan->artifact.name, group, apply->arena);
+    bool has_asked = false;
+    for (uint32_t i = 0; i < members.count; i++)
+        has_asked |= strcmp(members.ids[i], host->host_id) != 0 &&
+                     ask_partner(apply, plan, members.ids[i], group, fresh_ms);
+    if (has_asked)
+        plan->budget.changed_ms = apply->time_ms;
+    return has_asked;
 }

@@ -1,15 +1,17 @@
-#include "fsm/rollout/gates/witness.h"
+#include "fsm/rollout/turns/witness.h"
 
 #include <string.h>
 
-#include "fsm/apply.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/health/release_score.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/turns/levels.h"
 #include "fsm/rollout/turns/standing.h"
+
+#define ERRORS_MAX_BPS 2000u
 
 /* Of a peer that serves the artifact, while one of its other workers may be down. */
 enum lack { LACK_NONE, LACK_EXCUSED, LACK_AWAITED };
@@ -119,14 +121,15 @@ static bool allows_all_at_once(const struct census *self)
            (self->plan == NULL || limit >= self->plan->node_count);
 }
 
-struct witness witness_find(struct apply *apply, const struct witness_search *search, struct arena *arena)
+struct witness witness_find(const struct witness_search *search, struct arena *arena)
 {
+    const struct store_meta *meta = reader_meta(search->peers.reader);
     const struct census empty = {.search = search,
                                  .plan = search->peers.restart == NULL ? search->peers.plan : NULL,
                                  .arena = arena,
-                                 .now_ms = apply->time_ms};
+                                 .now_ms = meta->time_ms};
     struct census census = empty;
-    if (level_rules(apply->level)->has_witness && search->limit != 0)
+    if (level_rules(meta->level)->has_witness && search->limit != 0)
         peers_visit(&search->peers, count_peer, &census);
     if (census.candidates + census.busy == 0 &&
         census.worst == LACK_EXCUSED) { /* the artifact itself still needs a witness */
@@ -137,24 +140,45 @@ struct witness witness_find(struct apply *apply, const struct witness_search *se
     if (census.is_found || allows_all_at_once(&census))
         return (struct witness){.verdict = WITNESS_FOUND};
     if (census.candidates + census.busy == 0)
-        return (struct witness){census.down.count > 0 ? WITNESS_MISSING : WITNESS_FOUND, census.down};
+        return (struct witness){.verdict = census.down.count > 0 ? WITNESS_MISSING : WITNESS_FOUND,
+                                .down = census.down};
     /* A busy peer is asked only to learn whether its machine is still there. */
-    const struct witness_names *asked = census.candidates > 0 ? &census.unasked : &census.unasked_busy;
-    for (uint32_t i = 0; i < asked->count; i++)
-        evidence_ask(apply, asked->ids[i], peers_artifact(&search->peers));
-    return (struct witness){.verdict = WITNESS_AWAITED};
+    return (struct witness){.verdict = WITNESS_AWAITED,
+                            .unasked = census.candidates > 0 ? census.unasked : census.unasked_busy};
 }
 
-enum witness_verdict witness_judge(struct apply *apply, const struct plan *plan, const struct host *host,
-                                   uint64_t limit, uint64_t fresh_ms)
+/* --- for a drain --- */
+
+struct standby_search {
+    struct witness_standby found;
+    struct arena *arena;
+    uint64_t now_ms;
+};
+
+static bool fails_requests(const struct host_artifact *row)
 {
-    const struct witness_search search = {
-        .peers = {.reader = apply_reader(apply), .host_id = host->host_id, .plan = plan},
-        .host = host,
-        .fresh_ms = fresh_ms,
-        .limit = limit,
-        .despite_down_ms = plan->budget.despite_down_ms};
-    if (strcmp(plan->artifact.version, HOST_NO_VERSION) == 0) /* a removal is meant to stop the last host */
-        return WITNESS_FOUND;
-    return witness_find(apply, &search, apply->arena).verdict;
+    const struct usage *recent = &row->evidence.recent.usage;
+    return release_is_excess((struct monitor_counts){recent->errors, recent->requests}, ERRORS_MAX_BPS);
+}
+
+static bool try_standby(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct standby_search *self = context;
+    const bool is_fresh = !host->answers || row->evidence.answered_ms + WITNESS_FRESH_MS >= self->now_ms;
+    if (self->found.some_peer == NULL)
+        self->found.some_peer = arena_printf(self->arena, "%s", host->host_id);
+    if (standing_last(host, row) > STANDING_PARTLY_UP || (is_fresh && fails_requests(row)) ||
+        evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
+        return true;
+    self->found.verdict = is_fresh ? WITNESS_FOUND : WITNESS_AWAITED;
+    if (!is_fresh && row->evidence.asked == 0)
+        self->found.unasked = arena_printf(self->arena, "%s", host->host_id);
+    return false;
+}
+
+struct witness_standby witness_find_standby(const struct peers *peers, struct arena *arena)
+{
+    struct standby_search search = {{.verdict = WITNESS_MISSING}, arena, reader_meta(peers->reader)->time_ms};
+    peers_visit(peers, try_standby, &search);
+    return search.found;
 }

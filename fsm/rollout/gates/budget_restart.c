@@ -1,0 +1,57 @@
+/* The hosts that a restart has taken from the budget. */
+#include "fsm/fleet/host_status.h"
+#include "fsm/fleet/restart_record.h"
+#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
+
+static bool may_be_restarting(const struct restart *restart, const struct host *host,
+                              const struct host_artifact *row)
+{
+    if (row->evidence.asked != 0 && row->evidence.asked_ms <= restart->updated_ms)
+        return true;
+    return host_has_facts(&row->told) ? row->told.facts.activity == ACTIVITY_RESTARTING
+                                      : standing_is_down(host, row);
+}
+
+/* Below level 6, it isn't known since when a host is down. */
+static bool is_left_down(const struct restart *restart, const struct host *host,
+                         const struct host_artifact *row)
+{
+    return standing_is_down(host, row) &&
+           (row->evidence.down_ms == 0 || row->evidence.down_ms >= restart->started_ms);
+}
+
+/* A host that has failed its restart is out until it serves, a plan takes it over, or the operator resumes the restart. */
+static bool is_out(struct reader reader, const struct restart *restart, const char *host_id, bool has_turn)
+{
+    struct arena one;
+    struct host host;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const struct host_artifact *row =
+        host_read(reader, host_id, &one, &host) ? host_artifact(&host, restart->request.artifact) : NULL;
+    const bool is = row != NULL && standing_of(&host, row) < STANDING_SILENT &&
+                    row->offered_ms <= restart->updated_ms &&
+                    (has_turn ? may_be_restarting(restart, &host, row) : is_left_down(restart, &host, row));
+    arena_done(&one);
+    return is;
+}
+
+struct budget_restart budget_read_restart(struct reader reader, const char *artifact, struct arena *arena)
+{
+    struct restart restart;
+    if (!restart_read(reader, artifact, arena, &restart) || restart.phase == RESTART_COMPLETED)
+        return (struct budget_restart){.hosts = NULL};
+    struct budget_restart sum = {
+        .updated_ms = restart.updated_ms,
+        .labels = restart.request.labels,
+        .label_count = restart.request.label_count,
+        .hosts = arena_new(arena, (restart.out_count + restart.failed.named_count + 1) * sizeof *sum.hosts)};
+    for (size_t i = 0; i < restart.out_count; i++)
+        if (restart.phase == RESTART_RUNNING || is_out(reader, &restart, restart.out[i], true))
+            sum.hosts[sum.switching++] = restart.out[i];
+    for (size_t i = 0; restart.phase == RESTART_STOPPED && i < restart.failed.named_count; i++)
+        if (is_out(reader, &restart, restart.failed.named[i].host_id, false))
+            sum.hosts[sum.switching + sum.down++] = restart.failed.named[i].host_id;
+    return sum;
+}

@@ -94,11 +94,8 @@ static bool find_drained_host(void *context, struct span key, struct span value)
     arena_init(&one, PLAN_ARENA_BYTES);
     if (host_read(self->reader, arena_text(&one, (const char *)key.data + head, key.bytes - head), &one,
                   &host) &&
-        standing_of(&host, NULL) == STANDING_DRAINED) {
-        const struct candidate who = candidate_host(self->plan, &host);
-        if (plan_stage_of(self->plan, &who) != PLAN_STAGE_NONE)
-            self->host_id = arena_printf(self->arena, "%s", host.host_id);
-    }
+        standing_of(&host, NULL) == STANDING_DRAINED && plan_has_host(self->plan, &host))
+        self->host_id = arena_printf(self->arena, "%s", host.host_id);
     arena_done(&one);
     return self->host_id == NULL;
 }

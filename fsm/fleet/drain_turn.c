@@ -83,12 +83,6 @@ static bool fails_requests(const struct host_artifact *row)
 
 /* --- the scope --- */
 
-static bool plan_has_host(const struct plan *plan, const struct host *host)
-{
-    const struct candidate who = candidate_host(plan, host);
-    return plan_stage_of(plan, &who) != PLAN_STAGE_NONE;
-}
-
 static void choose_plans(struct stake *stake, const struct host *host)
 {
     for (uint32_t i = 0; i < stake->budget.count; i++) {

@@ -74,8 +74,7 @@ static bool is_needed_for(struct apply *apply, const struct host *host, const st
             is_needed |= is_out && keeps_slots;
             is_needed |= (i == 0 || node.exposed || is_under_way(&plan)) && group_of(host, plan.one_per) != 0;
             is_running |= node.exposed && !plan_stages_flags(&plan);
-            const struct candidate who = candidate_host(&plan, host);
-            if (!is_replaced && (node.exposed || plan_stage_of(&plan, &who) != PLAN_STAGE_NONE))
+            if (!is_replaced && (node.exposed || plan_has_host(&plan, host)))
                 running += plan_exposed(&plan);
             is_replaced |= node.exposed && plan.phase == PLAN_COMPLETED; /* the older plans, which follow */
         }

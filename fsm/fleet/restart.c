@@ -139,19 +139,19 @@ static const char **make_room(const char **names, size_t count, struct arena *ar
 }
 
 /* The caller has made room in `out`, and writes the host. */
-static struct restart_verdict claim_slot(struct restart_budget *budget, struct restart *self,
-                                         const struct host *host)
+static struct turn claim_slot(struct restart_budget *budget, struct restart *self, const struct host *host,
+                              enum turn_asker asker)
 {
     if (!level_rules(budget->apply->level)->has_budget)
-        return (struct restart_verdict){.may_go = true};
-    const struct restart_verdict verdict = restart_budget_judge(budget, self, host);
-    self->is_blocked |= !verdict.may_go;
-    if (!verdict.may_go)
-        return verdict;
+        return (struct turn){.verdict = TURN_GO};
+    const struct turn turn = restart_budget_judge(budget, self, host, asker);
+    self->is_blocked |= turn.verdict != TURN_GO;
+    if (turn.verdict != TURN_GO)
+        return turn;
     host_artifact(host, self->request.artifact)->holds_restart = false;
     self->out[self->out_count++] = arena_printf(&budget->arena, "%s", host->host_id);
     restart_budget_note(budget, host);
-    return verdict;
+    return turn;
 }
 
 bool restart_is_pending(const struct host_artifact *row)
@@ -191,7 +191,7 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
     }
     self.out = make_room(self.out, self.out_count, apply->arena);
     restart_budget_init(&budget, apply, &self);
-    (void)claim_slot(&budget, &self, host);
+    (void)claim_slot(&budget, &self, host, TURN_RESTART_SLOT);
     save(apply, &self);
     restart_budget_done(&budget);
 }
@@ -209,13 +209,12 @@ static void judge_lease(struct apply *apply, struct host *host, struct host_arti
     drop_name(self.out, &self.out_count, host->host_id);
     self.out = make_room(self.out, self.out_count, apply->arena);
     restart_budget_init(&budget, apply, &self);
-    budget.fresh_ms = lease_fresh_ms(row, apply->time_ms);
-    const struct restart_verdict verdict = claim_slot(&budget, &self, host);
-    row->holds_restart =
-        !verdict.may_go && (verdict.culprit != NULL || apply->time_ms >= row->lease_ms + BUDGET_ANSWER_MS);
-    if (verdict.may_go)
+    const struct turn turn = claim_slot(&budget, &self, host, TURN_RESTART_LEASE);
+    row->holds_restart = turn.verdict != TURN_GO &&
+                         (turn.hosts.count > 0 || apply->time_ms >= row->lease_ms + BUDGET_ANSWER_MS);
+    if (turn.verdict == TURN_GO)
         lease_grant(row, apply->time_ms);
-    if (verdict.may_go || row->holds_restart) {
+    if (turn.verdict == TURN_GO || row->holds_restart) {
         save(apply, &self);
         restart_wake(apply, row->told.name);
     }
@@ -371,7 +370,7 @@ static struct first_name host_after(struct reader reader, const char *after)
 }
 
 struct meeting {
-    struct restart_verdict verdict; /* `may_go` also for a host that gets no turn */
+    struct turn turn; /* TURN_GO also for a host that gets none */
     const char *obstacle;
     bool has_turn;
 };
@@ -388,10 +387,10 @@ static struct meeting meet_host(struct restart_budget *budget, struct restart *s
                           host_read(apply_reader(apply), host_id, apply->arena, &host) &&
                           restart_concerns(&self->request, &host);
     struct host_artifact *row = is_meant ? host_artifact(&host, self->request.artifact) : NULL;
-    struct meeting meeting = {.verdict.may_go = true, .obstacle = is_meant ? restart_obstacle(&host) : NULL};
+    struct meeting meeting = {.turn.verdict = TURN_GO, .obstacle = is_meant ? restart_obstacle(&host) : NULL};
     if (is_meant && meeting.obstacle == NULL && !(is_early && row->evidence.asked != 0)) {
-        meeting.verdict = claim_slot(budget, self, &host);
-        meeting.has_turn = meeting.verdict.may_go;
+        meeting.turn = claim_slot(budget, self, &host, TURN_RESTART_SLOT);
+        meeting.has_turn = meeting.turn.verdict == TURN_GO;
     }
     if (meeting.has_turn) {
         row->restart_id = self->restart_id;
@@ -402,41 +401,48 @@ static struct meeting meet_host(struct restart_budget *budget, struct restart *s
     return meeting;
 }
 
-/* The host that is in the way goes first, since a restart may be its cure. Otherwise a person decides. */
-static void clear_way(struct restart_budget *budget, struct restart *self, struct restart_verdict verdict)
+static bool has_had_turn(const struct restart *self, const char *host_id)
 {
-    struct arena *arena = budget->apply->arena;
-    if (verdict.culprit == NULL || has_name(self->turns, self->turn_count, verdict.culprit))
+    return has_name(self->early, self->early_count, host_id) ||
+           (self->after != NULL && strcmp(host_id, self->after) <= 0);
+}
+
+/* The host that is in the way goes first, since a restart may be its cure. Otherwise a person decides. */
+static void clear_way(struct restart_budget *budget, struct restart *self, const struct turn *turn)
+{
+    struct apply *apply = budget->apply;
+    uint32_t next = 0;
+    while (next + 1 < turn->hosts.count && has_had_turn(self, turn->hosts.ids[next]))
+        next++;
+    const char *culprit = turn->hosts.ids[next], *why;
+    if (turn->hosts.count == 0 || has_name(self->turns, self->turn_count, culprit))
         return;
-    if ((self->after == NULL || strcmp(verdict.culprit, self->after) > 0) &&
-        self->early_count < RESTART_PARALLEL_MAX && self->turn_count < self->request.max_parallel &&
-        meet_host(budget, self, verdict.culprit, true).has_turn) {
-        self->early[self->early_count++] = verdict.culprit;
+    if (!has_had_turn(self, culprit) && self->early_count < RESTART_PARALLEL_MAX &&
+        self->turn_count < self->request.max_parallel && meet_host(budget, self, culprit, true).has_turn) {
+        self->early[self->early_count++] = culprit;
         return;
     }
-    if (verdict.is_last) {
-        self->despite_down_ms = budget->apply->time_ms;
-        stop_because(
-            budget->apply, self,
-            arena_printf(arena,
-                         "a worker is down on %s, and the next host is the last one that serves; resuming "
-                         "restarts it, so the service is down meanwhile",
-                         verdict.culprit));
-        return;
+    if (turn->rule == TURN_WITNESS) {
+        self->despite_down_ms = apply->time_ms;
+        why = arena_printf(apply->arena,
+                           "a worker is down on %s, and the next host is the last one that serves; resuming "
+                           "restarts it, so the service is down meanwhile",
+                           culprit);
+    } else if (turn->rule == TURN_PARTNERS) {
+        self->awaits_partner = apply->level >= LEVEL_6;
+        why = arena_printf(
+            apply->arena,
+            "%s is down or doesn't answer, and one_per allows only one host of each %s to be out", culprit,
+            turn->label);
+    } else {
+        self->awaits_partner = false;
+        self->excused = budget->down;
+        why = arena_printf(
+            apply->arena,
+            "%s is down after a rollout, and max_parallel allows no more; resuming continues past it",
+            culprit);
     }
-    self->awaits_partner = budget->apply->level >= LEVEL_6 && verdict.label != NULL;
-    self->excused = verdict.label == NULL ? budget->down : self->excused;
-    stop_because(
-        budget->apply, self,
-        verdict.label != NULL
-            ? arena_printf(
-                  arena,
-                  "%s is down or doesn't answer, and one_per allows only one host of each %s to be out",
-                  verdict.culprit, verdict.label)
-            : arena_printf(
-                  arena,
-                  "%s is down after a rollout, and max_parallel allows no more; resuming continues past it",
-                  verdict.culprit));
+    stop_because(apply, self, why);
 }
 
 /* Hosts whose wait has ended while there was no slot. */
@@ -445,7 +451,7 @@ static void admit_held_hosts(struct restart_budget *budget, struct restart *self
     struct apply *apply = budget->apply;
     self->is_blocked = false;
     for (size_t i = 0; i < self->turn_count && !self->is_blocked; i++) {
-        struct restart_verdict verdict = {.may_go = false};
+        struct turn turn = {.verdict = TURN_WAIT};
         struct apply_part part;
         struct host host;
         apply_part_begin(apply, &part);
@@ -453,11 +459,11 @@ static void admit_held_hosts(struct restart_budget *budget, struct restart *self
                                               ? host_artifact(&host, self->request.artifact)
                                               : NULL;
         if (row != NULL && row->holds_restart && host_waits(row) == NULL)
-            verdict = claim_slot(budget, self, &host);
-        if (verdict.may_go)
+            turn = claim_slot(budget, self, &host, TURN_RESTART_SLOT);
+        if (turn.verdict == TURN_GO)
             host_write(apply, &host);
         apply_part_end(apply, &part);
-        clear_way(budget, self, verdict);
+        clear_way(budget, self, &turn);
     }
 }
 
@@ -481,8 +487,8 @@ static void give_turns(struct apply *apply, struct restart *self, uint32_t *look
         const struct meeting meeting = meet_host(&budget, self, host_id, false);
         if (meeting.obstacle != NULL)
             restart_name(&self->skipped, host_id, meeting.obstacle, apply->arena);
-        self->after = meeting.verdict.may_go ? host_id : self->after;
-        clear_way(&budget, self, meeting.verdict);
+        self->after = meeting.turn.verdict == TURN_GO ? host_id : self->after;
+        clear_way(&budget, self, &meeting.turn);
     }
     save(apply, self);
     restart_budget_done(&budget);

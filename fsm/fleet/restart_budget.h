@@ -2,7 +2,7 @@
 #pragma once
 
 #include "fsm/fleet/restart_record.h"
-#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/turns/turn.h"
 
 struct restart_budget {
     struct apply *apply;
@@ -10,21 +10,16 @@ struct restart_budget {
     struct plan *plans; /* those that may have its hosts, the newest first */
     uint32_t count;
     uint64_t switching, down;
-    uint64_t fresh_ms; /* set it to judge a request for a lease: lease_fresh_ms() */
-};
-
-struct restart_verdict {
-    bool may_go;
-    /* a host that is down, so that waiting won't help; NULL: none. In the budget's arena */
-    const char *culprit;
-    const char *label; /* of one_per, if that is the reason */
-    bool is_last;      /* the reason is that no other host serves */
+    const char *down_host; /* one of those; NULL: none */
 };
 
 void restart_budget_init(struct restart_budget *self, struct apply *apply, const struct restart *restart);
 void restart_budget_done(struct restart_budget *self);
-struct restart_verdict restart_budget_judge(struct restart_budget *self, const struct restart *restart,
-                                            const struct host *host);
+/** The newest plan that has the host and one_per; NULL: none. */
+struct plan *restart_budget_find_grouping(const struct restart_budget *self, const struct host *host);
+/** The answer names only hosts for which waiting won't help, in the budget's arena. */
+struct turn restart_budget_judge(struct restart_budget *self, const struct restart *restart,
+                                 const struct host *host, enum turn_asker asker);
 /** The host has got a slot, which its partners must know. */
 void restart_budget_note(const struct restart_budget *self, const struct host *host);
 /** Has the plans with one_per ask their hosts afresh. */

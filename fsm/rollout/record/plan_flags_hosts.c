@@ -76,3 +76,9 @@ struct candidate candidate_host(const struct plan *plan, const struct host *host
     who.shows_flags = plan_stages_flags(plan) && plan_flags_can_show(plan, host);
     return who;
 }
+
+bool plan_has_host(const struct plan *plan, const struct host *host)
+{
+    const struct candidate who = candidate_host(plan, host);
+    return plan_stage_of(plan, &who) != PLAN_STAGE_NONE;
+}

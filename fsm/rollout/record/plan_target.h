@@ -40,6 +40,7 @@ bool stage_may_have(const struct plan *plan, size_t stage, const struct candidat
 bool stage_has(const struct plan *plan, size_t stage, const struct candidate *who);
 /** The first stage that has it, of those that weren't halted and left. @return PLAN_STAGE_NONE: none */
 uint64_t plan_stage_of(const struct plan *plan, const struct candidate *who);
+bool plan_has_host(const struct plan *plan, const struct host *host);
 /** Was the stage halted, and did the plan go on without it? Since level 2 its nodes go on, too. */
 bool stage_left_halted(const struct plan *plan, size_t stage);
 

@@ -183,6 +183,7 @@ struct turn turn_judge(struct apply *apply, const struct turn_request *request, 
         turn = request->despite[rule] ? turn : judges[rule](&self);
         turn.rule = rule;
     }
+    turn.label = request->grouping != NULL ? request->grouping->one_per : NULL;
     return turn;
 }
 

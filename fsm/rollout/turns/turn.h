@@ -34,6 +34,7 @@ struct turn {
     enum turn_verdict { TURN_GO, TURN_ASK_AGAIN, TURN_WAIT } verdict;
     enum turn_rule rule;        /* that stands in the way */
     struct witness_names hosts; /* that do, if any are known */
+    const char *label;          /* of one_per */
     bool has_asked;             /* its partners, so `grouping` has changed */
 };
 

@@ -20,8 +20,7 @@ struct canary_search {
 static enum fitness judge_fitness(const struct plan *plan, const struct host *host,
                                   const struct host_artifact *row)
 {
-    const struct candidate who = candidate_host(plan, host);
-    if (plan_stage_of(plan, &who) == PLAN_STAGE_NONE)
+    if (!plan_has_host(plan, host))
         return FIT_OUTSIDE;
     if (row != NULL && row->pin != NULL)
         return FIT_PINNED;

@@ -7,18 +7,16 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/restart_budget.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
-#include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/turns/standing.h"
-#include "fsm/rollout/turns/witness.h"
+#include "fsm/rollout/wanted/wanted.h"
 
-#define ERRORS_MAX_BPS  2000u /* of a witness */
-#define FRESH_MS        5000u /* an older answer is asked for again */
 #define OUT_HOSTS_MAX   1000u /* in maintenance at once: each is read for each artifact */
 #define OBSTACLES_BYTES 600u  /* after which further ones are left out */
 
@@ -35,16 +33,12 @@ struct hearing {
 /* One artifact of the host. */
 struct stake {
     const char *name;
-    struct restart everywhere; /* a scope without labels */
+    struct restart_request everywhere; /* a scope without labels */
     struct restart_budget budget;
     const struct plan *plan; /* the newest that has the host, and sets the limit; NULL: none */
-    struct plan *grouping;   /* likewise with one_per */
-    struct peers peers;
-    uint64_t now_ms, peer_count, drained;
-    bool has_serving_peer, awaits_peer;
-    const char *unasked; /* that peer, if it needs a question */
-    struct arena *arena;
-    const char *some_peer, *some_drained, *drained_partner;
+    struct turn_request request;
+    uint64_t drained;
+    const char *some_drained;
 };
 
 static void add_obstacle(struct hearing *self, const char *text)
@@ -56,77 +50,30 @@ static void add_obstacle(struct hearing *self, const char *text)
 }
 #define OBSTACLE(self, ...) add_obstacle(self, arena_printf((self)->apply->arena, __VA_ARGS__))
 
-/* @return NULL: it serves, and may only owe an answer */
-static const char *find_trouble(struct apply *apply, const char *host_id, const char *artifact)
-{
-    struct host host;
-    if (!host_read(apply_reader(apply), host_id, apply->arena, &host))
-        return "is gone";
-    const struct host_artifact *row = host_artifact(&host, artifact);
-    if (standing_of(&host, NULL) == STANDING_DRAINED)
-        return "is in maintenance";
-    if (evidence_is_overdue(&host, row, apply->time_ms, BUDGET_ANSWER_MS))
-        return "doesn't answer";
-    if (standing_last(&host, row) != STANDING_UP && host.maintenance.state != MAINTENANCE_NONE)
-        return "hasn't come back from maintenance";
-    if (row != NULL && evidence_is_switching(row) && !row->holds_offer && !row->holds_restart)
-        return "is changing";
-    return standing_last(&host, row) != STANDING_UP || standing_is_shaky(row, apply->time_ms) ? "is down"
-                                                                                              : NULL;
-}
-
-static bool fails_requests(const struct host_artifact *row)
-{
-    const struct usage *recent = &row->evidence.recent.usage;
-    return release_is_excess((struct monitor_counts){recent->errors, recent->requests}, ERRORS_MAX_BPS);
-}
-
-/* --- the scope --- */
-
-static void choose_plans(struct stake *stake, const struct host *host)
-{
-    for (uint32_t i = 0; i < stake->budget.count; i++) {
-        struct plan *plan = &stake->budget.plans[i];
-        if (!plan_has_host(plan, host))
-            continue;
-        if (stake->plan == NULL || (plan_is_withdrawn(stake->plan) && !plan_is_withdrawn(plan)))
-            stake->plan = plan;
-        if (stake->grouping == NULL && plan->one_per != NULL)
-            stake->grouping = plan;
-    }
-}
-
-static bool count_peer(void *context, const struct host *host, const struct host_artifact *row)
-{
-    struct stake *stake = context;
-    if (stake->peer_count++ == 0)
-        stake->some_peer = arena_printf(stake->arena, "%s", host->host_id);
-    const bool is_fresh = !host->answers || row->evidence.answered_ms + FRESH_MS >= stake->now_ms;
-    stake->has_serving_peer = standing_last(host, row) <= STANDING_PARTLY_UP &&
-                              !(is_fresh && fails_requests(row)) &&
-                              !evidence_is_overdue(host, row, stake->now_ms, BUDGET_ANSWER_MS);
-    stake->awaits_peer = stake->has_serving_peer && !is_fresh;
-    if (stake->awaits_peer && row->evidence.asked == 0)
-        stake->unasked = arena_printf(stake->arena, "%s", host->host_id);
-    return !stake->has_serving_peer;
-}
+/* --- the question --- */
 
 /* A plan for this host alone doesn't make it the only one. */
 static void choose_peers(const struct hearing *self, struct stake *stake)
 {
-    stake->peers = (struct peers){
+    struct turn_request *request = &stake->request;
+    for (const struct plan *plan = stake->budget.plans; plan < stake->budget.plans + stake->budget.count;
+         plan++)
+        if (plan_has_host(plan, self->host) &&
+            (stake->plan == NULL || (plan_is_withdrawn(stake->plan) && !plan_is_withdrawn(plan))))
+            stake->plan = plan;
+    request->peers = (struct peers){
         .reader = apply_reader(self->apply), .host_id = self->host->host_id, .plan = stake->plan};
     if (stake->plan != NULL)
-        peers_visit(&stake->peers, count_peer, stake);
-    if (stake->peer_count > 0)
+        request->standby = witness_find_standby(&request->peers, self->apply->arena);
+    if (request->standby.some_peer != NULL)
         return;
-    stake->peers.restart = &stake->everywhere.request;
-    peers_visit(&stake->peers, count_peer, stake);
+    request->peers.restart = &stake->everywhere;
+    request->standby = witness_find_standby(&request->peers, self->apply->arena);
 }
 
 static void count_drained_host(const struct hearing *self, struct stake *stake, const char *host_id)
 {
-    const char *label = stake->grouping != NULL ? stake->grouping->one_per : NULL;
+    const char *label = stake->request.grouping != NULL ? stake->request.grouping->one_per : NULL;
     struct host other;
     if (!host_read(apply_reader(self->apply), host_id, self->apply->arena, &other))
         return;
@@ -134,14 +81,12 @@ static void count_drained_host(const struct hearing *self, struct stake *stake, 
     if (!standing_is_down(&other, row) || version_same(row->told.version, HOST_NO_VERSION))
         return;
     if (group_of(&other, label) != 0 && group_of(&other, label) == group_of(self->host, label))
-        stake->drained_partner = host_id;
-    if (stake->peers.restart != NULL || plan_has_host(stake->plan, &other)) {
+        stake->request.drained_partner = host_id;
+    if (stake->request.peers.restart != NULL || plan_has_host(stake->plan, &other)) {
         stake->drained++;
         stake->some_drained = host_id;
     }
 }
-
-/* --- the three rules --- */
 
 static uint64_t find_limit(const struct stake *stake, const struct host *host)
 {
@@ -162,99 +107,84 @@ static bool is_counted_down(const struct hearing *self, const struct plan *plan)
            node.budget.slot == SLOT_DOWN;
 }
 
-static void judge_budget(struct hearing *self, const struct stake *stake)
+/* A drain lasts, so drained hosts count too, and those that went silent in any change. */
+static void count_hosts_out(const struct hearing *self, struct stake *stake)
 {
-    const struct budget_restart restart =
-        budget_read_restart(apply_reader(self->apply), stake->name, stake->arena);
-    const uint64_t limit = find_limit(stake, self->host),
-                   switching = stake->budget.switching + restart.switching;
-    uint64_t down = stake->budget.down + restart.down + stake->drained;
-    for (uint32_t i = 0; i < stake->budget.count; i++)
-        down +=
-            stake->budget.plans[i].budget.slots[SLOT_LOST] - is_counted_down(self, &stake->budget.plans[i]);
-    if (budget_count_free(limit, switching, down, CLAIM_SERVING) > 0)
-        return;
-    const char *cause = stake->drained > 0
-                            ? arena_printf(stake->arena, "%s %s", stake->some_drained,
-                                           find_trouble(self->apply, stake->some_drained, stake->name))
-                        : switching > 0 ? "a release, rollback or restart is under way"
-                                        : "a release, rollback or restart has left hosts down";
-    OBSTACLE(self, "%s allows %" PRIu64 " host%s to be out, and %s (override: --despite max_parallel)",
-             stake->name, limit, limit == 1 ? "" : "s", cause);
-}
-
-static void judge_partners(struct hearing *self, const struct stake *stake)
-{
-    struct apply *apply = self->apply;
-    const char *label = stake->grouping->one_per;
-    const uint64_t group = group_of(self->host, label);
-    if (group == 0)
-        return;
-    const char *partner =
-        stake->drained_partner != NULL
-            ? stake->drained_partner
-            : group_find_busy(apply_reader(apply), stake->name, group, self->host->host_id, apply->arena);
-    const char *trouble = partner != NULL ? find_trouble(apply, partner, stake->name) : NULL;
-    if (trouble != NULL)
-        OBSTACLE(self,
-                 "%s allows one host of each %s to be out, and %s %s (override: --despite one_per, which "
-                 "risks a quorum)",
-                 stake->name, label, partner, trouble);
-    else if (partner != NULL || stake->grouping->budget.is_surveying ||
-             peers_ask_partners(apply, stake->grouping, self->host, apply->time_ms - FRESH_MS))
-        self->turn.awaits_answers = true;
-}
-
-/* A drain lasts, so unlike a switch it doesn't proceed beside peers that don't answer, or because the limit allows all at once. */
-static void judge_witness(struct hearing *self, const struct stake *stake)
-{
-    const struct witness_search search = {
-        .peers = stake->peers, .host = self->host, .fresh_ms = stake->now_ms - FRESH_MS, .limit = 1};
-    const struct witness witness = witness_find(&search, stake->arena);
-    for (uint32_t i = 0; i < witness.unasked.count; i++)
-        evidence_ask(self->apply, witness.unasked.ids[i], stake->name);
-    self->turn.awaits_answers |= witness.verdict == WITNESS_AWAITED || stake->awaits_peer;
-    if (stake->unasked != NULL)
-        evidence_ask(self->apply, stake->unasked, stake->name);
-    if (stake->has_serving_peer && witness.verdict != WITNESS_MISSING)
-        return;
-    const char *peer = witness.down.count > 0 ? witness.down.ids[0] : stake->some_peer,
-               *trouble = find_trouble(self->apply, peer, stake->name);
-    OBSTACLE(
-        self,
-        "no other host can serve %s, since %s %s (override: --despite down, which takes the service down)",
-        stake->name, peer, trouble != NULL ? trouble : "fails requests, or has a worker that is down");
-}
-
-static void judge_stake(struct hearing *self, const char *artifact)
-{
-    const struct drain_request *request = self->request;
-    const char *orphans = self->turn.orphans;
-    struct stake stake = {.name = artifact,
-                          .everywhere.request.artifact = artifact,
-                          .now_ms = self->apply->time_ms,
-                          .arena = self->apply->arena};
-    const struct restart alike = {.request = {.artifact = artifact,
-                                              .labels = self->host->labels,
-                                              .label_count = self->host->label_count}};
-    restart_budget_init(&stake.budget, self->apply, &alike);
-    choose_plans(&stake, self->host);
-    choose_peers(self, &stake);
     for (uint32_t i = 0; i < self->out_count; i++) {
         struct apply_part part;
         apply_part_begin(self->apply, &part);
-        count_drained_host(self, &stake, self->out[i]);
+        count_drained_host(self, stake, self->out[i]);
         apply_part_end(self->apply, &part);
     }
-    if (!request->despite_max_parallel)
-        judge_budget(self, &stake);
-    if (!request->despite_one_per && stake.grouping != NULL)
-        judge_partners(self, &stake);
-    if (stake.peer_count == 0)
+    const struct budget_restart restart =
+        budget_read_restart(apply_reader(self->apply), stake->name, self->apply->arena);
+    stake->request.limit = find_limit(stake, self->host);
+    stake->request.switching = stake->budget.switching + restart.switching;
+    stake->request.down = stake->budget.down + restart.down + stake->drained;
+    for (const struct plan *plan = stake->budget.plans; plan < stake->budget.plans + stake->budget.count;
+         plan++)
+        stake->request.down += plan->budget.slots[SLOT_LOST] - is_counted_down(self, plan);
+}
+
+/* --- the answer --- */
+
+static void say_obstacle(struct hearing *self, const struct stake *stake, const struct turn *turn)
+{
+    const uint64_t limit = stake->request.limit;
+    const char *other = turn->rule == TURN_BUDGET ? stake->some_drained : turn->hosts.ids[0],
+               *trouble = other != NULL ? turn_say_trouble(self->apply, other, stake->name) : NULL,
+               *cause = other != NULL
+                            ? arena_printf(self->apply->arena, "%s %s", other,
+                                           trouble != NULL ? trouble
+                                                           : "fails requests, or has a worker that is down")
+                        : stake->request.switching > 0 ? "a release, rollback or restart is under way"
+                                                       : "a release, rollback or restart has left hosts down";
+    if (turn->rule == TURN_BUDGET)
+        OBSTACLE(self, "%s allows %" PRIu64 " host%s to be out, and %s (override: --despite max_parallel)",
+                 stake->name, limit, limit == 1 ? "" : "s", cause);
+    else if (turn->rule == TURN_PARTNERS)
+        OBSTACLE(self,
+                 "%s allows one host of each %s to be out, and %s (override: --despite one_per, which risks "
+                 "a quorum)",
+                 stake->name, turn->label, cause);
+    else
+        OBSTACLE(
+            self,
+            "no other host can serve %s, since %s (override: --despite down, which takes the service down)",
+            stake->name, cause);
+}
+
+static void judge_stake(struct hearing *self, const struct host_artifact *row)
+{
+    const struct drain_request *drain = self->request;
+    const char *artifact = row->told.name, *orphans = self->turn.orphans;
+    const struct restart alike = {.request = {.artifact = artifact,
+                                              .labels = self->host->labels,
+                                              .label_count = self->host->label_count}};
+    struct stake stake = {
+        .name = artifact,
+        .everywhere.artifact = artifact,
+        .request = {.asker = TURN_DRAIN,
+                    .host = self->host,
+                    .row = row,
+                    .despite = {drain->despite_max_parallel, drain->despite_one_per, drain->despite_down}}};
+    struct turn_request *request = &stake.request;
+    restart_budget_init(&stake.budget, self->apply, &alike);
+    request->grouping = restart_budget_find_grouping(&stake.budget, self->host);
+    request->is_surveying = request->grouping != NULL && request->grouping->budget.is_surveying;
+    choose_peers(self, &stake);
+    count_hosts_out(self, &stake);
+    if (request->standby.some_peer == NULL)
         self->turn.orphans = arena_printf(self->arena, "%s%s%s", orphans != NULL ? orphans : "",
                                           orphans != NULL ? ", " : "", artifact);
-    else if (!request->despite_down)
-        judge_witness(self, &stake);
+    /* A person wants to hear all obstacles at once. */
+    for (struct turn turn;
+         (turn = turn_judge(self->apply, request, self->apply->arena)).verdict != TURN_GO;) {
+        self->turn.awaits_answers |= turn.verdict == TURN_ASK_AGAIN;
+        if (turn.verdict == TURN_WAIT)
+            say_obstacle(self, &stake, &turn);
+        request->despite[turn.rule] = true;
+    }
     restart_budget_done(&stake.budget);
 }
 
@@ -287,12 +217,12 @@ static void judge_artifact(struct hearing *self, const struct host_artifact *row
         OBSTACLE(self, "it is still switching or starting %s", row->told.name);
     if (host_row_has_nothing(row))
         return;
-    if (host->answers && row->evidence.answered_ms + FRESH_MS < now_ms) {
+    if (host->answers && row->evidence.answered_ms + WITNESS_FRESH_MS < now_ms) {
         self->turn.awaits_answers = true;
         if (row->evidence.asked == 0)
             evidence_ask(self->apply, host->host_id, row->told.name);
     }
-    judge_stake(self, row->told.name); /* being down lifts no limit: it may be over in a moment */
+    judge_stake(self, row); /* being down lifts no limit: it may be over in a moment */
 }
 
 static bool add_drained_host(void *context, struct span key, struct span value)

@@ -8,6 +8,7 @@
 #include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/older/old_rules.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -219,7 +220,7 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
         return true;
     }
     found->version = plan->artifact.version;
-    const char *stranded = budget_find_dead_end(view_reader(view), plan, arena);
+    const char *stranded = level_4_find_dead_end(view_reader(view), plan, arena);
     if (stranded != NULL) {
         found->condition = RELEASE_STALLED;
         found->names = budget_say_host(view_reader(view), plan, stranded, arena);

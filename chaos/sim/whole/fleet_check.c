@@ -10,10 +10,10 @@
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/monitor/monitor.h"
+#include "fsm/rollout/older/old_rules.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
-#include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/seat.h"
 #include "fsm/view.h"
@@ -70,7 +70,7 @@ bool fleet_has_dead_end(const char *version)
          number++) {
         has = fleet_plan(reference_view(), number, &arena, &plan) &&
               version_same(plan.artifact.version, version) &&
-              budget_find_dead_end(reader, &plan, &arena) != NULL;
+              level_4_find_dead_end(reader, &plan, &arena) != NULL;
         arena_clear(&arena);
     }
     arena_done(&arena);

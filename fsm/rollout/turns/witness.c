@@ -25,6 +25,7 @@ struct census {
     bool is_found;
     enum lack allowed, worst; /* in a witness; among the peers that are none */
     struct witness_names unasked, unasked_busy, down;
+    const char *worker;
 };
 
 static void add_name(struct witness_names *names, const struct host *host, struct arena *arena)
@@ -40,7 +41,8 @@ static bool may_stop_unasked(const struct census *self, const struct host_artifa
            (self->plan == NULL || row->offered_ms > self->plan->budget.excused_ms);
 }
 
-bool witness_lacks(const struct host *host, const struct host *peer, const struct host_artifact *row)
+/* Is this row of the peer a worker that is down there, and serves on `host`? */
+static bool is_lacking(const struct host *host, const struct host *peer, const struct host_artifact *row)
 {
     return row->evidence.has_worker && standing_is_down(peer, row) &&
            standing_last(host, host_artifact(host, row->told.name)) == STANDING_UP;
@@ -65,12 +67,14 @@ static bool is_left_out(const struct census *self, const struct host *host, cons
 }
 
 static enum lack find_lack(const struct census *self, const struct host *host,
-                           const struct host_artifact *row)
+                           const struct host_artifact *row, const char **worker)
 {
     enum lack lack = LACK_NONE;
     for (size_t i = 0; i < host->artifact_count && lack != LACK_AWAITED; i++)
-        if (witness_lacks(self->search->host, host, &host->artifacts[i]))
+        if (is_lacking(self->search->host, host, &host->artifacts[i])) {
             lack = is_left_out(self, host, row, &host->artifacts[i]) ? LACK_EXCUSED : LACK_AWAITED;
+            *worker = host->artifacts[i].told.name;
+        }
     return lack;
 }
 
@@ -87,7 +91,8 @@ static bool count_peer(void *context, const struct host *host, const struct host
 {
     struct census *self = context;
     const bool has_stake = standing_last(host, row) <= STANDING_PARTLY_UP;
-    const enum lack lack = has_stake ? find_lack(self, host, row) : LACK_NONE;
+    const char *worker = NULL;
+    const enum lack lack = has_stake ? find_lack(self, host, row, &worker) : LACK_NONE;
     const bool is_up = has_stake && lack <= self->allowed,
                is_fresh = !host->answers || row->evidence.answered_ms >= self->search->fresh_ms;
     const bool is_busy =
@@ -102,6 +107,8 @@ static bool count_peer(void *context, const struct host *host, const struct host
         return true;
     if (!is_up && !is_busy) {
         self->worst = lack > self->worst ? lack : self->worst;
+        if (lack == LACK_AWAITED && self->down.count == 0)
+            self->worker = arena_printf(self->arena, "%s", worker);
         if (has_stake ? lack == LACK_AWAITED : !is_left_out(self, host, row, row))
             add_name(&self->down, host, self->arena);
         return true;
@@ -141,7 +148,8 @@ struct witness witness_find(const struct witness_search *search, struct arena *a
         return (struct witness){.verdict = WITNESS_FOUND};
     if (census.candidates + census.busy == 0)
         return (struct witness){.verdict = census.down.count > 0 ? WITNESS_MISSING : WITNESS_FOUND,
-                                .down = census.down};
+                                .down = census.down,
+                                .worker = census.worker};
     /* A busy peer is asked only to learn whether its machine is still there. */
     return (struct witness){.verdict = WITNESS_AWAITED,
                             .unasked = census.candidates > 0 ? census.unasked : census.unasked_busy};

@@ -30,6 +30,7 @@ struct witness_names {
 struct witness {
     enum witness_verdict verdict;
     struct witness_names down, unasked; /* the latter need a question; an open one is never replaced */
+    const char *worker;                 /* of another artifact, if only that is down on the first of them */
 };
 
 /** @param arena  for the names */
@@ -42,5 +43,3 @@ struct witness_standby {
     const char *unasked;   /* the standby, if it needs a question */
 };
 struct witness_standby witness_find_standby(const struct peers *peers, struct arena *arena);
-/** Is this row of the peer a worker that is down there, and serves on `host`? */
-bool witness_lacks(const struct host *host, const struct host *peer, const struct host_artifact *row);

@@ -12,41 +12,6 @@
 #include "fsm/rollout/turns/turn.h"
 #include "fsm/rollout/wanted/wanted.h"
 
-#define FIRST_HOSTS_MAX 8u /* that speak for a destination */
-
-struct first_hosts {
-    struct reader reader;
-    const struct plan *plan;
-    struct arena *arena;
-    size_t head;
-    uint32_t count;
-    const char *stranded;
-};
-
-static bool visit_reverted_host(void *context, struct span key, struct span value)
-{
-    struct first_hosts *self = context;
-    (void)value;
-    const char *host_id =
-        arena_text(self->arena, (const char *)key.data + self->head, key.bytes - self->head);
-    const enum host_arrival arrival =
-        host_arrival(host_read_artifact(self->reader, host_id, self->plan->artifact.name, self->arena));
-    if (arrival == ARRIVAL_NOT_STARTING || arrival == ARRIVAL_ARRIVED)
-        self->stranded = arrival == ARRIVAL_ARRIVED ? NULL : host_id;
-    return arrival != ARRIVAL_ARRIVED && ++self->count < FIRST_HOSTS_MAX;
-}
-
-const char *budget_find_dead_end(struct reader reader, const struct plan *plan, struct arena *arena)
-{
-    if (plan->level >= LEVEL_5 || plan->revert.state != REVERT_RUNNING || plan->revert.pace != REVERT_STAGED)
-        return NULL;
-    const struct store_key prefix = plan_state_prefix(plan->plan_id, NODE_REVERTED);
-    struct first_hosts first = {reader, plan, arena,
-                                .head = prefix.length + sizeof(uint16_t) /* the stage */};
-    reader_scan(reader, &prefix, false, visit_reverted_host, &first);
-    return first.stranded;
-}
-
 const char *budget_say_host(struct reader reader, const struct plan *plan, const char *host_id,
                             struct arena *arena)
 {
@@ -123,38 +88,16 @@ static const char *find_down_host(struct reader reader, const struct plan *plan,
     return restart.down > 0 ? restart.hosts[restart.switching] : NULL;
 }
 
-struct down_peer {
-    struct arena *arena;
-    struct host spared;
-    struct budget_wait wait;
-};
-
-static bool find_down_peer(void *context, const struct host *host, const struct host_artifact *row)
-{
-    struct down_peer *self = context;
-    if (standing_of(host, row) == STANDING_SILENT)
-        return true;
-    const bool is_down = standing_last(host, row) > STANDING_PARTLY_UP;
-    for (size_t i = 0; !is_down && i < host->artifact_count; i++)
-        if (witness_lacks(&self->spared, host, &host->artifacts[i]))
-            self->wait.worker = arena_printf(self->arena, "%s", host->artifacts[i].told.name);
-    if (is_down || self->wait.worker != NULL)
-        self->wait.host_id = arena_printf(self->arena, "%s", host->host_id);
-    return self->wait.host_id == NULL;
-}
-
 struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,
                                     struct arena *arena)
 {
     struct plan_node node;
+    struct host spared;
     if (stall == STALL_FIRST_FAILED)
         return (struct budget_wait){.host_id = plan->budget.failed};
-    if (stall == STALL_LAST_HOST) {
-        struct down_peer down = {.arena = arena};
-        if (host_read(reader, plan->budget.spared, arena, &down.spared))
-            peers_visit(&(struct peers){.reader = reader, .host_id = plan->budget.spared, .plan = plan},
-                        find_down_peer, &down);
-        return down.wait;
+    if (stall == STALL_LAST_HOST && host_read(reader, plan->budget.spared, arena, &spared)) {
+        const struct witness witness = turn_find_witness(reader, plan, &spared, 1, arena);
+        return (struct budget_wait){.host_id = witness.down.ids[0], .worker = witness.worker};
     }
     if (stall == STALL_HOSTS_DOWN)
         return (struct budget_wait){.host_id = find_down_host(reader, plan, arena)};

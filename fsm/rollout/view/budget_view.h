@@ -11,9 +11,6 @@ struct budget_wait {
 /** Whom the plan waits for. STALL_PARTNER may also be asked about a plan that isn't stalled. */
 struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,
                                     struct arena *arena);
-/** Below level 5, a host that stays on a destination that doesn't start counts as reverted, and the wave would take all others there.
- * Nodes withhold the offers of serving hosts meanwhile. @return such a host of a staged rollback; NULL: none, or another has arrived */
-const char *budget_find_dead_end(struct reader reader, const struct plan *plan, struct arena *arena);
 
 /** "3 no longer starts on a1", "a1 is silent" */
 const char *budget_say_host(struct reader reader, const struct plan *plan, const char *host_id,

@@ -3,6 +3,7 @@
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/turns/standing.h"
+#include "fsm/rollout/turns/turn.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -51,12 +52,15 @@ static bool visit_host(void *context, struct span key, struct span value)
     return ++self->looks < PLAN_KNOWN_MAX;
 }
 
-/* Only a forecast: the witness (turns/witness.h) decides when the turn comes. */
-static bool is_last_host(const struct canary_search *self)
+/* Without the choice, a host that is down would go first. */
+static bool is_last_host(const struct canary_search *self, struct arena *arena)
 {
-    return self->best == FIT_SERVING && self->serving == 1 && self->down > 0 &&
-           guard_pace(&self->plan->guard.spec, self->down + 1) <= self->down &&
-           !version_same(self->plan->artifact.version, HOST_NO_VERSION);
+    struct host host;
+    return self->best == FIT_SERVING && self->down > 0 &&
+           host_read(self->reader, self->host_id, arena, &host) &&
+           turn_find_witness(self->reader, self->plan, &host,
+                             guard_pace(&self->plan->guard.spec, self->down + self->serving), arena)
+                   .verdict == WITNESS_MISSING;
 }
 
 const char *canary_find_obstacle(struct reader reader, const struct plan *plan, struct arena *arena)
@@ -80,9 +84,10 @@ const char *canary_find_obstacle(struct reader reader, const struct plan *plan, 
     if (search.best < FIT_SERVING)
         return arena_printf(arena, "the canary %s %s. Choose another, or leave out --canary", search.host_id,
                             faults[search.best]);
-    return is_last_host(&search) ? arena_printf(arena,
-                                                "the canary %s is the last host that serves %s. Leave out "
-                                                "--canary, so that a host that is down goes first",
-                                                search.host_id, plan->artifact.name)
-                                 : NULL;
+    return is_last_host(&search, arena)
+               ? arena_printf(arena,
+                              "the canary %s is the last host that serves %s. Leave out "
+                              "--canary, so that a host that is down goes first",
+                              search.host_id, plan->artifact.name)
+               : NULL;
 }

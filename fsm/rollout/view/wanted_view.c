@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "fsm/fleet/adoption.h"
+#include "fsm/rollout/older/old_rules.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/budget_view.h"
@@ -130,7 +131,7 @@ static void keep_from_dead_end(struct reader reader, const struct seats *seats, 
                                struct arena *arena, struct plan_wish *wish)
 {
     const char *stranded = standing_last(&seats->host, seats->row) == STANDING_UP
-                               ? budget_find_dead_end(reader, left, arena)
+                               ? level_4_find_dead_end(reader, left, arena)
                                : NULL;
     if (stranded == NULL)
         return;

@@ -8,7 +8,7 @@
 #include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/guard.h"
-#include "fsm/rollout/older/old_rules.h"
+#include "fsm/rollout/older/older.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"

@@ -10,7 +10,7 @@
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/monitor/monitor.h"
-#include "fsm/rollout/older/old_rules.h"
+#include "fsm/rollout/older/older.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"

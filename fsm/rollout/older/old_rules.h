@@ -1,8 +1,7 @@
-/* Frozen: the gates and due times of levels 1 and 2, and what stands in for the budget up to level 4. Below gates/ in the layers. */
+/* Frozen: the gates and due times of levels 1 and 2. Pure, and below gates/ in the order of layers. */
 #pragma once
 
 #include "fsm/rollout/record/plan.h"
-#include "fsm/view.h"
 
 /** Has the plan hosts to look through, for the stage that is open? */
 bool plan_hosts_ready(const struct plan *plan);
@@ -11,6 +10,3 @@ bool level_1_health_passed(const struct plan_stage *stage, char *detail);
 bool level_1_ratio_passed(const struct plan_stage *stage, const struct plan_gate *gate, char *detail);
 /** When the plan wants a tick; 0: nothing of it depends on time. */
 uint64_t level_1_due_ms(const struct plan *plan, bool wave_is_ready, uint64_t now_ms);
-/** Below level 5, a host that stays on a destination that doesn't start counts as reverted, and the wave would take all others there.
- * Nodes withhold the offers of serving hosts meanwhile. @return such a host of a staged rollback; NULL: none, or another has arrived */
-const char *level_4_find_dead_end(struct reader reader, const struct plan *plan, struct arena *arena);

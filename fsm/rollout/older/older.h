@@ -1,4 +1,4 @@
-/* Frozen: code that runs only at levels 1 and 2. Old logs must keep their digests, so its behaviour never changes. */
+/* Frozen: code that runs only at old levels. Old logs must keep their digests, so its behaviour never changes. */
 #pragma once
 
 #include "fsm/apply.h"
@@ -22,3 +22,9 @@ void level_2_settle_host(struct apply *apply, const char *host_id, const char *a
 void level_2_settle_host_fully(struct apply *apply, const char *host_id);
 void level_2_look_again(struct apply *apply, struct plan *plan, bool failed_too);
 void level_2_run_queue(struct apply *apply, struct plan *plan, uint32_t *budget);
+
+/* --- dead_end_view.c --- */
+
+/** Below level 5, a host that stays on a destination that doesn't start counts as reverted, and the wave would take all others there.
+ * Nodes withhold the offers of serving hosts meanwhile. @return such a host of a staged rollback; NULL: none, or another has arrived */
+const char *level_4_find_dead_end(struct reader reader, const struct plan *plan, struct arena *arena);

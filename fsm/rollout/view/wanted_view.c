@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "fsm/fleet/adoption.h"
-#include "fsm/rollout/older/old_rules.h"
+#include "fsm/rollout/older/older.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/budget_view.h"

@@ -64,6 +64,9 @@ static inline bool text_given(const char *text)
 {
     return text != NULL && text[0] != '\0';
 }
+/** NULL is the same as "". */
+bool text_same(const char *a, const char *b);
+bool text_is_listed(const char *const *texts, size_t count, const char *text);
 /** True for [A-Za-z0-9][A-Za-z0-9._-]{0,127}, the form of ids, keys and names. */
 bool name_valid(const char *text);
 bool utf8_valid(const void *data, size_t length);

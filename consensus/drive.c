@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/check.h"
 #include "consensus/consensus_internal.h"
 
@@ -384,11 +385,6 @@ void consensus_turn(struct consensus *self)
     self->in_turn = false;
 }
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The earliest time at which something is due. */
 static uint64_t next_deadline(const struct consensus *self)
 {
@@ -396,24 +392,24 @@ static uint64_t next_deadline(const struct consensus *self)
 
     if (consensus_cannot_apply(self) && self->seen.role != CONSENSUS_LEADER)
         at_ms = CONSENSUS_NEVER;
-    at_ms = earlier(at_ms, proposals_deadline_ms(&self->proposals));
-    at_ms = earlier(at_ms, self->confirm.deadline_ms);
-    at_ms = earlier(at_ms, self->contact.hasten_ms);
-    at_ms = earlier(at_ms, self->pulse_ms);
-    at_ms = earlier(at_ms, snapshot_deadline_ms(self));
-    at_ms = earlier(at_ms, confirm_again_ms(&self->confirm, self->options.heartbeat_ms));
+    at_ms = amount_min(at_ms, proposals_deadline_ms(&self->proposals));
+    at_ms = amount_min(at_ms, self->confirm.deadline_ms);
+    at_ms = amount_min(at_ms, self->contact.hasten_ms);
+    at_ms = amount_min(at_ms, self->pulse_ms);
+    at_ms = amount_min(at_ms, snapshot_deadline_ms(self));
+    at_ms = amount_min(at_ms, confirm_again_ms(&self->confirm, self->options.heartbeat_ms));
     if (self->handover.phase == HANDOVER_CATCH_UP || self->handover.phase == HANDOVER_AWAIT)
-        at_ms = earlier(at_ms, self->handover.deadline_ms);
+        at_ms = amount_min(at_ms, self->handover.deadline_ms);
     if (self->change.phase == CHANGE_SUBMITTED)
-        at_ms = earlier(at_ms, self->change.deadline_ms);
+        at_ms = amount_min(at_ms, self->change.deadline_ms);
     if (self->apply_retry_ms > consensus_now(self))
-        at_ms = earlier(at_ms, self->apply_retry_ms);
+        at_ms = amount_min(at_ms, self->apply_retry_ms);
     if (self->apply_gathers_ms != 0)
-        at_ms = earlier(at_ms, self->apply_gathers_ms);
+        at_ms = amount_min(at_ms, self->apply_gathers_ms);
     if (self->announce_ms != 0)
-        at_ms = earlier(at_ms, self->announce_ms);
+        at_ms = amount_min(at_ms, self->announce_ms);
     if (self->disk_full)
-        at_ms = earlier(at_ms, self->space_ms);
+        at_ms = amount_min(at_ms, self->space_ms);
     return at_ms;
 }
 

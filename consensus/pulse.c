@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "consensus/consensus_internal.h"
 
 #define PULSE_VALID_MS (3u * PULSE_MS)
@@ -21,11 +22,6 @@
 #define STALE_SYNCS         3u
 #define STALE_CONFIRM_MS    1000u /* a member that has just come back gets this long to catch up */
 #define YIELD_TIMEOUTS      2u    /* by then every other voter has stood for election */
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* --- what is known of a member --- */
 
@@ -65,12 +61,12 @@ static uint64_t latest_sync_ms(const struct consensus *self, uint64_t node_id)
 {
     const struct pulse *pulse = pulse_of(self, node_id);
 
-    return pulse != NULL ? larger(pulse->last_sync_ms, pulse->busy_ms) : CONSENSUS_UNKNOWN;
+    return pulse != NULL ? amount_max(pulse->last_sync_ms, pulse->busy_ms) : CONSENSUS_UNKNOWN;
 }
 
 static uint64_t expected_sync_ms(const struct pulse *pulse)
 {
-    return larger(pulse->sync_ms, pulse->busy_ms);
+    return amount_max(pulse->sync_ms, pulse->busy_ms);
 }
 
 static uint64_t acknowledge_ms(const struct consensus *self, uint64_t node_id)
@@ -179,7 +175,7 @@ static void measure_self(struct consensus *self)
     const struct majority acknowledged = measure_majority(self, acknowledge_ms);
     own->reaches_majority = acknowledged.is_known;
     own->commit_ms =
-        larger(acknowledged.ms, expected_sync_ms(own)); /* R2: a leader also waits for its own disk */
+        amount_max(acknowledged.ms, expected_sync_ms(own)); /* R2: a leader also waits for its own disk */
 }
 
 void pulse_adapt_timing(struct consensus *self)
@@ -192,18 +188,18 @@ void pulse_adapt_timing(struct consensus *self)
     /* Older builds send no pulses. Among them, a write that hangs here must not pass for the majority's speed. */
     uint64_t sync_ms = syncs.is_known ? syncs.ms : self->pulse.last_sync_ms;
     if (successor != 0 && acknowledge_ms(self, successor) != CONSENSUS_UNKNOWN) {
-        trip_ms = larger(trip_ms, round_trip_ms(self, successor));
-        sync_ms = larger(sync_ms, typical_sync_ms(self, successor));
+        trip_ms = amount_max(trip_ms, round_trip_ms(self, successor));
+        sync_ms = amount_max(sync_ms, typical_sync_ms(self, successor));
     }
     const uint32_t timeout_ms =
-        (uint32_t)larger(self->options.election_timeout_ms, TIMEOUT_ROUND_TRIPS * trip_ms);
+        (uint32_t)amount_max(self->options.election_timeout_ms, TIMEOUT_ROUND_TRIPS * trip_ms);
     self->timing =
         (struct engine_timing){.timeout_ms = timeout_ms,
                                .sync_ms = (uint32_t)(sync_ms < SYNC_MAX_MS ? sync_ms : SYNC_MAX_MS),
                                .yield_ms = placement_yields(self) ? YIELD_TIMEOUTS * timeout_ms : 0};
     self->contact.election_timeout_ms = timeout_ms;
     self->contact.round_trip_ms = (uint32_t)trip_ms;
-    self->freshness.limit_ms = larger(STALE_MIN_MS, (uint64_t)STALE_TIMEOUTS * timeout_ms) +
+    self->freshness.limit_ms = amount_max(STALE_MIN_MS, (uint64_t)STALE_TIMEOUTS * timeout_ms) +
                                STALE_SYNCS * measure_majority(self, typical_sync_ms).ms;
     engine_set_timing(self->engine, self->timing);
 }

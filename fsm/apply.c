@@ -62,6 +62,12 @@ void apply_refuse_with(struct apply *apply, enum result_code code, const char *k
     va_end(arguments);
 }
 
+bool apply_refuse_field(struct apply *apply, const char *path, const char *problem)
+{
+    apply_refuse_with(apply, RESULT_INVALID, "path", path, "%s: %s", path, problem);
+    return false;
+}
+
 bool apply_refused(const struct apply *apply)
 {
     return !result_succeeded(apply->code);

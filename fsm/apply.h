@@ -52,6 +52,8 @@ void apply_refuse(struct apply *apply, enum result_code code, const char *format
 /** The same with one more member of the body: apply_refuse_with(apply, code, "phase", "rolled_back", ...). */
 void apply_refuse_with(struct apply *apply, enum result_code code, const char *key, const char *value,
                        const char *format, ...) PRINTF(5, 6);
+/** A field of the command is invalid. @return false */
+bool apply_refuse_field(struct apply *apply, const char *path, const char *problem);
 /** Has a refusal been said? Helpers that may refuse return bool; this is for the rest. */
 bool apply_refused(const struct apply *apply);
 

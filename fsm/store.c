@@ -211,6 +211,13 @@ struct store_key store_key1(char prefix, struct span part)
     return key;
 }
 
+struct store_key store_key_named(const char *folder, const char *name)
+{
+    struct store_key key = store_key1('m', span_text(folder));
+    store_key_append(&key, span_text(name));
+    return key;
+}
+
 struct store_key store_key_u64(char prefix, uint64_t number)
 {
     struct store_key key = store_key1(prefix, span_of(NULL, 0));

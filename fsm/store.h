@@ -109,6 +109,7 @@ struct store_key { /* built on the stack */
     size_t length;
 };
 struct store_key store_key1(char prefix, struct span part);
+struct store_key store_key_named(const char *folder, const char *name); /* under 'm' */
 struct store_key store_key_u64(char prefix, uint64_t number);
 void store_key_append(struct store_key *key,
                       struct span part); /* aborts past its room: parts are bounded before */

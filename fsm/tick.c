@@ -10,6 +10,7 @@
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/retention.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/time_commands.h"
 #include "fsm/trail/audit_store.h"
 #include "fsm/view.h"
@@ -45,12 +46,6 @@ const struct command_type tick_command = {
     .permission = PERMISSION_SYSTEM,
 };
 
-/** @param a_ms, b_ms  0: never */
-static uint64_t earlier_ms(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms == 0 || (b_ms != 0 && b_ms < a_ms) ? b_ms : a_ms;
-}
-
 uint64_t view_next_deadline_ms(struct view *self, uint64_t stuck_after_ms)
 {
     if (adoption_is_due(view_reader(self)))
@@ -59,7 +54,7 @@ uint64_t view_next_deadline_ms(struct view *self, uint64_t stuck_after_ms)
         restart_wants_tick(self))
         return FSM_DEADLINE_SWEEP;
     const uint64_t plans_ms =
-        earlier_ms(plan_next_deadline_ms(self, stuck_after_ms), retention_next_deadline_ms(self));
-    return earlier_ms(earlier_ms(plans_ms, request_next_deadline_ms(self)),
-                      earlier_ms(credential_next_deadline_ms(self), freeze_next_deadline_ms(self)));
+        plan_earlier(plan_next_deadline_ms(self, stuck_after_ms), retention_next_deadline_ms(self));
+    return plan_earlier(plan_earlier(plans_ms, request_next_deadline_ms(self)),
+                        plan_earlier(credential_next_deadline_ms(self), freeze_next_deadline_ms(self)));
 }

@@ -17,31 +17,16 @@
 #include "agent/relay/relay.h"
 #include "agent/sync/sync_request.h"
 #include "agent/worker/after_stop.h"
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/disk/path.h"
+#include "base/schema/json_text.h"
 
 #define SILENT_MS 120000u /* a control plane is away when it hasn't answered for so long */
-
-static void put(json_t *object, const char *name, json_t *value)
-{
-    const int failed = json_object_set_new(object, name, value);
-    CHECK(failed == 0, "%s has no JSON form", name);
-}
 
 static json_t *text_or_null(const char *text)
 {
     return text[0] ? json_string(text) : json_null();
-}
-
-static json_t *time_json(uint64_t wall_ms)
-{
-    char text[TIME_TEXT_BYTES];
-    if (wall_ms == 0)
-        return json_null();
-    time_format(wall_ms, text);
-    return json_string(text);
 }
 
 /* --- status --- */
@@ -51,9 +36,9 @@ static json_t *worker_json(const struct keeper_status *status)
     if (!status->sha256[0])
         return json_null();
     return json_pack("{s:i, s:o, s:i, s:o, s:i, s:o}", "pid", (int)status->worker, "started_at",
-                     time_json(status->started_ms), "exits", (int)status->exits, "last_exit",
+                     json_of_time(status->started_ms), "exits", (int)status->exits, "last_exit",
                      text_or_null(status->last), "restarts", (int)status->restarts, "restarts_since",
-                     time_json(status->restarts > 0 ? status->restarts_since_ms : 0));
+                     json_of_time(status->restarts > 0 ? status->restarts_since_ms : 0));
 }
 
 static void read_after_stop(const struct edge_settings *settings, const char *name, struct after_stop *out)
@@ -103,28 +88,28 @@ static void add_artifact(void *context, const struct unit_report *report)
     for (uint32_t i = 0; i < JOURNAL_KEPT_MAX && report->kept[i].version[0]; i++)
         (void)json_array_append_new(versions, json_pack("{s:s, s:s}", "version", report->kept[i].version,
                                                         "sha256", report->kept[i].sha256));
-    put(json, "name", json_string(report->name));
-    put(json, "version", text_or_null(report->now.version));
-    put(json, "well", json_boolean(report->well));
-    put(json, "why", text_or_null(report->why));
-    put(json, "unmeasured", text_or_null(report->sample.unmeasured));
-    put(json, "doing", json_string(unit_doing_names[report->doing]));
-    put(json, "waiting", waiting_json(report));
-    put(json, "waits", text_or_null(report->hold.reason));
-    put(json, "activated_at", time_json(report->activated_ms));
-    put(json, "worker", report->is_external ? json_null() : worker_json(&report->worker));
-    put(json, "after_stop_failure", text_or_null(after_stop.failure));
-    put(json, "offer_id", text_or_null(report->offer_id));
-    put(json, "failed", json_boolean(report->failed));
-    put(json, "detail", text_or_null(report->detail));
-    put(json, "commanded", json_boolean(report->commanded));
-    put(json, "pending",
-        json_boolean(report->doing != UNIT_RESTING || report->offered || report->commanded ||
-                     report->repairing ||
-                     (report->restart.order.id[0] && report->restart.step == RESTART_BEGUN)));
-    put(json, "answer", text_or_null(report->answer));
-    put(json, "versions", versions);
-    put(json, "data", data_json(list->folder, report->name));
+    json_put(json, "name", json_string(report->name));
+    json_put(json, "version", text_or_null(report->now.version));
+    json_put(json, "well", json_boolean(report->well));
+    json_put(json, "why", text_or_null(report->why));
+    json_put(json, "unmeasured", text_or_null(report->sample.unmeasured));
+    json_put(json, "doing", json_string(unit_doing_names[report->doing]));
+    json_put(json, "waiting", waiting_json(report));
+    json_put(json, "waits", text_or_null(report->hold.reason));
+    json_put(json, "activated_at", json_of_time(report->activated_ms));
+    json_put(json, "worker", report->is_external ? json_null() : worker_json(&report->worker));
+    json_put(json, "after_stop_failure", text_or_null(after_stop.failure));
+    json_put(json, "offer_id", text_or_null(report->offer_id));
+    json_put(json, "failed", json_boolean(report->failed));
+    json_put(json, "detail", text_or_null(report->detail));
+    json_put(json, "commanded", json_boolean(report->commanded));
+    json_put(json, "pending",
+             json_boolean(report->doing != UNIT_RESTING || report->offered || report->commanded ||
+                          report->repairing ||
+                          (report->restart.order.id[0] && report->restart.step == RESTART_BEGUN)));
+    json_put(json, "answer", text_or_null(report->answer));
+    json_put(json, "versions", versions);
+    json_put(json, "data", data_json(list->folder, report->name));
     (void)json_array_append_new(list->artifacts, json);
 }
 
@@ -134,7 +119,7 @@ static json_t *renewal_json(struct agent *agent)
     agent_renewal(agent, &renewal);
     if (!renewal.failure[0])
         return json_null();
-    return json_pack("{s:s, s:o}", "why", renewal.failure, "good_until", time_json(renewal.ends_ms));
+    return json_pack("{s:s, s:o}", "why", renewal.failure, "good_until", json_of_time(renewal.ends_ms));
 }
 
 json_t *control_status(struct agent *agent)
@@ -147,18 +132,19 @@ json_t *control_status(struct agent *agent)
     path_join(folder, settings->state_dir, "artifacts");
     agent_contact(agent, &contact);
     const bool has_looked = agent_each(agent, add_artifact, &list);
-    put(json, "name", json_string(settings->name));
-    put(json, "agent_version", json_string(AUTONOMY_VERSION));
-    put(json, "starting", json_boolean(!has_looked));
-    put(json, "control_plane",
-        json_pack("{s:o, s:b, s:o, s:o, s:b}", "url", text_or_null(contact.url), "answered", contact.answered,
-                  "answered_at", time_json(contact.answered_ms), "note", text_or_null(contact.note),
-                  "pending", settings->url_count > 0 && (!contact.answered || contact.note[0])));
-    put(json_object_get(json, "control_plane"), "second_url", text_or_null(contact.second_url));
-    put(json, "renewal_failure", renewal_json(agent));
-    put(json, "confinement_gaps", gaps_list(agent));
-    put(json, "artifacts", list.artifacts);
-    put(json, "flags", edge_flags_status(agent_flags(agent)));
+    json_put(json, "name", json_string(settings->name));
+    json_put(json, "agent_version", json_string(AUTONOMY_VERSION));
+    json_put(json, "starting", json_boolean(!has_looked));
+    json_put(json, "control_plane",
+             json_pack("{s:o, s:b, s:o, s:o, s:b}", "url", text_or_null(contact.url), "answered",
+                       contact.answered, "answered_at", json_of_time(contact.answered_ms), "note",
+                       text_or_null(contact.note), "pending",
+                       settings->url_count > 0 && (!contact.answered || contact.note[0])));
+    json_put(json_object_get(json, "control_plane"), "second_url", text_or_null(contact.second_url));
+    json_put(json, "renewal_failure", renewal_json(agent));
+    json_put(json, "confinement_gaps", gaps_list(agent));
+    json_put(json, "artifacts", list.artifacts);
+    json_put(json, "flags", edge_flags_status(agent_flags(agent)));
     return json;
 }
 
@@ -267,7 +253,7 @@ enum error_code control_verify(struct agent *agent, const struct unit_report *re
     path_join(data, files.folder, "data");
     *out = json_pack("{s:s, s:s, s:s, s:s, s:o, s:b, s:o}", "name", report->name, "version",
                      report->now.version, "folder", files.version, "data", data, "unlocked_until",
-                     time_json(unlocked ? report->unlocked_ms : 0), "repairing", report->repairing,
+                     json_of_time(unlocked ? report->unlocked_ms : 0), "repairing", report->repairing,
                      "differences", files.list);
     return ERROR_OK;
 }

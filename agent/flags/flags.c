@@ -17,6 +17,7 @@
 #include "base/evaluation/flag_file.h"
 #include "base/evaluation/snapshot.h"
 #include "base/logger.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
 /* Fuzzed by: targeting */
@@ -130,12 +131,6 @@ static void keep(struct edge_flags *self, enum flags_change change, struct span 
     json_decref(own);
 }
 
-static const char *text_of(const json_t *change, const char *name)
-{
-    const char *text = json_string_value(json_object_get(change, name));
-    return text != NULL ? text : "";
-}
-
 static void note_unread(struct edge_flags *self, const json_t *staged)
 {
     json_t *unread = json_object(), *change;
@@ -143,7 +138,7 @@ static void note_unread(struct edge_flags *self, const json_t *staged)
     pthread_mutex_lock(&self->lock);
     json_array_foreach(staged, i, change)
     {
-        const char *name = text_of(change, "name"), *flags = text_of(change, "flags");
+        const char *name = json_text_at(change, "name"), *flags = json_text_at(change, "flags");
         json_object_set_new(unread, name,
                             *flags ? json_loads(flags, 0, NULL)
                                    : json_incref(json_object_get(self->unread, name)));
@@ -220,7 +215,7 @@ void edge_flags_report(struct edge_flags *self, bool with_readers, struct json_t
     json_array_foreach(self->state.host.staged, i, change)
     {
         json_t *row = flag_staged_report(change, self->state.write_ms == 0, with_readers);
-        if (json_object_get(self->unread, text_of(change, "name")) == NULL)
+        if (json_object_get(self->unread, json_text_at(change, "name")) == NULL)
             json_object_set_new(row, "detail", json_string(STAGED_READ));
         json_array_append_new(artifacts, row);
     }

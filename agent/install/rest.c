@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "agent/install/unit_internal.h"
+#include "base/amount.h"
 #include "base/clock.h"
 
 #define LATE_MS     10000u /* how long a keeper that an earlier agent started may still be on its way */
@@ -34,25 +35,20 @@ static bool is_calm(const struct unit *self, uint64_t now_ms)
            !worker->limits.memory && !worker->limits.cpu;
 }
 
-static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms < b_ms ? a_ms : b_ms;
-}
-
 /** Moves the next sample forward to the next probe, so that one wake-up serves both. */
 static uint64_t plan_next_look(struct unit *self, uint64_t now_ms)
 {
     uint64_t due_ms = now_ms + REST_MAX_MS;
     if (self->core.journal.now.version[0])
-        due_ms = earlier(due_ms, self->drift_at_ms);
+        due_ms = amount_min(due_ms, self->drift_at_ms);
     if (!has_worker(self))
         return due_ms;
     if (self->artifact.worker.probe.kind != PROBE_NONE) {
         if (self->probe_at_ms <= now_ms + UNIT_LOOK_MS)
             return now_ms;
-        self->sample_at_ms = earlier(self->sample_at_ms, self->probe_at_ms);
+        self->sample_at_ms = amount_min(self->sample_at_ms, self->probe_at_ms);
     }
-    return earlier(due_ms, self->sample_at_ms);
+    return amount_min(due_ms, self->sample_at_ms);
 }
 
 /** @return false: one of them has gone, or the kernel can't tell when it ends */

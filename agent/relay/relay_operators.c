@@ -6,18 +6,12 @@
 
 #include "agent/relay/outlook.h"
 #include "agent/relay/relay_internal.h"
-#include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
+#include "base/schema/json_text.h"
 
 #define LIST_MAX      LEDGER_BATCH_MAX
 #define RECORD_MEMORY (LIST_MAX * 16u * 1024u)
-
-static void put(json_t *object, const char *name, json_t *value)
-{
-    const int failed = json_object_set_new(object, name, value);
-    CHECK(failed == 0, "%s has no JSON form", name);
-}
 
 static json_t *number(uint64_t value)
 {
@@ -44,10 +38,10 @@ static json_t *queue_json(struct relay *self)
     json_t *queue = json_object();
     ledger_counts(self->ledger, counts);
     for (size_t i = 0; i < RECORD_DROPPED; i++) {
-        put(queue, record_states[i], number(counts[i]));
+        json_put(queue, record_states[i], number(counts[i]));
         total += counts[i];
     }
-    put(queue, "total", number(total));
+    json_put(queue, "total", number(total));
     return queue;
 }
 
@@ -56,18 +50,18 @@ static json_t *bandwidth_json(struct relay *self, bool all)
     struct throttle_view view;
     json_t *json = json_object();
     throttle_look(&self->throttle, &view);
-    put(json, "unlimited", json_boolean(view.rate == 0));
-    put(json, "bytes_per_second", number(view.rate == RELAY_PAUSED ? 0 : view.rate));
+    json_put(json, "unlimited", json_boolean(view.rate == 0));
+    json_put(json, "bytes_per_second", number(view.rate == RELAY_PAUSED ? 0 : view.rate));
     if (view.rate == RELAY_PAUSED)
-        put(json, "paused", json_true());
-    put(json, "daily_quota_bytes", number(view.quota));
+        json_put(json, "paused", json_true());
+    json_put(json, "daily_quota_bytes", number(view.quota));
     if (!all)
         return json;
-    put(json, "available_tokens", number(view.available));
-    put(json, "daily_used_bytes", number(view.used));
-    put(json, "daily_wasted_bytes", number(view.wasted));
-    put(json, "throttle_count", number(view.throttled));
-    put(json, "quota_drop_count", number(0)); /* what is over the quota waits */
+    json_put(json, "available_tokens", number(view.available));
+    json_put(json, "daily_used_bytes", number(view.used));
+    json_put(json, "daily_wasted_bytes", number(view.wasted));
+    json_put(json, "throttle_count", number(view.throttled));
+    json_put(json, "quota_drop_count", number(0)); /* what is over the quota waits */
     return json;
 }
 
@@ -78,19 +72,19 @@ static json_t *peers_json(struct relay *self)
         struct outlook outlook;
         json_t *peer = json_object();
         outlook_of(self, i, &outlook);
-        put(peer, "peer_id", json_string(self->settings->peers[i].name));
-        put(peer, "url", json_string(self->settings->peers[i].url));
-        put(peer, "reachable", json_boolean(outlook.reached));
-        put(peer, "why", outlook.why[0] ? json_string(outlook.why) : json_null());
-        put(peer, "files", number(outlook.files));
-        put(peer, "bytes", number(outlook.bytes));
-        put(peer, "oldest_at", time_json(outlook.oldest_ms));
-        put(peer, "bytes_per_second", number(outlook.bytes_per_second));
-        put(peer, "seconds_left",
-            outlook.seconds_left == OUTLOOK_UNKNOWN ? json_null() : number(outlook.seconds_left));
-        put(peer, "stalled", json_boolean(outlook.stalled));
-        put(peer, "denied", json_boolean(outlook.denied));
-        put(peer, "deadletters", number(outlook.deadletters));
+        json_put(peer, "peer_id", json_string(self->settings->peers[i].name));
+        json_put(peer, "url", json_string(self->settings->peers[i].url));
+        json_put(peer, "reachable", json_boolean(outlook.reached));
+        json_put(peer, "why", outlook.why[0] ? json_string(outlook.why) : json_null());
+        json_put(peer, "files", number(outlook.files));
+        json_put(peer, "bytes", number(outlook.bytes));
+        json_put(peer, "oldest_at", time_json(outlook.oldest_ms));
+        json_put(peer, "bytes_per_second", number(outlook.bytes_per_second));
+        json_put(peer, "seconds_left",
+                 outlook.seconds_left == OUTLOOK_UNKNOWN ? json_null() : number(outlook.seconds_left));
+        json_put(peer, "stalled", json_boolean(outlook.stalled));
+        json_put(peer, "denied", json_boolean(outlook.denied));
+        json_put(peer, "deadletters", number(outlook.deadletters));
         (void)json_array_append_new(peers, peer);
     }
     return peers;
@@ -166,35 +160,35 @@ json_t *relay_status(struct relay *self)
     json_t *json = json_object();
     inbox_counts(self->inbox, &segments, &bytes);
     intake_trouble(self->intake, trouble);
-    put(json, "enabled", json_true());
-    put(json, "workers", number(self->settings->workers));
-    put(json, "success_condition", json_string("ack"));
-    put(json, "suspended", json_boolean(orders_of(self).suspended != 0));
-    put(json, "queue_depth", queue_json(self));
-    put(json, "bandwidth", bandwidth_json(self, false));
-    put(json, "peers", peers_json(self));
-    put(json, "store",
-        json_pack("{s:o, s:o}", "bytes", number(segment_store_bytes(self->store)), "bytes_max",
-                  number(self->settings->store_bytes)));
-    put(json, "received", json_pack("{s:o, s:o}", "segments", number(segments), "bytes", number(bytes)));
-    put(json, "inbox", inbox_json(self));
-    put(json, "dropped", dropped_json(self));
-    put(json, "outbox_trouble", trouble[0] ? json_string(trouble) : json_null());
-    put(json, "outbox_stuck_files", number(intake_stuck(self->intake)));
-    put(json, "queried_at", now_json());
+    json_put(json, "enabled", json_true());
+    json_put(json, "workers", number(self->settings->workers));
+    json_put(json, "success_condition", json_string("ack"));
+    json_put(json, "suspended", json_boolean(orders_of(self).suspended != 0));
+    json_put(json, "queue_depth", queue_json(self));
+    json_put(json, "bandwidth", bandwidth_json(self, false));
+    json_put(json, "peers", peers_json(self));
+    json_put(json, "store",
+             json_pack("{s:o, s:o}", "bytes", number(segment_store_bytes(self->store)), "bytes_max",
+                       number(self->settings->store_bytes)));
+    json_put(json, "received", json_pack("{s:o, s:o}", "segments", number(segments), "bytes", number(bytes)));
+    json_put(json, "inbox", inbox_json(self));
+    json_put(json, "dropped", dropped_json(self));
+    json_put(json, "outbox_trouble", trouble[0] ? json_string(trouble) : json_null());
+    json_put(json, "outbox_stuck_files", number(intake_stuck(self->intake)));
+    json_put(json, "queried_at", now_json());
     return json;
 }
 
 json_t *relay_config(struct relay *self)
 {
     json_t *json = json_object();
-    put(json, "enabled", json_true());
-    put(json, "workers", number(self->settings->workers));
-    put(json, "success_condition", json_string("ack"));
-    put(json, "dial_timeout_seconds", number(self->settings->dial_timeout_seconds));
-    put(json, "ack_timeout_seconds", number(self->settings->ack_timeout_seconds));
-    put(json, "suspended", json_boolean(orders_of(self).suspended != 0));
-    put(json, "bandwidth", bandwidth_json(self, true));
+    json_put(json, "enabled", json_true());
+    json_put(json, "workers", number(self->settings->workers));
+    json_put(json, "success_condition", json_string("ack"));
+    json_put(json, "dial_timeout_seconds", number(self->settings->dial_timeout_seconds));
+    json_put(json, "ack_timeout_seconds", number(self->settings->ack_timeout_seconds));
+    json_put(json, "suspended", json_boolean(orders_of(self).suspended != 0));
+    json_put(json, "bandwidth", bandwidth_json(self, true));
     return json;
 }
 
@@ -217,11 +211,11 @@ static enum error_code orders_end(struct relay *self, const struct relay_orders 
 static json_t *applied(const struct relay_orders *orders, const char *note)
 {
     json_t *json = json_object();
-    put(json, "applied", json_true());
-    put(json, "bytes_per_second", number(orders->rate));
-    put(json, "daily_quota_bytes", number(orders->quota));
-    put(json, "suspended", json_boolean(orders->suspended != 0));
-    put(json, "note", json_string(note));
+    json_put(json, "applied", json_true());
+    json_put(json, "bytes_per_second", number(orders->rate));
+    json_put(json, "daily_quota_bytes", number(orders->quota));
+    json_put(json, "suspended", json_boolean(orders->suspended != 0));
+    json_put(json, "note", json_string(note));
     return json;
 }
 
@@ -295,27 +289,27 @@ static json_t *record_json(const struct record *record)
     json_t *json = json_object();
     hex_encode(record->segment.id.data, record->segment.id.bytes, id);
     segment_name_show(record->segment.name, name, sizeof name);
-    put(json, "segment_id", json_string(id));
-    put(json, "peer_id", json_string(record->peer));
-    put(json, "state", json_string(record_states[record->state]));
-    put(json, "stream", json_string(record->segment.stream));
-    put(json, "name", json_string(name));
-    put(json, "bytes", number(record->segment.bytes));
-    put(json, "attempt_count", number(record->attempts));
-    put(json, "first_queued", time_json(record->segment.queued_ms));
-    put(json, "last_updated", time_json(record->updated_ms));
-    put(json, "why", why ? json_string(why) : json_null());
+    json_put(json, "segment_id", json_string(id));
+    json_put(json, "peer_id", json_string(record->peer));
+    json_put(json, "state", json_string(record_states[record->state]));
+    json_put(json, "stream", json_string(record->segment.stream));
+    json_put(json, "name", json_string(name));
+    json_put(json, "bytes", number(record->segment.bytes));
+    json_put(json, "attempt_count", number(record->attempts));
+    json_put(json, "first_queued", time_json(record->segment.queued_ms));
+    json_put(json, "last_updated", time_json(record->updated_ms));
+    json_put(json, "why", why ? json_string(why) : json_null());
     return json;
 }
 
 static json_t *attempt_json(const struct attempt *attempt)
 {
     json_t *json = json_object();
-    put(json, "number", number(attempt->number));
-    put(json, "started", time_json(attempt->started_ms));
-    put(json, "completed", time_json(attempt->completed_ms));
-    put(json, "outcome", json_string(attempt_outcomes[attempt->outcome]));
-    put(json, "error", attempt->why ? json_string(attempt->why) : json_null());
+    json_put(json, "number", number(attempt->number));
+    json_put(json, "started", time_json(attempt->started_ms));
+    json_put(json, "completed", time_json(attempt->completed_ms));
+    json_put(json, "outcome", json_string(attempt_outcomes[attempt->outcome]));
+    json_put(json, "error", attempt->why ? json_string(attempt->why) : json_null());
     return json;
 }
 
@@ -386,7 +380,7 @@ enum error_code relay_inspect(struct relay *self, const char *segment, const cha
         *out = record_json(&record);
         for (size_t i = 0; i < record.history_count; i++)
             (void)json_array_append_new(attempts, attempt_json(&record.history[i]));
-        put(*out, "attempts", attempts);
+        json_put(*out, "attempts", attempts);
     }
     arena_done(&arena);
     return code;
@@ -412,7 +406,7 @@ enum error_code relay_order(struct relay *self, enum relay_order order, const ch
         json_decref(before);
         return code;
     }
-    put(before, "applied", json_boolean(really));
+    json_put(before, "applied", json_boolean(really));
     if (really)
         log_info("relay", names[order], "segment=%s peer=%s",
                  json_string_value(json_object_get(before, "segment_id")), peer);
@@ -463,13 +457,13 @@ enum error_code relay_invite(struct relay *self, const char *host, json_t **out,
         return error_set(error, ERROR_INVALID, "\"%.80s\" can't be the name of a host", host);
     agent_identity_invite(token, digest);
     *out = json_object();
-    put(*out, "host", json_string(host));
-    put(*out, "token", json_string(token));
-    put(*out, "digest", json_string(digest));
-    put(*out, "pin", self->settings->accept.plain ? json_null() : json_string(self->identity.pin));
-    put(*out, "peer", json_string(self->settings->host));
-    put(*out, "listen",
-        self->settings->accept.listen ? json_string(self->settings->accept.listen) : json_null());
+    json_put(*out, "host", json_string(host));
+    json_put(*out, "token", json_string(token));
+    json_put(*out, "digest", json_string(digest));
+    json_put(*out, "pin", self->settings->accept.plain ? json_null() : json_string(self->identity.pin));
+    json_put(*out, "peer", json_string(self->settings->host));
+    json_put(*out, "listen",
+             self->settings->accept.listen ? json_string(self->settings->accept.listen) : json_null());
     explicit_bzero(token, sizeof token);
     return ERROR_OK;
 }
@@ -499,7 +493,7 @@ enum error_code relay_put_end(struct relay *self, struct segment_draft *draft, c
         return error->code;
     relay_wake(self, false);
     *out = json_object();
-    put(*out, "segment_id", json_string(id));
+    json_put(*out, "segment_id", json_string(id));
     return ERROR_OK;
 }
 

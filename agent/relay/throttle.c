@@ -1,5 +1,7 @@
 #include "agent/relay/throttle.h"
 
+#include "base/amount.h"
+
 #include <stdio.h>
 
 /* Not fuzzed. Input: numbers that the ledger has kept with a checksum */
@@ -7,11 +9,6 @@
 #define HOUR_MS  3600000u
 #define PORTION  20u /* of a second's bytes: less isn't worth a packet of its own */
 #define WAIT_MAX 1000u
-
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 void throttle_init(struct throttle *self, const struct relay_settings *settings, const struct clock *clock)
 {
@@ -38,7 +35,7 @@ void throttle_set(struct throttle *self, uint64_t rate, bool ordered, uint64_t q
 
 static uint64_t lower_rate(uint64_t a, uint64_t b)
 {
-    return a == RELAY_PAUSED || b == RELAY_PAUSED ? RELAY_PAUSED : a == 0 ? b : b == 0 ? a : least(a, b);
+    return a == RELAY_PAUSED || b == RELAY_PAUSED ? RELAY_PAUSED : a == 0 ? b : b == 0 ? a : amount_min(a, b);
 }
 
 static uint64_t rate_at(const struct relay_bandwidth *rows, size_t count, const struct hours_time *at,
@@ -85,8 +82,8 @@ uint64_t throttle_rate(struct throttle *self, size_t peer)
 /** Time has passed, and there is more to give: a second's worth at most. */
 static void fill_bucket(struct bucket *bucket, uint64_t rate, uint64_t now_ms)
 {
-    const uint64_t passed_ms = now_ms > bucket->at_ms ? least(now_ms - bucket->at_ms, 1000) : 0;
-    bucket->tokens = rate == RELAY_PAUSED ? 0 : least(bucket->tokens + rate * passed_ms, rate * 1000);
+    const uint64_t passed_ms = now_ms > bucket->at_ms ? amount_min(now_ms - bucket->at_ms, 1000) : 0;
+    bucket->tokens = rate == RELAY_PAUSED ? 0 : amount_min(bucket->tokens + rate * passed_ms, rate * 1000);
     bucket->at_ms = now_ms;
 }
 
@@ -95,11 +92,11 @@ static uint64_t offer_tokens(const struct bucket *bucket, uint64_t rate, uint64_
 {
     if (rate == 0 || wanted == 0)
         return wanted;
-    const uint64_t portion = least(wanted, rate / PORTION + 1), there = bucket->tokens / 1000;
+    const uint64_t portion = amount_min(wanted, rate / PORTION + 1), there = bucket->tokens / 1000;
     if (there >= portion)
-        return least(wanted, there);
+        return amount_min(wanted, there);
     *wait_ms =
-        rate == RELAY_PAUSED ? WAIT_MAX : least((portion * 1000 - bucket->tokens) / rate + 1, WAIT_MAX);
+        rate == RELAY_PAUSED ? WAIT_MAX : amount_min((portion * 1000 - bucket->tokens) / rate + 1, WAIT_MAX);
     return 0;
 }
 
@@ -115,7 +112,7 @@ uint64_t throttle_take(struct throttle *self, size_t peer, uint64_t wanted, uint
         granted = offer_tokens(buckets[i], rates[i], granted, wait_ms);
     }
     for (size_t i = 0; i < 2; i++)
-        buckets[i]->tokens -= least(buckets[i]->tokens, granted * 1000);
+        buckets[i]->tokens -= amount_min(buckets[i]->tokens, granted * 1000);
     self->throttled += granted == 0;
     pthread_mutex_unlock(&self->lock);
     return granted;
@@ -153,8 +150,8 @@ uint64_t throttle_charge(struct throttle *self, uint64_t wanted, bool whole)
     pthread_mutex_lock(&self->lock);
     pass_hours(self);
     const uint64_t room =
-        self->quota == 0 ? wanted : self->quota - least(self->quota, sum_of_day(self->used));
-    const uint64_t granted = whole && room < wanted ? 0 : least(wanted, room);
+        self->quota == 0 ? wanted : self->quota - amount_min(self->quota, sum_of_day(self->used));
+    const uint64_t granted = whole && room < wanted ? 0 : amount_min(wanted, room);
     self->used[self->hour % THROTTLE_HOURS] += granted;
     self->reserved += whole ? granted : 0;
     self->throttled += granted < wanted;
@@ -165,7 +162,7 @@ uint64_t throttle_charge(struct throttle *self, uint64_t wanted, bool whole)
 void throttle_release(struct throttle *self, uint64_t bytes)
 {
     pthread_mutex_lock(&self->lock);
-    self->reserved -= least(self->reserved, bytes);
+    self->reserved -= amount_min(self->reserved, bytes);
     pthread_mutex_unlock(&self->lock);
 }
 
@@ -174,7 +171,7 @@ static void take_back(uint64_t used[THROTTLE_HOURS], uint64_t hour, uint64_t byt
 {
     for (uint64_t back = 0; back < THROTTLE_HOURS; back++) {
         uint64_t *of_hour = &used[(hour + THROTTLE_HOURS - back) % THROTTLE_HOURS];
-        const uint64_t part = least(*of_hour, bytes);
+        const uint64_t part = amount_min(*of_hour, bytes);
         *of_hour -= part;
         bytes -= part;
     }

@@ -7,15 +7,10 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/levels.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
 #define COUNT_WRAPS_AT UINT64_C(1000000000000) /* a node refuses the whole sample for a larger count */
-
-static void put(json_t *object, const char *name, json_t *value)
-{
-    const int failed = json_object_set_new(object, name, value);
-    CHECK(failed == 0, "%s has no JSON form", name);
-}
 
 static void add_usage(json_t *json, const struct worker_sample *sample)
 {
@@ -28,9 +23,9 @@ static void add_usage(json_t *json, const struct worker_sample *sample)
                   {"cpu_ms", counted->cpu_ms}, {"counters_id", sample->counters_id}};
     for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++)
         if (counts[i].count > 0)
-            put(json, counts[i].name, json_integer((json_int_t)(counts[i].count % COUNT_WRAPS_AT)));
+            json_put(json, counts[i].name, json_integer((json_int_t)(counts[i].count % COUNT_WRAPS_AT)));
     if (sample->is_reversible)
-        put(json, "is_reversible", json_true());
+        json_put(json, "is_reversible", json_true());
 }
 
 /** Control characters would take six bytes each between nodes. */
@@ -40,7 +35,7 @@ static void add_output(json_t *json, const struct unit_report *report)
     snprintf(output, sizeof output, "%s", report->output);
     utf8_mend(output);
     text_disarm(output);
-    put(json, "output", json_string(output));
+    json_put(json, "output", json_string(output));
 }
 
 /** What a health monitor judges by; the process is known by when it started. */
@@ -58,19 +53,19 @@ static json_t *sample_json(const struct unit_report *report, uint64_t node_level
                   "memory_mb", (json_int_t)sample->memory_mb, "fd_used", (json_int_t)sample->fd_used,
                   "fd_limit", (json_int_t)sample->fd_limit, "exits", (json_int_t)report->worker.exits);
     CHECK(json, "out of memory");
-    put(json, "version", json_string(report->now.version));
+    json_put(json, "version", json_string(report->now.version));
     if (sample->counts)
-        put(json, "counts", json_true());
+        json_put(json, "counts", json_true());
     if (sample->counted.slow > 0)
-        put(json, "slow", json_integer((json_int_t)sample->counted.slow));
+        json_put(json, "slow", json_integer((json_int_t)sample->counted.slow));
     if (sample->unmeasured[0])
-        put(json, "unmeasured", json_string(sample->unmeasured));
+        json_put(json, "unmeasured", json_string(sample->unmeasured));
     if (node_level >= LEVEL_5)
         add_usage(json, sample);
     if (node_level >= LEVEL_6 && sample->definitions != 0)
-        put(json, "definitions", json_integer((json_int_t)sample->definitions));
+        json_put(json, "definitions", json_integer((json_int_t)sample->definitions));
     if (node_level >= LEVEL_5 && report->worker.has_recycled)
-        put(json, "has_recycled", json_true());
+        json_put(json, "has_recycled", json_true());
     if (node_level >= LEVEL_5 && report->output[0])
         add_output(json, report);
     return json;
@@ -80,14 +75,14 @@ static void put_time(json_t *object, const char *name, uint64_t wall_ms)
 {
     char text[TIME_TEXT_BYTES];
     time_format(wall_ms, text);
-    put(object, name, json_string(text));
+    json_put(object, name, json_string(text));
 }
 
 static void add_restarts(json_t *artifact, const struct keeper_status *worker)
 {
     if (worker->restarts == 0)
         return;
-    put(artifact, "restarts", json_integer(worker->restarts));
+    json_put(artifact, "restarts", json_integer(worker->restarts));
     put_time(artifact, "restarts_since", worker->restarts_since_ms);
 }
 
@@ -95,13 +90,13 @@ static void add_waits_and_restart(json_t *artifact, const struct unit_report *re
 {
     const struct restart_record *restart = &report->restart;
     if (report->hold.told[0]) {
-        put(artifact, "waiting_id", json_string(report->hold.id));
-        put(artifact, "waits", json_string(report->hold.told));
+        json_put(artifact, "waiting_id", json_string(report->hold.id));
+        json_put(artifact, "waits", json_string(report->hold.told));
     }
     if (restart->order.id[0] && restart->step != RESTART_BEGUN)
-        put(artifact, "restart",
-            json_pack("{s:s, s:s, s:s}", "restart_id", restart->order.id, "outcome",
-                      restart_step_names[restart->step], "detail", restart->detail));
+        json_put(artifact, "restart",
+                 json_pack("{s:s, s:s, s:s}", "restart_id", restart->order.id, "outcome",
+                           restart_step_names[restart->step], "detail", restart->detail));
 }
 
 static void add_readers(json_t *artifact, const struct unit_report *report)
@@ -109,8 +104,8 @@ static void add_readers(json_t *artifact, const struct unit_report *report)
     json_t *readers = json_array();
     for (size_t i = 0; i < AGENT_READERS_MAX && report->readers[i][0]; i++)
         (void)json_array_append_new(readers, json_string(report->readers[i]));
-    put(artifact, "files", json_true());
-    put(artifact, "readers", readers);
+    json_put(artifact, "files", json_true());
+    json_put(artifact, "readers", readers);
 }
 
 /** A worker whose flags couldn't be written may run with the wrong ones, so it doesn't count as healthy. */
@@ -124,16 +119,16 @@ static json_t *facts_json(const struct unit_report *report, uint64_t node_level,
         "activity", artifact_activity_names[report_activity(report)], "failure",
         artifact_failure_names[report->failure]);
     if (report->borrowed_hook_failed)
-        put(facts, "borrowed_hook_failed", json_true());
+        json_put(facts, "borrowed_hook_failed", json_true());
     if (report->owes_undrain)
-        put(facts, "owes_undrain", json_true());
+        json_put(facts, "owes_undrain", json_true());
     const bool awaits_look = !report->was_looked_at && report->now.version[0] && !report->is_switching;
     if ((report->is_unprobed || awaits_look) && node_level >= LEVEL_6)
-        put(facts, "is_unprobed", json_true());
+        json_put(facts, "is_unprobed", json_true());
     if (report->wants_retry)
-        put(facts, "wants_retry", json_true());
+        json_put(facts, "wants_retry", json_true());
     if (report->wants_retry && node_level >= LEVEL_6)
-        put(facts, "attempt", json_integer((json_int_t)report->retries + 1));
+        json_put(facts, "attempt", json_integer((json_int_t)report->retries + 1));
     return facts;
 }
 
@@ -156,23 +151,24 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         !report->is_drained)
         return NULL; /* nothing is left of it, as after a canary has reverted its first version */
     json_t *artifact = json_object();
-    put(artifact, "name", json_string(report->name));
+    json_put(artifact, "name", json_string(report->name));
     if ((report->well && !flags_are_outdated) || report->is_removed)
-        put(artifact, "version", json_string(report->is_removed ? HOST_NO_VERSION : report->now.version));
+        json_put(artifact, "version",
+                 json_string(report->is_removed ? HOST_NO_VERSION : report->now.version));
     if (report->offer_id[0])
-        put(artifact, "offer_id", json_string(report->offer_id));
-    put(artifact, "failed", json_boolean(report->failed));
-    put(artifact, "detail", json_string(report->detail));
+        json_put(artifact, "offer_id", json_string(report->offer_id));
+    json_put(artifact, "failed", json_boolean(report->failed));
+    json_put(artifact, "detail", json_string(report->detail));
     if (report->changed_ms != 0)
         put_time(artifact, "changed_at", report->changed_ms);
     if (report->by_hand)
-        put(artifact, "by_hand", json_true());
+        json_put(artifact, "by_hand", json_true());
     if ((report->by_hand || report->is_one_way || report->rollback_has_failed) && !report->well &&
         report->now.version[0])
-        put(artifact, "on", json_string(report->now.version));
+        json_put(artifact, "on", json_string(report->now.version));
     if (report->worker.started_ms != 0 && report->now.version[0] &&
         report->doing == UNIT_RESTING) { /* else it is about neither version */
-        put(artifact, "sample", sample_json(report, node_level, now_ms));
+        json_put(artifact, "sample", sample_json(report, node_level, now_ms));
         add_restarts(artifact, &report->worker);
     } else if (report->well && report->is_switching &&
                node_level >= LEVEL_6) { /* a full disk holds the switch up */
@@ -183,21 +179,21 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
     if (node_level >= LEVEL_4 && ((report->files && report->well) || report->is_removed))
         add_readers(artifact, report);
     if (node_level >= LEVEL_5 && report->files && report->well && report->sample.is_reversible)
-        put(artifact, "is_reversible", json_true());
+        json_put(artifact, "is_reversible", json_true());
     if (node_level >= LEVEL_5)
-        put(artifact, "facts", facts_json(report, node_level, flags_are_outdated));
+        json_put(artifact, "facts", facts_json(report, node_level, flags_are_outdated));
     if (node_level >= LEVEL_6 && report->lease != 0)
-        put(artifact, "lease", json_integer((json_int_t)report->lease));
+        json_put(artifact, "lease", json_integer((json_int_t)report->lease));
     if (node_level >= LEVEL_6 && report->left_output[0]) {
-        put(artifact, "left_version", json_string(report->left_version));
-        put(artifact, "left_output", json_string(report->left_output));
+        json_put(artifact, "left_version", json_string(report->left_version));
+        json_put(artifact, "left_output", json_string(report->left_output));
     }
     if (node_level >= LEVEL_7 && report->drain_failure[0])
-        put(artifact, "drain_failure", json_string(report->drain_failure));
+        json_put(artifact, "drain_failure", json_string(report->drain_failure));
     const struct answer_diff *diff = &report->comparison;
     if (node_level >= LEVEL_5 && diff->verdict != COMPARISON_PENDING)
-        put(artifact, "comparison",
-            schema_to_json(&comparison_schema,
-                           &(struct answer_comparison){diff->verdict, diff->detail, diff->text}));
+        json_put(artifact, "comparison",
+                 schema_to_json(&comparison_schema,
+                                &(struct answer_comparison){diff->verdict, diff->detail, diff->text}));
     return artifact;
 }

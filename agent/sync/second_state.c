@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/backoff.h"
 
 #define NEVER           UINT64_MAX
@@ -30,11 +31,6 @@
 #define FLAGS_MS     1000u
 #define RECONNECT_MS 1000u
 #define OVERDUE_MS   3000u
-
-static uint64_t later_of(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms > b_ms ? a_ms : b_ms;
-}
 
 /* If it isn't, the driver wakes up then. */
 static bool is_due(struct second_state *self, uint64_t due_ms, uint64_t now_ms)
@@ -145,7 +141,7 @@ static bool begin_request(struct second_state *self, struct sync_state *sync, ui
                           uint64_t now_ms)
 {
     const uint64_t burst_ms = (uint64_t)BURST_REQUESTS * PACE_MS;
-    if (!is_due(self, later_of(self->paced_ms, burst_ms) - burst_ms, now_ms) ||
+    if (!is_due(self, amount_max(self->paced_ms, burst_ms) - burst_ms, now_ms) ||
         (!sync->in_touch && !is_due(self, self->started_ms + START_MS, now_ms)))
         return false;
     if (!self->is_open) {
@@ -158,7 +154,7 @@ static bool begin_request(struct second_state *self, struct sync_state *sync, ui
     }
     self->mode = choose_mode(self, sync, node_level, now_ms);
     self->pushed_ms = 0;
-    self->paced_ms = later_of(self->paced_ms, now_ms) + PACE_MS;
+    self->paced_ms = amount_max(self->paced_ms, now_ms) + PACE_MS;
     self->is_asking = true;
     return true;
 }
@@ -189,7 +185,7 @@ static bool lacks_rollback(const struct second_notice *notice, const struct seco
 static bool is_overdue(struct second_state *self, const struct sync_state *sync, uint64_t since_ms,
                        uint64_t grace_ms, uint64_t now_ms)
 {
-    const uint64_t from_ms = later_of(since_ms, later_of(sync->moved_ms, sync->answered_ms));
+    const uint64_t from_ms = amount_max(since_ms, amount_max(sync->moved_ms, sync->answered_ms));
     return since_ms != 0 && is_due(self, from_ms + backoff_ms(grace_ms, SYNC_ANSWER_MS, sync->moves), now_ms);
 }
 
@@ -197,7 +193,7 @@ static bool is_overdue(struct second_state *self, const struct sync_state *sync,
 static bool is_receiving(struct second_state *self, const struct sync_state *sync, uint64_t now_ms)
 {
     return sync->due_ms != 0 &&
-           sync->received_ms > later_of(sync->answered_ms, later_of(sync->moved_ms, sync->failed_ms)) &&
+           sync->received_ms > amount_max(sync->answered_ms, amount_max(sync->moved_ms, sync->failed_ms)) &&
            (self->rollback_ms == 0 || sync->moves > 0) &&
            !is_due(self, sync->received_ms + OVERDUE_MS, now_ms);
 }
@@ -223,7 +219,8 @@ static bool should_move(struct second_state *self, const struct sync_state *sync
                 is_newer && notice->file_tag[0] && strcmp(notice->file_tag, host->file_tag) != 0, now_ms);
     if (is_receiving(self, sync, now_ms))
         return false;
-    const uint64_t flags_ms = later_of(self->flags_ms, later_of(sync->quiet_until_ms, self->calm_until_ms));
+    const uint64_t flags_ms =
+        amount_max(self->flags_ms, amount_max(sync->quiet_until_ms, self->calm_until_ms));
     const bool is_at_fallback = sync->in_touch && sync->choice.home >= sync->nodes.listed_count &&
                                 self->place < sync->nodes.listed_count && self->heartbeats > 0;
     return is_overdue(self, sync, self->rollback_ms, ROLLBACK_MS, now_ms) ||

@@ -8,12 +8,6 @@
 #include "base/clock.h"
 #include "base/schema/json_text.h"
 
-static void put(json_t *object, const char *name, json_t *value)
-{
-    const int failed = json_object_set_new(object, name, value);
-    CHECK(failed == 0, "%s has no JSON form", name);
-}
-
 struct listing {
     json_t *artifacts;
     uint64_t node_level;
@@ -36,7 +30,7 @@ static json_t *labels_json(const struct edge_settings *settings)
 {
     json_t *labels = json_object();
     for (size_t i = 0; i < settings->label_count && i < LABELS_MAX; i++)
-        put(labels, settings->labels[i].key, json_string(settings->labels[i].value));
+        json_put(labels, settings->labels[i].key, json_string(settings->labels[i].value));
     return labels;
 }
 
@@ -55,9 +49,9 @@ static void add_flags(struct agent *agent, json_t *json)
 {
     char tag[EDGE_FLAGS_TAG_BYTES], seen[EDGE_FLAGS_TAG_BYTES];
     const bool written = edge_flags_tags(agent_flags(agent), tag, seen);
-    put(json, "flags", json_string(tag));
-    put(json, "flags_seen", json_string(seen));
-    put(json, "flags_unwritten", json_boolean(!written));
+    json_put(json, "flags", json_string(tag));
+    json_put(json, "flags_seen", json_string(seen));
+    json_put(json, "flags_unwritten", json_boolean(!written));
 }
 
 static void add_returns(void *returns, const struct unit_report *report)
@@ -69,8 +63,8 @@ static json_t *describe_memory(struct agent *agent, const struct sync_answer *la
 {
     json_t *memory = edge_flags_compare(agent_flags(agent)), *returns = json_array();
     (void)agent_each(agent, add_returns, returns);
-    put(memory, "returns", returns);
-    put(memory, "heard_index", json_integer((json_int_t)last->seen.index));
+    json_put(memory, "returns", returns);
+    json_put(memory, "heard_index", json_integer((json_int_t)last->seen.index));
     return memory;
 }
 
@@ -81,28 +75,28 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     sync_add_drain(state, last, agent_drain_progress(agent), json);
     edge_flags_report(agent_flags(agent), last->node_level >= LEVEL_4, artifacts);
     if (last->node_level >= LEVEL_4)
-        put(json, "takes_staged", json_true());
+        json_put(json, "takes_staged", json_true());
     const bool looked =
         agent_each(agent, add_artifact, &(struct listing){artifacts, last->node_level, agent_flags(agent)});
-    put(json, "incarnation", json_string(incarnation));
-    put(json, "seq", json_integer((json_int_t)state->seq));
-    put(json, "agent_version", json_string(AUTONOMY_VERSION));
-    put(json, "labels", labels_json(agent_settings(agent)));
+    json_put(json, "incarnation", json_string(incarnation));
+    json_put(json, "seq", json_integer((json_int_t)state->seq));
+    json_put(json, "agent_version", json_string(AUTONOMY_VERSION));
+    json_put(json, "labels", labels_json(agent_settings(agent)));
     if (state->seen.cluster_id)
-        put(json, "seen", sync_describe_seen(state, !state->omits_history));
+        json_put(json, "seen", sync_describe_seen(state, !state->omits_history));
     if (last->is_ahead)
-        put(json, "memory", describe_memory(agent, last));
-    put(json, "artifacts", artifacts);
+        json_put(json, "memory", describe_memory(agent, last));
+    json_put(json, "artifacts", artifacts);
     add_flags(agent, json);
     if (sync_takes_differences(state, last))
         flags_base_report(edge_flags_base(agent_flags(agent)), json);
     sync_add_bearings(state, last, edge_flags_report_local(agent_flags(agent)), json);
     if (last->logs != NULL)
-        put(json, "logs", json_incref(last->logs));
+        json_put(json, "logs", json_incref(last->logs));
     if (agent_relay(agent))
-        put(json, "relay", relay_fleet_report(agent_relay(agent), last->node_level >= LEVEL_3));
+        json_put(json, "relay", relay_fleet_report(agent_relay(agent), last->node_level >= LEVEL_3));
     else if (last->relay_order_count > 0)
-        put(json, "relay", refused_orders(last));
+        json_put(json, "relay", refused_orders(last));
     const bool written = json_text(json, JSON_COMPACT, out);
     CHECK(written, "a report has bounds");
     json_decref(json);

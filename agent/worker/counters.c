@@ -6,6 +6,7 @@
 
 #include "agent/install/fetch.h"
 #include "agent/worker/series.h"
+#include "base/amount.h"
 #include "base/archive/regexp.h"
 #include "base/archive/time_unit.h"
 #include "base/clock.h"
@@ -303,11 +304,6 @@ bool counters_keep_falling(const struct counter_falls *self)
     return self->count >= FALLS_MAX;
 }
 
-static uint64_t since(uint64_t now, uint64_t before)
-{
-    return now > before ? now - before : 0;
-}
-
 /* A page doesn't say which process has answered, so a reading continues the nearest earlier one. One with the same errors comes
  * first, or an outage that is over would count again. @return NULL: none is within reach */
 static struct process_counts *find_predecessor(struct counter_falls *self,
@@ -337,7 +333,7 @@ static void add_to_total(struct counter_falls *self, const struct worker_counts 
     if (before != NULL) {
         self->total.requests += step;
         self->total.errors += reading->errors - before->errors;
-        self->total.refused += since(reading->refused, before->refused);
+        self->total.refused += amount_above(reading->refused, before->refused);
         *before = (struct process_counts){0};
     }
     self->kept[self->next_kept] =
@@ -440,7 +436,7 @@ uint64_t counters_hash_definitions(const struct artifact_metrics *metrics)
 /* @return how much of a count's rise the new probes explain */
 static uint64_t explain_rise(const struct early_probes *self, uint64_t now, uint64_t before)
 {
-    return since(now, before) < self->unexplained ? since(now, before) : self->unexplained;
+    return amount_above(now, before) < self->unexplained ? amount_above(now, before) : self->unexplained;
 }
 
 void counters_drop_probes(struct early_probes *self, uint64_t began_ms, struct worker_counts *counts)
@@ -451,9 +447,9 @@ void counters_drop_probes(struct early_probes *self, uint64_t began_ms, struct w
     self->dropped.refused += explain_rise(self, counts->refused, self->seen.refused);
     self->unexplained = 0;
     self->seen = (struct process_counts){counts->requests, counts->errors, counts->refused};
-    counts->errors = since(counts->errors, self->dropped.errors);
-    counts->refused = since(counts->refused, self->dropped.refused);
-    counts->requests = since(counts->requests, self->dropped.errors + self->dropped.refused);
+    counts->errors = amount_above(counts->errors, self->dropped.errors);
+    counts->refused = amount_above(counts->refused, self->dropped.refused);
+    counts->requests = amount_above(counts->requests, self->dropped.errors + self->dropped.refused);
 }
 
 void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics, uint64_t began_ms,
@@ -469,12 +465,12 @@ void counters_warm(struct warm_up *self, const struct artifact_metrics *metrics,
     }
     if (counts->requests < self->before.requests) /* a service of the host has restarted */
         self->before = (struct worker_counts){0};
-    *counts = (struct worker_counts){.errors = since(counts->errors, self->before.errors),
-                                     .requests = since(counts->requests, self->before.requests),
-                                     .slow = since(counts->slow, self->before.slow),
-                                     .refused = since(counts->refused, self->before.refused),
-                                     .timed = since(counts->timed, self->before.timed),
-                                     .latency_ms = since(counts->latency_ms, self->before.latency_ms),
-                                     .ms = since(counts->ms, self->before.ms),
-                                     .cpu_ms = since(counts->cpu_ms, self->before.cpu_ms)};
+    *counts = (struct worker_counts){.errors = amount_above(counts->errors, self->before.errors),
+                                     .requests = amount_above(counts->requests, self->before.requests),
+                                     .slow = amount_above(counts->slow, self->before.slow),
+                                     .refused = amount_above(counts->refused, self->before.refused),
+                                     .timed = amount_above(counts->timed, self->before.timed),
+                                     .latency_ms = amount_above(counts->latency_ms, self->before.latency_ms),
+                                     .ms = amount_above(counts->ms, self->before.ms),
+                                     .cpu_ms = amount_above(counts->cpu_ms, self->before.cpu_ms)};
 }

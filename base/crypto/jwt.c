@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
 /* Fuzzed by: jwt */
@@ -31,12 +32,6 @@ static const struct algorithm {
     {"EdDSA", "OKP", "Ed25519", GNUTLS_SIGN_EDDSA_ED25519, GNUTLS_ECC_CURVE_ED25519, 0},
 };
 #define ALGORITHM_COUNT (sizeof algorithms / sizeof algorithms[0])
-
-static const char *text_of(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text != NULL ? text : "";
-}
 
 /* --- base64url --- */
 
@@ -86,9 +81,9 @@ static json_t *decode_object(const char *text)
 
 static bool key_fits(const json_t *key, const struct algorithm *algorithm)
 {
-    const char *use = text_of(key, "use"), *only = text_of(key, "alg");
-    return strcmp(text_of(key, "kty"), algorithm->key_type) == 0 &&
-           strcmp(text_of(key, "crv"), algorithm->curve_name) == 0 &&
+    const char *use = json_text_at(key, "use"), *only = json_text_at(key, "alg");
+    return strcmp(json_text_at(key, "kty"), algorithm->key_type) == 0 &&
+           strcmp(json_text_at(key, "crv"), algorithm->curve_name) == 0 &&
            (use[0] == '\0' || strcmp(use, "sig") == 0) &&
            (only[0] == '\0' || strcmp(only, algorithm->name) == 0);
 }
@@ -97,8 +92,8 @@ static bool import_rsa(const json_t *key, gnutls_pubkey_t out)
 {
     gnutls_datum_t modulus = {0}, exponent = {0};
     unsigned bits = 0;
-    const bool good = decode_base64(text_of(key, "n"), &modulus) &&
-                      decode_base64(text_of(key, "e"), &exponent) && exponent.size <= 4 &&
+    const bool good = decode_base64(json_text_at(key, "n"), &modulus) &&
+                      decode_base64(json_text_at(key, "e"), &exponent) && exponent.size <= 4 &&
                       exponent.data[0] != 0 &&
                       (exponent.size > 1 || exponent.data[0] > 1) && /* with 1, anybody can sign */
                       gnutls_pubkey_import_rsa_raw(out, &modulus, &exponent) == 0 &&
@@ -113,8 +108,8 @@ static bool import_point(const json_t *key, const struct algorithm *algorithm, g
 {
     gnutls_datum_t x = {0}, y = {0};
     const bool has_y = algorithm->number_bytes > 0;
-    const bool good = decode_base64(text_of(key, "x"), &x) &&
-                      (!has_y || decode_base64(text_of(key, "y"), &y)) &&
+    const bool good = decode_base64(json_text_at(key, "x"), &x) &&
+                      (!has_y || decode_base64(json_text_at(key, "y"), &y)) &&
                       gnutls_pubkey_import_ecc_raw(out, algorithm->curve, &x, has_y ? &y : NULL) == 0 &&
                       gnutls_pubkey_verify_params(out) == 0;
     gnutls_free(x.data);
@@ -162,8 +157,8 @@ static json_t *trim_key(const json_t *key)
     static const char *const members[] = {"kty", "kid", "alg", "crv", "n", "e", "x", "y"};
     json_t *trimmed = json_object();
     for (size_t i = 0; i < sizeof members / sizeof members[0]; i++)
-        if (text_of(key, members[i])[0] != '\0')
-            json_object_set_new(trimmed, members[i], json_string(text_of(key, members[i])));
+        if (json_text_at(key, members[i])[0] != '\0')
+            json_object_set_new(trimmed, members[i], json_string(json_text_at(key, members[i])));
     return trimmed;
 }
 
@@ -229,21 +224,21 @@ static enum error_code check_signature(const char *token, const json_t *header, 
                                        struct error *error)
 {
     const json_t *all = json_object_get(keys, "keys");
-    const char *id = text_of(header, "kid");
+    const char *id = json_text_at(header, "kid");
     const struct algorithm *algorithm = NULL;
     uint32_t tried = 0;
     for (size_t i = 0; i < ALGORITHM_COUNT; i++)
-        if (strcmp(text_of(header, "alg"), algorithms[i].name) == 0)
+        if (strcmp(json_text_at(header, "alg"), algorithms[i].name) == 0)
             algorithm = &algorithms[i];
     if (algorithm == NULL)
         return error_set(error, ERROR_INVALID, "the JWT's algorithm \"%.20s\" isn't accepted",
-                         text_of(header, "alg"));
+                         json_text_at(header, "alg"));
     if (json_object_get(header, "crit") != NULL)
         return error_set(error, ERROR_INVALID, "the JWT needs an extension (crit) that isn't supported");
     const bool only_key = id[0] == '\0' && json_array_size(all) == 1; /* needs no name */
     for (size_t i = 0; i < json_array_size(all) && tried < JWT_KEYS_MAX; i++) {
         const json_t *key = json_array_get(all, i);
-        if (!key_fits(key, algorithm) || (!only_key && strcmp(text_of(key, "kid"), id) != 0))
+        if (!key_fits(key, algorithm) || (!only_key && strcmp(json_text_at(key, "kid"), id) != 0))
             continue;
         if (is_signed_by(token, key, algorithm))
             return ERROR_OK;
@@ -290,7 +285,7 @@ static enum error_code check_times(const json_t *claims, const struct jwt_wanted
 static enum error_code check_claims(const json_t *claims, const struct jwt_wanted *wanted,
                                     struct error *error)
 {
-    if (strcmp(text_of(claims, "iss"), wanted->issuer) != 0)
+    if (strcmp(json_text_at(claims, "iss"), wanted->issuer) != 0)
         return error_set(error, ERROR_INVALID, "the JWT isn't from %s", wanted->issuer);
     if (!jwt_is_for(claims, wanted->audience))
         return error_set(error, ERROR_INVALID, "the JWT's audience isn't %s", wanted->audience);

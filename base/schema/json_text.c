@@ -1,6 +1,7 @@
 /* jansson writes 17 digits of every fraction: enough for any number, and more than most were written with.
  * Here they are looked for in its text, so that it keeps all its ways to lay a text out. */
 #include "base/schema/json_text.h"
+#include "base/check.h"
 #include "base/clock.h"
 
 #include <jansson.h>
@@ -134,4 +135,16 @@ json_t *json_of_time(uint64_t wall_ms)
         return json_null();
     time_format(wall_ms, text);
     return json_string(text);
+}
+
+void json_put(json_t *object, const char *name, json_t *value)
+{
+    const int failed = json_object_set_new(object, name, value);
+    CHECK(failed == 0, "%s has no JSON form", name);
+}
+
+const char *json_text_at(const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text != NULL ? text : "";
 }

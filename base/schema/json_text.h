@@ -17,3 +17,7 @@ bool json_text(const struct json_t *json, size_t flags, struct bytes *out);
 struct json_t *json_of_text(const char *text);
 /** RFC 3339; null for 0. */
 struct json_t *json_of_time(uint64_t wall_ms);
+/** Takes `value`, which must not be NULL. */
+void json_put(struct json_t *object, const char *name, struct json_t *value);
+/** "" unless the member is a text. */
+const char *json_text_at(const struct json_t *object, const char *name);

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema_internal.h"
 
 #define NAME_PATTERN    "^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$"
@@ -21,16 +22,10 @@ struct describe {
 static json_t *describe_object(const struct describe *self, const struct schema *schema,
                                const char *const *without);
 
-static void set(json_t *object, const char *key, json_t *value)
-{
-    const int failed = json_object_set_new(object, key, value);
-    CHECK(failed == 0, "%s can't be described", key);
-}
-
 static void set_u64(json_t *object, const char *key, uint64_t value)
 {
     if (value <= INT64_MAX) /* past it there is no integer to say it with */
-        set(object, key, json_integer((json_int_t)value));
+        json_put(object, key, json_integer((json_int_t)value));
 }
 
 /* "flag settings" -> "FlagSettings", taken: "FlagSettingsInput" */
@@ -60,7 +55,7 @@ static json_t *reference(const struct describe *self, const struct schema *schem
     json_t *object = describe_object(self, schema, without);
     const json_t *there = json_object_get(self->definitions, name);
     CHECK(there == NULL || json_equal(there, object), "two tables are called %s", name);
-    set(self->definitions, name, object);
+    json_put(self->definitions, name, object);
     return json_pack("{s:s+}", "$ref", REFERENCE, name);
 }
 
@@ -106,8 +101,8 @@ static json_t *describe_i64(const struct describe *self, const struct field *fie
 {
     json_t *out = json_pack("{s:s, s:s}", "type", "integer", "format", "int64");
     if (self->side == DESCRIBE_TAKEN) {
-        set(out, "minimum", json_integer(field_i64_min(field)));
-        set(out, "maximum", json_integer(field_i64_max(field)));
+        json_put(out, "minimum", json_integer(field_i64_min(field)));
+        json_put(out, "maximum", json_integer(field_i64_max(field)));
     }
     return out;
 }
@@ -120,7 +115,7 @@ static json_t *describe_enum(const struct describe *self, const struct field *fi
             json_array_append_new(names, json_string(field->names[i]));
     if (is_nullable(self, field))
         json_array_append_new(names, json_null());
-    set(out, "enum", names);
+    json_put(out, "enum", names);
     return out;
 }
 
@@ -134,7 +129,7 @@ static json_t *describe_text(const struct describe *self, const struct field *fi
     set_u64(out, "maxLength", field_max(field));
     set_u64(out, "x-max-bytes", field_max(field));
     if (field->required)
-        set(out, "pattern", json_string(VISIBLE_PATTERN));
+        json_put(out, "pattern", json_string(VISIBLE_PATTERN));
     return out;
 }
 
@@ -158,10 +153,10 @@ static json_t *describe_unsaid(const struct schema *schema)
     json_t *properties = json_object();
     for (size_t i = 0; i < schema->field_count; i++) {
         const enum field_type type = schema->fields[i].type;
-        set(properties, schema->fields[i].name,
-            type == FIELD_MAP                           ? json_pack("{s:i}", "maxProperties", 0)
-            : type == FIELD_LIST || type == FIELD_TEXTS ? json_pack("{s:i}", "maxItems", 0)
-                                                        : json_pack("{s:[n]}", "enum"));
+        json_put(properties, schema->fields[i].name,
+                 type == FIELD_MAP                           ? json_pack("{s:i}", "maxProperties", 0)
+                 : type == FIELD_LIST || type == FIELD_TEXTS ? json_pack("{s:i}", "maxItems", 0)
+                                                             : json_pack("{s:[n]}", "enum"));
     }
     return json_pack("{s:o}", "properties", properties);
 }
@@ -171,7 +166,7 @@ static json_t *describe_struct(const struct describe *self, const struct field *
     if (self->side == DESCRIBE_TAKEN && field->instead != NULL) {
         json_t *out = describe_object(self, field->schema, NULL);
         set_u64(out, "minProperties", 1);
-        set(out, "not", describe_unsaid(field->schema));
+        json_put(out, "not", describe_unsaid(field->schema));
         return out;
     }
     /* A nullable one stands in place: OpenAPI 3.0 can't add null to what it refers to. */
@@ -190,7 +185,7 @@ static json_t *describe_elements(const struct describe *self, const struct field
     json_t *element = field->type == FIELD_LIST ? reference(self, field->schema, NULL) : of_type("string");
     if (field->type == FIELD_TEXTS && taken)
         set_u64(element, "maxLength", SCHEMA_TEXTS_BYTES_MAX);
-    set(out, map ? "additionalProperties" : "items", element);
+    json_put(out, map ? "additionalProperties" : "items", element);
     if (taken) {
         if (field_min(field) > 0)
             set_u64(out, map ? "minProperties" : "minItems", field_min(field));
@@ -245,9 +240,9 @@ static json_t *describe_whole(const struct describe *self, const struct field *f
     if (json_object_get(out, "$ref") != NULL)
         return out;
     if (is_nullable(self, field) && field->type != FIELD_VALUE)
-        set(out, "nullable", json_true());
+        json_put(out, "nullable", json_true());
     if (field->help != NULL)
-        set(out, "description", json_string(field->help));
+        json_put(out, "description", json_string(field->help));
     return out;
 }
 
@@ -269,17 +264,17 @@ static json_t *describe_object(const struct describe *self, const struct schema 
         const struct field *field = &schema->fields[i];
         if (field->hidden || listed(without, field->name))
             continue;
-        set(properties, field->name, describe_whole(self, field));
+        json_put(properties, field->name, describe_whole(self, field));
         if (self->side == DESCRIBE_TAKEN ? field->required : !field->omit_empty)
             json_array_append_new(required, json_string(field->name));
     }
-    set(out, "properties", properties);
+    json_put(out, "properties", properties);
     if (json_array_size(required) > 0)
-        set(out, "required", required);
+        json_put(out, "required", required);
     else
         json_decref(required);
     if (self->side == DESCRIBE_TAKEN && !schema->open)
-        set(out, "additionalProperties", json_false());
+        json_put(out, "additionalProperties", json_false());
     return out;
 }
 

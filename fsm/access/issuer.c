@@ -286,19 +286,14 @@ static struct issuer with_defaults(const struct apply *apply, const struct issue
     return self;
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return strcmp(a ? a : "", b ? b : "") == 0;
-}
-
 /** Would a JWT mean the same to both? New keys, another way to reach it, or another length of sessions end none. */
 static bool names_alike(struct arena *arena, const struct issuer *a, const struct issuer *b)
 {
-    return a->jobs == b->jobs && same_text(a->url, b->url) && same_text(a->audience, b->audience) &&
-           same_text(issuer_list_domains(a, arena), issuer_list_domains(b, arena)) &&
-           same_text(a->name_claim, b->name_claim) && same_text(a->groups_claim, b->groups_claim) &&
-           a->trust_email == b->trust_email && same_text(issuer_account_claim(a), issuer_account_claim(b)) &&
-           same_text(a->scopes, b->scopes);
+    return a->jobs == b->jobs && text_same(a->url, b->url) && text_same(a->audience, b->audience) &&
+           text_same(issuer_list_domains(a, arena), issuer_list_domains(b, arena)) &&
+           text_same(a->name_claim, b->name_claim) && text_same(a->groups_claim, b->groups_claim) &&
+           a->trust_email == b->trust_email && text_same(issuer_account_claim(a), issuer_account_claim(b)) &&
+           text_same(a->scopes, b->scopes);
 }
 
 static const char *warn_of_dropped_setting(struct arena *arena, const struct issuer *before,
@@ -318,7 +313,7 @@ static const char *warn_of_change(struct apply *apply, const struct issuer *befo
 {
     if (apply->level < LEVEL_4)
         return NULL;
-    const bool is_other = before == NULL || !same_text(before->url, self->url);
+    const bool is_other = before == NULL || !text_same(before->url, self->url);
     const char *roles =
         is_other && roles_of_issuer_exist(apply_reader(apply), apply->arena, self->name)
             ? arena_printf(apply->arena,
@@ -326,7 +321,7 @@ static const char *warn_of_change(struct apply *apply, const struct issuer *befo
                            self->url)
             : NULL;
     if (before == NULL || self->jobs ||
-        (!is_other && same_text(issuer_account_claim(before), issuer_account_claim(self))))
+        (!is_other && text_same(issuer_account_claim(before), issuer_account_claim(self))))
         return is_other ? roles : warn_of_dropped_setting(apply->arena, before, self);
     return arena_printf(apply->arena,
                         "each name without a binding at this URL and claim goes to the first account that "

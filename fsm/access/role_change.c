@@ -162,12 +162,6 @@ const char *roles_some_admin(struct reader reader, struct arena *arena)
 
 /* --- changing --- */
 
-static bool refuse_field(struct apply *apply, const char *path, const char *problem)
-{
-    apply_refuse_with(apply, RESULT_INVALID, "path", path, "%s: %s", path, problem);
-    return false;
-}
-
 static bool check_request(struct apply *apply, const struct role_change *body, bool adds)
 {
     if (apply->level < role_first_level(body->role)) {
@@ -176,15 +170,15 @@ static bool check_request(struct apply *apply, const struct role_change *body, b
         return false;
     }
     if (body->only_count > 0 && !adds)
-        return refuse_field(apply, "only", "a role is taken back whole; to narrow it, assign it again");
+        return apply_refuse_field(apply, "only", "a role is taken back whole; to narrow it, assign it again");
     if (body->only_count > 0 && !(ROLE_BIT(body->role) & ROLES_OF_PARTS))
-        return refuse_field(apply, "only", "limits go with the roles operator, approver and client");
+        return apply_refuse_field(apply, "only", "limits go with the roles operator, approver and client");
     for (size_t i = 0; i < body->only_count; i++) {
         const char *fault = limit_fault(body->only[i]);
         if (fault == NULL && body->role == ROLE_CLIENT && strncmp(body->only[i], "flag:", 5) != 0)
             fault = "a client only evaluates flags";
         if (fault != NULL)
-            return refuse_field(apply, arena_printf(apply->arena, "only[%zu]", i), fault);
+            return apply_refuse_field(apply, arena_printf(apply->arena, "only[%zu]", i), fault);
     }
     return true;
 }
@@ -218,10 +212,11 @@ static bool may_change(struct apply *apply, const struct role_holder *before, co
                               issuer_of_name(reader, apply->arena, after->principal) != NULL);
     const struct admins others = find_admins(reader, apply->arena, UINT32_MAX, after->principal, must_log_in);
     if (store_meta(apply->store)->role_holder_count == 0 && !(after->roles & ROLE_BIT(ROLE_ADMIN)))
-        return refuse_field(apply, "role",
-                            "the first role must be admin, else nobody could give another one");
+        return apply_refuse_field(apply, "role",
+                                  "the first role must be admin, else nobody could give another one");
     if (store_meta(apply->store)->role_holder_count == 0 && !is_admin(reader, after))
-        return refuse_field(apply, "principal", "the first admin must be a person with a token, not a group");
+        return apply_refuse_field(apply, "principal",
+                                  "the first admin must be a person with a token, not a group");
     if (has_none(before))
         return has_room(apply, after, others.holders);
     if (demotes && others.first == NULL)

@@ -71,7 +71,7 @@ static enum tile choose_tile(const struct census *self, const struct host *host)
         return TILE_CHANGING;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
-        if (row->version != NULL && host_text_same(row->version, row->told.version) &&
+        if (row->version != NULL && text_same(row->version, row->told.version) &&
             json_object_get(self->running, row->plan_id) != NULL)
             return TILE_TRYING;
     }
@@ -93,12 +93,11 @@ static bool matches_filter(const struct fleet_filter *filter, const struct host 
 {
     bool is_found = page_finds(&filter->page, span_text(host->host_id)), has_label = filter->label == NULL;
     bool has_version = filter->artifact == NULL && filter->version == NULL;
-    is_found =
-        is_found || host_text_same(filter->page.find, arena_printf(arena, "agent:%s", find_agent(host)));
+    is_found = is_found || text_same(filter->page.find, arena_printf(arena, "agent:%s", find_agent(host)));
     for (size_t i = 0; i < host->label_count && !(is_found && has_label); i++) {
         const char *label = arena_printf(arena, "%s=%s", host->labels[i].key, host->labels[i].value);
         is_found |= page_finds(&filter->page, span_text(label));
-        has_label |= host_text_same(label, filter->label);
+        has_label |= text_same(label, filter->label);
     }
     for (size_t i = 0; i < host->artifact_count && !(is_found && has_version); i++) {
         const char *name = host->artifacts[i].told.name, *version = find_version(&host->artifacts[i]);

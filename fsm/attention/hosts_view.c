@@ -50,7 +50,7 @@ static const char *detail_of(const struct host_artifact *row, const struct verdi
         return verdict_explain(verdict, arena, &output);
     const struct host_told *told = &row->told;
     const bool is_old = told->failed && host_retry_text(row) == NULL && row->version != NULL &&
-                        !host_text_same(row->offer_id, told->offer_id);
+                        !text_same(row->offer_id, told->offer_id);
     const char *restarts = host_restarts_text(told, arena), *detail = is_old ? NULL : told->detail;
     if (restarts == NULL || !text_given(detail))
         return restarts == NULL ? detail : restarts;
@@ -121,7 +121,7 @@ static void show_pending_offer(void *artifacts, const struct pending_offer *offe
 {
     json_t *row;
     for (size_t i = 0; (row = json_array_get(artifacts, i)) != NULL; i++)
-        if (host_text_same(json_string_value(json_object_get(row, "name")), offer->artifact))
+        if (text_same(json_string_value(json_object_get(row, "name")), offer->artifact))
             break;
     if (row == NULL) {
         row = json_pack("{s:s, s:n, s:n, s:n, s:o}", "name", offer->artifact, "version", "detail", "since",

@@ -2,6 +2,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/charts.h"
@@ -17,11 +18,6 @@
 /* Not fuzzed. Input: a flag's stored value */
 
 #define FORECAST_HOLDS_MS 1000u
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* --- one plan --- */
 
@@ -79,8 +75,8 @@ static struct forecast forecast_hosts(struct view *view, const struct plan *plan
                 guard_quota(&plan->guard.spec,
                             i + 1 < plan->stage_count ? guard_count_live(plan) : guard_count_scope(plan), i);
         else if (stage->phase == STAGE_PENDING)
-            expected = larger(expected, self.earlier[i] + (self.matches[i] * percent + 99) / 100);
-        self.hosts[i] = larger(known, expected);
+            expected = amount_max(expected, self.earlier[i] + (self.matches[i] * percent + 99) / 100);
+        self.hosts[i] = amount_max(known, expected);
     }
     return self;
 }
@@ -97,13 +93,13 @@ static uint64_t find_time_left_ms(const struct forecast *forecast, size_t place,
         stage_gate(stage, GATE_HEALTH) != NULL || stage_gate(stage, GATE_SUCCESS_RATIO) != NULL;
     if (plan->ended_ms != 0 || stage->phase > STAGE_OPEN || (plan_is_guarded(plan) && !adds_hosts))
         return 0;
-    const uint64_t gates_ms = 1000 * larger(soak != NULL ? soak->seconds : 0,
-                                            needs_proof && adds_hosts ? stage_healthy_seconds(stage) : 0);
+    const uint64_t gates_ms = 1000 * amount_max(soak != NULL ? soak->seconds : 0,
+                                                needs_proof && adds_hosts ? stage_healthy_seconds(stage) : 0);
     if (stage->phase == STAGE_PENDING)
-        return larger(gates_ms, watch_ms);
+        return amount_max(gates_ms, watch_ms);
     const uint64_t open_ms = stage_open_ms(stage, now_ms);
-    return larger(larger(gates_ms, open_ms) - open_ms,
-                  larger(monitor_awaited(plan) ? plan->monitor.until_ms : 0, now_ms) - now_ms);
+    return amount_max(amount_max(gates_ms, open_ms) - open_ms,
+                      amount_max(monitor_awaited(plan) ? plan->monitor.until_ms : 0, now_ms) - now_ms);
 }
 
 /* A stage without hosts still matters if it has an approval, or the plan stands at it. */

@@ -74,8 +74,8 @@ static void judge_recovery(struct view *view, struct verdict *self, struct atten
 /* An agent repeats its last failure until it has finished another offer. */
 static bool has_failed_its_offer(const struct host_artifact *row)
 {
-    return row->told.failed && (host_text_same(row->told.offer_id, row->offer_id) ||
-                                (text_given(row->told.on) && host_text_same(row->told.on, row->version)));
+    return row->told.failed && (text_same(row->told.offer_id, row->offer_id) ||
+                                (text_given(row->told.on) && text_same(row->told.on, row->version)));
 }
 
 /* Only the agent knows how long a drain or a start may take. So a late switch is down once the agent has given up on it. */
@@ -197,8 +197,7 @@ static bool add_reading(struct verdict *self, const struct pulses *pulses, uint6
 static struct verdict judge_row(struct view *view, const struct host *host, const struct host_artifact *row,
                                 struct attention_time *time)
 {
-    if (row == NULL || host_name_is_staged(row->told.name) ||
-        host_text_same(row->told.version, HOST_NO_VERSION))
+    if (row == NULL || host_name_is_staged(row->told.name) || text_same(row->told.version, HOST_NO_VERSION))
         return (struct verdict){.state = SERVING_ABSENT};
     struct verdict self = judge_record(view, row, time);
     if (self.state == SERVING_ABSENT)
@@ -307,7 +306,7 @@ static bool has_left_its_failure(const struct verdict *self)
     const struct host_artifact *row = self->row;
     return row->told.failed && host_version_is_known(self->version) && !host_row_is_changing(row) &&
            !text_given(row->told.on) &&
-           !(has_failed_its_offer(row) && host_text_same(row->version, self->version));
+           !(has_failed_its_offer(row) && text_same(row->version, self->version));
 }
 
 const char *verdict_explain(const struct verdict *self, struct arena *arena, const char **output)

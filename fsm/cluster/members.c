@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/commands.h"
 #include "fsm/view.h"
@@ -180,11 +179,6 @@ static void member_record(struct apply *apply, const struct member *member, cons
                             .fields = fields,
                             .field_count = sizeof(fields) / sizeof(fields[0]),
                         });
-}
-
-static bool text_same(const char *a, const char *b)
-{
-    return strcmp(a ? a : "", b ? b : "") == 0;
 }
 
 static bool member_same(const struct member *member, const struct member_add *body)

@@ -132,15 +132,10 @@ void drill_save(struct apply *apply, const struct drill *self)
 
 /* --- rounds --- */
 
-static bool is_same_text(const char *one, const char *other)
-{
-    return strcmp(one != NULL ? one : "", other != NULL ? other : "") == 0;
-}
-
 struct drill_node *drill_find_target(const struct drill_round *round, const char *name)
 {
     for (size_t i = 0; i < round->target_count; i++)
-        if (is_same_text(round->targets[i].name, name))
+        if (text_same(round->targets[i].name, name))
             return &round->targets[i];
     return NULL;
 }
@@ -164,7 +159,7 @@ const char *drill_round_text(const struct drill_round *round, struct arena *aren
     const char *text = drill_fault_names[round->fault];
     for (size_t i = 0; i < round->target_count && round->targets[i].name != NULL; i++)
         text = arena_printf(arena, "%s%s %s%s", text, i > 0 ? "," : "", round->targets[i].name,
-                            is_same_text(round->targets[i].name, round->leader) ? " (leader)" : "");
+                            text_same(round->targets[i].name, round->leader) ? " (leader)" : "");
     if (round->zone != NULL)
         return arena_printf(arena, "%s in zone %s", text, round->zone);
     return round->target_count > 0 ? text : arena_printf(arena, "%s (leader)", text);
@@ -209,7 +204,7 @@ const char *drill_find_obstacle(struct reader reader, const struct drill *runnin
         return summary.is_running ? arena_printf(arena, "drill %" PRIu64 " is running", summary.newest_id)
                                   : NULL;
     }
-    if (!is_same_text(running->cluster_id, meta->cluster_id))
+    if (!text_same(running->cluster_id, meta->cluster_id))
         return "the cluster was restored from a backup";
     if (running->configuration_index != meta->configuration_index)
         return "the cluster's members changed";

@@ -13,11 +13,6 @@
 
 const char *const flag_import_names[FLAG_IMPORT_COUNT] = {"created", "changed", "unchanged"};
 
-static bool same_text(const char *a, const char *b)
-{
-    return strcmp(a != NULL ? a : "", b != NULL ? b : "") == 0;
-}
-
 static enum flag_imported compare_with_stored(struct reader reader, const struct flag_define *request,
                                               struct arena *arena, uint64_t *version)
 {
@@ -31,7 +26,7 @@ static enum flag_imported compare_with_stored(struct reader reader, const struct
     const bool same = flag_type_fits(&flag, request, &type) && flag.type == type &&
                       flag.off == request->off && span_equal(flag.fallback, request->fallback) &&
                       span_equal(flag.safe, safe) && span_equal(flag.definition, request->definition) &&
-                      same_text(flag.description, request->description);
+                      text_same(flag.description, request->description);
     return same ? FLAG_IMPORT_SAME : FLAG_IMPORT_CHANGES;
 }
 

@@ -32,13 +32,6 @@ static const struct schema flags_schema = SCHEMA("staged flags", struct staged_f
 
 /* --- records --- */
 
-static struct store_key make_key(const char *kind, const char *name)
-{
-    struct store_key key = store_key1('m', span_text(kind));
-    store_key_append(&key, span_text(name));
-    return key;
-}
-
 bool staging_key_is(struct span key)
 {
     return span_equal(key, span_text("mstaged"));
@@ -46,7 +39,7 @@ bool staging_key_is(struct span key)
 
 struct staging staging_read(struct reader reader, struct arena *arena)
 {
-    const struct store_key key = make_key("staged", "");
+    const struct store_key key = store_key_named("staged", "");
     struct staging self;
     return reader_meta(reader)->level >= LEVEL_4 &&
                    reader_get_record(reader, &key, &staging_schema, arena, &self)
@@ -56,7 +49,7 @@ struct staging staging_read(struct reader reader, struct arena *arena)
 
 static void write_staging(struct apply *apply, const struct staging *self)
 {
-    const struct store_key key = make_key("staged", "");
+    const struct store_key key = store_key_named("staged", "");
     store_put_record(apply->store, &key, &staging_schema, self);
 }
 
@@ -79,7 +72,7 @@ struct staged_change *staging_find_plan(const struct staging *self, const char *
 
 struct staged_flags staging_read_flags(struct reader reader, const char *plan_id, struct arena *arena)
 {
-    const struct store_key key = make_key("staged/", plan_id);
+    const struct store_key key = store_key_named("staged/", plan_id);
     struct staged_flags flags;
     return reader_get_record(reader, &key, &flags_schema, arena, &flags) ? flags : (struct staged_flags){0};
 }
@@ -106,7 +99,7 @@ uint64_t staging_digest(const struct staged_flags *flags)
 
 bool staging_has_withdrawn(struct reader reader, const char *key, uint64_t digest)
 {
-    const struct store_key stored = make_key("withdrawn/", key);
+    const struct store_key stored = store_key_named("withdrawn/", key);
     struct bytes value;
     bytes_init(&value, 0);
     const bool has =
@@ -126,7 +119,7 @@ bool staging_is_withdrawn(struct reader reader, const struct staged_flags *flags
 
 void staging_withdraw(struct apply *apply, const char *key, uint64_t digest)
 {
-    const struct store_key stored = make_key("withdrawn/", key);
+    const struct store_key stored = store_key_named("withdrawn/", key);
     uint8_t value[sizeof digest];
     put_u64(value, digest);
     if (digest != 0)
@@ -142,7 +135,7 @@ void staging_begin(struct apply *apply, const struct staged_change *change, cons
     const struct staging before = staging_read(apply_reader(apply), apply->arena);
     const struct staging now = {arena_new(apply->arena, (before.count + 1) * sizeof *change),
                                 before.count + 1};
-    const struct store_key key = make_key("staged/", change->plan_id);
+    const struct store_key key = store_key_named("staged/", change->plan_id);
     for (size_t i = 0; i < now.count; i++)
         now.changes[i] = i < before.count ? before.changes[i] : *change;
     write_staging(apply, &now);
@@ -153,7 +146,7 @@ void staging_drop(struct apply *apply, const char *plan_id)
 {
     struct staging self = staging_read(apply_reader(apply), apply->arena);
     struct staged_change *change = staging_find_plan(&self, plan_id);
-    const struct store_key key = make_key("staged/", plan_id);
+    const struct store_key key = store_key_named("staged/", plan_id);
     if (self.count == 0 || change == NULL)
         return;
     *change = self.changes[--self.count];

@@ -207,8 +207,8 @@ bool adoption_is_recorded(const struct host *host, const struct host_report *rep
 {
     const struct host_memory *a = &host->memory, *b = &report->memory;
     if (level < LEVEL_5)
-        return level < LEVEL_3 || host_text_same(host->followed, report->followed);
-    return host_text_same(host->followed, report->followed) && a->is_complete == b->is_complete &&
+        return level < LEVEL_3 || text_same(host->followed, report->followed);
+    return text_same(host->followed, report->followed) && a->is_complete == b->is_complete &&
            a->flags_differ == b->flags_differ && a->difference_count == b->difference_count &&
            a->return_count == b->return_count &&
            are_pairs_same(a->flags, a->flag_count, b->flags, b->flag_count) &&
@@ -226,7 +226,7 @@ bool host_row_is_unplaced(const struct host_artifact *row)
 bool host_row_is_kept(const struct host_artifact *row)
 {
     const char *version = host_version_on(row);
-    return host_text_same(row->adopted.version, version != NULL ? version : HOST_NO_VERSION);
+    return text_same(row->adopted.version, version != NULL ? version : HOST_NO_VERSION);
 }
 
 struct row_adder {
@@ -262,10 +262,10 @@ static void keep_row(struct host_artifact *row, const struct host_memory *memory
 /* The kept version was still on trial, and its agent has given it up since. It mustn't stay the way back. */
 static bool has_left_kept_version(const struct host_artifact *row)
 {
-    if (!row->told.failed || row->version != NULL || host_text_same(row->told.version, row->adopted.version))
+    if (!row->told.failed || row->version != NULL || text_same(row->told.version, row->adopted.version))
         return false;
     for (size_t i = 0; i < row->adopted.return_count; i++)
-        if (host_text_same(row->adopted.returns_to[i], row->told.version))
+        if (text_same(row->adopted.returns_to[i], row->told.version))
             return true;
     return false;
 }
@@ -277,8 +277,8 @@ static void learn_version(struct host_artifact *row)
         row->adopted.version = row->told.version;
         row->adopted.sha256 = NULL;
     }
-    if (host_text_same(row->adopted.version, HOST_UNKNOWN_VERSION) && evidence_says_up(&row->told) &&
-        !host_text_same(row->told.version, row->version))
+    if (text_same(row->adopted.version, HOST_UNKNOWN_VERSION) && evidence_says_up(&row->told) &&
+        !text_same(row->told.version, row->version))
         row->adopted.version = row->told.version;
 }
 
@@ -298,7 +298,7 @@ static void pause_plan_left(struct apply *apply, const struct host *host, const 
                               : NULL;
     if (plan_id != NULL && plan_read(reader, plan_id, apply->arena, &plan) && plan.phase == PLAN_ACTIVE &&
         plan.stages[0].opened_ms <= host->ahead_ms && plan.retried_ms <= host->ahead_ms &&
-        !host_text_same(plan.artifact.version, row->adopted.version))
+        !text_same(plan.artifact.version, row->adopted.version))
         (void)plan_pause(
             apply, &plan,
             arena_printf(apply->arena,
@@ -310,7 +310,7 @@ static void pause_plan_left(struct apply *apply, const struct host *host, const 
 
 bool adoption_take_report(struct apply *apply, struct host *host, const struct host_report *report)
 {
-    const bool is_new = !host_text_same(host->followed, report->followed);
+    const bool is_new = !text_same(host->followed, report->followed);
     host->followed = report->followed;
     if (apply->level < LEVEL_5)
         return false;

@@ -38,17 +38,9 @@ static const struct field evidence_fields[] = {
 };
 const struct schema evidence_schema = SCHEMA("host evidence", struct evidence, evidence_fields);
 
-static bool is_listed(const char *const *texts, size_t count, const char *text)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(texts[i], text) == 0)
-            return true;
-    return false;
-}
-
 bool evidence_is_reader(const struct host_told *files, const char *worker)
 {
-    return files->reader_count == 0 || is_listed(files->readers, files->reader_count, worker);
+    return files->reader_count == 0 || text_is_listed(files->readers, files->reader_count, worker);
 }
 
 static bool is_judged_by(const struct host_artifact *row, const struct host_artifact *worker)
@@ -93,7 +85,7 @@ bool evidence_is_failing(const struct host_artifact *row, uint64_t now_ms)
 
 bool evidence_was_failing(const struct host_artifact *row, const char *worker)
 {
-    return is_listed(row->evidence.excused, row->evidence.excused_count, worker);
+    return text_is_listed(row->evidence.excused, row->evidence.excused_count, worker);
 }
 
 static bool is_being_released(const struct host_artifact *row, uint64_t now_ms)
@@ -196,7 +188,7 @@ static void judge_version(const struct apply *apply, const struct host *host, st
         is_healthy &= is_up(worker);
         kept_ms = recycles ? kept_ms : 0;
         self->culprit = worker->told.name;
-        if (is_excused || !host_text_same(row->on, row->version) || evidence_is_switching(worker) ||
+        if (is_excused || !text_same(row->on, row->version) || evidence_is_switching(worker) ||
             (worker != row && is_being_released(worker, now_ms)))
             continue;
         self->crashes += self->crashes < EXITS_MAX && !recycles ? exits[i] : 0;
@@ -229,7 +221,7 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
                           const bool *may_answer, bool *changed)
 {
     uint64_t *exits = arena_new(apply->arena, (host->artifact_count + 1) * sizeof *exits);
-    const bool has_restarted = !host_text_same(host->incarnation, report->incarnation);
+    const bool has_restarted = !text_same(host->incarnation, report->incarnation);
     bool was_rolled_back = false;
     host->answers |= report->seen != 0;
     host->incarnation = apply->level >= LEVEL_4 ? report->incarnation : NULL;
@@ -244,7 +236,7 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         }
         was_rolled_back |= has_dropped_change(row);
         const bool ran_before =
-            is_up(row) && is_listed(row->evidence.ran, row->evidence.ran_count, row->told.version);
+            is_up(row) && text_is_listed(row->evidence.ran, row->evidence.ran_count, row->told.version);
         was_rolled_back |= remember_version(&row->evidence, row->told.version, apply->arena) && ran_before;
     }
     for (size_t i = 0; i < host->artifact_count; i++) {

@@ -1,5 +1,4 @@
 /* Records of hosts, and the offers that stand in them. */
-#include "base/check.h"
 #include "base/clock.h"
 #include "fsm/fleet/host_internal.h"
 
@@ -404,19 +403,10 @@ void host_write(struct apply *apply, struct host *host)
     agents_add_host(store_meta(apply->store)->tally, host->stored_agent);
 }
 
-static bool stop_at_first(void *context, struct span key, struct span value)
-{
-    (void)key, (void)value;
-    *(bool *)context = true;
-    return false;
-}
-
 bool host_any(struct reader reader)
 {
     const struct store_key all = host_key("");
-    bool any = false;
-    reader_scan(reader, &all, false, stop_at_first, &any);
-    return any;
+    return reader_has_prefix(reader, &all);
 }
 
 struct host_artifact *host_artifact(const struct host *host, const char *name)
@@ -436,7 +426,7 @@ const struct host_artifact *host_read_artifact(struct reader reader, const char 
 
 bool host_restart_has_ended(const struct host_artifact *row, const struct host_told *told)
 {
-    return row->restart_id != NULL && host_text_same(row->restart_id, told->restart.restart_id);
+    return row->restart_id != NULL && text_same(row->restart_id, told->restart.restart_id);
 }
 
 bool host_is_full(const struct host *host, const char *artifact)

@@ -33,7 +33,7 @@ bool host_guess_download_failed_at_level_4(const char *failure, const char *url)
 
 bool host_guess_flags_read(const struct host_artifact *row)
 {
-    return row != NULL && host_text_same(row->told.detail, STAGED_READ);
+    return row != NULL && text_same(row->told.detail, STAGED_READ);
 }
 
 /* --- a missing version, which means a switch or an unhealthy worker --- */

@@ -7,8 +7,6 @@
 struct host_summary host_summarize(const struct host *host);
 /** Takes the host out of the numbers in fsm/tally.h, as it is stored. */
 void host_uncount(struct apply *apply, const struct host *host);
-/** Absent and empty are the same. */
-bool host_text_same(const char *a, const char *b);
 bool host_labels_same(const struct host *host, const struct host_report *report);
 /** But for waits and restarts, which are no news to plans. */
 bool host_told_same(const struct host_told *a, const struct host_told *b);

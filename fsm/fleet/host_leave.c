@@ -121,9 +121,7 @@ void host_schedule_leaving(struct apply *apply, const struct host *host)
 
 static struct store_key forgotten_key(const char *host_id)
 {
-    struct store_key key = store_key1('m', span_text("forgotten/"));
-    store_key_append(&key, span_text(host_id));
-    return key;
+    return store_key_named("forgotten/", host_id);
 }
 
 bool host_read_forgotten(struct reader reader, const char *host_id, struct arena *arena, struct host *out)

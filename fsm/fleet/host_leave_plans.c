@@ -15,22 +15,17 @@
 
 /* --- hosts that must stay --- */
 
-static bool is_under_way(const struct plan *plan)
-{
-    return !plan_phase_terminal(plan->phase) || plan->revert.state == REVERT_RUNNING;
-}
-
 static bool has_left_in_switch(const struct plan *plan, const struct plan_node *node, const struct host *host,
                                const struct host_artifact *row)
 {
-    return is_under_way(plan) && node->budget.slot != SLOT_NONE && node->budget.slot <= SLOT_LOST &&
+    return plan_is_under_way(plan) && node->budget.slot != SLOT_NONE && node->budget.slot <= SLOT_LOST &&
            (host_row_has_offer(row) || standing_last(host, row) != STANDING_UP);
 }
 
 /* A rollback waits for every answer, so it would never end if it kept a host whose slot nobody wants. */
 static bool needs_slots_kept(const struct apply *apply, const struct plan *plan)
 {
-    return is_under_way(plan) &&
+    return plan_is_under_way(plan) &&
            (apply->level < LEVEL_6 || !plan_phase_terminal(plan->phase) || budget_has_waiting(plan));
 }
 
@@ -40,7 +35,7 @@ static bool may_have_silenced(const struct plan *plan, const struct plan_node *n
     if (plan->guard.lost_canary && version_same(plan->guard.canary, host->host_id) &&
         host->returned_ms < plan->ended_ms)
         return true;
-    if (!is_under_way(plan))
+    if (!plan_is_under_way(plan))
         return false;
     if (plan_phase_terminal(plan->phase))
         return version_same(plan->budget.failed, host->host_id);
@@ -72,7 +67,8 @@ static bool is_needed_for(struct apply *apply, const struct host *host, const st
             is_out |= has_left_in_switch(&plan, &node, host, row);
             keeps_slots |= needs_slots_kept(apply, &plan); /* the plans of an undo share them */
             is_needed |= is_out && keeps_slots;
-            is_needed |= (i == 0 || node.exposed || is_under_way(&plan)) && group_of(host, plan.one_per) != 0;
+            is_needed |=
+                (i == 0 || node.exposed || plan_is_under_way(&plan)) && group_of(host, plan.one_per) != 0;
             is_running |= node.exposed && !plan_stages_flags(&plan);
             if (!is_replaced && (node.exposed || plan_has_host(&plan, host)))
                 running += plan_exposed(&plan);

@@ -254,7 +254,7 @@ const struct host_letter *host_letter(const struct host *host, const struct host
     for (size_t i = 0; i < host->relay.letter_count; i++) {
         const struct host_letter *letter = &host->relay.letters[i];
         if ((target->peer_id == NULL || strcmp(letter->peer_id, target->peer_id) == 0) &&
-            (target->stream == NULL || host_text_same(letter->stream, target->stream)) &&
+            (target->stream == NULL || text_same(letter->stream, target->stream)) &&
             (target->segment_id == NULL ||
              strncmp(letter->segment_id, target->segment_id, strlen(target->segment_id)) == 0))
             return letter;

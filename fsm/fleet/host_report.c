@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/host_facts.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/adoption.h"
@@ -34,9 +33,9 @@ bool host_labels_same(const struct host *host, const struct host_report *report)
 bool host_told_same(const struct host_told *a, const struct host_told *b)
 {
     return a->failed == b->failed && a->by_hand == b->by_hand && a->changed_ms == b->changed_ms &&
-           host_text_same(a->version, b->version) && host_text_same(a->offer_id, b->offer_id) &&
-           host_text_same(a->detail, b->detail) && host_text_same(a->on, b->on) &&
-           a->restarts == b->restarts && a->restarts_since_ms == b->restarts_since_ms;
+           text_same(a->version, b->version) && text_same(a->offer_id, b->offer_id) &&
+           text_same(a->detail, b->detail) && text_same(a->on, b->on) && a->restarts == b->restarts &&
+           a->restarts_since_ms == b->restarts_since_ms;
 }
 
 /* An artifact about which the host says something new. */
@@ -63,13 +62,13 @@ static struct news take_told(struct apply *apply, struct host_artifact *row, con
     if (apply->level >= LEVEL_3) {
         if (told == NULL || told->by_hand || (apply->level >= LEVEL_4 && text_given(told->on)))
             row->on = now->on;
-        else if (after == HOST_GAVE_UP && host_text_same(row->version, row->on))
+        else if (after == HOST_GAVE_UP && text_same(row->version, row->on))
             row->on = "unknown"; /* it goes back from there, and will say to what */
         row->on = host_version_on(row);
         if (row->on == NULL && told != NULL && !told->failed && !told->by_hand &&
             !host_row_is_uninstalled(row))
             row->on = "unknown"; /* it has something, which isn't well */
-        news.by_hand = now->by_hand && (row->by_hand_ms == 0 || !host_text_same(news.had, row->on));
+        news.by_hand = now->by_hand && (row->by_hand_ms == 0 || !text_same(news.had, row->on));
         if (!now->by_hand)
             row->by_hand_ms = 0;
         else if (news.by_hand)
@@ -100,7 +99,7 @@ static bool take_facts(const struct apply *apply, struct host_artifact *row, con
         return false;
     *facts = told != NULL ? told->facts : (struct host_facts){0};
     const bool has_returned =
-        host_end_of(row, &row->told) == HOST_GAVE_UP && !host_text_same(facts->installed, row->version);
+        host_end_of(row, &row->told) == HOST_GAVE_UP && !text_same(facts->installed, row->version);
     if (facts->installed != NULL && facts->activity == ACTIVITY_IDLE && (!row->told.failed || has_returned))
         row->on = facts->installed;
     if (host_facts_same(&before->facts, facts))
@@ -338,8 +337,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         const struct host_told before = row->told;
         const struct host_told *told = host_told_of(report, row->told.name);
         was_pending[i] = restart_is_pending(row);
-        has_evidence[i] =
-            host.answers && told != NULL && !host_text_same(row->told.waiting_id, told->waiting_id);
+        has_evidence[i] = host.answers && told != NULL && !text_same(row->told.waiting_id, told->waiting_id);
         news[i] = take_told(apply, row, told);
         take_waits(row, told);
         has_evidence[i] |= take_facts(apply, row, &before, told);

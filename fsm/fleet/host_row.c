@@ -4,11 +4,6 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 
-bool host_text_same(const char *a, const char *b)
-{
-    return strcmp(a == NULL ? "" : a, b == NULL ? "" : b) == 0;
-}
-
 bool host_name_is_staged(const char *name)
 {
     return strncmp(name, STAGED_NAME, strlen(STAGED_NAME)) == 0;
@@ -17,8 +12,7 @@ bool host_name_is_staged(const char *name)
 const char *host_waits(const struct host_artifact *row)
 {
     const char *id = row->told.waiting_id;
-    const bool stands =
-        text_given(id) && (host_text_same(id, row->offer_id) || host_text_same(id, row->restart_id));
+    const bool stands = text_given(id) && (text_same(id, row->offer_id) || text_same(id, row->restart_id));
     return stands && text_given(row->told.waits) ? row->told.waits : NULL;
 }
 
@@ -26,9 +20,9 @@ enum host_end host_end_of(const struct host_artifact *artifact, const struct hos
 {
     if (artifact->version == NULL)
         return HOST_UNDECIDED;
-    if (host_text_same(artifact->version, told->version))
+    if (text_same(artifact->version, told->version))
         return HOST_DONE;
-    if (!host_text_same(artifact->offer_id, told->offer_id))
+    if (!text_same(artifact->offer_id, told->offer_id))
         return HOST_UNDECIDED;
     return told->failed ? HOST_GAVE_UP : host_row_is_removal(artifact) ? HOST_DONE : HOST_UNWELL;
 }
@@ -40,7 +34,7 @@ bool host_row_is_by_hand(const struct host_artifact *row)
 
 bool host_row_is_removal(const struct host_artifact *row)
 {
-    return row->action == HOST_REVERT && host_text_same(row->version, HOST_NO_VERSION);
+    return row->action == HOST_REVERT && text_same(row->version, HOST_NO_VERSION);
 }
 
 bool host_row_is_uninstalled(const struct host_artifact *row)
@@ -51,19 +45,19 @@ bool host_row_is_uninstalled(const struct host_artifact *row)
 const char *host_version_on(const struct host_artifact *artifact)
 {
     const struct host_told *told = &artifact->told;
-    if (!host_text_same(told->version, NULL))
+    if (!text_same(told->version, NULL))
         return told->version;
     if (host_row_is_uninstalled(artifact))
         return NULL;
     const bool is_done = artifact->version != NULL && !told->failed && !told->by_hand &&
-                         host_text_same(artifact->offer_id, told->offer_id);
+                         text_same(artifact->offer_id, told->offer_id);
     return is_done ? artifact->version : artifact->on; /* it hasn't been well yet, or isn't any more */
 }
 
 bool host_row_has_offer(const struct host_artifact *row)
 {
     return row->version != NULL && host_end_of(row, &row->told) == HOST_UNDECIDED &&
-           !host_text_same(row->on, row->version) && !host_row_is_by_hand(row);
+           !text_same(row->on, row->version) && !host_row_is_by_hand(row);
 }
 
 /* --- facts --- */
@@ -105,10 +99,10 @@ void host_trim_facts(struct host_told *told)
 
 bool host_facts_same(const struct host_facts *a, const struct host_facts *b)
 {
-    const bool same_versions = host_text_same(a->installed, b->installed) && host_text_same(a->next, b->next);
+    const bool same_versions = text_same(a->installed, b->installed) && text_same(a->next, b->next);
     if (host_activity_is_switch(a->activity) && host_activity_is_switch(b->activity))
-        return a->failure == b->failure && (same_versions || (host_text_same(a->installed, b->next) &&
-                                                              host_text_same(a->next, b->installed)));
+        return a->failure == b->failure &&
+               (same_versions || (text_same(a->installed, b->next) && text_same(a->next, b->installed)));
     return same_versions && a->activity == b->activity && a->failure == b->failure &&
            a->borrowed_hook_failed == b->borrowed_hook_failed && a->owes_undrain == b->owes_undrain &&
            a->is_unprobed == b->is_unprobed &&

@@ -36,8 +36,8 @@ static enum artifact_origin find_origin(const struct host_artifact *row, const c
 {
     if (row->told.by_hand)
         return ORIGIN_BY_HAND;
-    const bool is_wanted = row->version != NULL && (host_text_same(row->version, version) ||
-                                                    host_end_of(row, &row->told) == HOST_DONE);
+    const bool is_wanted = row->version != NULL &&
+                           (text_same(row->version, version) || host_end_of(row, &row->told) == HOST_DONE);
     const bool has_followed = version != NULL && row->offer_id != NULL && text_given(row->told.offer_id);
     return is_wanted || has_followed ? ORIGIN_PLAN : ORIGIN_OWN;
 }
@@ -96,7 +96,7 @@ enum host_arrival host_arrival(const struct host_artifact *row)
     const enum host_end end = row != NULL ? host_end_of(row, &row->told) : HOST_UNDECIDED;
     if (end == HOST_UNDECIDED || host_activity_is_switch(status.activity))
         return ARRIVAL_PENDING;
-    if (end == HOST_GAVE_UP && !host_text_same(status.version, row->version))
+    if (end == HOST_GAVE_UP && !text_same(status.version, row->version))
         return status.failure >= FAILURE_HOOK ? ARRIVAL_RETURNED : ARRIVAL_REFUSED;
     if (status.owes_undrain)
         return ARRIVAL_OWES_UNDRAIN;
@@ -123,7 +123,7 @@ bool host_is_in_maintenance(const struct host *host)
 static bool is_settled(const struct host_artifact *row)
 {
     return host_told_is_plain(&row->told) && !host_has_facts(&row->told) &&
-           (row->version == NULL || host_text_same(row->version, row->told.version));
+           (row->version == NULL || text_same(row->version, row->told.version));
 }
 
 struct host_summary host_summarize(const struct host *host)

@@ -34,9 +34,8 @@ static bool row_differs(const struct host_artifact *row, const struct host_told 
 {
     return !host_told_same(&row->told, now) || !host_facts_same(&row->told.facts, &now->facts) ||
            row->told.lease != now->lease || row->told.comparison.verdict != now->comparison.verdict ||
-           !host_text_same(row->told.waiting_id, now->waiting_id) ||
-           !host_text_same(row->told.waits, now->waits) ||
-           !host_text_same(row->told.drain_failure, now->drain_failure) || host_restart_has_ended(row, now);
+           !text_same(row->told.waiting_id, now->waiting_id) || !text_same(row->told.waits, now->waits) ||
+           !text_same(row->told.drain_failure, now->drain_failure) || host_restart_has_ended(row, now);
 }
 
 static bool differs_from(const struct host *host, const struct host_report *report, uint32_t level)
@@ -45,7 +44,7 @@ static bool differs_from(const struct host *host, const struct host_report *repo
     struct host_relay relay = report->relay;
     size_t told = 0;
     host_relay_limit(&relay, level);
-    if (host->silent_ms != 0 || !host_text_same(host->agent_version, report->agent_version) ||
+    if (host->silent_ms != 0 || !text_same(host->agent_version, report->agent_version) ||
         !host_labels_same(host, report) || !host_relay_same(&host->relay, &relay) ||
         host_relay_has_ended(host, &report->relay) ||
         (level >= LEVEL_5 &&
@@ -94,13 +93,13 @@ static bool is_still_wanted(struct reader reader, const struct host *host, const
     if (reader_meta(reader)->level < LEVEL_3)
         return row->action == HOST_REVERT || plan_offers(reader, row->plan_id, arena);
     plan_wanted_by_facts(reader, host, row->told.name, now != NULL ? &now->facts : NULL, arena, wish);
-    return host_text_same(wish->version, row->version);
+    return text_same(wish->version, row->version);
 }
 
 /* An order without a slot in the budget is repeated only to a host that waits with it, which asks again before it begins. */
 static bool waits_with(const struct host_told *now, const char *id)
 {
-    return now != NULL && text_given(now->waiting_id) && host_text_same(now->waiting_id, id);
+    return now != NULL && text_given(now->waiting_id) && text_same(now->waiting_id, id);
 }
 
 /* A host that is ahead of the cluster can't have its requests answered. */
@@ -128,7 +127,7 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
     struct plan_wish wish = {0};
     /* A row that was written before level 3 has no `on`. */
     const char *on = row->on == NULL && reader_meta(reader)->level >= LEVEL_3 ? row->told.version : row->on;
-    if (text_given(on) && host_text_same(on, row->version))
+    if (text_given(on) && text_same(on, row->version))
         return OFFER_NONE; /* it is unhealthy; or it is gone, and the plans decide again once that is on record */
     if (row->version == NULL || host_end_of(row, now == NULL ? &nothing : now) != HOST_UNDECIDED ||
         !is_still_wanted(reader, host, row, now, arena, &wish))
@@ -147,7 +146,7 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
     if (is_rollback && wish.is_immediate)
         json_object_set_new(offer, "immediate", json_true());
     for (size_t i = 0; is_rollback && i < row->evidence.ran_count; i++)
-        if (host_text_same(row->evidence.ran[i], row->version))
+        if (text_same(row->evidence.ran[i], row->version))
             json_object_set_new(offer, "has_run", json_true());
     if (wish.needs_lease && host_row_has_offer(row))
         require_lease(host, row, offer);
@@ -157,7 +156,7 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
         json_object_set_new(offer, "despite_window", json_true());
     if (wish.no_rollback)
         json_object_set_new(offer, "no_rollback", json_true());
-    if (host_text_same(row->version, HOST_NO_VERSION))
+    if (text_same(row->version, HOST_NO_VERSION))
         json_object_set_new(offer, "remove", json_true());
     json_array_append_new(out->offers, offer);
     return is_rollback ? OFFER_ROLLBACK : wish.leaves_bad ? OFFER_AT_ONCE : OFFER_UPDATE;
@@ -169,7 +168,7 @@ static bool add_abort(struct reader reader, const struct host *host, const struc
 {
     struct plan_wish wish = {0};
     if (now == NULL || now->facts.activity != ACTIVITY_SWITCHING || now->facts.next == NULL ||
-        host_text_same(now->facts.next, row->version) || reader_meta(reader)->level < LEVEL_3)
+        text_same(now->facts.next, row->version) || reader_meta(reader)->level < LEVEL_3)
         return false;
     plan_wanted_by_facts(reader, host, row->told.name, &now->facts, arena, &wish);
     if (!wish.must_abort)
@@ -211,10 +210,9 @@ static const char *add_retry(struct reader reader, const struct host *host, cons
         return NULL;
     struct host_artifact again = *row;
     again.version = wish.retry;
-    again.offer_id =
-        now->facts.wants_retry && !wish.retry_is_rescue && host_text_same(row->version, wish.retry)
-            ? row->offer_id
-            : id;
+    again.offer_id = now->facts.wants_retry && !wish.retry_is_rescue && text_same(row->version, wish.retry)
+                         ? row->offer_id
+                         : id;
     json_t *offer = offer_json(reader, host, &again, HOST_ACTIVATE, arena);
     if (now->facts.wants_retry)
         json_object_set_new(offer, "retry", json_true());
@@ -263,7 +261,7 @@ static void add_order(struct reader reader, const struct host *host, const struc
     if (id == NULL && add_restart(reader, host, row, now, arena, out))
         id = row->restart_id;
     const char *waiting_id = now == NULL ? NULL : now->waiting_id;
-    if (id != NULL && !at_once && host_text_same(id, waiting_id)) {
+    if (id != NULL && !at_once && text_same(id, waiting_id)) {
         out->waiting++;
         return;
     }

@@ -54,7 +54,7 @@ static const char *find_harmed(const struct host *host, const struct host_artifa
         const struct host_artifact *other = &host->artifacts[i];
         if (other == row || !other->evidence.has_worker || standing_last(host, other) == STANDING_UP)
             continue;
-        if (host_text_same(row->harmed, other->told.name) || has_failed_in_turn(row, other))
+        if (text_same(row->harmed, other->told.name) || has_failed_in_turn(row, other))
             return other->told.name;
     }
     return NULL;

@@ -12,21 +12,21 @@ static size_t count_replacements(const struct host *host, const struct host_repo
 {
     size_t count = 0;
     for (size_t i = 0; i < host->former_count; i++)
-        count += host_text_same(host->former[i], report->incarnation);
+        count += text_same(host->former[i], report->incarnation);
     return count;
 }
 
 bool machine_is_replaced(const struct host *host, const struct host_report *report)
 {
     return host->silent_ms == 0 && count_replacements(host, report) > 0 && text_given(host->incarnation) &&
-           !host_text_same(host->incarnation, report->incarnation);
+           !text_same(host->incarnation, report->incarnation);
 }
 
 /* An agent's requests are ordered by their count. Those of different starts are ordered by what they have seen, which is on the
  * host's disk. One answer is enough to be heard again, so a machine that runs from a snapshot isn't locked out. */
 bool machine_is_overtaken(const struct host *host, const struct host_report *report)
 {
-    const bool is_same = host_text_same(host->incarnation, report->incarnation);
+    const bool is_same = text_same(host->incarnation, report->incarnation);
     if (report->seen > host->seen || !text_given(report->incarnation))
         return false;
     if (is_same && host->seq != 0)
@@ -48,7 +48,7 @@ bool machine_needs_report(const struct host *host, const struct host_report *rep
     if (machine_is_replaced(host, report))
         return count_replacements(host, report) == 1 || now_ms >= host->twin_ms + RECORD_MS;
     return has_twin_gone(host, now_ms) ||
-           (text_given(report->incarnation) && !host_text_same(host->incarnation, report->incarnation));
+           (text_given(report->incarnation) && !text_same(host->incarnation, report->incarnation));
 }
 
 static void note_restart(struct apply *apply, struct host *host)
@@ -95,7 +95,7 @@ bool machine_take_report(struct apply *apply, struct host *host, const struct ho
         return false;
     /* A report that a node took before the level was raised names no incarnation, and can arrive late. */
     const bool has_restarted =
-                   text_given(report->incarnation) && !host_text_same(host->incarnation, report->incarnation),
+                   text_given(report->incarnation) && !text_same(host->incarnation, report->incarnation),
                was_twin = has_twin_gone(host, apply->time_ms);
     const bool is_new = !host->there || (has_restarted && report->seen == 0 && report->artifact_count == 0);
     if (has_restarted && text_given(host->incarnation))

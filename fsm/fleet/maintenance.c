@@ -9,9 +9,7 @@
 
 struct store_key maintenance_key(const char *host_id)
 {
-    struct store_key key = store_key1('m', span_text("maintenance/"));
-    store_key_append(&key, span_text(host_id));
-    return key;
+    return store_key_named("maintenance/", host_id);
 }
 
 /* Open offers lose their slots, so the host must get new ones when it returns. */

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "base/output.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
@@ -113,14 +112,6 @@ void restart_name(struct restart_hosts *hosts, const char *host_id, const char *
 
 /* --- slots --- */
 
-static bool has_name(const char *const *names, size_t count, const char *name)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(names[i], name) == 0)
-            return true;
-    return false;
-}
-
 static void drop_name(const char **names, size_t *count, const char *name)
 {
     size_t kept = 0;
@@ -178,7 +169,7 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
     if (rules->has_leases && !lease_is_known_to(host) && self.phase == RESTART_RUNNING && !waits &&
         !was_pending && !row->holds_restart)
         return;
-    const bool had_slot = has_name(self.out, self.out_count, host->host_id);
+    const bool had_slot = text_is_listed(self.out, self.out_count, host->host_id);
     drop_name(self.out, &self.out_count, host->host_id);
     restart_budget_tell(apply, &self, &host->host_id, 1);
     row->holds_restart |= was_pending && !waits && self.phase == RESTART_RUNNING;
@@ -383,7 +374,7 @@ static struct meeting meet_host(struct restart_budget *budget, struct restart *s
     struct apply_part part;
     struct host host;
     apply_part_begin(apply, &part);
-    const bool is_meant = !has_name(self->early, self->early_count, host_id) &&
+    const bool is_meant = !text_is_listed(self->early, self->early_count, host_id) &&
                           host_read(apply_reader(apply), host_id, apply->arena, &host) &&
                           restart_concerns(&self->request, &host);
     struct host_artifact *row = is_meant ? host_artifact(&host, self->request.artifact) : NULL;
@@ -403,7 +394,7 @@ static struct meeting meet_host(struct restart_budget *budget, struct restart *s
 
 static bool has_had_turn(const struct restart *self, const char *host_id)
 {
-    return has_name(self->early, self->early_count, host_id) ||
+    return text_is_listed(self->early, self->early_count, host_id) ||
            (self->after != NULL && strcmp(host_id, self->after) <= 0);
 }
 
@@ -415,7 +406,7 @@ static void clear_way(struct restart_budget *budget, struct restart *self, const
     while (next + 1 < turn->hosts.count && has_had_turn(self, turn->hosts.ids[next]))
         next++;
     const char *culprit = turn->hosts.ids[next], *why;
-    if (turn->hosts.count == 0 || has_name(self->turns, self->turn_count, culprit))
+    if (turn->hosts.count == 0 || text_is_listed(self->turns, self->turn_count, culprit))
         return;
     if (!has_had_turn(self, culprit) && self->early_count < RESTART_PARALLEL_MAX &&
         self->turn_count < self->request.max_parallel && meet_host(budget, self, culprit, true).has_turn) {

@@ -15,9 +15,7 @@ struct host_walk {
 
 static struct store_key unheard_key(const char *host_id)
 {
-    struct store_key key = store_key1('m', span_text("unheard/"));
-    store_key_append(&key, span_text(host_id));
-    return key;
+    return store_key_named("unheard/", host_id);
 }
 
 static bool visit_key(void *context, struct span key, struct span value)

@@ -98,11 +98,6 @@ static const char *keep_text(struct search *self, const char *text)
     return text ? arena_text(&self->arena, text, strlen(text)) : NULL;
 }
 
-static bool text_same(const char *a, const char *b)
-{
-    return strcmp(a ? a : "", b ? b : "") == 0;
-}
-
 /* --- gathering --- */
 
 static void note_resource(struct search *self, struct change *row, const struct audit_record *record)

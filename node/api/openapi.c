@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 #include "node/api/answers.h"
 #include "node/api/routes.h"
@@ -30,12 +31,6 @@ struct document {
     uint32_t body_bytes_max;
 };
 
-static void set(json_t *object, const char *key, json_t *value)
-{
-    const int failed = json_object_set_new(object, key, value);
-    CHECK(failed == 0, "%s can't be described", key);
-}
-
 static void append(json_t *array, json_t *value)
 {
     const int failed = json_array_append_new(array, value);
@@ -45,7 +40,7 @@ static void append(json_t *array, json_t *value)
 static json_t *reference(const char *folder, const char *name)
 {
     json_t *out = json_object();
-    set(out, "$ref", json_sprintf("#/components/%s/%s", folder, name));
+    json_put(out, "$ref", json_sprintf("#/components/%s/%s", folder, name));
     return out;
 }
 
@@ -143,13 +138,13 @@ static json_t *header_schema(const struct header_row *row)
         json_t *words = json_array();
         for (size_t i = 0; row->words[i] != NULL; i++)
             append(words, json_string(row->words[i]));
-        set(out, "enum", words);
+        json_put(out, "enum", words);
         return out;
     }
-    set(out, text ? "minLength" : "minimum", json_integer((json_int_t)row->min));
-    set(out, text ? "maxLength" : "maximum", json_integer((json_int_t)row->max));
+    json_put(out, text ? "minLength" : "minimum", json_integer((json_int_t)row->min));
+    json_put(out, text ? "maxLength" : "maximum", json_integer((json_int_t)row->max));
     if (row->pattern != NULL)
-        set(out, "pattern", json_string(row->pattern));
+        json_put(out, "pattern", json_string(row->pattern));
     return out;
 }
 
@@ -157,9 +152,9 @@ static json_t *header_parameters(void)
 {
     json_t *out = json_object();
     for (size_t i = 0; i < HEADER_COUNT; i++)
-        set(out, headers[i].id,
-            json_pack("{s:s, s:s, s:s, s:o}", "name", headers[i].name, "in", "header", "description",
-                      headers[i].help, "schema", header_schema(&headers[i])));
+        json_put(out, headers[i].id,
+                 json_pack("{s:s, s:s, s:s, s:o}", "name", headers[i].name, "in", "header", "description",
+                           headers[i].help, "schema", header_schema(&headers[i])));
     return out;
 }
 
@@ -183,9 +178,9 @@ static json_t *answer_header_components(void)
 {
     json_t *out = json_object();
     for (size_t i = 0; i < sizeof answer_headers / sizeof answer_headers[0]; i++)
-        set(out, answer_headers[i].name,
-            json_pack("{s:s, s:{s:s}}", "description", answer_headers[i].help, "schema", "type",
-                      answer_headers[i].type));
+        json_put(out, answer_headers[i].name,
+                 json_pack("{s:s, s:{s:s}}", "description", answer_headers[i].help, "schema", "type",
+                           answer_headers[i].type));
     return out;
 }
 
@@ -193,7 +188,7 @@ static json_t *common_headers(void)
 {
     json_t *out = json_object();
     for (size_t i = 0; i < 3; i++)
-        set(out, answer_headers[i].name, reference("headers", answer_headers[i].name));
+        json_put(out, answer_headers[i].name, reference("headers", answer_headers[i].name));
     return out;
 }
 
@@ -258,17 +253,17 @@ static void add_problems(struct document *self)
     for (size_t i = 0; i < STATUS_COUNT; i++) {
         json_t *about = common_headers();
         if (statuses[i].status == 503 || statuses[i].status == 429)
-            set(about, "Retry-After", reference("headers", "Retry-After"));
+            json_put(about, "Retry-After", reference("headers", "Retry-After"));
         if (statuses[i].status == 401 ||
             statuses[i].status == 429) { /* a stranger isn't told how far the cluster is */
             json_object_del(about, "X-Autonomy-Index");
             json_object_del(about, "X-Autonomy-Term");
         }
         if (statuses[i].status == 405)
-            set(about, "Allow", reference("headers", "Allow"));
-        set(self->responses, problem_name(statuses[i].status, name),
-            json_pack("{s:s, s:o, s:o}", "description", statuses[i].help, "headers", about, "content",
-                      problem_content(statuses[i].status)));
+            json_put(about, "Allow", reference("headers", "Allow"));
+        json_put(self->responses, problem_name(statuses[i].status, name),
+                 json_pack("{s:s, s:o, s:o}", "description", statuses[i].help, "headers", about, "content",
+                           problem_content(statuses[i].status)));
     }
 }
 
@@ -357,7 +352,7 @@ static json_t *number_schema(const struct argument *argument)
     json_t *out = json_pack("{s:s, s:s, s:I, s:I}", "type", "integer", "format", "int64", "minimum",
                             (json_int_t)argument->min, "maximum", (json_int_t)argument->max);
     if (argument->otherwise != NULL && parse_u64(argument->otherwise, INT64_MAX, &otherwise))
-        set(out, "default", json_integer((json_int_t)otherwise));
+        json_put(out, "default", json_integer((json_int_t)otherwise));
     return out;
 }
 
@@ -378,7 +373,7 @@ static json_t *argument_schema(const struct argument *argument)
     case ARGUMENT_WORD:
         out = json_pack("{s:s, s:o}", "type", "string", "enum", words_of(argument));
         if (argument->otherwise != NULL)
-            set(out, "default", json_string(argument->otherwise));
+            json_put(out, "default", json_string(argument->otherwise));
         return out;
     case ARGUMENT_WORDS:
         return json_pack("{s:s, s:{s:s, s:o}}", "type", "array", "items", "type", "string", "enum",
@@ -386,7 +381,7 @@ static json_t *argument_schema(const struct argument *argument)
     case ARGUMENT_TEXT:
         out = json_pack("{s:s, s:i}", "type", "string", "minLength", 1);
         if (argument->max != 0)
-            set(out, "maxLength", json_integer((json_int_t)argument->max));
+            json_put(out, "maxLength", json_integer((json_int_t)argument->max));
         return out;
     }
     CHECK(false, "argument %s has type %d", argument->name, (int)argument->type);
@@ -399,9 +394,9 @@ static json_t *query_parameter(const struct route *route, const char *name)
     json_t *out =
         json_pack("{s:s, s:s, s:o}", "name", name, "in", "query", "schema", argument_schema(argument));
     if (argument->help != NULL)
-        set(out, "description", json_string(argument->help));
+        json_put(out, "description", json_string(argument->help));
     if (argument->type == ARGUMENT_WORDS)
-        set(out, "explode", json_false()); /* a comma list */
+        json_put(out, "explode", json_false()); /* a comma list */
     return out;
 }
 
@@ -445,7 +440,7 @@ static json_t *request_body(struct document *self, const struct route *route)
     if (route->example != NULL) {
         json_t *example = json_loads(route->example, 0, NULL);
         CHECK(example != NULL, "the example of %s %s is not JSON", route->method, route->path);
-        set(media, "example", example);
+        json_put(media, "example", example);
     }
     json_t *content = json_pack("{s:o, s:{s:o}}", JSON_TYPE, media, MSGPACK_TYPE, "schema", schema);
     if (route->refusal != NULL)
@@ -477,7 +472,7 @@ static json_t *text_content(struct document *self, const struct route *route)
         return binary_content(route->content);
     json_t *schema = json_pack("{s:s}", "type", "string");
     if (route->answers[0] != NULL) /* OpenAPI has no word for the data of an event */
-        set(schema, "x-event-data", answer_schema(self, route));
+        json_put(schema, "x-event-data", answer_schema(self, route));
     return json_pack("{s:{s:o}}", route->content, "schema", schema);
 }
 
@@ -485,19 +480,19 @@ static json_t *success(struct document *self, const struct route *route, uint32_
 {
     json_t *about = common_headers();
     if (route->kind == ROUTE_CHANGE)
-        set(about, "X-Autonomy-Repeated", reference("headers", "X-Autonomy-Repeated"));
+        json_put(about, "X-Autonomy-Repeated", reference("headers", "X-Autonomy-Repeated"));
     if (route->kind == ROUTE_READ || route->kind == ROUTE_SCAN || route->kind == ROUTE_WALK)
-        set(about, "X-Autonomy-Age-Ms", reference("headers", "X-Autonomy-Age-Ms"));
+        json_put(about, "X-Autonomy-Age-Ms", reference("headers", "X-Autonomy-Age-Ms"));
     if (route->contents != NULL && route->kind == ROUTE_SCAN)
-        set(about, "X-Autonomy-Next-Cursor", reference("headers", "X-Autonomy-Next-Cursor"));
+        json_put(about, "X-Autonomy-Next-Cursor", reference("headers", "X-Autonomy-Next-Cursor"));
     if (status == 201 && route->location[0] != '\0')
-        set(about, "Location", reference("headers", "Location"));
+        json_put(about, "Location", reference("headers", "Location"));
     json_t *content = route->content != NULL
                           ? text_content(self, route)
                           : json_pack("{s:{s:o}}", JSON_TYPE, "schema", answer_schema(self, route));
     const char *more;
     for (uint32_t i = 0; route->contents != NULL && (more = route->contents(i)) != NULL; i++)
-        set(content, more, json_pack("{s:{s:s}}", "schema", "type", "string"));
+        json_put(content, more, json_pack("{s:{s:s}}", "schema", "type", "string"));
     return json_pack("{s:s, s:o, s:o}", "description",
                      status == 201   ? "It is new."
                      : status == 206 ? "A part of it."
@@ -533,30 +528,30 @@ static json_t *responses(struct document *self, const struct route *route)
     json_t *out = json_object();
     const bool ranges = may_answer(route, 416);
     if (route->location == NULL || strcmp(route->method, "PUT") == 0)
-        set(out, "200", success(self, route, 200));
+        json_put(out, "200", success(self, route, 200));
     if (route->location != NULL)
-        set(out, "201", success(self, route, 201));
+        json_put(out, "201", success(self, route, 201));
     if (route->tried != NULL) {
         struct route trial = *route;
         trial.kind = ROUTE_READ;
         trial.answers[0] = route->tried;
         trial.answers[1] = NULL;
-        set(out, "200", success(self, &trial, 200));
+        json_put(out, "200", success(self, &trial, 200));
     }
     if (is_repeatable(route))
-        set(out, "204", json_pack("{s:s}", "description", "The answer is the one that `has` names."));
+        json_put(out, "204", json_pack("{s:s}", "description", "The answer is the one that `has` names."));
     if (ranges)
-        set(out, "206", success(self, route, 206));
+        json_put(out, "206", success(self, route, 206));
     for (size_t i = 0; i < STATUS_COUNT; i++) {
         if (!may_answer(route, statuses[i].status))
             continue;
         snprintf(name, sizeof(name), "%" PRIu32, statuses[i].status);
         if (!only_problem(route, statuses[i].status)) {
-            set(out, name, beside_problem(self, route, statuses[i].status));
+            json_put(out, name, beside_problem(self, route, statuses[i].status));
             continue;
         }
         char component[32];
-        set(out, name, reference("responses", problem_name(statuses[i].status, component)));
+        json_put(out, name, reference("responses", problem_name(statuses[i].status, component)));
     }
     return out;
 }
@@ -578,13 +573,13 @@ static json_t *operation(struct document *self, const struct route *route)
     json_t *out = json_pack("{s:s, s:s, s:[o]}", "operationId", route->id, "summary", route->about, "tags",
                             tag_of(route));
     if (has_prefix(route->path, INTERNAL_PREFIX))
-        set(out, "x-internal", json_true());
+        json_put(out, "x-internal", json_true());
     else if (!route->open && route_permission(route)[0] != '\0')
-        set(out, "x-permission", json_string(route_permission(route)));
-    set(out, "parameters", parameters(self, route));
+        json_put(out, "x-permission", json_string(route_permission(route)));
+    json_put(out, "parameters", parameters(self, route));
     if (route_body(route) != NULL || route->takes != NULL)
-        set(out, "requestBody", request_body(self, route));
-    set(out, "responses", responses(self, route));
+        json_put(out, "requestBody", request_body(self, route));
+    json_put(out, "responses", responses(self, route));
     return out;
 }
 
@@ -603,10 +598,10 @@ static json_t *paths(struct document *self)
         json_t *path = json_object_get(out, routes[i].path);
         if (path == NULL) {
             path = json_object();
-            set(out, routes[i].path, path);
+            json_put(out, routes[i].path, path);
         }
         CHECK(json_object_get(path, method) == NULL, "%s %s is there twice", method, routes[i].path);
-        set(path, method, operation(self, &routes[i]));
+        json_put(path, method, operation(self, &routes[i]));
     }
     return out;
 }

@@ -14,6 +14,7 @@
 #include "base/disk/disk.h"
 #include "base/disk/file.h"
 #include "base/hash.h"
+#include "base/schema/json_text.h"
 #include "node/backup/files.h"
 #include "node/files/files.h"
 #include "node/state/manifest.h"
@@ -57,12 +58,6 @@ struct backup_tar {
 
 /* --- the layout --- */
 
-static const char *get_text(const json_t *json, const char *key)
-{
-    const char *text = json_string_value(json_object_get(json, key));
-    return text ? text : "";
-}
-
 static size_t padding_bytes(const struct member *member)
 {
     return (BLOCK_BYTES - member->bytes % BLOCK_BYTES) % BLOCK_BYTES;
@@ -80,9 +75,9 @@ static bool add_rows(struct backup_tar *self, const json_t *rows, bool are_archi
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
-        const struct member member = {.name = get_text(row, are_archives ? "sha256" : "name"),
-                                      .sha256 = get_text(row, "sha256"),
-                                      .artifact = are_archives ? get_text(row, "artifact") : NULL,
+        const struct member member = {.name = json_text_at(row, are_archives ? "sha256" : "name"),
+                                      .sha256 = json_text_at(row, "sha256"),
+                                      .artifact = are_archives ? json_text_at(row, "artifact") : NULL,
                                       .bytes = manifest_u64(row, "bytes")};
         struct file_id id;
         if ((are_archives && !file_id_make(member.artifact, member.sha256, &id)) || !add_member(self, member))
@@ -101,7 +96,7 @@ enum error_code backup_tar_new(json_t *manifest, struct backup_tar **out, struct
     self->text = backup_manifest_text(manifest);
     self->members =
         memory_zero(1 + json_array_size(files) + json_array_size(archives), sizeof *self->members);
-    if (time_parse(get_text(manifest, "created_at"), &created_ms) == 0 && created_ms / 1000 <= OCTAL_MAX)
+    if (time_parse(json_text_at(manifest, "created_at"), &created_ms) == 0 && created_ms / 1000 <= OCTAL_MAX)
         self->time_s = created_ms / 1000;
     if (strlen(self->text) > MANIFEST_BYTES_MAX ||
         !add_member(self, (struct member){.name = BACKUP_MANIFEST, .bytes = strlen(self->text)}) ||
@@ -224,7 +219,8 @@ static enum error_code copy_content(const struct member *member, struct place fr
 
 bool backup_tar_measure_archive(const char *data_dir, json_t *row)
 {
-    const struct member member = {.artifact = get_text(row, "artifact"), .sha256 = get_text(row, "sha256")};
+    const struct member member = {.artifact = json_text_at(row, "artifact"),
+                                  .sha256 = json_text_at(row, "sha256")};
     char path[PATH_TEXT_BYTES], hex[2 * DIGEST_BYTES + 1];
     struct error ignored = {0};
     struct file_id id;

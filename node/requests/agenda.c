@@ -1,13 +1,10 @@
 #include "node/requests/agenda.h"
 
-static uint64_t earlier_ms(uint64_t a_ms, uint64_t b_ms)
-{
-    return a_ms < b_ms ? a_ms : b_ms;
-}
+#include "base/amount.h"
 
 void agenda_add(struct agenda *self, uint64_t at_ms)
 {
-    self->due_ms = earlier_ms(self->due_ms, at_ms);
+    self->due_ms = amount_min(self->due_ms, at_ms);
 }
 
 bool agenda_is_due(struct agenda *self, uint64_t at_ms, uint64_t now_ms)
@@ -39,9 +36,9 @@ uint64_t agenda_next_ms(const struct agenda *self)
     if (self->backs_off)
         return next_ms;
     if (self->has_news)
-        next_ms = earlier_ms(next_ms, rested_ms(self, AGENDA_NEWS_SHARE));
+        next_ms = amount_min(next_ms, rested_ms(self, AGENDA_NEWS_SHARE));
     const uint64_t soonest_ms = rested_ms(self, 2);
-    return earlier_ms(next_ms, self->due_ms > soonest_ms ? self->due_ms : soonest_ms);
+    return amount_min(next_ms, self->due_ms > soonest_ms ? self->due_ms : soonest_ms);
 }
 
 bool agenda_begin_pass(struct agenda *self, uint64_t now_ms)

@@ -99,6 +99,10 @@ HEALTH_TESTS = {
     r"host_is_in_maintenance\b": [STANDING, *(f"fsm/fleet/{name}" for name in ("host.h", "host_status.c", "maintenance.c", "drain.c"))],
 }
 
+# The code for turns. It asks fsm/rollout/turns/levels.c how the levels differ.
+TURN_CODE = [*(f"fsm/rollout/turns/{name}.?" for name in ("turn", "standing", "peers", "witness")), "fsm/rollout/hosts/slot*",
+             "fsm/rollout/gates/budget*", *(f"fsm/fleet/{name}.c" for name in ("lease", "maintenance", "drain_turn", "restart_budget"))]
+
 # Calls of libraft that were seen to corrupt, drop or crash (docs/decisions/0002).
 FORBIDDEN_CALLS = r"\b(raft_(?:apply|barrier|start|add|assign|remove|transfer|recover|bootstrap|uv_\w+))\s*\("
 INCLUDE = re.compile(r'^\s*#\s*include\s*([<"])([^>"]+)[>"]', re.M)
@@ -133,6 +137,8 @@ def check_file(path: str, text: str) -> Iterator[str]:
     for pattern, judges in HEALTH_TESTS.items():
         if path.startswith(("fsm/", "node/")) and not any(fnmatch.fnmatch(path, judge) for judge in judges):
             yield from (f"{path} judges health by {test}; ask serving.h, or standing.h in a handler" for test in re.findall(pattern, code))
+    if any(fnmatch.fnmatch(path, pattern) for pattern in TURN_CODE) and re.search(r"[<>=!]= LEVEL_|[<>] LEVEL_", code):
+        yield f"{path} compares levels; ask level_rules()"
     for name in re.findall(FORBIDDEN_CALLS, code):
         yield f"{path}: {name}() is one of libraft's calls that must not be used"
 
@@ -189,6 +195,7 @@ def self_test(files: dict[str, str]) -> list[str]:
         "fsm/attention/y.c": "    return standing_is_down(host, row);",
         "fsm/rollout/hosts/y.c": "    return host_is_in_maintenance(host);",
         "fsm/rollout/hosts/x.c": "    return host_last_status(row).health == ARTIFACT_CRASHING;",
+        "fsm/rollout/hosts/slot_x.c": "    return apply->level >= LEVEL_6;",
         "node/new/x.c": "",
         "fsm/rollout/x.c": "",
         "fsm/rollout/storage/x.c": '#include "fsm/rollout/gates/gates.h"',

@@ -2,17 +2,10 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/check.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/storage/storage.h"
-
-static bool refuse_field(struct apply *apply, const char *path, const char *problem)
-{
-    apply_refuse_with(apply, RESULT_INVALID, "path", path, "%s: %s", path, problem);
-    return false;
-}
 
 static bool check_gate(struct apply *apply, const struct plan_stage_spec *stage, size_t stage_index,
                        size_t index)
@@ -22,23 +15,24 @@ static bool check_gate(struct apply *apply, const struct plan_stage_spec *stage,
     const char *kind = gate_kind_names[gate->kind];
     for (size_t i = 0; i < index; i++)
         if (stage->gates[i].kind == gate->kind)
-            return refuse_field(apply, arena_printf(apply->arena, "%s.kind", path),
-                                arena_printf(apply->arena, "the stage has a %s gate already", kind));
+            return apply_refuse_field(apply, arena_printf(apply->arena, "%s.kind", path),
+                                      arena_printf(apply->arena, "the stage has a %s gate already", kind));
     if (gate->kind == GATE_TIME_SOAK && gate->seconds == 0)
-        return refuse_field(apply, arena_printf(apply->arena, "%s.seconds", path),
-                            arena_printf(apply->arena, "0 is not within 1 .. %u", PLAN_SOAK_SECONDS_MAX));
+        return apply_refuse_field(
+            apply, arena_printf(apply->arena, "%s.seconds", path),
+            arena_printf(apply->arena, "0 is not within 1 .. %u", PLAN_SOAK_SECONDS_MAX));
     if (gate->kind != GATE_TIME_SOAK && gate->seconds != 0)
-        return refuse_field(apply, arena_printf(apply->arena, "%s.seconds", path),
-                            arena_printf(apply->arena, "a %s gate takes none", kind));
+        return apply_refuse_field(apply, arena_printf(apply->arena, "%s.seconds", path),
+                                  arena_printf(apply->arena, "a %s gate takes none", kind));
     if (gate->kind == GATE_SUCCESS_RATIO && gate->min_percent == 0)
-        return refuse_field(apply, arena_printf(apply->arena, "%s.min_percent", path),
-                            "0 is not within 1 .. 100");
+        return apply_refuse_field(apply, arena_printf(apply->arena, "%s.min_percent", path),
+                                  "0 is not within 1 .. 100");
     if (gate->kind != GATE_SUCCESS_RATIO && gate->kind != GATE_HEALTH && gate->min_nodes != 0)
-        return refuse_field(apply, arena_printf(apply->arena, "%s.min_nodes", path),
-                            arena_printf(apply->arena, "a %s gate takes none", kind));
+        return apply_refuse_field(apply, arena_printf(apply->arena, "%s.min_nodes", path),
+                                  arena_printf(apply->arena, "a %s gate takes none", kind));
     if (gate->kind != GATE_SUCCESS_RATIO && gate->min_percent != 0)
-        return refuse_field(apply, arena_printf(apply->arena, "%s.min_percent", path),
-                            arena_printf(apply->arena, "a %s gate takes none", kind));
+        return apply_refuse_field(apply, arena_printf(apply->arena, "%s.min_percent", path),
+                                  arena_printf(apply->arena, "a %s gate takes none", kind));
     return true;
 }
 
@@ -47,15 +41,15 @@ static bool check_target(struct apply *apply, const struct plan_target *target, 
     const char *path = arena_printf(apply->arena, "stages[%zu].target", stage_index);
     const int kinds = (target->percent != 0) + (target->label_count != 0) + (target->node_count != 0);
     if (kinds > 1 && (apply->level < LEVEL_3 || target->node_count != 0))
-        return refuse_field(apply, path,
-                            apply->level < LEVEL_3 ? "takes one of percent, labels and nodes"
-                                                   : "takes nodes, or percent and labels");
+        return apply_refuse_field(apply, path,
+                                  apply->level < LEVEL_3 ? "takes one of percent, labels and nodes"
+                                                         : "takes nodes, or percent and labels");
     for (size_t i = 0; i < target->node_count; i++)
         if (!name_valid(target->nodes[i]))
-            return refuse_field(apply, arena_printf(apply->arena, "%s.nodes[%zu]", path, i),
-                                arena_printf(apply->arena,
-                                             "\"%.64s\" is not a name: [A-Za-z0-9][A-Za-z0-9._-]{0,127}",
-                                             target->nodes[i]));
+            return apply_refuse_field(
+                apply, arena_printf(apply->arena, "%s.nodes[%zu]", path, i),
+                arena_printf(apply->arena, "\"%.64s\" is not a name: [A-Za-z0-9][A-Za-z0-9._-]{0,127}",
+                             target->nodes[i]));
     return true;
 }
 
@@ -64,12 +58,12 @@ static bool check_stage(struct apply *apply, const struct plan_create *request, 
     const struct plan_stage_spec *stage = &request->stages[index];
     for (size_t i = 0; i < index; i++)
         if (strcmp(request->stages[i].stage_id, stage->stage_id) == 0)
-            return refuse_field(
+            return apply_refuse_field(
                 apply, arena_printf(apply->arena, "stages[%zu].stage_id", index),
                 arena_printf(apply->arena, "\"%s\" is stages[%zu]'s already", stage->stage_id, i));
     if (stage->on_deadline != DEADLINE_WAITS && stage->deadline_seconds == 0)
-        return refuse_field(apply, arena_printf(apply->arena, "stages[%zu].on_deadline", index),
-                            "the stage has no deadline_seconds");
+        return apply_refuse_field(apply, arena_printf(apply->arena, "stages[%zu].on_deadline", index),
+                                  "the stage has no deadline_seconds");
     if (!check_target(apply, &stage->target, index))
         return false;
     for (size_t i = 0; i < stage->gate_count; i++)
@@ -90,10 +84,10 @@ static bool check_stages(struct apply *apply, const struct plan_create *request)
         listed += stage->target.node_count;
     }
     if (listed > PLAN_LISTED_NODES_MAX)
-        return refuse_field(apply, "stages",
-                            arena_printf(apply->arena,
-                                         "%zu nodes are named in all targets together; at most %u may be",
-                                         listed, PLAN_LISTED_NODES_MAX));
+        return apply_refuse_field(
+            apply, "stages",
+            arena_printf(apply->arena, "%zu nodes are named in all targets together; at most %u may be",
+                         listed, PLAN_LISTED_NODES_MAX));
     return true;
 }
 
@@ -103,15 +97,17 @@ static bool check_request(struct apply *apply, struct reader reader, const struc
     const struct plan_artifact *artifact = &request->artifact;
     struct plan existing;
     if (strcmp(plan_id, "stuck") == 0)
-        return refuse_field(apply, "plan_id", "\"stuck\" is reserved");
+        return apply_refuse_field(apply, "plan_id", "\"stuck\" is reserved");
     if (text_given(artifact->previous_version) && strcmp(artifact->previous_version, artifact->version) == 0)
-        return refuse_field(
+        return apply_refuse_field(
             apply, "artifact.previous_version",
             arena_printf(apply->arena, "\"%s\" is the version that is rolled out", artifact->version));
     if (apply->level >= LEVEL_4 && host_name_is_staged(artifact->name) && request->flags.key_count == 0)
-        return refuse_field(apply, "artifact.name", "names that begin with " STAGED_NAME " are reserved");
+        return apply_refuse_field(apply, "artifact.name",
+                                  "names that begin with " STAGED_NAME " are reserved");
     if (artifact->no_rollback && text_given(artifact->previous_version))
-        return refuse_field(apply, "artifact.previous_version", "leave it out: this version has no_rollback");
+        return apply_refuse_field(apply, "artifact.previous_version",
+                                  "leave it out: this version has no_rollback");
     if (!check_stages(apply, request))
         return false;
     if (plan_read(reader, plan_id, apply->arena, &existing)) {

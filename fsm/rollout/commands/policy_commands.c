@@ -17,21 +17,15 @@ static const struct field changed_fields[] = {
 };
 static const struct schema changed_shape = SHAPE("policy changed", changed_fields);
 
-static bool refuse_field(struct apply *apply, const char *path, const char *fault)
-{
-    apply_refuse_with(apply, RESULT_INVALID, "path", path, "%s: %s", path, fault);
-    return false;
-}
-
 /* A comma would let two sets of labels have one name, and a star would look like a pattern but match no host. */
 static bool check_labels(struct apply *apply, const char *path, const struct field_pair *labels, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (!text_given(labels[i].key) || !text_given(labels[i].value) ||
             strpbrk(labels[i].key, ",*=") != NULL || strpbrk(labels[i].value, ",*") != NULL)
-            return refuse_field(apply, path, "each needs a key and a value, without commas or *");
+            return apply_refuse_field(apply, path, "each needs a key and a value, without commas or *");
     return strlen(policy_say_labels(labels, count, apply->arena)) < POLICY_NAME_BYTES_MAX - NAME_BYTES_MAX ||
-           refuse_field(apply, path, "they may have 127 bytes together");
+           apply_refuse_field(apply, path, "they may have 127 bytes together");
 }
 
 static bool name_policy(struct apply *apply, struct policy *self, const char *event_name, const char *action)
@@ -39,7 +33,7 @@ static bool name_policy(struct apply *apply, struct policy *self, const char *ev
     const size_t length = strcspn(self->pattern, "*");
     if (strcmp(self->pattern, "*") != 0 &&
         (strlen(self->pattern + length) > 1 || !name_valid(arena_text(apply->arena, self->pattern, length))))
-        return refuse_field(apply, "pattern", "give an artifact's name, or the beginning of one and *");
+        return apply_refuse_field(apply, "pattern", "give an artifact's name, or the beginning of one and *");
     if (!check_labels(apply, "labels", self->labels, self->label_count))
         return false;
     self->name = arena_printf(apply->arena, "%s%s%s", self->pattern, self->label_count > 0 ? "@" : "",
@@ -54,21 +48,22 @@ static bool take_settings(struct apply *apply, struct policy *self)
     const char *fault = plan_guard_find_fault(&self->settings.guard, apply->arena);
     struct plan_monitor monitor = {0};
     if (fault != NULL)
-        return refuse_field(apply, "guard", fault);
+        return apply_refuse_field(apply, "guard", fault);
     if (!check_labels(apply, "after", self->after, self->after_count) ||
         !monitor_take(apply, apply_reader(apply), self->monitor, &monitor))
         return false;
     if (self->after_count > 0 && candidate_has_labels(&any_host, self->after, self->after_count))
-        return refuse_field(apply, "after",
-                            "these are the policy's own hosts; name those that come before them");
+        return apply_refuse_field(apply, "after",
+                                  "these are the policy's own hosts; name those that come before them");
     if (!monitor_is_given(self->monitor))
         self->monitor = span_of(NULL, 0);
     self->settings.monitor = monitor.settings;
     monitor.settings.error_rate_bps = 0;
     if (monitor_settings_have_rule(&monitor.settings))
-        return refuse_field(apply, "monitor", "it takes only switch and error_rate_bps");
+        return apply_refuse_field(apply, "monitor", "it takes only switch and error_rate_bps");
     return *policy_say(self, apply->arena) != '\0' ||
-           refuse_field(apply, "guard", "the policy would hold nothing; give a setting, or make it required");
+           apply_refuse_field(apply, "guard",
+                              "the policy would hold nothing; give a setting, or make it required");
 }
 
 struct census {
@@ -97,7 +92,7 @@ static bool compare_policy(void *context, struct span key, struct span value)
         strcmp(other.name, census->added->name) != 0) {
         const char *conflict = policy_find_conflict(census->added, &other, apply->arena);
         if (conflict != NULL && policies_overlap(census->added, &other))
-            (void)refuse_field(apply, "required", conflict);
+            (void)apply_refuse_field(apply, "required", conflict);
         else if (++census->others == POLICIES_MAX)
             apply_refuse(apply, RESULT_TOO_MANY,
                          "there are %u policies already; remove one, or use a pattern", POLICIES_MAX);

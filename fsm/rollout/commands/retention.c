@@ -128,7 +128,7 @@ const struct command_type retention_set_command = {
 static bool is_followed(struct reader reader, const struct plan *plan)
 {
     const char *plan_ids[PLAN_STARTED_MAX];
-    if (!plan_phase_terminal(plan->phase) || plan->revert.state == REVERT_RUNNING || plan->due_ms != 0)
+    if (plan_is_under_way(plan) || plan->due_ms != 0)
         return true;
     for (uint32_t i = plan_started(reader, plan->artifact.name, plan->arena, PLAN_STARTED_MAX, plan_ids);
          i > 0; i--)

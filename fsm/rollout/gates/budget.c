@@ -2,17 +2,13 @@
 
 #include <string.h>
 
+#include "base/amount.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/turns/levels.h"
-
-static uint64_t excess(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
 
 /* --- one plan --- */
 
@@ -75,8 +71,8 @@ static uint64_t count_wanting(const struct plan *plan, const struct plan_counts 
     const uint64_t queued = plan->revert.state == REVERT_RUNNING ? counts->exposed
                             : plan->phase == PLAN_ACTIVE         ? counts->queued
                                                                  : 0;
-    return excess(queued, counts->waiting[CLAIM_PARTNER]) + counts->called + counts->waiting[CLAIM_SERVING] +
-           counts->waiting[CLAIM_OUT] + counts->waiting[CLAIM_DEAD];
+    return amount_above(queued, counts->waiting[CLAIM_PARTNER]) + counts->called +
+           counts->waiting[CLAIM_SERVING] + counts->waiting[CLAIM_OUT] + counts->waiting[CLAIM_DEAD];
 }
 
 struct waiting {
@@ -169,7 +165,7 @@ struct budget_others budget_count_others(const struct plan *plan)
 
 uint64_t budget_count_free(uint64_t limit, uint64_t switching, uint64_t down, enum claim claim)
 {
-    return limit == 0 ? UINT64_MAX : excess(limit, switching + (claim == CLAIM_SERVING ? down : 0));
+    return limit == 0 ? UINT64_MAX : amount_above(limit, switching + (claim == CLAIM_SERVING ? down : 0));
 }
 
 static uint64_t count_free(const struct plan *plan, uint64_t stage, enum claim claim,
@@ -184,11 +180,11 @@ static uint64_t count_free(const struct plan *plan, uint64_t stage, enum claim c
 /* An outage makes every worker look dead for a moment. Those that stay where they are will serve again afterwards. */
 static uint64_t count_first_tries(const struct plan *plan)
 {
-    const uint64_t half = excess(plan->revert.nodes, plan->budget.slots[SLOT_AWAY]) / 2;
-    return excess(half == 0                       ? 1
-                  : half < BUDGET_FIRST_TRIES_MAX ? half
-                                                  : BUDGET_FIRST_TRIES_MAX,
-                  plan->budget.slots[SLOT_SWITCHING]);
+    const uint64_t half = amount_above(plan->revert.nodes, plan->budget.slots[SLOT_AWAY]) / 2;
+    return amount_above(half == 0                       ? 1
+                        : half < BUDGET_FIRST_TRIES_MAX ? half
+                                                        : BUDGET_FIRST_TRIES_MAX,
+                        plan->budget.slots[SLOT_SWITCHING]);
 }
 
 /* Hosts stay behind in case an outage is the cause: one for good, unless stranded hosts may return. Then half of them do, for a
@@ -292,7 +288,7 @@ enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms)
         !(goes_back || plan_is_offering(plan)) || !budget_has_waiting(plan) || own->is_surveying ||
         budget_count_switching(plan) > 0)
         return STALL_NONE;
-    const uint64_t still_ms = excess(now_ms, own->changed_ms);
+    const uint64_t still_ms = amount_above(now_ms, own->changed_ms);
     if (own->doubted_ms != 0)
         return STALL_DESTINATION;
     if (has_bad_destination(own))

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/amount.h"
 #include "base/levels.h"
 #include "fsm/rollout/health/monitor_signal.h"
 
@@ -58,26 +59,16 @@ struct monitor_settings release_score_settings(uint64_t prove_seconds)
                                      .window_failures = 1};
 }
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 uint64_t release_rate_bps(struct monitor_counts counts)
 {
-    return counts.requests == 0 ? 0 : smaller(counts.errors * MONITOR_BPS / counts.requests, MONITOR_BPS);
+    return counts.requests == 0 ? 0 : amount_min(counts.errors * MONITOR_BPS / counts.requests, MONITOR_BPS);
 }
 
 /* --- limits --- */
 
 static uint64_t derive_limit_bps(uint64_t baseline_bps)
 {
-    return smaller(2 * baseline_bps + MARGIN_BPS, MONITOR_BPS);
+    return amount_min(2 * baseline_bps + MARGIN_BPS, MONITOR_BPS);
 }
 
 uint64_t release_limit_bps(struct monitor_counts baseline)
@@ -112,10 +103,10 @@ bool release_score_admit(struct release_score *self, uint64_t old_definitions)
  * requests leave it plausible. @param recent  how many of those failed, or were slow */
 static uint64_t find_own_bps(const struct release_score *self, uint64_t recent)
 {
-    const struct monitor_counts plausible = {recent + smaller(recent, recent / 4 + 8) + 4,
+    const struct monitor_counts plausible = {recent + amount_min(recent, recent / 4 + 8) + 4,
                                              self->detail.recent.requests};
-    return smaller(release_rate_bps(self->before),
-                   plausible.requests > 0 ? release_rate_bps(plausible) : MONITOR_BPS);
+    return amount_min(release_rate_bps(self->before),
+                      plausible.requests > 0 ? release_rate_bps(plausible) : MONITOR_BPS);
 }
 
 /* The hosts' own past allows for a noisy host, and the hosts on the old version for a shared outage.
@@ -125,7 +116,7 @@ static uint64_t find_limit_bps(const struct release_score *self, uint64_t rate, 
     const uint64_t recent = rate == DEFINES_SLOW_RATE ? self->detail.recent.slow : self->detail.recent.errors;
     if ((self->before.requests == 0 && beside.requests == 0) || release_score_is_redefined(self, rate))
         return 0;
-    return derive_limit_bps(larger(find_own_bps(self, recent), release_rate_bps(beside)));
+    return derive_limit_bps(amount_max(find_own_bps(self, recent), release_rate_bps(beside)));
 }
 
 /* The rate at which the version was accepted counts too, since a first release has no other. */
@@ -133,10 +124,10 @@ uint64_t release_score_final_limit_bps(const struct release_score *self)
 {
     if (release_score_is_redefined(self, DEFINES_ERROR_RATE))
         return self->seen.requests < REQUESTS_MIN ? NO_BASELINE_BPS
-                                                  : smaller(release_limit_bps(self->seen), HOPELESS_BPS);
+                                                  : amount_min(release_limit_bps(self->seen), HOPELESS_BPS);
     if (self->before.requests + self->seen.requests < REQUESTS_MIN)
         return NO_BASELINE_BPS;
-    return smaller(find_limit_bps(self, DEFINES_ERROR_RATE, self->seen), HOPELESS_BPS);
+    return amount_min(find_limit_bps(self, DEFINES_ERROR_RATE, self->seen), HOPELESS_BPS);
 }
 
 /* --- one check --- */
@@ -145,21 +136,21 @@ static uint64_t move_points(uint64_t points, uint64_t count, uint64_t requests, 
 {
     const uint64_t errors = ERRORS(count), allowed = limit_bps * requests;
     if (errors > allowed)
-        return smaller(points + smaller(errors - allowed, STEP_MAX), HARMFUL);
-    return points - smaller(points, smaller(allowed - errors, STEP_MAX));
+        return amount_min(points + amount_min(errors - allowed, STEP_MAX), HARMFUL);
+    return points - amount_min(points, amount_min(allowed - errors, STEP_MAX));
 }
 
 static void add_check(struct release_score *self, const struct monitor_check *check, uint64_t limit_bps)
 {
     self->points = move_points(self->points, check->errors, check->requests, limit_bps);
     if (self->ceiling_bps != 0)
-        self->ceiling_points = move_points(self->ceiling_points, larger(check->errors, check->slow),
+        self->ceiling_points = move_points(self->ceiling_points, amount_max(check->errors, check->slow),
                                            check->requests, self->ceiling_bps);
     monitor_counts_add(&self->seen, (struct monitor_counts){check->errors, check->requests});
     self->counts |= check->counting > 0;
     if (check->old_hosts > 0)
-        self->expected =
-            smaller(self->expected + check->old.requests * check->counting / check->old_hosts, REQUESTS_MIN);
+        self->expected = amount_min(self->expected + check->old.requests * check->counting / check->old_hosts,
+                                    REQUESTS_MIN);
 }
 
 static void add_slowness(struct release_score *self, const struct monitor_check *check)
@@ -167,7 +158,7 @@ static void add_slowness(struct release_score *self, const struct monitor_check 
     struct release_detail *detail = &self->detail;
     const uint64_t limit_bps = find_limit_bps(self, DEFINES_SLOW_RATE,
                                               (struct monitor_counts){check->old_slow, check->old.requests});
-    detail->slow = smaller(detail->slow + check->slow, self->seen.requests);
+    detail->slow = amount_min(detail->slow + check->slow, self->seen.requests);
     detail->slow_bps = release_rate_bps((struct monitor_counts){check->slow, check->requests});
     detail->slow_limit_bps = limit_bps != 0 ? limit_bps : NO_BASELINE_BPS;
     detail->slow_points =
@@ -186,7 +177,7 @@ static void count_burst(struct release_score *self, const struct monitor_check *
         limit_bps != 0 && !check->is_old_sick &&
         release_is_burst((struct monitor_counts){check->errors, check->requests}, limit_bps) &&
         release_rate_bps(self->seen) >
-            larger(release_limit_bps(self->before), release_limit_bps(detail->beside));
+            amount_max(release_limit_bps(self->before), release_limit_bps(detail->beside));
     detail->bursts += is_burst && !detail->is_in_burst;
     detail->burst_ms = is_burst ? now_ms : detail->burst_ms;
     detail->is_in_burst = is_burst;
@@ -198,8 +189,8 @@ static void discount_time(struct release_detail *self, struct monitor_watch *wat
 {
     const bool is_sick = check->is_old_sick && !self->accepts_old_sick;
     self->old_sick_ms = !is_sick ? 0 : self->old_sick_ms != 0 ? self->old_sick_ms : now_ms;
-    if (is_sick && now_ms < self->old_sick_ms +
-                                larger(OLD_SICK_PERIODS * watch->settings.watch_ms, 2 * (uint64_t)SAMPLE_MS))
+    if (is_sick && now_ms < self->old_sick_ms + amount_max(OLD_SICK_PERIODS * watch->settings.watch_ms,
+                                                           2 * (uint64_t)SAMPLE_MS))
         self->excused_ms = now_ms;
     if (is_sick || signs_send_back(&self->signs, self->signs.host))
         watch->from_ms = now_ms;
@@ -207,7 +198,7 @@ static void discount_time(struct release_detail *self, struct monitor_watch *wat
 
 static uint64_t find_worst_points(const struct release_score *self)
 {
-    return larger(self->points, self->detail.slow_points);
+    return amount_max(self->points, self->detail.slow_points);
 }
 
 static bool is_suspect(const struct release_score *self)
@@ -280,8 +271,8 @@ static bool exceeds_old_limit(const struct release_score *self)
     return release_score_is_redefined(self, DEFINES_ERROR_RATE) &&
            self->before.requests + self->detail.beside.requests > 0 &&
            release_is_excess(self->seen,
-                             larger(derive_limit_bps(find_own_bps(self, self->detail.recent.errors)),
-                                    release_limit_bps(self->detail.beside)));
+                             amount_max(derive_limit_bps(find_own_bps(self, self->detail.recent.errors)),
+                                        release_limit_bps(self->detail.beside)));
 }
 
 /* --- in words --- */
@@ -319,7 +310,7 @@ const char *release_score_say(const struct release_score *self, struct arena *ar
     if (self->seen.requests < REQUESTS_MIN && !is_suspect(self) && self->ceiling_points < HARMFUL)
         return "traffic is too low to judge its errors";
     if (self->ceiling_points >= HARMFUL ? detail->slow > self->seen.errors
-                                        : detail->slow_points > larger(self->points, SUSPECT))
+                                        : detail->slow_points > amount_max(self->points, SUSPECT))
         return say_slowness(self, arena);
     const char *now =
         arena_printf(arena, "it fails %s of its requests%s", say_rate(release_rate_bps(self->seen), arena),
@@ -463,7 +454,7 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
     if (now_ms >= watch->next_ms + watch->settings.interval_ms) { /* time without checks proves nothing */
         watch->gaps++;
         watch->from_ms =
-            smaller(watch->from_ms + now_ms - watch->next_ms - watch->settings.interval_ms, now_ms);
+            amount_min(watch->from_ms + now_ms - watch->next_ms - watch->settings.interval_ms, now_ms);
     }
     watch->checks++;
     watch->settings.error_rate_bps = limit_bps != 0 ? limit_bps : NO_BASELINE_BPS;
@@ -475,9 +466,9 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
     }
     const bool is_unmeasured = self->counts && 2 * check->unmeasured >= check->counting;
     const uint64_t end_ms =
-        larger(watch->from_ms + count_periods(self, is_unmeasured) * watch->settings.watch_ms +
-                   (is_unmeasured ? SAMPLE_MS : 0),
-               self->detail.burst_ms + watch->settings.watch_ms);
+        amount_max(watch->from_ms + count_periods(self, is_unmeasured) * watch->settings.watch_ms +
+                       (is_unmeasured ? SAMPLE_MS : 0),
+                   self->detail.burst_ms + watch->settings.watch_ms);
     watch->rated = check->requests > 0;
     watch->error_rate_bps = release_rate_bps((struct monitor_counts){check->errors, check->requests});
     const struct monitor_signals signals = list_signals(self, watch, limit_bps != 0);
@@ -503,6 +494,6 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
     watch->ended_ms = watch->phase == MONITOR_WATCHING ? 0 : now_ms;
     watch->next_ms =
         is_harmful ? 0
-                   : smaller(now_ms + watch->settings.interval_ms, now_ms >= end_ms ? UINT64_MAX : end_ms);
+                   : amount_min(now_ms + watch->settings.interval_ms, now_ms >= end_ms ? UINT64_MAX : end_ms);
     return true;
 }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "fsm/rollout/health/monitor_signal.h"
 
 #define STREAK        3u
@@ -48,11 +49,6 @@ static const uint64_t defined_by[SIGN_KINDS] = {
     [SIGN_CPU] = DEFINES_REQUESTS | DEFINES_PROCESS,
 };
 
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static bool is_same(const char *a, const char *b)
 {
     return a != NULL && b != NULL && strcmp(a, b) == 0;
@@ -83,7 +79,7 @@ static uint64_t find_baseline(const struct signs *self, enum sign_kind kind)
     const struct usage *usage = &self->baseline.usage;
     if (self->baseline.is_from_prometheus ? kind == SIGN_CPU : (self->redefined & defined_by[kind]) != 0)
         return NO_VALUE;
-    const bool has_served = usage_count_good(usage) >= larger(USAGE_REQUESTS_MIN, usage->requests / 4);
+    const bool has_served = usage_count_good(usage) >= amount_max(USAGE_REQUESTS_MIN, usage->requests / 4);
     return has_served || kind == SIGN_NEIGHBOURS ? measure(kind, usage, self->neighbours) : NO_VALUE;
 }
 
@@ -95,7 +91,7 @@ static uint64_t count_expected(const struct signs *self, uint64_t ms)
 static uint64_t derive_limit(enum sign_kind kind, uint64_t baseline)
 {
     const uint64_t limit = baseline * rules[kind].thirds / 3;
-    return rules[kind].falls ? limit : larger(limit, baseline + rules[kind].margin);
+    return rules[kind].falls ? limit : amount_max(limit, baseline + rules[kind].margin);
 }
 
 static bool is_beyond(enum sign_kind kind, uint64_t value, uint64_t limit)
@@ -203,7 +199,7 @@ static uint64_t read_level(enum leak_kind kind, const struct usage *usage)
 static uint64_t find_leak_limit(const struct signs *self, enum leak_kind kind)
 {
     const uint64_t peak = read_level(kind, &self->baseline.usage);
-    return peak + larger(peak, leak_rules[kind].margin);
+    return peak + amount_max(peak, leak_rules[kind].margin);
 }
 
 static void step_leak(struct signs *self, enum leak_kind kind)
@@ -212,7 +208,7 @@ static void step_leak(struct signs *self, enum leak_kind kind)
     if (self->redefined & DEFINES_PROCESS)
         return;
     const uint64_t peak = read_level(kind, &self->baseline.usage), now = read_level(kind, &self->total);
-    const bool has_grown = peak != 0 && leak->mark != 0 && now >= leak->mark + larger(peak / 10, 2);
+    const bool has_grown = peak != 0 && leak->mark != 0 && now >= leak->mark + amount_max(peak / 10, 2);
     leak->growing = has_grown ? STREAK : leak->growing - (leak->growing > 0);
     leak->mark = has_grown || leak->mark == 0 ? now : leak->mark;
 }
@@ -331,7 +327,7 @@ void signs_take(struct signs *self, const struct canary_check *check, struct sig
         }
     }
     self->is_stalled =
-        setting.now_ms > larger(self->step_ms, setting.began_ms) + setting.period_ms + SWITCH_MS;
+        setting.now_ms > amount_max(self->step_ms, setting.began_ms) + setting.period_ms + SWITCH_MS;
     if (self->is_stalled && self->cross_check == CROSS_BACK)
         self->cross_check = CROSS_ABANDONED;
 }

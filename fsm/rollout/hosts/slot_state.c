@@ -252,17 +252,12 @@ static void move_slot(struct slots *self, enum slot to)
     self->holder = to == SLOT_NONE ? NULL : seat;
 }
 
-static bool is_under_way(const struct plan *plan)
-{
-    return !plan_phase_terminal(plan->phase) || plan->revert.state == REVERT_RUNNING;
-}
-
 /* No later operation could take a silent host first, so it would lock all of them out. */
 static enum slot find_silent_slot(const struct seat *seat)
 {
     const struct node_budget *own = &seat->node.budget;
     const bool is_inherited = own->since_ms != 0 && own->since_ms < seat->plan->ended_ms;
-    return is_under_way(seat->plan) && !is_inherited && !own->was_down ? SLOT_LOST : SLOT_EXCUSED;
+    return plan_is_under_way(seat->plan) && !is_inherited && !own->was_down ? SLOT_LOST : SLOT_EXCUSED;
 }
 
 /* For a host that has gone silent, and whose offer is withdrawn. A plan that was only paused will continue. */

@@ -3,9 +3,7 @@
 
 struct store_key policy_key(const char *name)
 {
-    struct store_key key = store_key1('m', span_text("policy/"));
-    store_key_append(&key, span_text(name));
-    return key;
+    return store_key_named("policy/", name);
 }
 
 static bool read_monitor(struct reader reader, struct arena *arena, struct policy *self)

@@ -78,6 +78,11 @@ uint64_t plan_count_live_stages(const struct plan *plan)
     return plan_is_guarded(plan) ? plan->stage_count : plan->current + 1;
 }
 
+bool plan_is_under_way(const struct plan *plan)
+{
+    return !plan_phase_terminal(plan->phase) || plan->revert.state == REVERT_RUNNING;
+}
+
 bool plan_is_withdrawn(const struct plan *plan)
 {
     return plan->phase == PLAN_CANCELLED

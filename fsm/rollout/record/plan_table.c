@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/trail/events.h"
 
 /* clang-format off */
@@ -165,14 +166,6 @@ bool plan_ends_anew(const struct plan *plan)
            (plan->revert.state == REVERT_KEPT && plan->repeated_ms == 0);
 }
 
-static uint64_t exposed_nodes(const struct plan *plan)
-{
-    uint64_t exposed = plan->outside.exposed;
-    for (size_t i = 0; i < plan->stage_count; i++)
-        exposed += plan->stages[i].counts.exposed;
-    return exposed;
-}
-
 static const char *phase_hint(enum plan_event event, enum plan_phase phase)
 {
     if (phase == PLAN_DRAFT && event == PLAN_EVENT_ROLLBACK)
@@ -230,12 +223,12 @@ enum result_code plan_allows(const struct plan *plan, enum plan_event event, cha
             plan->plan_id);
         return RESULT_STAGE_HALTED;
     }
-    if (rule->need == NEED_NO_ACTIVATION && exposed_nodes(plan) > 0) {
+    if (rule->need == NEED_NO_ACTIVATION && plan_exposed(plan) > 0) {
         snprintf(why, PLAN_WHY_BYTES,
                  "plan \"%s\" is activated on %" PRIu64
                  " node%s and can't be cancelled; use recover with strategy "
                  "rollback",
-                 plan->plan_id, PLAN_NODES(exposed_nodes(plan)));
+                 plan->plan_id, PLAN_NODES(plan_exposed(plan)));
         return RESULT_PLAN_ACTIVATED;
     }
     return RESULT_OK;

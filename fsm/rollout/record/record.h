@@ -41,6 +41,8 @@ bool plan_is_frozen(const struct plan *plan);
 uint64_t plan_count_live_stages(const struct plan *plan);
 /** Was it rolled back or cancelled, so that hosts leave its version? */
 bool plan_is_withdrawn(const struct plan *plan);
+/** Is it open, or still moving hosts back? */
+bool plan_is_under_way(const struct plan *plan);
 /** Is the plan active or completed, and not halted? */
 bool plan_is_offering(const struct plan *plan);
 

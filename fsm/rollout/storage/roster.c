@@ -36,9 +36,7 @@ static const struct schema roster_schema = SCHEMA("roster", struct roster, roste
 
 static struct store_key roster_key(const char *artifact)
 {
-    struct store_key key = store_key1('m', span_text("roster/"));
-    store_key_append(&key, span_text(artifact));
-    return key;
+    return store_key_named("roster/", artifact);
 }
 
 /* A collision only has more plans read. */
@@ -203,8 +201,7 @@ static bool is_busy(const struct plan *plan)
             work |= counts->activated_untold | counts->failed_untold;
         work |= counts->reverted_untold | counts->revert_failed_untold;
     }
-    return work != 0 || !plan_phase_terminal(plan->phase) || plan->revert.state == REVERT_RUNNING ||
-           budget->is_surveying;
+    return work != 0 || plan_is_under_way(plan) || budget->is_surveying;
 }
 
 static bool has_hosts(const struct plan *plan)

@@ -55,9 +55,7 @@ static const struct schema charted_schema = SCHEMA("charted plans", struct chart
 
 static struct store_key series_key(const char *plan_id)
 {
-    struct store_key key = store_key1('m', span_text("series/"));
-    store_key_append(&key, span_text(plan_id));
-    return key;
+    return store_key_named("series/", plan_id);
 }
 
 struct series series_read(struct reader reader, const char *plan_id, struct arena *arena)

@@ -82,16 +82,6 @@ static json_t *count_hosts(struct census *self)
                                            self->unmet > NAMED_MAX ? " and others" : "");
 }
 
-static enum error_code finish(struct view *view, json_t *json, json_t **out, struct error *error)
-{
-    const enum error_code code = view_result(view, error);
-    if (code == ERROR_OK)
-        *out = json;
-    else
-        json_decref(json);
-    return code;
-}
-
 enum error_code view_flag_hosts(struct view *self, const char *key, struct json_t **out, struct error *error)
 {
     struct arena arena;
@@ -103,10 +93,10 @@ enum error_code view_flag_hosts(struct view *self, const char *key, struct json_
     arena_done(&arena);
     if (!exists && view_result(self, NULL) == ERROR_OK)
         return error_set(error, ERROR_NOT_FOUND, "there is no flag \"%.128s\"", key);
-    return finish(self,
-                  json_pack("{s:I, s:I, s:o?}", "hosts", (json_int_t)census.hosts, "unmet",
-                            (json_int_t)census.unmet, "message", message),
-                  out, error);
+    return view_answer(self,
+                       json_pack("{s:I, s:I, s:o?}", "hosts", (json_int_t)census.hosts, "unmet",
+                                 (json_int_t)census.unmet, "message", message),
+                       out, error);
 }
 
 /* --- the dry run --- */
@@ -214,7 +204,7 @@ enum error_code view_flag_release_trial(struct view *self, const struct flags_re
     refusal->code = apply.code;
     refusal->body = apply.body;
     arena_done(&arena);
-    return finish(self, json, out, error);
+    return view_answer(self, json, out, error);
 }
 
 static const struct field stage_fields[] = {SHAPE_TEXT("stage_id"), SHAPE_TEXT("covers")};

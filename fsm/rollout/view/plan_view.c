@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/schema/json_text.h"
@@ -213,11 +214,6 @@ enum error_code plan_find(struct view *self, const char *plan_id, struct arena *
                             : error_set(error, ERROR_NOT_FOUND, "there is no plan \"%.128s\"", plan_id);
 }
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 enum error_code view_plan_with(struct view *self, const char *plan_id, uint64_t now_ms, bool with_nodes,
                                struct json_t **out, struct error *error)
 {
@@ -226,7 +222,7 @@ enum error_code view_plan_with(struct view *self, const char *plan_id, uint64_t 
     arena_init(&arena, VIEW_ARENA_BYTES);
     enum error_code code = plan_find(self, plan_id, &arena, &plan, error);
     if (code == ERROR_OK) {
-        json_t *json = plan_json(self, &plan, later(now_ms, view_wall_ms(self)), with_nodes, &arena);
+        json_t *json = plan_json(self, &plan, amount_max(now_ms, view_wall_ms(self)), with_nodes, &arena);
         code = view_result(self, error);
         if (code == ERROR_OK)
             *out = json;
@@ -257,7 +253,7 @@ enum error_code view_gates(struct view *self, const char *plan_id, const char *s
     enum error_code code = plan_find(self, plan_id, &arena, &plan, error);
     if (code == ERROR_OK) {
         const size_t index = plan_stage_find(&plan, stage_id);
-        const uint64_t at_ms = later(now_ms, view_wall_ms(self));
+        const uint64_t at_ms = amount_max(now_ms, view_wall_ms(self));
         if (index == PLAN_STAGE_UNKNOWN) {
             code =
                 error_set(error, ERROR_NOT_FOUND, "plan \"%s\" has no stage \"%.128s\"", plan_id, stage_id);
@@ -420,7 +416,7 @@ static json_t *stuck_rows(struct stuck_walk *walk)
 enum error_code view_stuck(struct view *self, uint64_t threshold_ms, uint64_t now_ms, struct json_t **out,
                            struct error *error)
 {
-    const uint64_t at_ms = later(now_ms, view_wall_ms(self));
+    const uint64_t at_ms = amount_max(now_ms, view_wall_ms(self));
     struct stuck_walk walk = {.view = self, .now_ms = at_ms, .looks = VIEW_LOOKS_MAX};
     walk.found = memory_zero(2 * VIEW_PAGE_ROWS_MAX, sizeof *walk.found);
     if (at_ms >= threshold_ms) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/amount.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/wanted/offers.h"
@@ -23,11 +24,6 @@ struct survey {
     struct destinations out;
 };
 
-static uint64_t excess(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 static bool is_forecast(const struct survey *self)
 {
     return self->question == DESTINATIONS_IF_NOW || self->question == DESTINATIONS_IF_LATER;
@@ -35,7 +31,7 @@ static bool is_forecast(const struct survey *self)
 
 static void spend_units(struct survey *self, uint32_t units)
 {
-    self->units = (uint32_t)excess(self->units, units);
+    self->units = (uint32_t)amount_above(self->units, units);
 }
 
 /* The caller's copy of the plan replaces the stored one. A plan that hasn't started will be the newest. */
@@ -212,7 +208,7 @@ static void survey_nodes(struct survey *self)
     }
     const uint64_t total =
         count_concerned(plan) + plan_revert_stay(plan) + (with_past ? plan_sum(plan, NODE_REVERTED) : 0);
-    self->out.unchecked = self->units > 0 ? 0 : excess(total, self->out.checked);
+    self->out.unchecked = self->units > 0 ? 0 : amount_above(total, self->out.checked);
 }
 
 /* Without agents all hosts have the same destination, so the plan's counters are enough. */
@@ -336,7 +332,7 @@ struct revert_progress destinations_progress(struct reader reader, const struct 
     if (!where->has_agents || revert->state == REVERT_KEPT)
         return out;
     if (where->unchecked == 0) {
-        out.waiting = excess(where->leaving, plan_sum(plan, NODE_REVERT_OFFERED));
+        out.waiting = amount_above(where->leaving, plan_sum(plan, NODE_REVERT_OFFERED));
         out.staying = where->staying;
     } else if (!has_wave && where->leaving > 0) {
         out.waiting = plan_exposed(plan);

@@ -3,6 +3,7 @@
  *
  * The plans' counters say how many hosts run a version, however large the fleet is. Where they go is asked host by host,
  * until UNDO_LOOKS_MAX: the answer says when that was only a part of them. */
+#include "base/amount.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
@@ -79,11 +80,6 @@ static void look_at_hosts(struct undo *self)
 
 /* --- what was taken back before --- */
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* Was a rollback the last thing that happened to the artifact's plans? */
 static void find_last(struct undo *self)
 {
@@ -91,14 +87,14 @@ static void find_last(struct undo *self)
     for (uint32_t i = 0; i < self->count; i++) {
         const struct plan *plan = &self->plans[i];
         const uint64_t ended_ms = undo_taken_back_ms(&self->all[i]);
-        uint64_t moved_ms = later(ended_ms, plan->retried_ms);
+        uint64_t moved_ms = amount_max(ended_ms, plan->retried_ms);
         for (size_t stage = 0; stage < plan->stage_count; stage++)
-            moved_ms = later(moved_ms, plan->stages[stage].opened_ms);
+            moved_ms = amount_max(moved_ms, plan->stages[stage].opened_ms);
         if (self->all[i].is_outside)
             continue;
         if (moved_ms > last_ms)
             self->last = self->all[i].ended ? &self->all[i] : NULL;
-        last_ms = later(last_ms, moved_ms);
+        last_ms = amount_max(last_ms, moved_ms);
     }
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/check.h"
 #include "base/limits.h"
 #include "fsm/rollout/storage/storage.h"
@@ -18,11 +19,6 @@ bool version_same(const char *a, const char *b)
     return a != NULL && b != NULL && strcmp(a, b) == 0;
 }
 
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 void wanted_stage_add(struct wanted_plan *self, const struct wanted_stage *stage)
 {
     CHECK(stage->may_have || !stage->has, "plan %s has a host that no stage may have", self->plan_id);
@@ -31,7 +27,7 @@ void wanted_stage_add(struct wanted_plan *self, const struct wanted_stage *stage
         return;
     self->has = true;
     self->offers |= stage->phase != STAGE_HALTED;
-    self->spoke_ms = later(self->spoke_ms, stage->opened_ms);
+    self->spoke_ms = amount_max(self->spoke_ms, stage->opened_ms);
 }
 
 /* --- what a plan says to the host --- */
@@ -54,7 +50,7 @@ static bool offers_now(const struct wanted_plan *plan)
 
 static uint64_t last_word_ms(const struct wanted_plan *plan)
 {
-    return later(plan->retried_ms, plan->spoke_ms);
+    return amount_max(plan->retried_ms, plan->spoke_ms);
 }
 
 static bool is_given_up(const struct wanted_plan *plan)
@@ -241,7 +237,7 @@ static struct wanted follow_plans(const struct wanted_plan *plans, size_t plan_c
             break;
         if (is_on)
             return (struct wanted){plan->version, plan, waits_for, WANTED_RUNS_IT};
-        if (host->by_hand_ms > later(plan->started_ms, plan->retried_ms) && !adrift)
+        if (host->by_hand_ms > amount_max(plan->started_ms, plan->retried_ms) && !adrift)
             return (struct wanted){NULL, plan, waits_for, WANTED_BY_HAND};
         if (plan->had_turn || all_turns ||
             (plan->phase == PLAN_COMPLETED && (host->is_pinned || waits_for != NULL || is_way_back)))

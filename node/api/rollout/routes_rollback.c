@@ -3,6 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/schema/schema.h"
 #include "fsm/access/roles.h"
 #include "fsm/answers.h"
@@ -47,18 +48,13 @@ static void rollback_list(struct request *request)
     answer_json(request, 200, json);
 }
 
-static bool given(const char *text)
-{
-    return text != NULL && text[0] != '\0';
-}
-
 /* The one leader there is needs no name; and its resignation no token, since it can be repeated. */
 static enum error_code resign_check(const char *resource, const char *strategy, struct error *error)
 {
-    if (given(resource) && strcmp(resource, "current") != 0)
+    if (text_given(resource) && strcmp(resource, "current") != 0)
         return error_set(error, ERROR_INVALID, "resource: \"%s\" is not \"current\", the only one of %s",
                          resource, RESIGN);
-    if (given(strategy) && rollback_strategy_find(rollback_target_find(RESIGN), strategy) == NULL)
+    if (text_given(strategy) && rollback_strategy_find(rollback_target_find(RESIGN), strategy) == NULL)
         return error_set(error, ERROR_INVALID, "strategy: %s doesn't support \"%s\"", RESIGN, strategy);
     return ERROR_OK;
 }
@@ -121,9 +117,9 @@ static enum error_code rollback_preview(struct request *request, struct view *vi
                                         struct error *error)
 {
     const struct rollback_body *body = request->parsed;
-    if (!given(body->resource))
+    if (!text_given(body->resource))
         return rollback_targets(body->target, out, error);
-    const char *strategy = given(body->strategy) ? body->strategy : NULL;
+    const char *strategy = text_given(body->strategy) ? body->strategy : NULL;
     enum error_code code = view_preview(view, body->target, body->resource, strategy, out, error);
     if (code == ERROR_OK) {
         add_denial(request, view, *out);
@@ -185,7 +181,7 @@ static void rollback_execute(struct request *request)
         return;
     }
     const char *resource = json_string_value(json_object_get(request->json, "resource"));
-    if (!given(resource))
+    if (!text_given(resource))
         json_object_set_new(request->json, "resource", json_string("current"));
     const void *body = body_take(request, request->route->body);
     if (body != NULL && access_covers(request, &rollback_execute_command, body))

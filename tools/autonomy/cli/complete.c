@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/schema/json_text.h"
 #include "fsm/rollout/rollback/targets.h"
 #include "tools/autonomy/client/cluster_client.h"
 
@@ -131,12 +132,6 @@ static json_t *ask(struct completer *self, const char *path)
     return json;
 }
 
-static const char *member(const json_t *object, const char *name)
-{
-    const char *text = json_string_value(json_object_get(object, name));
-    return text ? text : "";
-}
-
 /* Names go into a shell's line: only those that mean nothing to it, but for the blanks in a flag's key. */
 static bool is_harmless(const char *name)
 {
@@ -151,8 +146,9 @@ static void offer_rows(struct completer *self, const json_t *rows, const char *n
     json_t *row;
     json_array_foreach(rows, i, row)
     {
-        if (i < NAMES_MAX && is_harmless(member(row, name)))
-            offer(self, member(row, name), name_valid(member(row, what)) ? member(row, what) : "", after);
+        if (i < NAMES_MAX && is_harmless(json_text_at(row, name)))
+            offer(self, json_text_at(row, name),
+                  name_valid(json_text_at(row, what)) ? json_text_at(row, what) : "", after);
     }
 }
 
@@ -212,7 +208,7 @@ static void offer_changes(struct completer *self)
                        : NULL;
     self->lead = arena_printf(&self->cli->arena, "%s%s=", self->lead, key);
     self->value = equals + 1;
-    if (strcmp(member(flag, "type"), "bool") == 0)
+    if (strcmp(json_text_at(flag, "type"), "bool") == 0)
         offer_choices(self, "true|false");
     json_decref(flag);
 }

@@ -34,15 +34,6 @@ json_t *status_text(const char *text)
     return json != NULL ? json : json_null();
 }
 
-json_t *status_time(uint64_t wall_ms)
-{
-    char text[TIME_TEXT_BYTES];
-    if (wall_ms == 0)
-        return json_null();
-    time_format(wall_ms, text);
-    return json_string(text);
-}
-
 json_t *status_u64(uint64_t value)
 {
     return value == UINT64_MAX ? json_null() : json_integer((json_int_t)value);

@@ -17,7 +17,6 @@ bool status_leads(const struct service_status *node);
 /** A member's name, or 16 hex digits while none is known. */
 const char *status_name(struct arena *arena, const struct service_status *node, uint64_t node_id);
 json_t *status_text(const char *text); /* null for "", NULL and what isn't UTF-8 */
-json_t *status_time(uint64_t wall_ms); /* RFC 3339; null for 0 */
 json_t *status_u64(uint64_t value);    /* null for UINT64_MAX */
 /** Answers a page that has all items. */
 void status_items(struct request *request, json_t *items);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 #include "fsm/answers.h"
 #include "fsm/cluster/leadership.h"
@@ -179,11 +180,11 @@ static json_t *list_troubles(struct request *request, const struct service_statu
 }
 
 #define SCRUB(ROW)                                                                                           \
-    ROW(TIME, "passed_at", status_time(node->scrub.passed_ms),                                               \
+    ROW(TIME, "passed_at", json_of_time(node->scrub.passed_ms),                                              \
         .help = "when this node had last read its state, log and archives through", OR_NULL)                 \
     ROW(COUNT, "pass_bytes", status_u64(node->scrub.pass_bytes))                                             \
     ROW(YES_NO, "running", json_boolean(node->scrub.is_passing))                                             \
-    ROW(TIME, "agreed_at", status_time(node->scrub.comparisons.agreed_ms),                                   \
+    ROW(TIME, "agreed_at", json_of_time(node->scrub.comparisons.agreed_ms),                                  \
         .help = "when its state last agreed with a majority of the voters; null: not since its start",       \
         OR_NULL)                                                                                             \
     ROW(COUNT, "agreed_index", status_u64(node->scrub.comparisons.agreed_index))                             \
@@ -204,7 +205,7 @@ static json_t *show_scrub(struct request *request, const struct service_status *
     ROW(WORD, "role", json_string(role_of(node)), role_names)                                                \
     ROW(YES_NO, "session_lock_held", json_boolean(status_leads(node)))                                       \
     ROW(YES_NO, "write_ready", json_boolean(node->write_ready))                                              \
-    ROW(TIME, "queried_at", status_time(node->wall_ms))                                                      \
+    ROW(TIME, "queried_at", json_of_time(node->wall_ms))                                                     \
     ROW(COUNT, "term", status_u64(status->term))                                                             \
     ROW(COUNT, "commit_index", status_u64(status->commit_index))                                             \
     ROW(COUNT, "applied_index", status_u64(node->digest_index))                                              \
@@ -224,7 +225,7 @@ static json_t *show_scrub(struct request *request, const struct service_status *
     ROW(COUNT, "break_glass", status_u64(node->break_glass),                                                 \
         .help = "how many took a role for a while, and nobody else has looked at it yet")                    \
     ROW(YES_NO, "disk_full", json_boolean(status->disk_full), .help = "so that it refuses changes")          \
-    ROW(TIME, "certificate_ends_at", status_time(server_certificate_end_ms(request->server)), OR_NULL,       \
+    ROW(TIME, "certificate_ends_at", json_of_time(server_certificate_end_ms(request->server)), OR_NULL,      \
         .help = "of tls.certificate; without one, of the node's own, which it renews")                       \
     ROW(TEXT, "stale", status_text(node->stale_reason), OR_NULL,                                             \
         .help = "why this node is; null: it is current")                                                     \
@@ -260,10 +261,10 @@ static void ha_status(struct request *request)
     ROW(TEXT, "quorum_loss_reason", json_string(node->quorum_loss_reason), .help = "empty: it isn't lost")   \
     ROW(TEXT, "quorum_warning", json_string(node->quorum_warning),                                           \
         .help = "why it is degraded; empty: it isn't")                                                       \
-    ROW(TIME, "last_lost_at", status_time(node->last_lost_ms), OR_NULL)                                      \
-    ROW(TIME, "last_restored_at", status_time(node->last_restored_ms), OR_NULL)                              \
+    ROW(TIME, "last_lost_at", json_of_time(node->last_lost_ms), OR_NULL)                                     \
+    ROW(TIME, "last_restored_at", json_of_time(node->last_restored_ms), OR_NULL)                             \
     ROW(COUNT, "detected_loss_count", status_u64(node->detected_loss_count), OR_NULL)                        \
-    ROW(TIME, "queried_at", status_time(node->wall_ms))
+    ROW(TIME, "queried_at", json_of_time(node->wall_ms))
 static const struct field quorum_fields[] = {QUORUM(DESCRIBED)};
 static const struct schema ha_quorum_shape = SHAPE("quorum", quorum_fields);
 

@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/schema/json_text.h"
 #include "node/api/answers.h"
 #include "node/api/cluster/routes_cluster.h"
 #include "node/api/routes.h"
@@ -177,7 +178,7 @@ static const char *const mirror_names[] = {"ok", "behind", "failed", "damaged"};
     ROW(COUNT, "prune_waiting", status_u64(node->prune_waiting),                                             \
         .help = "on the leader: records older than audit.keep that it isn't pruning")                        \
     ROW(TEXT, "prune_wait", status_text(node->prune_wait), .help = "why it isn't", OR_NULL)                  \
-    ROW(TIME, "queried_at", status_time(node->wall_ms))
+    ROW(TIME, "queried_at", json_of_time(node->wall_ms))
 static const struct field audit_fields[] = {AUDIT(DESCRIBED)};
 static const struct schema health_audit_shape = SHAPE("audit health", audit_fields);
 
@@ -204,7 +205,7 @@ static void health_audit(struct request *request)
         .help = "the highest behaviour that this build understands")                                         \
     ROW(COUNT, "format", json_integer(FSM_FORMAT), .help = "of logged commands")                             \
     ROW(COUNT, "schema", json_integer(FSM_SCHEMA), .help = "of the stored state")                            \
-    ROW(TIME, "started_at", status_time(node->started_wall_ms), OR_NULL)
+    ROW(TIME, "started_at", json_of_time(node->started_wall_ms), OR_NULL)
 static const struct field version_fields[] = {VERSION(DESCRIBED)};
 const struct schema version_shape = SHAPE("version", version_fields);
 

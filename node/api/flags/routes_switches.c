@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/flags/kill_switch.h"
@@ -155,7 +156,7 @@ static void answer_activated(struct request *request, const struct switch_local 
 {
     answer_json(request, 200,
                 json_pack("{s:s, s:s, s:o}", "name", act->name, "act_id", act->act_id, "activated_at",
-                          status_time(act->at_ms)));
+                          json_of_time(act->at_ms)));
 }
 
 static void wait_for_disk(void *context)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 #include "fsm/answers.h"
 #include "fsm/trail/audit_view.h"
@@ -309,7 +310,7 @@ static json_t *number_or_null(uint64_t value)
 #define ANCHOR(ROW)                                                                                          \
     ROW(COUNT, "seq", status_u64(anchor->seq), .help = "of the last record that is gone")                    \
     ROW(TEXT, "hash", json_string(hash))                                                                     \
-    ROW(TIME, "pruned_at", status_time(anchor->pruned_ms))                                                   \
+    ROW(TIME, "pruned_at", json_of_time(anchor->pruned_ms))                                                  \
     ROW(COUNT, "record_seq", status_u64(anchor->record_seq), .help = "of the record about it")
 static const struct field anchor_fields[] = {ANCHOR(DESCRIBED)};
 static const struct schema anchor_shape = SHAPE("audit anchor", anchor_fields);

@@ -63,7 +63,7 @@ void child_exit(const struct sim_report *report)
     _exit(written == (ssize_t)sizeof *report ? EXIT_CLEAN : EXIT_ENVIRONMENT);
 }
 
-void child_start(const struct sim_options *options, struct child *out)
+bool child_fork(const struct sim_options *options, struct child *out)
 {
     int ends[2];
 
@@ -79,16 +79,24 @@ void child_start(const struct sim_options *options, struct child *out)
         exit(EXIT_ENVIRONMENT);
     }
     if (out->pid == 0) {
-        struct sim_report report;
         dup2(fileno(out->said), STDERR_FILENO);
         report_to = ends[1];
         take_signals();
         limit_time(options);
-        (void)sim_run(options, &report);
-        child_exit(&report);
+        return true;
     }
     close(ends[1]);
     out->pipe = ends[0];
+    return false;
+}
+
+void child_start(const struct sim_options *options, struct child *out)
+{
+    struct sim_report report;
+    if (!child_fork(options, out))
+        return;
+    (void)sim_run(options, &report);
+    child_exit(&report);
 }
 
 /* The product's own check that stopped it: "<file>:<line>: check failed: ..."; or what a cluster reported:

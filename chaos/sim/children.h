@@ -18,6 +18,8 @@ struct child {
 };
 
 void child_start(const struct sim_options *options, struct child *out);
+/** The same in the middle of a run, which both processes continue. @return whether this is the child */
+bool child_fork(const struct sim_options *options, struct child *out);
 /** In the child: hands the report to the parent. */
 _Noreturn void child_exit(const struct sim_report *report);
 /** Waits. @return false: there was a violation */

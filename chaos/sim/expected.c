@@ -17,7 +17,7 @@ bool expected_print(const uint32_t failures[SIM_EXPECTED_MAX], uint32_t seeds, b
     for (uint32_t i = 0; sim_expected_failures[i].check != NULL; i++) {
         const struct expected_failure *row = &sim_expected_failures[i];
         printf("expected failure %-26s in %u of %u seeds: %s\n", row->check, failures[i], seeds, row->how);
-        if (!must_fail || failures[i] > 0 || seeds < row->seeds)
+        if (!must_fail || failures[i] > 0 || seeds < row->seeds || row->seeds == 0)
             continue;
         printf("not ok - %s passes unexpectedly: remove it from sim_expected_failures\n", row->check);
         is_as_expected = false;

@@ -8,8 +8,9 @@
 
 struct expected_failure {
     const char *check;
-    uint32_t seeds; /* among so many, one must fail it; choose enough for about ten failures */
+    uint32_t seeds; /* among so many bad days, one must fail it; choose enough for about ten. 0: none need */
     const char *how;
+    bool is_current; /* it fails at the newest level and with current agents, too */
 };
 
 /** Each of the two programs has its own list, which ends with a row without a check. */

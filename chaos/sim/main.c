@@ -59,6 +59,7 @@ static void help(void)
         "rest\n"
         "  --mutant NAME     plant a bug: it must be found\n"
         "  --mutants         each of them (or the one): which check finds it, at which seed\n"
+        "                    with --scenario explore: those that the explorer must find\n"
         "  --enforce CHECK   treat this expected failure as a violation, to get its seeds\n"
         "  --jobs N          processes at a time (1)\n"
         "  --each            a line for each seed that holds, too\n\n"
@@ -473,7 +474,9 @@ int main(int argc, char **argv)
     struct arguments arguments;
 
     parse(argc, argv, &arguments);
+    const bool explores = text_same(arguments.options.scenario, "explore");
     if (arguments.mutants)
-        return mutants_table(arguments.options.mutant, arguments.jobs) ? EXIT_CLEAN : EXIT_VIOLATION;
+        return mutants_table(arguments.options.mutant, explores, arguments.jobs) ? EXIT_CLEAN
+                                                                                 : EXIT_VIOLATION;
     return arguments.first == arguments.last ? play_one(&arguments) : play_many(&arguments);
 }

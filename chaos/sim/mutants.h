@@ -20,6 +20,7 @@ struct mutant {
     const char *faults;    /* that help; NULL: all */
     uint32_t nodes;        /* 0: drawn */
     const char *scenario;  /* played where random seeds need many; NULL: none */
+    uint32_t explored;     /* the seed of the scenario `explore` that must catch it, too; 0: none */
 };
 
 #define HOOK(mutant_name, text, ...)                                                                         \
@@ -44,5 +45,6 @@ void mutant_plant(const struct mutant *mutant);
 bool mutant_is(const char *name);
 
 /** Plays seeds 1, 2, ... of each mutant (or of the one) until one catches it; prints a table.
+ * @param explores  plays each one's seed of the explorer instead
  * @param jobs  mutants at a time  @return false: one was not caught in time, or by another check */
-bool mutants_table(const char *only, uint32_t jobs);
+bool mutants_table(const char *only, bool explores, uint32_t jobs);

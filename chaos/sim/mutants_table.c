@@ -14,7 +14,8 @@
 struct hunt { /* of one mutant */
     const struct mutant *mutant;
     struct child child;
-    uint32_t seed;
+    const char *scenario;
+    uint32_t seed, last_seed;
     uint64_t start_us;
 };
 
@@ -55,7 +56,7 @@ static void play(struct hunt *hunt)
                                         .faults = faults_of(hunt->mutant),
                                         .rules_off = hunt->mutant->rules_off,
                                         .mutant = hunt->mutant->name,
-                                        .scenario = hunt->mutant->scenario};
+                                        .scenario = hunt->scenario};
     mutant_plant(hunt->mutant);
     child_start(&options, &hunt->child);
     mutant_plant(NULL);
@@ -83,7 +84,7 @@ static bool judge(struct hunt *hunt, bool *good)
     const bool held = child_end(&hunt->child, &report);
 
     fclose(hunt->child.said);
-    if (held && hunt->seed < hunt->mutant->seeds)
+    if (held && hunt->seed < hunt->last_seed)
         return false;
     const bool right = !held && expected(hunt->mutant, report.violation);
     const double seconds = (double)(clock_monotonic_us() - hunt->start_us) / 1e6;
@@ -92,14 +93,14 @@ static bool judge(struct hunt *hunt, bool *good)
                seconds, hunt->mutant->how);
     else
         printf("%s - %-28s seed %2u of %2u, %5.1f s, %s%s: %.140s\n", right ? "ok" : "not ok",
-               hunt->mutant->name, hunt->seed, hunt->mutant->seeds, seconds, right ? "" : "expected ",
+               hunt->mutant->name, hunt->seed, hunt->last_seed, seconds, right ? "" : "expected ",
                right ? "" : hunt->mutant->caught_by, report.violation);
     fflush(stdout);
     *good = *good && right;
     return true;
 }
 
-bool mutants_table(const char *only, uint32_t jobs)
+bool mutants_table(const char *only, bool explores, uint32_t jobs)
 {
     struct hunt hunts[JOBS_MAX];
     uint32_t running = 0, next = 0, caught = 0;
@@ -108,9 +109,14 @@ bool mutants_table(const char *only, uint32_t jobs)
     jobs = jobs < JOBS_MAX ? jobs : JOBS_MAX;
     while (mutant_at(next) != NULL || running > 0) {
         for (; running < jobs && mutant_at(next) != NULL; next++) {
-            if (only[0] != '\0' && strcmp(only, mutant_at(next)->name) != 0)
+            const struct mutant *mutant = mutant_at(next);
+            if ((only[0] != '\0' && strcmp(only, mutant->name) != 0) || (explores && mutant->explored == 0))
                 continue;
-            hunts[running] = (struct hunt){.mutant = mutant_at(next), .start_us = clock_monotonic_us()};
+            hunts[running] = (struct hunt){.mutant = mutant,
+                                           .scenario = explores ? "explore" : mutant->scenario,
+                                           .seed = explores ? mutant->explored - 1 : 0,
+                                           .last_seed = explores ? mutant->explored : mutant->seeds,
+                                           .start_us = clock_monotonic_us()};
             play(&hunts[running++]);
         }
         struct pollfd ready[JOBS_MAX];

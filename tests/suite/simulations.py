@@ -68,13 +68,16 @@ FIXED = {
     "whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1",
     "whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
+    "explore_three_hosts": "sim-whole --scenario explore --seeds 1..126",
+    "explore_two_hosts": "sim-whole --scenario explore --seeds 127..252",
     "whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1",
     "whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2",
 }
 # So many seeds, from one that the run's seed gives.
 DRAWN = {
     "drawn_consensus": (10, "sim --minutes 3"),
-    "drawn_bad_days": (40, "sim-whole --scenario bad-day --minutes 2"),
+    "drawn_bad_days": (20, "sim-whole --scenario bad-day --minutes 2"),
+    "drawn_sick_days": (20, "sim-whole --scenario sick-day --minutes 1"),
     "drawn_recoveries": (20, "sim-whole --scenario recovery"),
     "drawn_tight_spots": (20, "sim-whole --scenario tight-spot"),
     "fresh_seeds": (50, "sim --minutes 3"),
@@ -82,6 +85,7 @@ DRAWN = {
     "sweep_bad_days": (3000, "sim-whole --scenario bad-day --minutes 2"),
     "sweep_drain_days": (1000, "sim-whole --scenario drain-day --minutes 1"),
     "sweep_sick_days": (3000, "sim-whole --scenario sick-day --minutes 1"),
+    "sweep_two_events": (1000, "sim-whole --scenario explore"),
     "sweep_recoveries": (500, "sim-whole --scenario recovery"),
     "sweep_held_flags": (3000, "sim-whole --scenario held-flags"),
     "sweep_blocked_ports": (3000, "sim-whole --scenario blocked-port"),
@@ -101,7 +105,8 @@ def list_jobs(seed: int, preset: str) -> dict[str, Job]:
     lines = {f"pinned_{name}": line for name, line in PINNED.items()} | FIXED
     lines |= {name: f"{line} --seeds {first}..{first + count - 1}" for name, (count, line) in DRAWN.items()}
     commands = {name: [*line.split(), "--each"] for name, line in lines.items()}
-    commands |= {"mutants": ["sim", "--mutants"], "whole_mutants": ["sim-whole", "--mutants"]}
+    commands |= {"mutants": ["sim", "--mutants"], "whole_mutants": ["sim-whole", "--mutants"],
+                 "explore_mutants": ["sim-whole", "--mutants", "--scenario", "explore"]}
     commands |= {f"model_{part}": ["model", "--checks", str(ROOT / "chaos/model/checks.txt"), part] for part in MODEL_PARTS}
     commands = {name: [str(folder / program), *words] for name, (program, *words) in commands.items()}
     commands["drawn_scenarios"] = ["sh", "-c", EACH_SCENARIO, str(folder / "sim-whole"), str(first)]

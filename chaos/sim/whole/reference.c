@@ -30,6 +30,7 @@ static void remember_state(void)
     world.report.committed = reference.index = state.index;
     reference.past[state.index].view = view_open(reference.fsm);
     memcpy(reference.past[state.index].digest, state.digest, DIGEST_BYTES);
+    invariants_check(reference.past[state.index].view);
     world_note("commit", WORLD_OUTSIDE, state.index, get_u64(state.digest));
 }
 

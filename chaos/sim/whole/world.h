@@ -134,6 +134,10 @@ uint64_t reference_index(void);
 struct view *reference_view(void);
 struct view *reference_view_at(uint64_t index);
 
+/* --- invariants.c --- */
+
+void invariants_check(struct view *view);
+
 /* --- faults.c --- */
 
 /** Random faults come and go from now on. */

@@ -41,6 +41,9 @@ void trouble_begin(void);
 void trouble_set_outage(enum sim_outage outage);
 /** Some workers go down, and stay so until a restart, until a newer version, or for ever. */
 void trouble_sicken_hosts(void);
+/** As an autoscaler does. */
+void trouble_destroy_machine(struct sim_host *host);
+void trouble_reboot_machine(struct sim_host *host);
 /** Heals what passes by itself. Outdated versions and lost archives stay so. */
 void trouble_end(void);
 /** Often, something breaks soon after this moment. */
@@ -53,6 +56,7 @@ bool people_release(struct sim_version version, bool is_guarded);
 void people_release_next(void);
 /** As `autonomy rollout undo` does. @param pace  NULL: a random one */
 void people_undo(const char *pace);
+void people_restart(void);
 void people_act(void);
 /** @return the reason of a refusal; NULL: it was done */
 const char *people_send(const char *path, const char *json);
@@ -62,8 +66,8 @@ const char *people_send(const char *path, const char *json);
 void drains_begin(void);
 /** They bring all hosts back. */
 void drains_end(void);
-/** Leaves a host in maintenance, if one gets its turn. */
-void drains_forget_one(void);
+/** Leaves the host in maintenance, if it gets its turn. */
+void drains_take_host(struct sim_host *host);
 void drains_watch_action(const struct sim_program *program);
 /** Has a person wanted the host out at any moment since then? */
 bool drains_was_wanted(const struct sim_host *host, uint64_t since_ms);
@@ -75,7 +79,9 @@ void drains_note_undrain(const char *name);
 void promises_watch_action(const struct sim_program *program);
 /** Was its newest switch the rollback of this plan? */
 bool promises_was_moved_back(const struct sim_host *host, uint32_t number);
-/** Call it every second. The answers are checked when they arrive. */
+/** Call it at least every second. */
+void promises_note_hosts(void);
+/** Call it every second, in place of that. The answers are checked when they arrive. */
 void promises_check_views(void);
 /** A new machine has taken its place. */
 void promises_forget_host(const struct sim_host *host);
@@ -94,10 +100,18 @@ void back_forget_host(const struct sim_host *host);
 /** Is there a version that a new machine should install? */
 bool back_has_completed_release(void);
 bool promises_are_all_served(void);
-/** Is a host down that the version which an automatic rollback took from it would bring back? */
-bool promises_have_stranded_host(void);
 /** Call it when the trouble has been over for long enough. */
 void promises_check_comeback(void);
+
+/* promise_way_up.c: 1 */
+void way_up_note_service(void);
+void way_up_watch_action(const struct sim_program *program);
+void way_up_forget_host(const struct sim_host *host);
+/** Has a hook restored the host's data since it last served? */
+bool way_up_has_restored(const struct sim_host *host);
+/** Is a host down that an earlier version of its own would bring back? */
+bool way_up_is_owed(void);
+void way_up_check(void);
 
 /* promise_up.c: 2 */
 enum move { MOVE_NONE, MOVE_RELEASE, MOVE_ROLLBACK, MOVE_RESTART };
@@ -128,6 +142,8 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
 void way_out_check(void);
 /** Runs the command that `status` prints for the newest release, if there is one. */
 void way_out_follow_status(void);
+/** Does `status` print a command with these words? */
+bool way_out_advises(const char *words);
 
 /* promise_stop.c: 4 */
 void stop_watch_begin(void);

@@ -24,7 +24,7 @@ static struct {
     uint32_t started;           /* machines, which are named by their number */
     uint64_t died_ms[DEAD_MAX]; /* by that number; 0: it lives */
     uint32_t undone;            /* the version whose undo is under way; 0: none */
-    bool has_lost_first_host;   /* of that undo */
+    bool is_first_replaced;     /* the host that began that undo */
 } group;
 
 /* Simulated hosts have no tokens. */
@@ -163,7 +163,7 @@ static bool is_first_of_undo(const struct sim_host *mine)
 static void replace_host(void *context)
 {
     struct sim_host *host = choose_victim();
-    group.has_lost_first_host |= is_first_of_undo(host);
+    group.is_first_replaced |= is_first_of_undo(host);
     REQUIRE(group.started < DEAD_MAX, "forget/length", "the run is too long for %u names", DEAD_MAX);
     if (strncmp(host->name, NAME_HEAD, strlen(NAME_HEAD)) == 0)
         group.died_ms[number_machine(host->name)] = world.now_ms;
@@ -219,15 +219,18 @@ static void try_kill_switch(void)
                    "{'reason': 'r', 'approver': 'second@example.com', 'root_cause': 'c'}");
 }
 
-/* The loss of the first host looks like the work of the destination, so a person must decide whether the others follow. After any
- * other loss, nobody helps. */
+/* An undo needs no person. If it waits for one all the same, the operator follows the advice. */
 static void watch_first_host(uint32_t destination)
 {
-    const uint64_t end_ms = world.now_ms + END_MS;
+    const uint64_t began_ms = world.now_ms;
     for (; fleet_count_running(text_of("1.%u", destination)) < 2; pass_time(5 * SECOND_MS)) {
-        REQUIRE(world.now_ms < end_ms, "forget/undo", "the undo of 1.%u gets no further", group.undone);
-        if (group.has_lost_first_host)
-            way_out_follow_status();
+        REQUIRE(world.now_ms < began_ms + END_MS, "forget/undo", "the undo of 1.%u gets no further",
+                group.undone);
+        if (!way_out_advises(text_of("recover h%u rollback --pace staged --despite down", group.undone)))
+            continue;
+        promise_break(group.is_first_replaced ? "comes-back/first-host" : "forget/undo",
+                      "an undo waits for a person");
+        way_out_follow_status();
     }
 }
 
@@ -283,7 +286,7 @@ static uint32_t play_round(uint32_t round, uint32_t good)
         pass_time(world_draw(0, 2 * REPLACE_MS));
     stop_watch_begin();
     group.undone = round % 4 == 1 ? version : 0;
-    group.has_lost_first_host = false;
+    group.is_first_replaced = false;
     if (round % 4 == 1)
         undo_version(version);
     try_kill_switch();

@@ -209,11 +209,11 @@ void drains_end(void)
     }
 }
 
-void drains_forget_one(void)
+void drains_take_host(struct sim_host *host)
 {
-    const struct sim_host *host = &fleet.hosts[world_draw(0, fleet.count - 1)];
     struct absence_truth *self = absence_of(host);
     self->asked_ms = world.now_ms;
+    self->wanted_until_ms = UINT64_MAX;
     for (const uint64_t end_ms = world.now_ms + TRIES_MS; !self->is_confirmed && world.now_ms < end_ms;
          world_run(SECOND_MS))
         self->is_confirmed = strcmp(insist_on(host, "drain"), "out") == 0;

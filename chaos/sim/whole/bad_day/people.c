@@ -192,7 +192,7 @@ static void toggle_kill_switch(void)
         day.killed_ms = world.now_ms;
 }
 
-static void restart_workers(void)
+void people_restart(void)
 {
     (void)send_command(
         "POST", "/v1/restarts/web",
@@ -226,7 +226,7 @@ void people_act(void)
                                          people_release_next, undo_release,        undo_release,
                                          undo_release,        steer_plan,          pin_host,
                                          freeze_releases,     toggle_kill_switch,  toggle_kill_switch,
-                                         restart_workers,     repeat_or_raise,     command_on_host,
+                                         people_restart,      repeat_or_raise,     command_on_host,
                                          steer_rollback,      steer_rollback};
     if (fleet.outage != OUTAGE_NONE && day.killed_ms == 0 && world_chance(50))
         toggle_kill_switch();

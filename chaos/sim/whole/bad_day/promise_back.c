@@ -1,7 +1,5 @@
 /* It comes back, and it goes where it said. What hosts do comes from their links, workers and hooks. The cluster's state only
  * tells what was ordered. */
-#include <string.h>
-
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
@@ -17,10 +15,8 @@ static struct journey {
     bool was_well;                /* in its report before this action */
     bool has_applied, has_arrived;
     bool was_disturbed; /* by read errors, or by another order */
-    bool has_restored;  /* in a return */
     uint64_t moved_ms, served_ms;
-    uint64_t served;    /* versions, as bits */
-    uint32_t last_well; /* the version that its agent has last reported as healthy */
+    uint64_t served; /* versions, as bits */
 } journeys[FLEET_HOSTS_MAX];
 
 static uint64_t completed = 1; /* versions, as bits; 1.0 was there before all plans */
@@ -37,7 +33,6 @@ void back_forget_host(const struct sim_host *host)
 
 struct standing {
     bool is_completed, is_withdrawn, is_immediate, is_frozen, is_open, is_paused;
-    bool has_crashed;  /* workers that were down have caused its rollback */
     bool was_given_up; /* its rollback, after hosts had got their offers */
 };
 
@@ -52,8 +47,6 @@ static struct standing read_standing(uint32_t number)
             .is_completed = plan.phase == PLAN_COMPLETED,
             .is_withdrawn = plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
             .was_given_up = plan.revert.state == REVERT_KEPT && plan.budget.slots[SLOT_RECALLED] > 0,
-            .has_crashed = plan.guard.harm != NULL && strstr(plan.guard.harm, "it failed on") != NULL &&
-                           !plan.budget.is_paused,
             .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
             .is_open = !plan_phase_terminal(plan.phase),
             .is_paused = plan.phase == PLAN_PAUSED || plan_is_frozen(&plan),
@@ -123,7 +116,6 @@ static void check_switch(const struct sim_program *program)
         .moved_ms = program->core.offer.is_retry ? journey->moved_ms : world.now_ms,
         .served_ms = journey->served_ms,
         .served = journey->served,
-        .last_well = journey->last_well,
         .barrier = is_ordered ? journey->barrier : 0};
 }
 
@@ -176,7 +168,6 @@ void back_watch_action(const struct sim_program *program)
     if (core->state == STATE_BEGINNING && core->journal.tries == 1)
         check_switch(program);
     journey->was_well = core->report.well;
-    journey->last_well = core->report.well ? fleet_number(core->report.now.version) : journey->last_well;
     journey->was_disturbed |=
         program->host->has_read_errors ||
         (wish != NULL && (wish->is_immediate || fleet_number(wish->release.version) != journey->to));
@@ -188,9 +179,6 @@ void back_watch_action(const struct sim_program *program)
     if (core->state == STATE_STARTING && journey->is_ordered && day.versions[linked].no_rollback)
         journey->barrier = linked;
     journey->has_applied |= core->state == STATE_STARTING && day.versions[linked].has_apply;
-    journey->has_restored |=
-        core->state == STATE_APPLYING_BACK || (core->journal.step == STEP_RETURNING &&
-                                               program->host->has_read_errors && !core->report.was_looked_at);
     journey->has_arrived |= core->state == STATE_RESTING && core->is_recorded && linked == journey->to;
 }
 
@@ -216,17 +204,6 @@ static bool must_serve(const struct sim_program *program)
            (day.versions[linked].has_drain || (flaw != FLAW_UNDRAIN && flaw != FLAW_HOOK_HANGS));
 }
 
-static bool is_pinned(const struct sim_program *program)
-{
-    struct arena arena;
-    arena_init(&arena, FLEET_ARENA);
-    const struct host_artifact *row =
-        host_read_artifact(view_reader(reference_view()), program->host->name, program->name, &arena);
-    const bool is = row != NULL && row->pin != NULL;
-    arena_done(&arena);
-    return is;
-}
-
 /* Has it given up the completed version, which would serve now? An agent before 0.5.0 gets that again only on an empty host. */
 static bool must_retry(const struct sim_program *program)
 {
@@ -240,33 +217,9 @@ static bool must_retry(const struct sim_program *program)
             return false;
     return released > fleet_number(program->link.version) && (program->gave_up >> released & 1) &&
            is_sound(program, released) && !day.versions[released].is_lost &&
-           !read_standing(released).is_frozen && !is_pinned(program) &&
-           (is_empty ||
-            (journey->to == released && !journey->has_restored && !agent_is_older(program->host)));
-}
-
-/* Its destination doesn't start there, its data is untouched, and no person began or hurried the rollback. An uninstalled host has arrived. */
-static bool is_stranded(const struct sim_program *program)
-{
-    const uint32_t linked = fleet_number(program->link.version), left = journey_of(program)->last_well;
-    const struct sim_version *version = &day.versions[left];
-    if (!day.is_sick || worker_serves(program) || program->link.version[0] == '\0' || left != fleet.shipped ||
-        left <= linked || !is_sound(program, left) ||
-        !(day.versions[linked].is_outdated || linked < program->host->broken_below) ||
-        day.versions[linked].has_apply || version->has_apply || program->core.journal.by_hand ||
-        is_pinned(program))
-        return false;
-    const struct standing standing = read_standing(left);
-    return !standing.is_open && standing.has_crashed && !standing.is_frozen &&
-           !(standing.is_withdrawn && standing.is_immediate);
-}
-
-bool promises_have_stranded_host(void)
-{
-    EACH_HOST (host)
-        if (is_stranded(&host->programs[PROGRAM_WEB]))
-            return true;
-    return false;
+           !read_standing(released).is_frozen && !truth_is_pinned(program->host) &&
+           (is_empty || (journey->to == released && !way_up_has_restored(program->host) &&
+                         !agent_is_older(program->host)));
 }
 
 bool promises_are_all_served(void)
@@ -288,15 +241,14 @@ void promises_check_comeback(void)
         const struct sim_program *program = &host->programs[PROGRAM_WEB];
         const struct journey *journey = journey_of(program);
         note_service(program);
-        PROMISE(!is_stranded(program), "comes-back/stranded", "%s stays on %s, which doesn't start there",
-                host->name, program->link.version);
         if (host->must_replay) /* its tries take longer than this; the way out waits for them */
             continue;
         if (world.now_ms < journey->served_ms + STARTED_MS || world.now_ms < journey->moved_ms + STARTED_MS)
             continue;
         PROMISE(!must_serve(program), worker_serves(program) ? "drain/unpaid" : "comes-back/serves",
                 "%s has the sound version %s, and doesn't serve", host->name, program->link.version);
-        PROMISE(!must_retry(program), "comes-back/retries",
+        const bool has_hook = day.versions[journey->from].has_apply || day.versions[journey->to].has_apply;
+        PROMISE(!must_retry(program), has_hook ? "comes-back/way-up" : "comes-back/retries",
                 "nothing serves on %s, although the completed version would", host->name);
     }
 }

@@ -110,8 +110,8 @@ static bool shares_operation(const struct outage *mine, const struct sim_host *o
            other->absent_until_ms < theirs->out_ms && theirs->to == mine->to;
 }
 
-/* The manual's exception: a machine that may have died holds up only the operation that stopped it. */
-static bool is_written_off(const struct sim_host *host, const struct outage *mine)
+/* Since we stopped it, and for another change. */
+static bool is_long_silent(const struct sim_host *host, const struct outage *mine)
 {
     const struct outage *outage = outage_of(host);
     return host->absent_until_ms > outage->out_ms + TIMEOUT_MS &&
@@ -120,7 +120,7 @@ static bool is_written_off(const struct sim_host *host, const struct outage *min
 }
 
 struct count {
-    uint32_t out, together, partners;
+    uint32_t out, together, partners, silent;
     const char *names;
     const char *exception; /* the check for a case that the product can't cover; NULL: none */
 };
@@ -133,8 +133,7 @@ static struct count count_outages(const struct sim_host *mine)
         if (outage->out_for == MOVE_NONE || outage->is_excused)
             continue;
         count.partners += host != mine && host->site != NULL && mine->site != NULL;
-        if (is_written_off(host, outage_of(mine)))
-            continue;
+        count.silent += is_long_silent(host, outage_of(mine));
         count.out++;
         count.names = text_of("%s %s", count.names, host->name);
         count.together += shares_operation(outage_of(mine), host);
@@ -155,8 +154,7 @@ uint32_t up_count_out(const struct sim_host *except, uint64_t before_ms)
     uint32_t count = 0;
     EACH_HOST (host) {
         const struct outage *outage = outage_of(host);
-        count += outage->out_for != MOVE_NONE && !outage->is_excused && outage->out_ms < before_ms &&
-                 !is_written_off(host, outage_of(except));
+        count += outage->out_for != MOVE_NONE && !outage->is_excused && outage->out_ms < before_ms;
     }
     return count;
 }
@@ -180,10 +178,11 @@ void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, boo
         return;
     const struct count count = count_outages(host);
     PROMISE(count.out <= day.max_parallel,
-            count.together > day.max_parallel && is_newest_release ? "stays-up/release"
-            : count.exception != NULL                              ? count.exception
-            : move == MOVE_ROLLBACK                                ? "stays-up/rollback"
-                                                                   : "stays-up/shared",
+            count.out - count.silent <= day.max_parallel             ? "stays-up/silent-host"
+            : count.together > day.max_parallel && is_newest_release ? "stays-up/release"
+            : count.exception != NULL                                ? count.exception
+            : move == MOVE_ROLLBACK                                  ? "stays-up/rollback"
+                                                                     : "stays-up/shared",
             "with %s, we have taken down%s, and %u may be", host->name, count.names, day.max_parallel);
     PROMISE(count.partners == 0 || !day.has_one_per || day.ignores_one_per || !has_plan, "stays-up/one-per",
             "%s stops while its partner is out, among%s", host->name, count.names);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
 
@@ -12,7 +13,7 @@
 
 static struct {
     uint32_t commands;
-    uint64_t moved_ms; /* when the last one was given, or a further host got the version */
+    uint64_t moved_ms; /* when the last one was given */
     uint32_t despite;  /* a bit for each of `overrides` */
     char *advice;      /* the answer that was read last */
 } person;
@@ -71,6 +72,20 @@ static const struct sim_host *find_lacking_host(void)
     return NULL;
 }
 
+static void read_status(void)
+{
+    free(person.advice);
+    person.advice = json_dumps(json_object_get(world_do("GET", "/v1/attention", NULL), "items"), 0);
+    if (world.options.trace)
+        fprintf(stderr, "advice: %s\n", person.advice);
+}
+
+bool way_out_advises(const char *words)
+{
+    read_status();
+    return strstr(person.advice, words) != NULL;
+}
+
 static bool advises(const char *command)
 {
     return strstr(person.advice, text_of("recover h%u %s", (uint32_t)fleet.shipped, command)) != NULL;
@@ -91,11 +106,9 @@ static bool remove_machine(void)
     if (at == NULL)
         return false;
     const char *name = text_of("%.*s", (int)strcspn(at + strlen(command), " "), at + strlen(command));
-    const bool was_warned =
-        strstr(person.advice, text_of("its partners may then stop): %s%s ", command, name)) != NULL;
     EACH_HOST (host)
-        if (was_warned && strcmp(host->name, name) == 0)
-            host->site = NULL; /* the person has taken it out of its quorum */
+        if (strcmp(host->name, name) == 0)
+            host->site = NULL; /* a machine that is gone for good is nobody's partner */
     person.commands++;
     (void)world_do("DELETE", text_of("/v1/hosts/%s?reason=r", name), NULL);
     return true;
@@ -119,10 +132,7 @@ static bool end_maintenance(void)
 static void follow_status(void)
 {
     const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
-    free(person.advice);
-    person.advice = json_dumps(json_object_get(world_do("GET", "/v1/attention", NULL), "items"), 0);
-    if (world.options.trace)
-        fprintf(stderr, "advice: %s\n", person.advice);
+    read_status();
     note_overrides(person.advice);
     if (person.despite != despite) {
         release_good_version();
@@ -175,14 +185,13 @@ void way_out_check(void)
                                              .path = text_of("/v1/hosts/%s/pins/web", host->name),
                                              .json = "{'reason': 'r'}"});
     release_good_version();
-    for (uint32_t arrived = 0; find_lacking_host() != NULL; world_run(LOOK_MS)) {
+    for (uint64_t arrived = 0, arrived_ms = 0; find_lacking_host() != NULL; world_run(LOOK_MS)) {
         const uint32_t running = fleet_count_running(text_of("1.%u", (uint32_t)fleet.shipped));
-        if (running > arrived) {
-            arrived = running;
-            person.moved_ms = world.now_ms;
-        }
+        arrived_ms = running > arrived ? world.now_ms : arrived_ms;
+        arrived = amount_max(arrived, running);
         follow_advice();
-        PROMISE(world.now_ms < person.moved_ms + PATIENCE_MS, "way-out/no-advice",
+        PROMISE(world.now_ms < person.moved_ms + PATIENCE_MS,
+                world.now_ms < arrived_ms + PATIENCE_MS ? "way-out/slow" : "way-out/no-advice",
                 "%s doesn't serve the good version, and `status` has no command",
                 truth_describe(find_lacking_host()));
     }

@@ -17,6 +17,7 @@ void promises_forget_host(const struct sim_host *host)
     *history_of(host) = (struct history){0};
     truth_forget_host(host);
     back_forget_host(host);
+    way_up_forget_host(host);
     up_forget_host(host);
 }
 
@@ -89,6 +90,7 @@ void promises_watch_action(const struct sim_program *program)
         !core->is_offer_dealt)
         check_budget(program, MOVE_RESTART);
     back_watch_action(program);
+    way_up_watch_action(program);
     drains_watch_action(program);
 }
 
@@ -100,11 +102,21 @@ bool promises_was_moved_back(const struct sim_host *host, uint32_t number)
     return history->move == MOVE_ROLLBACK && history->from == number;
 }
 
+void promises_note_hosts(void)
+{
+    static uint64_t index;
+    up_note_service();
+    last_host_note_service();
+    way_up_note_service();
+    if (index != reference_index())
+        up_note_offers();
+    index = reference_index();
+}
+
 void promises_check_views(void)
 {
     static bool is_withdrawn[DAY_VERSIONS_MAX];
-    up_note_service();
-    last_host_note_service();
+    promises_note_hosts();
     for (uint32_t number = 1; number <= fleet.shipped; number++) {
         const struct order withdrawn = {.is_withdrawn = true};
         const struct order order = is_withdrawn[number] ? withdrawn : read_order(number);

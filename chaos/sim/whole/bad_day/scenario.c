@@ -1,3 +1,4 @@
+/* The random days: `bad-day`, `sick-day`, `drain-day` and `recovery`. */
 #include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
@@ -33,9 +34,10 @@ void day_form_cluster(uint32_t nodes)
 /* @param nodes  0: any number */
 static void open_day(uint32_t nodes)
 {
+    static const uint32_t levels[] = {LEVEL_5, LEVEL_6, 0, 0};
     world.report.checks_promises = true;
     if (!day.is_sick)
-        world.first_level = world_chance(35) ? LEVEL_4 : world.options.seed % 4 == 0 ? LEVEL_5 : 0;
+        world.first_level = world_chance(35) ? LEVEL_4 : levels[world.options.seed % 4];
     day_form_cluster(nodes != 0                 ? nodes
                      : world.options.nodes != 0 ? world.options.nodes
                      : world_chance(25)         ? 3
@@ -60,13 +62,14 @@ void day_await_comeback(void)
     uint64_t end_ms = world.now_ms + COMEBACK_MS, down_ms = world.now_ms;
     const uint64_t rescued_ms = end_ms + fleet.count * RESCUE_MS;
     for (; world.now_ms < down_ms + CALM_MS && world.now_ms < end_ms; day_pass_second()) {
-        const bool is_stranded = promises_have_stranded_host();
+        const bool is_stranded = way_up_is_owed();
         end_ms = is_stranded ? rescued_ms : end_ms;
         down_ms = promises_are_all_served() && !is_stranded ? down_ms : world.now_ms;
     }
     while (world.now_ms < fleet.replayed_ms + CALM_MS) /* for its probe and its `undrain` */
         day_pass_second();
     promises_check_comeback();
+    way_up_check();
 }
 
 /* Amid the trouble, few workers run for long enough that their errors must show, alert and clear. */
@@ -141,7 +144,7 @@ void play_drain_day(void)
     drains_begin();
     day_play_trouble();
     if (world_chance(50))
-        drains_forget_one();
+        drains_take_host(&fleet.hosts[world_draw(0, fleet.count - 1)]);
     way_out_check();
 }
 

@@ -133,7 +133,20 @@ void trouble_sicken_hosts(void)
     }
 }
 
-/* As an autoscaler does. It takes a host with the newest version, such as the canary, and only one in a day. */
+void trouble_reboot_machine(struct sim_host *host)
+{
+    set_host_trouble(host, REBOOT);
+}
+
+void trouble_destroy_machine(struct sim_host *host)
+{
+    host->gone = true;
+    host->broken_below = DAY_VERSIONS_MAX;
+    agent_crash(host, FOR_LONG_MS);
+    worker_kill(&host->programs[PROGRAM_WEB]);
+}
+
+/* It takes a host with the newest version, such as the canary, and only one in a day. */
 static void destroy_machine(void)
 {
     struct sim_host *chosen = fleet.hosts;
@@ -142,10 +155,7 @@ static void destroy_machine(void)
             return;
         chosen = host->newest_tried > chosen->newest_tried ? host : chosen;
     }
-    chosen->gone = true;
-    chosen->broken_below = DAY_VERSIONS_MAX;
-    agent_crash(chosen, FOR_LONG_MS);
-    worker_kill(&chosen->programs[PROGRAM_WEB]);
+    trouble_destroy_machine(chosen);
 }
 
 /* --- nodes --- */

@@ -130,6 +130,17 @@ void truth_update(void)
     }
 }
 
+bool truth_is_pinned(const struct sim_host *host)
+{
+    struct arena arena;
+    arena_init(&arena, FLEET_ARENA);
+    const struct host_artifact *row =
+        host_read_artifact(view_reader(reference_view()), host->name, "web", &arena);
+    const bool is = row != NULL && row->pin != NULL;
+    arena_done(&arena);
+    return is;
+}
+
 const char *truth_describe(const struct sim_host *host)
 {
     static const char *const names[FACT_COUNT] = {"present", "away",      "up",      "down",     "steady",

@@ -45,6 +45,8 @@ void truth_forget_host(const struct sim_host *host);
 const struct truth *truth_of(const struct sim_host *host);
 /** Has the fact held at any moment since then? */
 bool truth_has_held(const struct sim_host *host, enum fact fact, uint64_t since_ms);
+/** By an order on record. */
+bool truth_is_pinned(const struct sim_host *host);
 /** Its name and its facts, for a violation. */
 const char *truth_describe(const struct sim_host *host);
 bool truth_is_named(const struct sim_host *host, const char *list);

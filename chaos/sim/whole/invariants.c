@@ -1,0 +1,98 @@
+/* The numbered invariants of a turn, as fsm/rollout/README.md lists them. They hold after every entry. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/arena.h"
+#include "chaos/sim/whole/world.h"
+#include "fsm/fleet/host.h"
+#include "fsm/fleet/restart_record.h"
+#include "fsm/rollout/storage/storage.h"
+
+#define HOLDERS_MAX 1024u
+
+struct census {
+    struct reader reader;
+    struct arena *arena;
+    const struct plan *plan;
+    uint64_t slots[SLOT_COUNT], waiting;
+    const char *holders[HOLDERS_MAX]; /* of a slot, in the plans so far */
+    size_t holder_count;
+};
+
+static bool count_node(void *context, struct span key, struct span value)
+{
+    struct census *self = context;
+    struct plan_node node;
+    (void)key;
+    REQUIRE(plan_node_unpack(self->reader, self->plan, value, self->arena, &node), "invariant",
+            "a host's record in %s can't be read", self->plan->plan_id);
+    self->waiting += node.budget.list != CLAIM_NONE;
+    if (node.budget.slot == SLOT_NONE)
+        return true;
+    REQUIRE(!text_is_listed(self->holders, self->holder_count, node.node_id), "invariant",
+            "(1) %s has a slot in %s, and another in a newer plan", node.node_id, self->plan->plan_id);
+    self->slots[node.budget.slot]++;
+    if (self->holder_count < HOLDERS_MAX)
+        self->holders[self->holder_count++] = node.node_id;
+    return true;
+}
+
+static uint64_t sum_waiting(const struct plan *plan)
+{
+    uint64_t sum = 0;
+    for (enum claim list = CLAIM_SERVING; list < CLAIM_COUNT; list++) {
+        sum += plan->outside.waiting[list];
+        for (size_t i = 0; i < plan->stage_count; i++)
+            sum += plan->stages[i].counts.waiting[list];
+    }
+    return sum;
+}
+
+static void check_plan(struct census *self, const struct plan *plan)
+{
+    const struct store_key prefix = plan_node_key(plan->plan_id, "");
+    self->plan = plan;
+    self->waiting = 0;
+    memset(self->slots, 0, sizeof self->slots);
+    reader_scan(self->reader, &prefix, false, count_node, self);
+    REQUIRE(memcmp(self->slots, plan->budget.slots, sizeof self->slots) == 0, "invariant",
+            "(2) %s counts other slots than its hosts have", plan->plan_id);
+    REQUIRE(self->waiting == sum_waiting(plan), "invariant",
+            "(2) %s counts %" PRIu64 " hosts in its lists, and %" PRIu64 " are there", plan->plan_id,
+            sum_waiting(plan), self->waiting);
+}
+
+static void check_lease(void *context, const char *host_id)
+{
+    const struct census *self = context;
+    const struct host_artifact *row = host_read_artifact(self->reader, host_id, "web", self->arena);
+    const bool asks_or_holds = row != NULL && (row->lease == LEASE_ASKING || row->lease == LEASE_HELD);
+    REQUIRE(!asks_or_holds || row->told.lease != 0, "invariant",
+            "(3) %s has a lease that its agent doesn't ask for", host_id);
+}
+
+static void check_restart(struct reader reader, struct arena *arena)
+{
+    struct restart restart;
+    if (!restart_read(reader, "web", arena, &restart))
+        return;
+    for (size_t i = 0; i < restart.out_count; i++)
+        REQUIRE(text_is_listed(restart.turns, restart.turn_count, restart.out[i]), "invariant",
+                "(4) %s has a slot of a restart, and no turn", restart.out[i]);
+}
+
+void invariants_check(struct view *view)
+{
+    struct arena arena;
+    struct plan plan;
+    struct census census = {.reader = view_reader(view), .arena = &arena};
+    const char *plan_ids[PLAN_STARTED_MAX];
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    const uint32_t count = plan_started(census.reader, "web", &arena, PLAN_STARTED_MAX, plan_ids);
+    for (uint32_t i = 0; i < count; i++)
+        if (plan_read_alone(census.reader, plan_ids[i], &arena, &plan))
+            check_plan(&census, &plan);
+    (void)view_host_ids(view, "", HOLDERS_MAX, check_lease, &census);
+    check_restart(census.reader, &arena);
+    arena_done(&arena);
+}

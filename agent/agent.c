@@ -209,9 +209,9 @@ static bool awaits_neighbour(void *context, const char *name, const struct lease
 static bool is_read_by(const struct unit_report *files, const char *name)
 {
     for (size_t i = 0; i < AGENT_READERS_MAX; i++)
-        if (strcmp(files->readers[i], name) == 0)
+        if (strcmp(files->named[i], name) == 0)
             return true;
-    return !files->readers[0][0];
+    return !files->named[0][0];
 }
 
 static uint32_t list_absences(void *context, const char *name, struct unit_absence out[AGENT_ARTIFACTS_MAX])
@@ -297,20 +297,22 @@ static const struct offer *offer_for(const char *name, const struct offer *offer
     return NULL;
 }
 
-void agent_want(struct agent *self, const struct offer *offers, uint32_t count, bool held)
+void agent_want(struct agent *self, const struct offer *offers, uint32_t count, bool held,
+                uint64_t node_level)
 {
     struct error error = {0};
     pthread_mutex_lock(&self->changing);
     for (uint32_t i = 0; i < count; i++) {
         struct unit *unit = unit_of(self, offers[i].name, &error);
         if (unit)
-            unit_want(unit, &offers[i], held); /* at once: an unused one may make place for the next */
+            unit_want(unit, &offers[i], held,
+                      node_level); /* at once: an unused one may make place for the next */
         else
             log_error("agent", "an offer can't be taken", "artifact=%s why=\"%s\"", offers[i].name,
                       error.message);
     }
     for (uint32_t i = 0; i < self->unit_count; i++)
-        unit_want(self->units[i], offer_for(self->names[i], offers, count), held);
+        unit_want(self->units[i], offer_for(self->names[i], offers, count), held, node_level);
     pthread_mutex_unlock(&self->changing);
 }
 

@@ -80,7 +80,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_YIELDING] = {"yielding", watch_begin, ACTION_PAUSE, STEP_RESTING, 0,
         TO_WATCH},
     [STATE_INSPECTING] = {"inspecting", after_inspecting, ACTION_LOAD, STEP_RESTING, 0,
-        TO(BEGINNING) | TO(NOTING) | TO(RECORDING) | TO(EXITED)},
+        TO(BEGINNING) | TO(BEGINNING_BACK) | TO(NOTING) | TO(RECORDING) | TO_WATCH | TO(EXITED)},
 
     [STATE_BEGINNING] = {"beginning", after_beginning, ACTION_WRITE_JOURNAL, STEP_SWITCHING, 0,
         TO(RUNNING_BEFORE) | TO(CLAIMING) | TO(STALLED) | TO(REFUSING)},
@@ -357,8 +357,11 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
     if (from->action == ACTION_LOAD || from->action == ACTION_CLAIM) {
         self->loaded = event->loaded;
         self->other = event->other;
+        self->may_have_backup = event->may_have_backup;
     }
+    self->node_level = event->wishes->node_level;
     self->journal.is_immediate |= is_hurried(&self->journal, event->wishes);
+    self->journal.was_serving &= !event->wishes->offer.is_final; /* also if that comes during the switch */
     self->state = from->take_result(self, event);
     self->interrupts = 0;
     if (self->state != before) {

@@ -13,6 +13,7 @@
  *   (4) Before a `drain` runs, the `undrain` that it owes is on disk. */
 #pragma once
 
+#include "agent/core/error_watch.h"
 #include "agent/core/report.h"
 #include "agent/core/stuck_reader.h"
 #include "agent/settings.h"
@@ -100,7 +101,7 @@ enum unit_action_kind {
     ACTION_CHECK, /* its links, its `check`, and a canary's `compare`; ERROR_CONFLICT: `check` didn't pass -> output */
     ACTION_HOLD, /* runs `command`; ERROR_BUSY: it says so, and why */
     ACTION_HOOK, /* runs `command`, for its version's `hooks_within` if `seconds` is 0; ERROR_CONFLICT: it didn't pass -> output */
-    ACTION_LOAD, /* reads the manifest of `release`, and glances at that of `other` -> loaded, other, has_keeper */
+    ACTION_LOAD, /* reads the manifest of `release`, and glances at that of `other` -> loaded, other, has_keeper, may_have_backup */
     ACTION_CLAIM,     /* the same, and reserves what `release` needs: limits, links, and room for `current` */
     ACTION_STOP,      /* the worker and its keeper, of whichever version */
     ACTION_LINK,      /* points `current` and the links to `release` */
@@ -131,7 +132,8 @@ struct version_traits {
     bool is_readable;
     bool has_worker, has_probe, has_hold, has_before, has_apply, has_drain, has_undrain, is_external,
         has_compare, no_rollback;
-    bool is_kept; /* a keeper looks after its worker now */
+    bool may_back_up; /* it has a `before` hook, or says `restores: true` */
+    bool is_kept;     /* a keeper looks after its worker now */
     bool has_start_within;
     uint64_t start_ms; /* how long that may take to come up */
     uint64_t stop_ms, hooks_ms;
@@ -146,7 +148,7 @@ struct unit_look {
     uint64_t passed_ms;            /* its probe has passed at this time or later; 0: the last one failed */
     struct keeper_status worker;
     struct worker_sample sample;
-    char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1];
+    char named[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* as in the report */
 };
 
 /** The result of the last action, and the surroundings at its end. */
@@ -168,6 +170,7 @@ struct unit_event {
     struct unit_look look;
     struct probe_result probe;
     bool has_keeper;       /* of any version */
+    bool may_have_backup;  /* one of the two versions, or one that is kept, may back up or can't be read */
     bool may_be_switching; /* after a failed write: the journal on disk says so, or can't be read */
 };
 
@@ -192,6 +195,9 @@ struct unit_core {
     struct lease lease;
     struct stuck_reader stuck_reader;
     struct version_traits loaded, other;
+    struct error_watch errors;
+    uint64_t node_level;     /* as in the wishes */
+    bool may_have_backup;    /* as of the last load */
     bool was_applied;        /* the failed switch got as far as the worker */
     pid_t answered;          /* the starting worker that has passed its probe */
     uint64_t start_began_ms; /* 0: the keeper is yet to be started */
@@ -202,6 +208,7 @@ struct unit_core {
     bool drain_must_pass;          /* of the restart, or of leaving */
     uint64_t absence_ms;           /* when the report's `absence` was last set */
     uint64_t down_ms, retry_at_ms; /* since when nothing serves; when a failed version may be tried again */
+    bool has_fallen_back;          /* to a version that nobody has ordered, since it last served for long */
     uint32_t slow_starts;          /* of new versions that ran out of time, since the host last served */
     char reason[DETAIL_BYTES];     /* why the version on trial has failed */
 };

@@ -234,6 +234,7 @@ enum unit_state after_inspecting(struct unit_core *self, const struct unit_event
         self->journal.is_removed = is_update;
     self->is_offer_dealt = true;
     if (!is_in_use(self))
-        return switch_begin(self, event);
+        return self->offer.is_retry && offer_goes_back(&self->offer) ? return_to_older(self, event)
+                                                                     : switch_begin(self, event);
     return is_down_at_destination(self) ? stay_at_destination(self) : keep_version(self, event->wishes);
 }

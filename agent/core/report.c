@@ -126,9 +126,13 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     const bool well = look->is_healthy && self->journal.now.version[0] && !obstacle;
     const bool is_unprobed = look->worker.worker > 0 && !event->loaded.is_external &&
                              (!event->loaded.is_readable || self->journal.owes_apply);
-    self->has_news |= report->well != well || report->is_unprobed != is_unprobed ||
-                      report->worker.exits < look->worker.exits || !report->was_looked_at ||
-                      report->owes_undrain != owes_undrain;
+    const bool is_failing =
+        error_watch_note(&self->errors, look->worker.started_ms, &look->sample.counted, event->now_ms) &&
+        well;
+    self->has_news |= report->well != well ||
+                      (report->is_failing != is_failing && self->node_level >= LEVEL_7) ||
+                      report->is_unprobed != is_unprobed || report->worker.exits < look->worker.exits ||
+                      !report->was_looked_at || report->owes_undrain != owes_undrain;
     self->loaded = event->loaded;
     report->was_looked_at = true;
     if (report->absence == ABSENCE_ENDING) {
@@ -138,6 +142,7 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     report->failed_ms = report->well && !well ? event->now_ms : report->failed_ms;
     report->passed_ms = look->passed_ms;
     report->well = well;
+    report->is_failing = is_failing;
     report->is_unprobed = is_unprobed;
     report->owes_undrain = owes_undrain;
     if (report->wants_retry && look->is_healthy &&
@@ -151,7 +156,7 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     report->sample = look->sample;
     SET_TEXT(report->output, "%s", find_tail(event->output, sizeof report->output - 1));
     report->files = well && !self->loaded.has_worker;
-    memcpy(report->readers, look->readers, sizeof report->readers);
+    memcpy(report->named, look->named, sizeof report->named);
     if (obstacle)
         SET_TEXT(report->why, "%s", obstacle);
     else if (well || look->why[0])

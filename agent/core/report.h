@@ -60,15 +60,17 @@ struct unit_report {
         failed_ms; /* when its probe last passed, and when a look last found it newly unhealthy */
     struct keeper_status worker;
     struct worker_sample sample;
-    bool is_external;                                    /* its worker is only a stand-in */
-    bool is_one_way, is_removed;                         /* as in the journal */
-    bool is_drained, borrowed_hook_failed;               /* likewise */
-    bool rollback_has_failed;                            /* so `now` may be either of its versions */
-    bool owes_undrain;                                   /* the worker is up, and that hook has failed */
-    bool wants_retry;                                    /* see retry.c */
-    uint32_t retries;                                    /* in a row */
-    bool files;                                          /* the version in use has no worker */
-    char readers[AGENT_READERS_MAX][NAME_BYTES_MAX + 1]; /* "": no further one */
+    bool is_external;                      /* its worker is only a stand-in */
+    bool is_one_way, is_removed;           /* as in the journal */
+    bool is_drained, borrowed_hook_failed; /* likewise */
+    bool rollback_has_failed;              /* so `now` may be either of its versions */
+    bool owes_undrain;                     /* the worker is up, and that hook has failed */
+    bool wants_retry;                      /* see retry.c */
+    uint32_t retries;                      /* in a row */
+    bool files;                            /* the version in use has no worker */
+    char named[AGENT_READERS_MAX]
+              [NAME_BYTES_MAX + 1]; /* its `readers`, or its worker's `start_after`; "": no further one */
+    bool is_failing;                /* it is well, and fails its requests (error_watch.h) */
     enum absence absence;
     char drain_failure[DETAIL_BYTES]; /* why it last couldn't leave, until the next try or another version */
     struct hold_report hold;

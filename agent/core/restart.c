@@ -2,6 +2,8 @@
 
 #include "agent/core/steps.h"
 
+#define RATE_MAX_MS 60000u
+
 const char *const restart_step_names[RESTART_STEP_COUNT] = {"begun", "restarted", "failed", "skipped"};
 
 bool restart_is_ordered(const struct unit_core *self, const struct unit_wishes *wishes)
@@ -49,6 +51,7 @@ static void take_order(struct unit_core *self)
 {
     self->restart = (struct restart){
         .record = {.order = self->restart.asked, .worker_ms = self->report.worker.started_ms}};
+    self->restart.record.order.awaits_rate &= self->report.sample.counted.requests > 0;
     SET_TEXT(self->restart.record.sha256, "%s", self->journal.now.sha256);
     hold_end(self);
 }
@@ -226,7 +229,9 @@ enum unit_state restart_watch(struct unit_core *self, const struct unit_event *e
         restart->well_ms != 0 || event->now_ms > restart->watched_ms + self->loaded.start_ms;
     if (report->worker.exits > 0 || (must_be_well && !report->well))
         return fail_order(self, event);
-    if (restart->well_ms != 0 && report->lease == 0 &&
+    const bool awaits_rate = record->order.awaits_rate && event->now_ms < restart->well_ms + RATE_MAX_MS &&
+                             report->sample.counted.requests < ERROR_WATCH_REQUESTS_MIN;
+    if (restart->well_ms != 0 && report->lease == 0 && !awaits_rate &&
         event->now_ms >= restart->well_ms + record->order.healthy_seconds * 1000)
         return end_order(self, RESTART_DONE, "");
     return STATE_RESTING;

@@ -20,7 +20,9 @@ extern const char *const restart_step_names[RESTART_STEP_COUNT];
 struct restart_order {
     char id[OFFER_ID_BYTES]; /* "": none */
     uint64_t healthy_seconds;
-    struct lease_terms lease; /* never on disk */
+    /* Never on disk: */
+    struct lease_terms lease;
+    bool awaits_rate; /* a worker that had requests is watched until the new one has an error rate */
 };
 
 /** The newest one that was begun, as it is on disk. */

@@ -1,10 +1,12 @@
-/* A host on which nothing serves asks for the version that it gave up: the cause may have been an outage, and the version before
- * may no longer start. The node sends it only while a plan still wants it there. */
+/* A host on which nothing serves asks for another version: the one that it gave up, or one that has served on it. The cause may have
+ * been an outage, and the installed version may no longer start. The node chooses (fsm/rollout/wanted/rescue.h). */
 #include "agent/core/steps.h"
 #include "base/backoff.h"
 
 #define PAUSE_MIN_MS 5000u
 #define PAUSE_MAX_MS 60000u
+#define FALLBACK_PAUSE_MAX_MS                                                                                \
+    600000u /* a broken host mustn't run a withdrawn version's hooks every minute for ever */
 #define START_MAX_MS 1800000u
 
 uint64_t retry_start_ms(const struct version_traits *traits, uint64_t failures)
@@ -17,6 +19,7 @@ uint64_t retry_start_ms(const struct version_traits *traits, uint64_t failures)
 void retry_note_outcome(struct unit_core *self, bool may_retry)
 {
     self->report.retries = self->offer.is_retry ? self->report.retries + 1 : 0;
+    self->has_fallen_back = self->offer.is_retry && (self->has_fallen_back || self->offer.lease.is_needed);
     self->retry_at_ms = self->down_ms = 0;
     self->journal.may_retry = may_retry;
     self->has_news |= self->report.wants_retry;
@@ -32,8 +35,12 @@ void retry_watch(struct unit_core *self, const struct unit_event *event)
     self->slow_starts = is_down ? self->slow_starts : 0;
     if (!is_down || self->down_ms == 0)
         self->down_ms = is_down ? event->now_ms : 0;
+    self->has_fallen_back &= (is_down || journal->on_trial) && self->node_level >= LEVEL_7;
     if (self->retry_at_ms == 0)
-        self->retry_at_ms = event->now_ms + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->report.retries);
+        self->retry_at_ms =
+            event->now_ms + backoff_ms(PAUSE_MIN_MS,
+                                       self->has_fallen_back ? FALLBACK_PAUSE_MAX_MS : PAUSE_MAX_MS,
+                                       self->report.retries);
     const bool has_had_its_chance =
         is_empty || (report->worker.restarts > 0 && report->worker.worker == 0) ||
         event->now_ms > self->down_ms + retry_start_ms(&self->loaded, self->slow_starts);

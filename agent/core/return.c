@@ -24,6 +24,25 @@ enum unit_state return_to_previous(struct unit_core *self, const char *reason)
     return STATE_BEGINNING_BACK;
 }
 
+/** It ends as a failed trial does. But the version may have served for long, so only a rollback may restore its data. */
+enum unit_state return_to_older(struct unit_core *self, const struct unit_event *event)
+{
+    struct journal *journal = &self->journal;
+    const struct release *older = journal_find(journal, self->prepared.version, self->prepared.sha256);
+    char reason[ERROR_MESSAGE_BYTES];
+    if (older == NULL || journal->is_one_way || switch_restores_data(self)) {
+        retry_note_outcome(self, journal->may_retry);
+        return watch_begin(self, event);
+    }
+    journal_keep(journal, older, JOURNAL_KEPT_MAX);
+    journal_keep(journal, &journal->now, JOURNAL_KEPT_MAX);
+    journal->goes_back = journal->is_rollback = journal->owes_before = false;
+    SET_TEXT(reason, "%.100s was down for a minute: %s", journal->now.version, self->report.why);
+    report_describe(self->reason, reason, self->report.output);
+    report_failure(self, journal->offer_id, self->report.worker.exits > 0 ? FAILURE_CRASH : FAILURE_START);
+    return return_to_previous(self, self->reason);
+}
+
 /** It doesn't need the journal on disk, so a full disk doesn't keep a host on a failed version. */
 enum unit_state return_resume(struct unit_core *self, const struct unit_event *event)
 {

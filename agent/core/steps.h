@@ -6,6 +6,7 @@
 
 #include "agent/core/core.h"
 #include "base/bytes.h"
+#include "base/levels.h"
 #include "base/logger.h"
 
 #define SET_TEXT(place, ...) ((void)text_print(place, sizeof(place), __VA_ARGS__))
@@ -117,6 +118,8 @@ step_fn return_resume, after_loading_back, after_noting_drain_back, after_draini
     after_linking_back, after_applying_back, after_starting_back, after_refusing, after_stalled_refusing;
 /** Leaves the version in use for the one before it, or for none. */
 enum unit_state return_to_previous(struct unit_core *self, const char *reason);
+/** The cluster lets a host on which nothing serves give its version up for an older one. */
+step_fn return_to_older;
 /** Takes the result of an owed `apply`. @return whether the debt is paid */
 bool return_settle_debt(struct unit_core *self, const struct unit_event *event);
 

@@ -13,10 +13,14 @@ bool switch_has_apply(const struct unit_core *self)
     return self->loaded.has_apply || (self->other.has_apply && !self->journal.borrowed_hook_failed);
 }
 
+/** Most `apply` hooks only reload a service. If the destination is gone from the host, so may be the version that made a backup.
+ * Below level 7, a manifest can't be expected to say `restores`. */
 bool switch_restores_data(const struct unit_core *self)
 {
-    return !self->loaded.is_readable ||
-           (switch_has_apply(self) && self->loaded.has_worker && !self->loaded.is_external);
+    const bool may_have_backup = self->may_have_backup || self->node_level < LEVEL_7 ||
+                                 (self->journal.goes_back && !self->journal.next_is_back);
+    return !self->loaded.is_readable || (may_have_backup && switch_has_apply(self) &&
+                                         self->loaded.has_worker && !self->loaded.is_external);
 }
 
 bool switch_excuse_apply(struct unit_core *self, const struct unit_event *event)
@@ -114,7 +118,8 @@ static enum unit_state take_over(struct unit_core *self, const struct unit_event
     journal->on_trial =
         !journal->next_is_back && !journal->goes_back && !is_rollback_to(&event->wishes->offer, version);
     self->up_ms = event->now_ms;
-    retry_note_outcome(self, false);
+    retry_note_outcome(self, self->node_level >= LEVEL_7 && version[0] &&
+                                 !(journal->goes_back && switch_restores_data(self)));
     undrain_forget_failures(self);
     journal_keep(journal, &journal->now, self->settings->limits.versions);
     for (size_t i = 1; i < JOURNAL_KEPT_MAX; i++)
@@ -234,7 +239,7 @@ enum unit_state switch_begin(struct unit_core *self, const struct unit_event *ev
     journal->owes_apply = journal->borrowed_hook_failed = false;
     journal->is_rollback = is_offered && is_rollback;
     journal->is_immediate = journal->is_rollback && offer->is_immediate;
-    journal->was_serving = is_serving(self, event->now_ms);
+    journal->was_serving = is_serving(self, event->now_ms) && !offer->is_final; /* so it stays */
     journal->is_canary =
         event->wishes->is_canary && is_offered && !is_rollback && !offer->remove && !journal->is_one_way;
     return switch_resume(self, event);

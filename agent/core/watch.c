@@ -86,8 +86,11 @@ static enum unit_state fail_trial(struct unit_core *self, const struct unit_even
     report_describe(self->reason, reason, event->output);
     if (!journal->by_hand)
         report_failure(self, journal->offer_id, FAILURE_CRASH);
-    return !journal->is_one_way && journal->kept[1].version[0] ? STATE_LOADING_PREVIOUS
-                                                               : keep_failed_version(self);
+    if (journal->is_one_way || !journal->kept[1].version[0])
+        return keep_failed_version(self);
+    if (self->node_level >= LEVEL_7) /* the cluster judges these exits only together with the return */
+        unit_note_journal(self, UNIT_SWITCHING);
+    return STATE_LOADING_PREVIOUS;
 }
 
 enum unit_state after_loading_previous(struct unit_core *self, const struct unit_event *event)

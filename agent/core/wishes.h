@@ -26,6 +26,7 @@ struct offer {
     bool no_rollback;                          /* this version, or one that the host skips, can't be undone */
     char from[ARTIFACT_VERSION_BYTES_MAX + 1]; /* the host's version on record; "": not given */
     bool is_immediate;                         /* a rollback that neither drains nor returns */
+    bool is_final;                             /* a rollback that doesn't return */
     bool has_run;  /* the destination of a rollback has been healthy on this host */
     bool is_retry; /* the answer to the report's `wants_retry` */
     bool is_blind; /* the answer to a report without facts, which names only a healthy version */
@@ -55,6 +56,7 @@ struct unit_wishes {
     bool is_held;                                 /* the node can't confirm that the offer still stands */
     bool is_canary;                               /* by the node's last answer */
     bool is_stopping;                             /* the agent is */
+    uint64_t node_level;                          /* of that node; 0: none has answered */
     uint64_t heard_ms; /* when a node last said all that it wants; 0: not since the agent's start */
 };
 

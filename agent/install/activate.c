@@ -62,6 +62,7 @@ struct version_traits activate_traits(const struct unit *self, const struct arti
                                                   : self->owner.settings->limits.check_seconds * 1000,
         .is_external = artifact->is_external,
         .no_rollback = artifact->no_rollback,
+        .may_back_up = artifact->before_count > 0 || artifact->restores,
         .has_start_within = worker->start_within_ms > 0,
         .start_ms = worker->start_within_ms > 0 ? worker->start_within_ms
                                                 : self->owner.settings->limits.start_seconds * 1000};
@@ -80,6 +81,24 @@ struct version_traits activate_read_traits(const struct unit *self, const char *
     return traits;
 }
 
+static bool may_back_up(const struct unit *self, const struct release *release)
+{
+    char folder[PATH_TEXT_BYTES];
+    if (!release->sha256[0])
+        return false;
+    path_join(folder, self->versions, release->sha256);
+    const struct version_traits traits = activate_read_traits(self, folder);
+    return traits.may_back_up || !traits.is_readable;
+}
+
+static bool may_have_backup(const struct unit *self)
+{
+    bool may = may_back_up(self, self->action.release) || may_back_up(self, self->action.other);
+    for (size_t i = 0; i < JOURNAL_KEPT_MAX && !may; i++)
+        may = may_back_up(self, &self->core.journal.kept[i]);
+    return may;
+}
+
 void activate_read(struct unit *self, struct unit_event *result)
 {
     const struct release *release = self->action.release, *other = self->action.other;
@@ -92,6 +111,7 @@ void activate_read(struct unit *self, struct unit_event *result)
     path_join(folder, self->versions, other->sha256);
     if (other->sha256[0])
         result->other = activate_read_traits(self, folder);
+    result->may_have_backup = (result->loaded.has_apply || result->other.has_apply) && may_have_backup(self);
 }
 
 /* --- links --- */

@@ -58,7 +58,7 @@ struct journal {
     bool is_immediate;               /* at that pace */
     bool was_serving;                /* `now` was, when the switch began */
     bool borrowed_hook_failed;       /* on the way back, the `apply` of the version that it left */
-    bool may_retry;                  /* the version that it gave up, if `now` doesn't serve either */
+    bool may_retry;                  /* another version, while `now` doesn't serve */
     struct release drainer;          /* whose `drain` has begun, and owes an `undrain`; empty: none */
     bool is_removed;                 /* by a release of the control plane, if `now` is empty */
     bool by_hand;                    /* `now` came from somebody on this host */

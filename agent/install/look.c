@@ -239,8 +239,13 @@ void look_at_version(struct unit *self, struct unit_event *result)
     look->passed_ms = date_probe(self);
     take_sample(self, &look->worker);
     look->sample = self->sample;
-    for (size_t i = 0; i < AGENT_READERS_MAX && i < self->artifact.reader_count; i++)
-        (void)text_print(look->readers[i], sizeof look->readers[i], "%s", self->artifact.readers[i]);
+    const struct artifact *artifact = &self->artifact;
+    for (size_t i = 0;
+         i < AGENT_READERS_MAX && i < artifact->reader_count + artifact->worker.start_after_count; i++)
+        (void)text_print(look->named[i], sizeof look->named[i], "%s",
+                         i < artifact->reader_count
+                             ? artifact->readers[i]
+                             : artifact->worker.start_after[i - artifact->reader_count]);
     if (!look->is_healthy || look->worker.restarts > 0 ||
         (self->action.wants_output && look->worker.exits > 0))
         keeper_last_lines(self->keepers.worker, result->output, sizeof result->output);

@@ -24,8 +24,8 @@
 static json_t *list_readers(const struct unit_report *report)
 {
     json_t *readers = json_array();
-    for (size_t i = 0; i < AGENT_READERS_MAX && report->readers[i][0]; i++)
-        (void)json_array_append_new(readers, json_string(report->readers[i]));
+    for (size_t i = 0; i < AGENT_READERS_MAX && report->named[i][0]; i++)
+        (void)json_array_append_new(readers, json_string(report->named[i]));
     return readers;
 }
 
@@ -421,9 +421,10 @@ void unit_forget(struct unit *self)
     unit_free(self);
 }
 
-void unit_want(struct unit *self, const struct offer *offer, bool held)
+void unit_want(struct unit *self, const struct offer *offer, bool held, uint64_t node_level)
 {
     pthread_mutex_lock(&self->lock);
+    self->wishes.node_level = node_level;
     wishes_take_answer(&self->wishes, offer, held, self->report.offer_id, clock_monotonic_ms());
     wake_thread(self);
     pthread_mutex_unlock(&self->lock);

@@ -99,13 +99,22 @@ static void add_waits_and_restart(json_t *artifact, const struct unit_report *re
                            restart_step_names[restart->step], "detail", restart->detail));
 }
 
-static void add_readers(json_t *artifact, const struct unit_report *report)
+static void add_names(json_t *artifact, const char *member, const struct unit_report *report)
 {
-    json_t *readers = json_array();
-    for (size_t i = 0; i < AGENT_READERS_MAX && report->readers[i][0]; i++)
-        (void)json_array_append_new(readers, json_string(report->readers[i]));
-    json_put(artifact, "files", json_true());
-    json_put(artifact, "readers", readers);
+    json_t *names = json_array();
+    for (size_t i = 0; i < AGENT_READERS_MAX && report->named[i][0]; i++)
+        (void)json_array_append_new(names, json_string(report->named[i]));
+    json_put(artifact, member, names);
+}
+
+static void add_neighbours(json_t *artifact, const struct unit_report *report, uint64_t node_level)
+{
+    if (node_level >= LEVEL_4 && ((report->files && report->well) || report->is_removed)) {
+        json_put(artifact, "files", json_true());
+        add_names(artifact, "readers", report);
+    } else if (node_level >= LEVEL_7 && report->named[0][0]) {
+        add_names(artifact, "start_after", report);
+    }
 }
 
 /** A worker whose flags couldn't be written may run with the wrong ones, so it doesn't count as healthy. */
@@ -125,6 +134,8 @@ static json_t *facts_json(const struct unit_report *report, uint64_t node_level,
     const bool awaits_look = !report->was_looked_at && report->now.version[0] && !report->is_switching;
     if ((report->is_unprobed || awaits_look) && node_level >= LEVEL_6)
         json_put(facts, "is_unprobed", json_true());
+    if (report->is_failing && report->well && node_level >= LEVEL_7)
+        json_put(facts, "is_failing", json_true());
     if (report->wants_retry)
         json_put(facts, "wants_retry", json_true());
     if (report->wants_retry && node_level >= LEVEL_6)
@@ -176,8 +187,7 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
     }
     if (node_level >= LEVEL_3)
         add_waits_and_restart(artifact, report);
-    if (node_level >= LEVEL_4 && ((report->files && report->well) || report->is_removed))
-        add_readers(artifact, report);
+    add_neighbours(artifact, report, node_level);
     if (node_level >= LEVEL_5 && report->files && report->well && report->sample.is_reversible)
         json_put(artifact, "is_reversible", json_true());
     if (node_level >= LEVEL_5)

@@ -388,7 +388,8 @@ static void take_orders(struct sync *self, const struct sync_verdict *verdict)
         agent_note_canaries(self->agent, answer->canary_of, answer->canary_count);
     }
     if (verdict->takes_offers)
-        agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL);
+        agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL,
+                   answer->node_level);
     if (verdict->takes_restarts)
         agent_order_maintenance(self->agent, answer->maintenance);
 }

@@ -22,13 +22,14 @@ struct offer_record {
     const char *offer_id, *name, *version, *url, *signature, *from;
     struct span sha256;
     uint32_t action;
-    bool at_once, remove, is_older, no_rollback, immediate, has_run, retry, abort, despite_drain,
+    bool at_once, remove, is_older, no_rollback, immediate, final, has_run, retry, abort, despite_drain,
         despite_window;
     struct lease_terms lease;
 };
 struct restart_order_record {
     const char *restart_id, *name;
     uint64_t healthy_seconds;
+    bool awaits_rate;
     struct lease_terms lease;
 };
 struct relay_order_record {
@@ -79,6 +80,7 @@ static const struct field offer_fields[] = {
     ROW(offer_record, no_rollback, FIELD_BOOL),
     ROW(offer_record, from, FIELD_TEXT, .max = ARTIFACT_VERSION_BYTES_MAX),
     ROW(offer_record, immediate, FIELD_BOOL),
+    ROW(offer_record, final, FIELD_BOOL),
     ROW(offer_record, has_run, FIELD_BOOL),
     ROW(offer_record, retry, FIELD_BOOL),
     ROW(offer_record, abort, FIELD_BOOL),
@@ -93,6 +95,7 @@ static const struct field restart_fields[] = {
     ROW(restart_order_record, restart_id, FIELD_TEXT, .required = true, .max = OFFER_ID_BYTES - 1),
     ROW(restart_order_record, name, FIELD_NAME, .required = true),
     ROW(restart_order_record, healthy_seconds, FIELD_U64, .max = UINT32_MAX),
+    ROW(restart_order_record, awaits_rate, FIELD_BOOL),
     ROW_AS(restart_order_record, lease.is_needed, "needs_lease", FIELD_BOOL),
     ROW_AS(restart_order_record, lease.granted, "lease", FIELD_U64),
 };
@@ -226,6 +229,7 @@ static void offer_of(const struct offer_record *record, struct offer *out)
                           .remove = record->remove,
                           .no_rollback = record->no_rollback,
                           .is_immediate = record->immediate,
+                          .is_final = record->final,
                           .has_run = record->has_run,
                           .is_retry = record->retry,
                           .aborts = record->abort,
@@ -249,6 +253,7 @@ static void take_restarts(const struct answer_record *record, struct sync_answer
         COPY(out->restarts[i].name, record->restarts[i].name);
         COPY(out->restarts[i].order.id, record->restarts[i].restart_id);
         out->restarts[i].order.healthy_seconds = record->restarts[i].healthy_seconds;
+        out->restarts[i].order.awaits_rate = record->restarts[i].awaits_rate;
         out->restarts[i].order.lease = record->restarts[i].lease;
     }
 }

@@ -143,6 +143,8 @@ static const struct field artifact_fields[] = {
         .max = WORDS_MAX,
         .help = "program and arguments; prints answers that shouldn't change between versions"),
     ROW(artifact, hooks_within, FIELD_TEXT, .max = 16, .help = "how long each hook may take: 10m"),
+    ROW(artifact, restores, FIELD_BOOL,
+        .help = "`apply` restores data from a backup that no `before` hook has made"),
     ROW(artifact, no_rollback, FIELD_BOOL, .help = "no rollback goes to a version before this one"),
     ROW(artifact, probe, FIELD_STRUCT, .schema = &probe_schema,
         .help = "without a worker: of a service that the host runs itself"),

@@ -112,6 +112,7 @@ struct artifact {
     size_t compare_count;
     const char *hooks_within;
     uint64_t hooks_within_ms; /* for each hook, in whole seconds; 0: limits.check_seconds */
+    bool restores;            /* its `apply` restores data on the way back, although it has no `before` */
     bool no_rollback;         /* it changes data so that earlier versions can't run any more */
     /* A service under the host's own manager has these two instead of a worker. Parsing moves them to a stand-in worker that only
  * sleeps, so that they work as for any other. */

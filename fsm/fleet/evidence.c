@@ -35,6 +35,7 @@ static const struct field evidence_fields[] = {
     ROW(evidence, expects_recycling, FIELD_BOOL, .level = LEVEL_5),
     ROW(evidence, paused_ms, FIELD_U64, .level = LEVEL_5),
     ROW(evidence, down_ms, FIELD_U64, .level = LEVEL_6),
+    ROW(evidence, failing_ms, FIELD_U64, .level = LEVEL_7),
 };
 const struct schema evidence_schema = SCHEMA("host evidence", struct evidence, evidence_fields);
 
@@ -248,6 +249,9 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         judge_version(apply, host, &host->artifacts[i], exits);
         if (apply->level >= LEVEL_6)
             date_downtime(&host->artifacts[i], before.healthy_ms, apply->time_ms);
+        self->failing_ms = !host->artifacts[i].told.facts.is_failing ? 0
+                           : self->failing_ms != 0                   ? self->failing_ms
+                                                                     : apply->time_ms;
         if (self->asked != 0 && report->seen >= self->asked && may_answer[i]) {
             self->asked = 0;
             self->answered_ms = self->asked_ms;
@@ -258,6 +262,12 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         changed[i] |=
             apply->level >= LEVEL_5 && has_dropped_change(&host->artifacts[i]); /* its readers are awaited */
     }
+}
+
+static bool is_steady(const struct apply *apply, const struct host_artifact *worker)
+{
+    return (apply->level >= LEVEL_6 && host_last_status(worker).health != ARTIFACT_CRASHING) ||
+           (apply->level >= LEVEL_7 && apply->time_ms >= worker->evidence.healthy_ms + EVIDENCE_STEADY_MS);
 }
 
 void evidence_begin_trial(struct apply *apply, const struct host *host, struct host_artifact *row)
@@ -275,9 +285,9 @@ void evidence_begin_trial(struct apply *apply, const struct host *host, struct h
         const struct host_artifact *worker = &host->artifacts[i];
         const bool recycles = worker->evidence.recent.has_recycled && (worker == row || !self->has_worker);
         self->expects_recycling |= recycles;
-        const bool is_steady =
-            apply->level >= LEVEL_6 && host_last_status(worker).health != ARTIFACT_CRASHING;
-        if ((recycles || is_steady) && is_up(worker))
+        if (apply->level >= LEVEL_7 && worker == row)
+            continue; /* only a failure of the earlier version excuses it (hosts/guard_sick.c) */
+        if ((recycles || is_steady(apply, worker)) && is_up(worker))
             continue;
         if (evidence_is_failing(worker, apply->time_ms) && (worker == row || !evidence_is_switching(worker)))
             self->excused[self->excused_count++] = worker->told.name;

@@ -40,7 +40,7 @@ bool evidence_was_failing(const struct host_artifact *row, const char *worker);
 const char *evidence_say_trouble(const struct host_artifact *row, struct arena *arena);
 /** Its plan has completed, so the worker is no longer being released. */
 void evidence_note_proof(struct apply *apply, const char *host_id, const char *artifact);
-/** Why the version has failed on the host; NULL: it hasn't. A worker that was failing before the offer can't fail it.
+/** Why the version has failed on the host; NULL: it hasn't. A reader that was failing before the offer can't fail it.
  * @param excused_ms  being unhealthy before this time doesn't count */
 const char *evidence_of_harm(const struct host_artifact *row, uint64_t now_ms, uint64_t excused_ms,
                              struct arena *arena);

@@ -63,6 +63,8 @@ static const struct field facts_fields[] = {
         .help = "with `wants_retry`: which try this is, from 1. Such an agent obeys `needs_lease`"),
     ROW(host_facts, is_unprobed, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
         .help = "its worker may serve, but the agent can't probe it"),
+    ROW(host_facts, is_failing, FIELD_BOOL, .omit_empty = true, .level = LEVEL_7,
+        .help = "its worker passes its probe, and has lately failed over 20 % of its requests"),
 };
 static const struct schema facts_schema = SCHEMA("host facts", struct host_facts, facts_fields);
 
@@ -114,6 +116,9 @@ static const struct field told_fields[] = {
         .level = LEVEL_6, .help = "that worker's last lines"),
     ROW(host_told, drain_failure, FIELD_TEXT, .max = HOST_DETAIL_BYTES_MAX, .omit_empty = true,
         .level = LEVEL_7, .help = "when and why its last drain failed, with the hook's last lines"),
+    ROW(host_told, start_after, FIELD_TEXTS, .count_offset = offsetof(struct host_told, start_after_count),
+        .max = AGENT_READERS_MAX, .omit_empty = true, .level = LEVEL_7,
+        .help = "the first artifacts that its worker's `start_after` names"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -267,8 +272,12 @@ bool host_row_is_empty(const struct host_artifact *row)
 
 void host_told_limit(struct host_told *told, uint32_t level)
 {
-    if (level < LEVEL_7)
+    if (level < LEVEL_7) {
         told->drain_failure = NULL;
+        told->facts.is_failing = false;
+        told->start_after = NULL;
+        told->start_after_count = 0;
+    }
     if (level < LEVEL_6) {
         told->worker.recent.definitions = told->lease = 0;
         told->facts.is_unprobed = false;

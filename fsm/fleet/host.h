@@ -72,6 +72,7 @@ struct host_facts {
     const char *installed, *next;
     uint32_t health, activity, failure;
     bool borrowed_hook_failed, owes_undrain, is_unprobed;
+    bool is_failing;  /* since level 7 */
     bool wants_retry; /* never in a record */
     uint64_t attempt; /* likewise */
 };
@@ -104,6 +105,8 @@ struct host_told {
     /* A version that it has gone back from, and that worker's last lines. They are stored only with other news. Since level 6 */
     const char *left_version, *left_output;
     const char *drain_failure; /* why its last drain failed, with the hook's last lines. Since level 7 */
+    const char **start_after;  /* as in its manifest; it causes no report. Since level 7 */
+    size_t start_after_count;
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {
@@ -216,7 +219,8 @@ struct evidence {
     /* Since level 5: */
     bool expects_recycling; /* there were clean exits before the offer, too */
     uint64_t paused_ms;     /* `healthy_ms` while a worker restarts after one */
-    uint64_t down_ms; /* since when it is down, not counting short runs between crashes. Since level 6 */
+    uint64_t down_ms;    /* since when it is down, not counting short runs between crashes. Since level 6 */
+    uint64_t failing_ms; /* since when its own worker fails its requests; 0: it doesn't. Since level 7 */
 };
 
 /** What a host had of an artifact while it was ahead. */

@@ -86,6 +86,8 @@ static void take_waits(struct host_artifact *row, const struct host_told *told)
     row->told.waiting_id = told == NULL ? NULL : told->waiting_id;
     row->told.waits = told == NULL ? NULL : told->waits;
     row->told.drain_failure = told == NULL ? NULL : told->drain_failure;
+    row->told.start_after = told == NULL ? NULL : told->start_after;
+    row->told.start_after_count = told == NULL ? 0 : told->start_after_count;
     row->told.restart = (struct host_restart_end){0};
 }
 

@@ -154,7 +154,9 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
         json_object_set_new(offer, "despite_drain", json_true());
     if (wish.despite_window)
         json_object_set_new(offer, "despite_window", json_true());
-    if (wish.no_rollback)
+    if (wish.is_final && is_rollback)
+        json_object_set_new(offer, "final", json_true());
+    if (wish.no_rollback || (wish.is_final && !is_rollback)) /* so the agent doesn't return from a fix */
         json_object_set_new(offer, "no_rollback", json_true());
     if (text_same(row->version, HOST_NO_VERSION))
         json_object_set_new(offer, "remove", json_true());
@@ -218,6 +220,9 @@ static const char *add_retry(struct reader reader, const struct host *host, cons
         json_object_set_new(offer, "retry", json_true());
     if (wish.retry_is_rescue)
         require_lease(host, row, offer);
+    if (wish.retry_is_rescue && reader_meta(reader)->level >= LEVEL_7)
+        json_object_update_new(offer, json_pack("{s:b, s:b, s:b}", "is_older", wish.retry_is_older, "has_run",
+                                                wish.retry_is_older, "despite_window", true));
     if (wish.retry_is_one_way)
         json_object_set_new(offer, "no_rollback", json_true());
     json_array_append_new(out->offers, offer);

@@ -280,11 +280,45 @@ static void end_turn(struct apply *apply, const struct host *host, struct host_a
     row->holds_restart = false;
 }
 
+/* If all other hosts fail their requests too, the restart isn't the cause. */
+static bool fails_alone(struct apply *apply, const struct host *host, const struct host_artifact *row)
+{
+    struct restart self;
+    if (standing_failing_ms(host, row) == 0 ||
+        !restart_read(apply_reader(apply), row->told.name, apply->arena, &self))
+        return false;
+    const struct peers peers = {
+        .reader = apply_reader(apply), .host_id = host->host_id, .restart = &self.request};
+    const struct peer_rates rates = peers_find_rates(&peers, NULL);
+    return rates.any_answers || !rates.any_fails;
+}
+
+/* A restart that has stopped for lack of a witness tries again, without the override that a person's `resume` would give. */
+static void note_return(struct apply *apply, const struct host *host, const struct host_artifact *row)
+{
+    struct restart self;
+    if (!level_rules(apply->level)->awaits_silent || row->restart_id != NULL ||
+        standing_of(host, row) != STANDING_UP ||
+        !restart_read(apply_reader(apply), row->told.name, apply->arena, &self) || self.spared == NULL ||
+        !restart_concerns(&self.request, host) || text_same(self.spared, host->host_id))
+        return;
+    self.phase = RESTART_RUNNING;
+    self.is_blocked = true;
+    self.has_stopped_itself = false;
+    self.why_stopped = self.spared = NULL;
+    self.despite_down_ms = 0;
+    record_event(apply, &self, EVENT_FLEET_RESTART_RESUMED, "resume", AUDIT_SUCCESS,
+                 arena_printf(apply->arena, "%s is back", host->host_id));
+    save(apply, &self);
+    restart_wake(apply, row->told.name);
+}
+
 void restart_hear(struct apply *apply, struct host *host, const struct host_report *report,
                   const bool *was_pending)
 {
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
+        note_return(apply, host, row);
         if (row->restart_id == NULL)
             continue;
         const struct host_told *told = host_told_of(report, row->told.name);
@@ -294,6 +328,10 @@ void restart_hear(struct apply *apply, struct host *host, const struct host_repo
                  row->lease == LEASE_HARMFUL && !lease_awaits_switch(host, row))
             end_turn(apply, host, row, HOST_RESTART_FAILED,
                      arena_printf(apply->arena, "%s has gone down there since", row->harmed));
+        else if (host_restart_has_ended(row, told) && told->restart.outcome == HOST_RESTARTED &&
+                 fails_alone(apply, host, row))
+            end_turn(apply, host, row, HOST_RESTART_FAILED,
+                     "its new worker passes its probe, but fails over 20 % of its requests");
         else if (host_restart_has_ended(row, told))
             end_turn(apply, host, row, told->restart.outcome, told->restart.detail);
         else if (restart_obstacle(host) != NULL)
@@ -398,8 +436,25 @@ static bool has_had_turn(const struct restart *self, const char *host_id)
            (self->after != NULL && strcmp(host_id, self->after) <= 0);
 }
 
+static bool is_silent(struct apply *apply, const char *host_id, const char *artifact)
+{
+    struct host host;
+    return level_rules(apply->level)->awaits_silent &&
+           host_read(apply_reader(apply), host_id, apply->arena, &host) &&
+           standing_of(&host, NULL) != STANDING_DRAINED &&
+           evidence_is_overdue(&host, host_artifact(&host, artifact), apply->time_ms, BUDGET_ANSWER_MS);
+}
+
+static bool is_failing(struct apply *apply, const char *host_id, const char *artifact)
+{
+    const struct host_artifact *row =
+        host_read_artifact(apply_reader(apply), host_id, artifact, apply->arena);
+    return row != NULL && row->evidence.failing_ms != 0;
+}
+
 /* The host that is in the way goes first, since a restart may be its cure. Otherwise a person decides. */
-static void clear_way(struct restart_budget *budget, struct restart *self, const struct turn *turn)
+static void clear_way(struct restart_budget *budget, struct restart *self, const char *host_id,
+                      const struct turn *turn)
 {
     struct apply *apply = budget->apply;
     uint32_t next = 0;
@@ -413,12 +468,21 @@ static void clear_way(struct restart_budget *budget, struct restart *self, const
         self->early[self->early_count++] = culprit;
         return;
     }
-    if (turn->rule == TURN_WITNESS) {
+    if (turn->rule == TURN_WITNESS && is_silent(apply, culprit, self->request.artifact)) {
         self->despite_down_ms = apply->time_ms;
+        self->spared = host_id;
         why = arena_printf(apply->arena,
-                           "a worker is down on %s, and the next host is the last one that serves; resuming "
-                           "restarts it, so the service is down meanwhile",
+                           "%s doesn't answer, and the next host is the last one that serves; it continues "
+                           "when a host returns. "
+                           "Resuming restarts that host now, so the service is down meanwhile",
                            culprit);
+    } else if (turn->rule == TURN_WITNESS) {
+        self->despite_down_ms = apply->time_ms;
+        why = arena_printf(
+            apply->arena,
+            "a worker %s on %s, and the next host is the last one that serves; resuming "
+            "restarts it, so the service is down meanwhile",
+            is_failing(apply, culprit, self->request.artifact) ? "fails its requests" : "is down", culprit);
     } else if (turn->rule == TURN_PARTNERS) {
         self->awaits_partner = apply->level >= LEVEL_6;
         why = arena_printf(
@@ -454,7 +518,7 @@ static void admit_held_hosts(struct restart_budget *budget, struct restart *self
         if (turn.verdict == TURN_GO)
             host_write(apply, &host);
         apply_part_end(apply, &part);
-        clear_way(budget, self, &turn);
+        clear_way(budget, self, self->turns[i], &turn);
     }
 }
 
@@ -479,7 +543,7 @@ static void give_turns(struct apply *apply, struct restart *self, uint32_t *look
         if (meeting.obstacle != NULL)
             restart_name(&self->skipped, host_id, meeting.obstacle, apply->arena);
         self->after = meeting.turn.verdict == TURN_GO ? host_id : self->after;
-        clear_way(&budget, self, &meeting.turn);
+        clear_way(&budget, self, host_id, &meeting.turn);
     }
     save(apply, self);
     restart_budget_done(&budget);
@@ -621,7 +685,8 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, e
         apply_refuse(apply, RESULT_RESTART_NOT_FOUND, "there is no restart of \"%s\"", verb->artifact);
         return;
     }
-    if (restart.phase != from) {
+    if (restart.phase != from &&
+        restart.spared == NULL) { /* one that would continue by itself can still be stopped */
         apply_refuse(apply, RESULT_RESTART_PHASE, "the restart of \"%s\" is %s; only one that is %s can %s",
                      verb->artifact, restart_phase_names[restart.phase], restart_phase_names[from], action);
         return;
@@ -630,6 +695,7 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, e
         return;
     restart.phase = to;
     restart.has_stopped_itself = restart.awaits_partner = false;
+    restart.spared = NULL;
     restart.why_stopped =
         stops ? arena_printf(apply->arena, "%s stopped it: %s", apply->principal, verb->reason) : NULL;
     if (stops)

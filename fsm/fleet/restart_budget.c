@@ -68,6 +68,7 @@ struct turn restart_budget_judge(struct restart_budget *self, const struct resta
                                    .peers = {apply_reader(apply), host->host_id,
                                              self->count > 0 ? self->plans : NULL, &restart->request},
                                    .limit = restart->request.max_parallel,
+                                   .began_ms = restart->started_ms,
                                    .despite_down_ms = restart->despite_down_ms,
                                    .despite[TURN_PARTNERS] = restart->request.despite_one_per,
                                    .switching = self->switching + restart->out_count,

@@ -59,6 +59,7 @@ static const struct field restart_fields[] = {
     ROW(restart, despite_down_ms, FIELD_U64, .level = LEVEL_6),
     ROW(restart, has_stopped_itself, FIELD_BOOL, .level = LEVEL_6),
     ROW(restart, awaits_partner, FIELD_BOOL, .level = LEVEL_6),
+    ROW(restart, spared, FIELD_NAME, .level = LEVEL_7),
 };
 const struct schema restart_schema = SCHEMA("restart record", struct restart, restart_fields);
 

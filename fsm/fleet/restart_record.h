@@ -51,6 +51,7 @@ struct restart {
         despite_down_ms; /* once resumed, it passes hosts that have been down since then. Since level 6 */
     /* Why it has stopped. Since level 6: */
     bool has_stopped_itself, awaits_partner;
+    const char *spared; /* the last host that serves, while the others are silent. Since level 7 */
 };
 extern const struct schema restart_schema, restart_request_schema;
 

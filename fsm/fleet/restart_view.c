@@ -10,6 +10,7 @@
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/turns/levels.h"
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 
@@ -19,8 +20,10 @@ json_t *restart_order_json(struct reader reader, const struct host_artifact *row
     if (row->restart_id == NULL || !restart_read(reader, row->told.name, arena, &restart) ||
         restart.phase != RESTART_RUNNING)
         return NULL;
-    return json_pack("{s:s, s:s, s:I}", "restart_id", row->restart_id, "name", row->told.name,
-                     "healthy_seconds", (json_int_t)restart.request.healthy_seconds);
+    const bool awaits_rate = level_rules(reader_meta(reader)->level)->watches_rates && restart.restarted == 0;
+    return json_pack("{s:s, s:s, s:I, s:o*}", "restart_id", row->restart_id, "name", row->told.name,
+                     "healthy_seconds", (json_int_t)restart.request.healthy_seconds, "awaits_rate",
+                     awaits_rate ? json_true() : NULL);
 }
 
 /* --- for people --- */

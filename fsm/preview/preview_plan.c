@@ -334,6 +334,9 @@ static void say_choices(struct telling *self, const struct plan *before, const c
         preview_say(self, "Hosts that have failed or are down no longer count, so further hosts will stop.");
     if (request->despite_one_per)
         preview_say(self, "A host will stop while another of its group is down, which can cost a quorum.");
+    if (request->is_final)
+        preview_say(self,
+                    "The version never starts again, so a host on which the earlier one fails stays down.");
     if (request->despite_window)
         preview_say(self, "Hosts that are down will switch outside their window.");
     if (request->with_plan_count > 0)

@@ -68,8 +68,8 @@ FIXED = {
     "whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1",
     "whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
-    "explore_three_hosts": "sim-whole --scenario explore --seeds 1..126",
-    "explore_two_hosts": "sim-whole --scenario explore --seeds 127..252",
+    "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
+    "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
     "whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1",
     "whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2",
 }

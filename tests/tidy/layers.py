@@ -23,7 +23,8 @@ ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/agents.", "fsm/fleet/host_row
                  "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/rollout/turns/standing.", "fsm/rollout/turns/levels.",
                  "fsm/fleet/lease.", "fsm/fleet/maintenance.", "fsm/fleet/host_offer.",
                  "fsm/rollout/record/", "fsm/fleet/restart_record.", "fsm/rollout/storage/", "fsm/rollout/older/old_rules.",
-                 *(f"fsm/rollout/{name}/" for name in "gates turns wanted stages hosts progress older policy commands monitor".split()),
+                 "fsm/rollout/gates/", "fsm/rollout/turns/", "fsm/rollout/wanted/", "fsm/rollout/older/level_6.", "fsm/rollout/wanted/rescue.",
+                 *(f"fsm/rollout/{name}/" for name in "stages hosts progress older policy commands monitor".split()),
                  "fsm/fleet/", "fsm/rollout/view/", "fsm/rollout/rollback/", "fsm/fleet/adoption_view.", "fsm/fleet/host_view."]
 
 # What a folder may include besides base/ and itself: folders, or single headers. The longest path that fits a file counts.

@@ -33,6 +33,7 @@ struct sim_host {
     bool must_replay;       /* a log, so that starts take 130 s until one has ended */
     bool has_jobs;          /* its `hold` says so */
     uint32_t crash_percent; /* of its agent, after each action */
+    bool is_removed;        /* from the fleet, by a person */
     bool is_offline, gone;  /* gone: offline for good */
 
     /* Its agent. */
@@ -69,7 +70,9 @@ struct fleet {
     uint64_t streams_break_until_ms; /* they often break in the middle of an event */
     bool starts_empty;               /* new hosts run nothing */
     bool has_files;                  /* PROGRAM_WEB has no worker */
+    bool app_needs_web;              /* and its `start_after` says so */
     bool has_only_current_agents;
+    bool poisons_workers; /* those that start now answer with errors, as after a wrong password */
     bool resets_switches;
     bool reports_usage;                 /* workers have a latency, so releases look for signs */
     uint64_t cold_ms;                   /* for which every worker is slow after its start */

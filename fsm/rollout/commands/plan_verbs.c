@@ -9,6 +9,7 @@
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/older/level_6.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/record.h"
@@ -146,6 +147,7 @@ bool plan_cancel(struct apply *apply, struct plan *plan, const char *reason, str
     if (plan->stages[plan->current].phase == STAGE_OPEN)
         plan_close_stage(apply, plan, STAGE_HALTED);
     plan->halted = false;
+    plan->budget.may_rescue |= apply->level >= LEVEL_7 && budget_applies(plan);
     plan_enter(apply, plan, PLAN_EVENT_CANCEL);
     plan_tell_all_nodes(apply, plan);
     record_phase(apply, plan, PLAN_EVENT_CANCEL, "cancel", reason, verdict->previous_phase);
@@ -315,6 +317,13 @@ static bool recover_permit(struct apply *apply, const struct plan *plan, const s
                           PRUNED_RECOVERY_FORMAT, plan->plan_id);
         return false;
     }
+    const bool keeps = request->policy == REVERT_KEEP;
+    if ((request->is_final && (!rollback || keeps)) || (keeps && plan->budget.is_final)) {
+        apply_refuse_field(
+            apply, "final",
+            "a final rollback takes the version from every host, so it can't be kept or retried");
+        return false;
+    }
     if (request->strategy == RECOVER_SKIP_FAILED &&
         (!plan_freeze_permit(apply, apply_reader(apply), plan) || !plan_skip_permit(apply, plan)))
         return false;
@@ -395,17 +404,14 @@ static bool only_amends(const struct plan *plan, const struct plan_recover *requ
            (plan->revert.state == REVERT_RUNNING || plan->revert.state == REVERT_DONE);
 }
 
-/* A person who repeats an automatic rollback, or gives it up, has made no decision against the version. */
-static bool is_own_decision(const struct plan *plan, const struct plan_recover *request)
-{
-    if (plan->phase != PLAN_ROLLED_BACK)
-        return !plan_was_moved_automatically(plan);
-    return request->despite_no_rollback || (!plan_is_withdrawn(plan) && request->policy != REVERT_KEEP);
-}
-
 static void roll_back(struct apply *apply, struct plan *plan, const struct plan_recover *request)
 {
-    plan->budget.may_rescue &= !is_own_decision(plan, request);
+    if (apply->level < LEVEL_7)
+        plan->budget.may_rescue &= level_6_keeps_rescue(plan, request);
+    else /* a person's undo at level 6 was promised to be final */
+        plan->budget.may_rescue |=
+            budget_applies(plan) && (!plan_is_withdrawn(plan) || request->policy == REVERT_KEEP);
+    plan->budget.is_final |= request->is_final;
     plan->despite_no_rollback |= request->despite_no_rollback;
     if (only_amends(plan, request)) {
         plan->revision++;

@@ -358,7 +358,8 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     plan->stages[node->stage].counts.harmed += (uint64_t)harmed - node->harmed;
     seat->changed |= node->harmed != harmed;
     node->harmed = harmed;
-    if (failure == NULL || node->has_failed || guard->harm != NULL || guard_excuse_failure(seats, seat))
+    if (failure == NULL || node->has_failed || guard->harm != NULL ||
+        guard_excuse_failure(apply, seats, seat))
         return;
     node->has_failed = seat->changed = true;
     guard->failures++;
@@ -369,7 +370,7 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
              guard->failures * 100 > (100 - GUARD_PROVEN_PERCENT) * guard_count_reached(plan))
         guard->harm = arena_printf(plan->arena, "it failed on %" PRIu64 " hosts, such as %s: %s",
                                    guard->failures, node->node_id, failure);
-    plan->budget.may_rescue = apply->level >= LEVEL_6 && guard->harm != NULL && budget_applies(plan);
+    plan->budget.may_rescue = apply->level == LEVEL_6 && guard->harm != NULL && budget_applies(plan);
 }
 
 /* Looks are counted rather than time, and a late look starts the count over: while the cluster is down, no host can answer.

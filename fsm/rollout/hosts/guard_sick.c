@@ -1,10 +1,13 @@
-/* Hosts that prove nothing about a release: they were sick before it and still are, or they have never answered it.
- * Such a host is in no stage until it recovers, so it neither fills a quota nor fails the release. Since level 6. */
+/* Hosts that prove nothing about a release: the earlier version fails there too, or they have never answered. Since level 6.
+ *
+ * One that was down when its turn began is in no stage until it recovers, so it neither fills a quota nor fails the release. One that
+ * was serving keeps its place, and its failure counts as soon as the earlier version serves again. */
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/older/level_6.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/turns/standing.h"
@@ -28,13 +31,14 @@ static bool has_other_hosts(const struct plan *plan)
            (plan->guard.spec.canary != NULL && guard_count_live(plan) > 1);
 }
 
-/* Such a worker is up in some reports, but can never prove a version. That doesn't explain a hook that fails. */
+static bool serves_steadily(const struct seats *seats, uint64_t now_ms)
+{
+    return standing_last(&seats->host, seats->row) == STANDING_UP && !standing_is_shaky(seats->row, now_ms);
+}
+
 static bool still_crashes(const struct seats *seats, const struct plan *plan)
 {
-    const struct host_artifact *row = seats->row;
-    return version_same(row->plan_id, plan->plan_id) && evidence_was_failing(row, row->told.name) &&
-           host_last_status(row).failure != FAILURE_HOOK &&
-           (row->told.restarts > 0 || host_last_status(row).failure == FAILURE_CRASH);
+    return seats->level < LEVEL_7 && level_6_still_crashes(seats, plan);
 }
 
 /* A canary that couldn't leave the version isn't replaced. If no host serves, neither is the last of the first tries. */
@@ -65,15 +69,31 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
     return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) && can_be_sick(seats) &&
            seats->row->harmed == NULL &&
            (standing_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
+            (seats->level >= LEVEL_7 && seat->node.budget.was_down && seat->node.state == NODE_FAILED &&
+             standing_is_down(&seats->host, seats->row)) ||
             still_crashes(seats, plan));
 }
 
-bool guard_excuse_failure(const struct seats *seats, struct seat *seat)
+/* The host is going back, or has, and doesn't serve there. */
+static bool fails_on_earlier_version(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
+{
+    const struct host_status status = host_last_status(seats->row);
+    return seats->level >= LEVEL_7 && applies(seats, seat->plan) && !host_row_has_nothing(seats->row) &&
+           !serves_steadily(seats, now_ms) &&
+           (status.activity == ACTIVITY_RETURNING ||
+            !version_same(status.version, seat->plan->artifact.version));
+}
+
+bool guard_excuse_failure(const struct apply *apply, const struct seats *seats, struct seat *seat)
 {
     const bool was_sick = was_sick_before(seats, seat);
     if (was_sick && seat->node.state == NODE_FAILED && !seat->node.budget.failed_while_sick)
         seat->node.budget.failed_while_sick = seat->changed = true;
-    return was_sick;
+    if (standing_is_shaky(seats->row, apply->time_ms) &&
+        seats->level >= LEVEL_7) /* no report says that it has stopped crashing */
+        seat->plan->budget.look_ms =
+            plan_earlier(seat->plan->budget.look_ms, apply->time_ms + EVIDENCE_STEADY_MS);
+    return was_sick || fails_on_earlier_version(seats, seat, apply->time_ms);
 }
 
 static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)

@@ -87,7 +87,8 @@ static void close_budget(struct apply *apply, const struct lineup *self, struct 
     const bool seeks_canary = apply->level >= LEVEL_6 && plan_is_guarded(plan) &&
                               plan->phase == PLAN_ACTIVE && plan->guard.canary == NULL;
     if (budget_count_switching(plan) + budget_count_unserved(plan) + budget->slots[SLOT_PREPARING] == 0 &&
-        plan->one_per == NULL && budget->spared == NULL && !seeks_canary)
+        plan->one_per == NULL && budget->spared == NULL && !seeks_canary &&
+        (budget->doubted_ms == 0 || apply->level < LEVEL_7))
         budget->look_ms = 0;
     budget->wary_ms = apply->time_ms < budget->wary_ms ? budget->wary_ms : 0;
     budget->look_ms = plan_earlier(budget->look_ms, budget->wary_ms);

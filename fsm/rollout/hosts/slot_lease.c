@@ -54,20 +54,22 @@ static void grant_lease(const struct slots *self)
 
 /* --- a lease for a rescue --- */
 
-/* Without its old offer, a host that comes up waits for the rollback like any other on that version. */
+/* Without its old offer, a host that comes up waits for the rollback like any other on that version.
+ * One that goes to an older version keeps its offer, which it gives up. */
 static void judge_rescue(const struct slots *self)
 {
     const struct seats *seats = self->seats;
-    struct plan *plan = rescue_find_plan(seats, host_last_status(seats->row).version);
-    if (plan == NULL)
+    const struct rescue rescue = rescue_find(seats, host_last_status(seats->row).version, 0);
+    struct plan *plan = rescue.plan;
+    if (rescue.version == NULL)
         return;
     const enum rescue_verdict verdict =
-        rescue_judge(apply_reader(self->apply), plan, seats, self->apply->time_ms);
+        rescue_judge(apply_reader(self->apply), &rescue, seats, self->apply->time_ms);
     if (verdict == RESCUE_LATER)
         return;
     if (verdict == RESCUE_IN_DOUBT && plan->budget.doubted_ms == 0)
         plan->budget.doubted_ms = self->apply->time_ms;
-    if (seats->row->offer_id != NULL)
+    if (seats->row->offer_id != NULL && !rescue.is_older)
         (void)host_offer(self->apply, seats->host.host_id, self->artifact, NULL, NULL, HOST_ACTIVATE);
     grant_lease(self);
 }

@@ -10,6 +10,7 @@
 #include "fsm/rollout/turns/standing.h"
 
 #define RECALL_MS            60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
+#define RATE_MAX_MS          60000u /* for the error rate of a rollback's first host */
 #define WARY_MS              60000u /* in which a short outage ends */
 #define QUICK_LOOK_HOSTS_MAX 1000u  /* each look takes a round through all hosts */
 
@@ -70,10 +71,32 @@ static bool has_harmed_neighbour(const struct slots *self)
     return row != NULL && row->harmed != NULL && !is_down_everywhere(self, row->harmed);
 }
 
+/* It answered its requests before a rollback's turn and fails them since, while hosts that haven't switched answer theirs. */
+static bool fails_since_rollback(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    const uint64_t failing_ms = standing_failing_ms(&seats->host, seats->row);
+    for (const struct seat *seat = seats->all; failing_ms != 0 && seat < seats->all + seats->count; seat++) {
+        struct plan *plan = seat->plan;
+        const struct peers peers = {
+            .reader = apply_reader(self->apply), .host_id = seats->host.host_id, .plan = plan};
+        if (!seat->there || !seat->node.budget.had_answered || plan->revert.state != REVERT_RUNNING ||
+            plan->budget.despite_down_ms > failing_ms || seats->row->action != HOST_REVERT ||
+            version_same(seats->is.on, plan->artifact.version) ||
+            !peers_find_rates(&peers, plan->artifact.version).any_answers)
+            continue;
+        plan->budget.look_ms = plan_earlier(
+            plan->budget.look_ms, self->apply->time_ms + BUDGET_ANSWER_MS); /* they may fail too by then */
+        return true;
+    }
+    return false;
+}
+
 static bool is_down(const struct slots *self)
 {
     return standing_is_down(&self->seats->host, self->seats->row) ||
-           standing_is_shaky(self->seats->row, self->apply->time_ms) || has_harmed_neighbour(self);
+           standing_is_shaky(self->seats->row, self->apply->time_ms) || has_harmed_neighbour(self) ||
+           fails_since_rollback(self);
 }
 
 static bool is_overdue(const struct slots *self, uint64_t patience_ms)
@@ -203,6 +226,25 @@ static bool has_stayed_as_it_was(const struct slots *self, enum slot to)
     const struct node_budget *own = &self->holder->node.budget;
     return self->rules->excuses_sick_host &&
            (own->had_no_stake ? to != SLOT_NONE : own->was_down && to == SLOT_EXCUSED);
+}
+
+bool slots_await_rate(struct apply *apply, const struct plan *plan)
+{
+    const struct plan_budget *budget = &plan->budget;
+    struct monitor_counts counted = {0};
+    struct plan_node node;
+    struct host host;
+    if (budget->canary == NULL || apply->time_ms >= budget->arrived_ms + RATE_MAX_MS ||
+        !plan_node_read(apply_reader(apply), plan, budget->canary, apply->arena, &node) ||
+        !node.budget.had_requests || !host_read(apply_reader(apply), budget->canary, apply->arena, &host))
+        return false;
+    const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
+    if (row == NULL || !evidence_count_requests(&host, row, &counted) ||
+        counted.requests >= USAGE_REQUESTS_MIN)
+        return false;
+    if (row->evidence.asked == 0)
+        evidence_ask(apply, budget->canary, plan->artifact.name);
+    return true;
 }
 
 static void follow_canary(const struct slots *self, enum slot from, enum slot to)
@@ -479,6 +521,10 @@ void slots_take(struct slots *self, struct seat *seat)
     seat->node.budget.was_down = !is_up && (was_out ? before.was_down : !is_out_for_restart(self, plan));
     seat->node.budget.had_no_stake =
         self->rules->excuses_sick_host && standing_last(&seats->host, seats->row) > STANDING_PARTLY_UP;
+    seat->node.budget.had_answered = self->rules->watches_rates && is_up && plan_is_withdrawn(plan) &&
+                                     standing_failing_ms(&seats->host, seats->row) == 0;
+    seat->node.budget.had_requests =
+        seat->node.budget.had_answered && evidence_find_baseline(&seats->host, seats->row).usage.requests > 0;
     seat->changed = true;
     if (seat->node.budget.slot == SLOT_AWAY || !budget_is_limited(plan, seat->node.stage))
         return;

@@ -8,6 +8,7 @@
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/turns/standing.h"
+#include "fsm/rollout/wanted/rescue.h"
 
 static enum slot find_slot(const struct slots *self)
 {
@@ -29,6 +30,19 @@ static bool has_down_worker(const struct host *host)
     return false;
 }
 
+/* While a rollback's destination serves nowhere, a host gets a minute to start its version after a reboot or an undrain. */
+static bool is_starting_again(const struct slots *self, struct plan *plan)
+{
+    const struct seats *seats = self->seats;
+    const uint64_t now_ms = self->apply->time_ms;
+    if (!self->rules->keeps_rescued || plan->budget.doubted_ms == 0 ||
+        (!maintenance_awaits_start(&seats->host, seats->row) &&
+         standing_is_down_since(&seats->host, seats->row, now_ms - RESCUE_PATIENCE_MS)))
+        return false;
+    plan->budget.look_ms = plan_earlier(plan->budget.look_ms, now_ms + BUDGET_ANSWER_MS);
+    return true;
+}
+
 enum claim slots_find_claim(const struct slots *self, const struct seat *seat)
 {
     const struct host *host = &self->seats->host;
@@ -36,9 +50,12 @@ enum claim slots_find_claim(const struct slots *self, const struct seat *seat)
         return CLAIM_SERVING;
     if (standing_last(host, self->seats->row) <=
         (self->rules->counts_readers ? STANDING_PARTLY_UP : STANDING_UP)) {
-        const bool goes_first = budget_only_spares(seat->plan) && has_down_worker(host);
+        const bool goes_first = budget_only_spares(seat->plan) &&
+                                (has_down_worker(host) || standing_failing_ms(host, self->seats->row) != 0);
         return find_slot(self) == SLOT_DOWN || goes_first ? CLAIM_OUT : CLAIM_SERVING;
     }
+    if (is_starting_again(self, seat->plan))
+        return CLAIM_SERVING;
     /* A worker that is being restarted is about to serve, and one that can't be probed may do so now. */
     const bool is_dead = plan_is_withdrawn(seat->plan) &&
                          host_last_status(self->seats->row).activity != ACTIVITY_RESTARTING &&
@@ -56,7 +73,8 @@ static bool needs_no_slot(const struct slots *self, const struct seat *seat, enu
 {
     if (seat->plan->budget.is_paused)
         return false;
-    if (maintenance_awaits_start(&self->seats->host, self->seats->row) && seat->plan->budget.failed == NULL)
+    if (maintenance_awaits_start(&self->seats->host, self->seats->row) && seat->plan->budget.failed == NULL &&
+        !is_starting_again(self, seat->plan))
         return true; /* or it would start a version that it should have left */
     if (is_on_its_way(self))
         return claim != CLAIM_SERVING && standing_last(&self->seats->host, self->seats->row) != STANDING_UP;

@@ -40,6 +40,9 @@ bool slots_must_reenter(const struct slots *self);
 bool slots_is_away(const struct slots *self);
 void slots_ask_host(const struct slots *self);
 
+/** Must a rollback watch its first host for longer, since that has too few requests for a rate? Then the host is asked again. */
+bool slots_await_rate(struct apply *apply, const struct plan *plan);
+
 /* --- slot_lease.c --- */
 
 /** Answers the host's request for a lease, if it makes one: it gets the lease, has to ask again, or loses its slot. */

@@ -2,9 +2,12 @@
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
+
+#define RATE_LOOK_MS 1000u
 
 /* Each is rechecked, and gets its turn if the plan is still what it waits for. A plan so old that it decides nothing any
  * more lets its hosts wait no longer. */
@@ -77,8 +80,8 @@ static void run_timers(struct apply *apply, struct plan *plan)
     if (plan->pool == NULL) /* no round would end its waits */
         own->others = (struct budget_others){0};
     if (own->canary_ms != 0 && own->canary_ms <= apply->time_ms) {
-        own->canary = NULL;
-        own->canary_ms = 0;
+        own->canary = slots_await_rate(apply, plan) ? own->canary : NULL;
+        own->canary_ms = own->canary != NULL ? apply->time_ms + RATE_LOOK_MS : 0;
     }
     if (own->look_ms == 0 || own->look_ms > apply->time_ms)
         return;

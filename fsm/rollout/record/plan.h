@@ -214,6 +214,7 @@ struct plan_recover { /* rollout.recover */
     bool despite_way_back;
     bool despite_down, despite_one_per; /* in a rollback that is under way, these change nothing else */
     bool despite_window;
+    bool is_final;           /* since level 7 */
     const char **with_plans; /* older plans of the same undo */
     size_t with_plan_count;
 };

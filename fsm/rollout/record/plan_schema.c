@@ -187,6 +187,8 @@ static const struct field recover_fields[] = {
         .help = "other plans of the artifact to roll back in the same step, within one budget"),
     ROW(plan_recover, despite_window, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
         .help = "hosts that are down no longer wait for their window"),
+    ROW_AS(plan_recover, is_final, "final", FIELD_BOOL, .omit_empty = true, .level = LEVEL_7,
+           .help = "of a rollback: no host returns to the version, even if nothing else starts there"),
 };
 const struct schema plan_recover_schema = SCHEMA("recover", struct plan_recover, recover_fields);
 

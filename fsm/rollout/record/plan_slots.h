@@ -39,8 +39,10 @@ struct node_budget {
     bool was_down;          /* before this switch, and not because of us */
     bool had_no_stake;      /* in this switch, whatever had taken it down. Since level 6 */
     bool failed_while_sick; /* so its last failure is no evidence, also after it recovers. Since level 6 */
-    bool is_silent;         /* only in the scope of a guarded plan */
-    uint32_t list;          /* enum claim */
+    bool had_answered,
+        had_requests; /* before its turn in a rollback: it was up and not failing; and in use. Since level 7 */
+    bool is_silent;   /* only in the scope of a guarded plan */
+    uint32_t list;    /* enum claim */
     uint64_t list_stage, group; /* where it waits */
     uint64_t since_ms;          /* the moment of its last change of slot, unless that began a switch */
     uint64_t
@@ -80,10 +82,11 @@ struct plan_budget {
     uint64_t despite_down_ms; /* hosts that have been down since this moment spare no other */
     uint64_t sick_tries;      /* first hosts that were down before their try, and have stayed so */
     bool despite_drain, despite_window;
-    bool may_rescue;     /* workers that were down caused its rollback (wanted/rescue.h) */
-    bool can_rescue;     /* and a stranded host has an agent that will ask to return */
-    uint64_t wary_ms;    /* until when half of its hosts then stay behind; 0: they don't */
+    bool may_rescue;  /* hosts may return to its version (wanted/rescue.h); at level 6, only after crashes */
+    bool can_rescue;  /* and a stranded host has an agent that will ask to return */
+    uint64_t wary_ms; /* until when half of its hosts then stay behind; 0: they don't */
     uint64_t doubted_ms; /* since when stranded hosts return to its version; 0: they don't */
+    bool is_final;       /* its version must never start again. Since level 7 */
 };
 
 extern const struct schema node_budget_schema, plan_budget_schema;

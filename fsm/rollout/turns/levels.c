@@ -2,17 +2,17 @@
 
 #include "base/levels.h"
 
+#define SINCE_LEVEL_6                                                                                        \
+    .has_budget = true, .has_leases = true, .has_witness = true, .counts_readers = true,                     \
+    .excuses_sick_host = true, .keeps_slots = true, .awaits_canary = true
+
 const struct level_rules *level_rules(uint64_t level)
 {
     static const struct level_rules rows[] = {
         [LEVEL_5] = {.has_budget = true},
-        [LEVEL_6] = {.has_budget = true,
-                     .has_leases = true,
-                     .has_witness = true,
-                     .counts_readers = true,
-                     .excuses_sick_host = true,
-                     .keeps_slots = true,
-                     .awaits_canary = true},
+        [LEVEL_6] = {SINCE_LEVEL_6},
+        [LEVEL_7] = {SINCE_LEVEL_6, .awaits_silent = true, .lets_down_first = true, .knows_strangers = true,
+                     .keeps_rescued = true, .watches_rates = true},
     };
-    return &rows[level < LEVEL_6 ? level : LEVEL_6];
+    return &rows[level < LEVEL_7 ? level : LEVEL_7];
 }

@@ -12,6 +12,11 @@ struct level_rules {
     bool excuses_sick_host; /* one that was down before its try says nothing about a rollback's destination */
     bool keeps_slots;       /* through an agent's own retries, and through a pause */
     bool awaits_canary;     /* that was removed, and may enrol again */
+    bool awaits_silent;     /* peers, in a release or a restart */
+    bool lets_down_first;   /* hosts that are down go before the last one that serves, whatever the limit */
+    bool knows_strangers;   /* artifacts that don't name each other hold each other up less */
+    bool keeps_rescued;     /* hosts on their version, while the rollback's destination serves nowhere */
+    bool watches_rates;     /* of the first host of a rollback or a restart */
 };
 
 const struct level_rules *level_rules(uint64_t level);

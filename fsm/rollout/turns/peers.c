@@ -137,6 +137,27 @@ bool peers_have_one_left(const struct peers *self)
     return count == 1;
 }
 
+struct rate_search {
+    const char *version;
+    struct peer_rates rates;
+};
+
+static bool note_rate(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct rate_search *self = context;
+    if (standing_of(host, row) == STANDING_UP &&
+        (self->version == NULL || text_same(row->told.version, self->version)))
+        *(standing_failing_ms(host, row) != 0 ? &self->rates.any_fails : &self->rates.any_answers) = true;
+    return !self->rates.any_answers;
+}
+
+struct peer_rates peers_find_rates(const struct peers *self, const char *version)
+{
+    struct rate_search search = {.version = version};
+    peers_visit(self, note_rate, &search);
+    return search.rates;
+}
+
 /* --- partners --- */
 
 static bool ask_partner(struct apply *apply, const struct plan *plan, const char *host_id, uint64_t group,

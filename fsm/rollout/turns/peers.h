@@ -23,6 +23,11 @@ void peers_visit(const struct peers *self, peer_fn *visit, void *context);
 const char *peers_artifact(const struct peers *self);
 /** Does exactly one of them serve? */
 bool peers_have_one_left(const struct peers *self);
+struct peer_rates {
+    bool any_answers, any_fails; /* its requests, of the peers that are up */
+};
+/** @param version  only the peers that have it; NULL: all */
+struct peer_rates peers_find_rates(const struct peers *self, const char *version);
 /** Asks the host's partners under one_per that weren't asked since `fresh_ms`; they are busy until they answer.
  * @return whether there were any. Then the plan has changed */
 bool peers_ask_partners(struct apply *apply, struct plan *plan, const struct host *host, uint64_t fresh_ms);

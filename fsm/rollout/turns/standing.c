@@ -49,3 +49,13 @@ bool standing_is_shaky(const struct host_artifact *row, uint64_t now_ms)
            now_ms < (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) +
                         EVIDENCE_STEADY_MS;
 }
+
+uint64_t standing_failing_ms(const struct host *host, const struct host_artifact *row)
+{
+    for (size_t i = 0; row != NULL && row->told.files && i < host->artifact_count; i++) {
+        const struct host_artifact *other = &host->artifacts[i];
+        if (other->evidence.failing_ms != 0 && evidence_is_reader(&row->told, other->told.name))
+            return other->evidence.failing_ms;
+    }
+    return row != NULL ? row->evidence.failing_ms : 0;
+}

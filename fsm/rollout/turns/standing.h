@@ -24,3 +24,5 @@ bool standing_is_down(const struct host *host, const struct host_artifact *row);
 bool standing_is_down_since(const struct host *host, const struct host_artifact *row, uint64_t time_ms);
 /** Does its worker keep exiting, and has come up only just now? */
 bool standing_is_shaky(const struct host_artifact *row, uint64_t now_ms);
+/** Since when it is up and fails its requests, or a reader of its files does; 0: it doesn't. That lifts no limit. Since level 7. */
+uint64_t standing_failing_ms(const struct host *host, const struct host_artifact *row);

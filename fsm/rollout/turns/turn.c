@@ -151,6 +151,7 @@ static struct turn judge_witness(const struct hearing *self)
                                           .host = request->host,
                                           .fresh_ms = rules->trusts_records ? 0 : self->fresh_ms,
                                           .limit = rules->lasts ? 1 : request->limit,
+                                          .began_ms = rules->lasts ? self->apply->time_ms : request->began_ms,
                                           .despite_down_ms = request->despite_down_ms};
     const struct witness witness = witness_find(&search, self->arena);
     for (uint32_t i = 0; i < witness.unasked.count; i++)

@@ -15,9 +15,9 @@ struct turn_request {
     const struct host *host;
     const struct host_artifact *row;
     struct peers peers;
-    uint64_t limit;           /* of hosts at a time; 0: all */
-    struct plan *grouping;    /* whose one_per holds; NULL: none */
-    uint64_t despite_down_ms; /* as in a search for a witness */
+    uint64_t limit;                     /* of hosts at a time; 0: all */
+    struct plan *grouping;              /* whose one_per holds; NULL: none */
+    uint64_t began_ms, despite_down_ms; /* as in a search for a witness */
     bool despite[TURN_RULE_COUNT];
     /* A plan counts for itself: */
     const struct plan_node *node;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/semver.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
@@ -19,9 +20,12 @@ enum lack { LACK_NONE, LACK_EXCUSED, LACK_AWAITED };
 struct census {
     const struct witness_search *search;
     const struct plan *plan; /* that moves the host; NULL: a restart does */
+    const struct level_rules *rules;
     struct arena *arena;
-    uint64_t now_ms, peers;
-    uint32_t candidates, busy; /* peers that would do if they answered, and once their own turn ends */
+    uint64_t now_ms, began_ms, peers;
+    bool goes_back, is_failing; /* the host that would stop */
+    bool has_untried;           /* peers that are down, and have yet to get this plan's offer */
+    uint32_t candidates, busy;  /* peers that would do if they answered, and once their own turn ends */
     bool is_found;
     enum lack allowed, worst; /* in a witness; among the peers that are none */
     struct witness_names unasked, unasked_busy, down;
@@ -39,6 +43,43 @@ static bool may_stop_unasked(const struct census *self, const struct host_artifa
 {
     return host_row_has_offer(row) && !row->holds_offer && !row->gives_way && row->lease != LEASE_ASKING &&
            (self->plan == NULL || row->offered_ms > self->plan->budget.excused_ms);
+}
+
+/* A full list may have been cut short. */
+static bool may_name(const struct host_told *one, const struct host_told *other)
+{
+    return one->files ? evidence_is_reader(one, other->name)
+                      : one->start_after_count == AGENT_READERS_MAX ||
+                            text_is_listed(one->start_after, one->start_after_count, other->name);
+}
+
+bool witness_are_strangers(const struct host *host, const struct host_artifact *one,
+                           const struct host_artifact *other)
+{
+    return one != NULL && other != NULL && one != other && !text_same(one->harmed, other->told.name) &&
+           !may_name(&one->told, &other->told) && !may_name(&other->told, &one->told) &&
+           semver_meets(host->agent_version, ">=0.7.0");
+}
+
+/* Does another artifact on the peer hold nothing up? It doesn't if it was down before the change, or takes its own turn during a rollback. */
+static bool is_stranger(const struct census *self, const struct host *peer, const struct host_artifact *row,
+                        const struct host_artifact *other)
+{
+    const struct host *host = self->search->host;
+    const bool is_at_work = other->lease == LEASE_HELD || evidence_is_switching(other);
+    return self->rules->knows_strangers &&
+           (is_at_work ? self->goes_back : standing_is_down_since(peer, other, self->began_ms)) &&
+           witness_are_strangers(peer, row, other) &&
+           witness_are_strangers(host, host_artifact(host, row->told.name),
+                                 host_artifact(host, other->told.name));
+}
+
+static bool holds_lease(const struct census *self, const struct host *peer, const struct host_artifact *row)
+{
+    for (size_t i = 0; i < peer->artifact_count; i++)
+        if (peer->artifacts[i].lease == LEASE_HELD && !is_stranger(self, peer, row, &peer->artifacts[i]))
+            return true;
+    return false;
 }
 
 /* Is this row of the peer a worker that is down there, and serves on `host`? */
@@ -71,7 +112,8 @@ static enum lack find_lack(const struct census *self, const struct host *host,
 {
     enum lack lack = LACK_NONE;
     for (size_t i = 0; i < host->artifact_count && lack != LACK_AWAITED; i++)
-        if (is_lacking(self->search->host, host, &host->artifacts[i])) {
+        if (is_lacking(self->search->host, host, &host->artifacts[i]) &&
+            !is_stranger(self, host, row, &host->artifacts[i])) {
             lack = is_left_out(self, host, row, &host->artifacts[i]) ? LACK_EXCUSED : LACK_AWAITED;
             *worker = host->artifacts[i].told.name;
         }
@@ -87,6 +129,24 @@ static bool is_unsteady(const struct host_artifact *row, uint64_t now_ms)
             now_ms < evidence->exited_ms + BUDGET_ANSWER_MS);
 }
 
+/* @return whether the peer is no witness for one of these reasons, which only an override or a rollback's haste lifts */
+static bool rule_out_peer(struct census *self, const struct host *host, const struct host_artifact *row)
+{
+    const uint64_t despite_ms = self->search->despite_down_ms, failing_ms = standing_failing_ms(host, row);
+    bool is_awaited;
+    if (standing_of(host, NULL) == STANDING_DRAINED) /* also while it reboots, it is known not to serve */
+        is_awaited = host->maintenance.since_ms > despite_ms;
+    else if (evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
+        is_awaited = self->rules->awaits_silent && !self->goes_back && despite_ms == 0;
+    else if (failing_ms != 0 && !self->is_failing && !host_row_is_changing(row))
+        is_awaited = failing_ms > despite_ms && !(self->goes_back && failing_ms <= self->began_ms);
+    else
+        return false;
+    if (is_awaited)
+        add_name(&self->down, host, self->arena);
+    return true;
+}
+
 static bool count_peer(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct census *self = context;
@@ -95,15 +155,10 @@ static bool count_peer(void *context, const struct host *host, const struct host
     const enum lack lack = has_stake ? find_lack(self, host, row, &worker) : LACK_NONE;
     const bool is_up = has_stake && lack <= self->allowed,
                is_fresh = !host->answers || row->evidence.answered_ms >= self->search->fresh_ms;
-    const bool is_busy =
-        lease_is_any_held(host) || (is_up && (may_stop_unasked(self, row) || is_unsteady(row, self->now_ms)));
+    const bool is_busy = holds_lease(self, host, row) ||
+                         (is_up && (may_stop_unasked(self, row) || is_unsteady(row, self->now_ms)));
     self->peers++;
-    if (standing_of(host, NULL) == STANDING_DRAINED) { /* also while it reboots, it is known not to serve */
-        if (host->maintenance.since_ms > self->search->despite_down_ms)
-            add_name(&self->down, host, self->arena);
-        return true;
-    }
-    if (evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
+    if (rule_out_peer(self, host, row))
         return true;
     if (!is_up && !is_busy) {
         self->worst = lack > self->worst ? lack : self->worst;
@@ -111,6 +166,8 @@ static bool count_peer(void *context, const struct host *host, const struct host
             self->worker = arena_printf(self->arena, "%s", worker);
         if (has_stake ? lack == LACK_AWAITED : !is_left_out(self, host, row, row))
             add_name(&self->down, host, self->arena);
+        self->has_untried |= !has_stake && self->plan != NULL && row->pin == NULL &&
+                             !text_same(row->plan_id, self->plan->plan_id);
         return true;
     }
     if (!is_fresh && row->evidence.asked == 0)
@@ -124,19 +181,29 @@ static bool count_peer(void *context, const struct host *host, const struct host
 static bool allows_all_at_once(const struct census *self)
 {
     const uint64_t limit = self->search->limit;
-    return self->candidates < WITNESS_NAMES_MAX && limit > self->peers &&
+    const bool lets_down_first = self->rules->lets_down_first && self->has_untried && self->down.count > 0 &&
+                                 self->plan->phase == PLAN_ACTIVE && plan_is_guarded(self->plan) &&
+                                 self->plan->current > 0;
+    return !lets_down_first && self->candidates < WITNESS_NAMES_MAX && limit > self->peers &&
            (self->plan == NULL || limit >= self->plan->node_count);
 }
 
 struct witness witness_find(const struct witness_search *search, struct arena *arena)
 {
     const struct store_meta *meta = reader_meta(search->peers.reader);
-    const struct census empty = {.search = search,
-                                 .plan = search->peers.restart == NULL ? search->peers.plan : NULL,
-                                 .arena = arena,
-                                 .now_ms = meta->time_ms};
+    const struct plan *plan = search->peers.restart == NULL ? search->peers.plan : NULL;
+    const struct census empty = {
+        .search = search,
+        .plan = plan,
+        .rules = level_rules(meta->level),
+        .arena = arena,
+        .now_ms = meta->time_ms,
+        .began_ms = search->began_ms == 0 && plan != NULL ? plan->stages[0].opened_ms : search->began_ms,
+        .goes_back = plan != NULL && plan_is_withdrawn(plan),
+        .is_failing = standing_failing_ms(search->host,
+                                          host_artifact(search->host, peers_artifact(&search->peers))) != 0};
     struct census census = empty;
-    if (level_rules(meta->level)->has_witness && search->limit != 0)
+    if (census.rules->has_witness && search->limit != 0)
         peers_visit(&search->peers, count_peer, &census);
     if (census.candidates + census.busy == 0 &&
         census.worst == LACK_EXCUSED) { /* the artifact itself still needs a witness */
@@ -176,7 +243,7 @@ static bool try_standby(void *context, const struct host *host, const struct hos
     if (self->found.some_peer == NULL)
         self->found.some_peer = arena_printf(self->arena, "%s", host->host_id);
     if (standing_last(host, row) > STANDING_PARTLY_UP || (is_fresh && fails_requests(row)) ||
-        evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
+        standing_failing_ms(host, row) != 0 || evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
         return true;
     self->found.verdict = is_fresh ? WITNESS_FOUND : WITNESS_AWAITED;
     if (!is_fresh && row->evidence.asked == 0)

@@ -25,6 +25,8 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
         return arena_printf(arena, "%s is in maintenance", host_id);
     if (host.silent_ms != 0)
         return arena_printf(arena, "%s is silent", host_id);
+    if (standing_failing_ms(&host, row) != 0)
+        return arena_printf(arena, "%s fails its requests on %s", host_id, row->told.version);
     if (arrival == ARRIVAL_RETURNED && status.version != NULL && host_version_is_known(status.version) &&
         !status.owes_undrain && !status.borrowed_hook_failed && standing_is_down(&host, row))
         return arena_printf(arena, "%s is down on %s, after %s failed there", host_id, status.version,

@@ -11,6 +11,9 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/levels.h"
+#include "fsm/rollout/turns/standing.h"
+#include "fsm/rollout/turns/witness.h"
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/undo.h"
 #include "fsm/rollout/wanted/wanted.h"
@@ -18,8 +21,9 @@
 #define HOST_ARENA_BYTES (1024u * 1024u)
 #define LABEL_SHOWN_MAX  64u
 
-enum caution_kind { JUDGED_BY_LESS, ROLLED_BACK_ELSEWHERE, WHOLE_FLEET };
-static const char *const kind_names[] = {"judged_by_less", "rolled_back_elsewhere", "whole_fleet"};
+enum caution_kind { JUDGED_BY_LESS, ROLLED_BACK_ELSEWHERE, WHOLE_FLEET, NEIGHBOUR_DOWN };
+static const char *const kind_names[] = {"judged_by_less", "rolled_back_elsewhere", "whole_fleet",
+                                         "neighbour_down"};
 
 static const struct field caution_fields[] = {
     SHAPE_WORD("kind", kind_names),
@@ -265,6 +269,22 @@ static void review_scope(struct review *self)
             self->plan->artifact.name, survey.label);
 }
 
+static bool name_down_neighbour(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct review *self = context;
+    for (const struct host_artifact *other = host->artifacts; other < host->artifacts + host->artifact_count;
+         other++)
+        if (other->evidence.has_worker && standing_of(host, other) == STANDING_DOWN &&
+            witness_are_strangers(host, row, other)) {
+            add_caution(self, NEIGHBOUR_DOWN, NULL, NULL,
+                        "%s is down on %s, and doesn't hold this release up; if one of the two needs the "
+                        "other, name it in start_after",
+                        other->told.name, host->host_id);
+            return false;
+        }
+    return true;
+}
+
 json_t *cautions_list(struct reader reader, const struct plan *plan, uint64_t hosts)
 {
     struct arena arena;
@@ -282,6 +302,9 @@ json_t *cautions_list(struct reader reader, const struct plan *plan, uint64_t ho
     review_settings(&self);
     if (is_release(plan))
         review_scope(&self);
+    if (level_rules(reader_meta(reader)->level)->knows_strangers && !plan_stages_flags(plan))
+        peers_visit(&(struct peers){.reader = reader, .host_id = "", .plan = plan}, name_down_neighbour,
+                    &self);
     arena_done(&arena);
     return self.cautions;
 }

@@ -60,12 +60,15 @@ static json_t *taken_back_json(const struct undo *self, const char *asked)
         const uint64_t left = plan_exposed(plan->plan) + plan_sum(plan->plan, NODE_REVERT_OFFERED);
         if (plan->goes_on || plan == self->last || (plan->ended && is_named && plan->is_in_range))
             json_array_append_new(plans,
-                                  json_pack("{s:s, s:s, s:s, s:o, s:b, s:I, s:s, s:b}", "plan_id",
+                                  json_pack("{s:s, s:s, s:s, s:o, s:b, s:I, s:s, s:b, s:b}", "plan_id",
                                             plan->plan->plan_id, "version", plan->version, "by",
                                             undo_actor(plan), "at", json_of_time(undo_taken_back_ms(plan)),
                                             "goes_on", (int)plan->goes_on, "hosts_left", (json_int_t)left,
                                             "message", say_progress(self, plan->plan), "can_hurry",
                                             plan->goes_on && plan->plan->revert.pace == REVERT_STAGED &&
+                                                (!is_named || plan->is_in_range),
+                                            "can_be_final",
+                                            plan_is_withdrawn(plan->plan) && !plan->plan->budget.is_final &&
                                                 (!is_named || plan->is_in_range)));
     }
     return plans;
@@ -117,6 +120,11 @@ static json_t *undo_json(struct undo *self, const struct undo_request *request)
                                            missing_archives_json(self, request), "together",
                                            reader_meta(self->reader)->level >= LEVEL_5));
     json_object_update_new(json, json_pack("{s:s*}", "lacks", budget_say_lacking(self->reader)));
+    if (reader_meta(self->reader)->level >= LEVEL_7)
+        json_put(
+            json, "if_not_final",
+            json_string(
+                "A host on which the earlier version fails may return to this one; --final forbids that."));
     self->despite_one_per = true;
     json_object_set_new(json, "if_despite_one_per", json_of_text(undo_say_pace(self, REVERT_STAGED)));
     if (undo_default_pace(self) == REVERT_STAGED)
@@ -186,6 +194,7 @@ static const struct field taken_back_fields[] = {
     SHAPE_COUNT("hosts_left", .help = "that aren't back yet"),
     SHAPE_TEXT("message", .help = "how far it is"),
     SHAPE_YES_NO("can_hurry", .help = "a staged rollback under way that this undo means"),
+    SHAPE_YES_NO("can_be_final", .help = "this undo means it, and it isn't final yet"),
 };
 static const struct schema taken_back_shape = SHAPE("undo taken back", taken_back_fields);
 static const struct field archive_fields[] = {
@@ -209,6 +218,7 @@ static const struct field undo_fields[] = {
     SHAPE_LIST("taken_back", taken_back_shape, .help = "plans whose hosts go back, and the last rollback"),
     SHAPE_TEXTS("scopes", .help = "of the plans, in words"),
     SHAPE_TEXT("if_staged", .help = "the pace and the expected time, in words", OR_NULL),
+    SHAPE_TEXT("if_not_final", .help = "what a rollback without `final` allows", OR_LEFT_OUT),
     SHAPE_TEXT("if_despite_one_per", .help = "the same, if one_per is overridden", OR_NULL),
     SHAPE_TEXT("if_immediate", .help = "likewise", OR_NULL),
     SHAPE_TEXT("old_agents", .help = "hosts whose agent is too old for the rules of rollbacks, in words",

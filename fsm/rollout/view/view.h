@@ -117,8 +117,9 @@ struct plan_wish {
     bool leaves_bad;   /* what it runs now was taken back */
     bool is_rollback;  /* the way there is one */
     bool is_immediate; /* and its pace is */
+    bool is_final;     /* what it runs now must never start again */
     bool must_abort;   /* the version that the host is switching to was taken back */
-    bool retry_is_one_way, retry_is_rescue;
+    bool retry_is_one_way, retry_is_rescue, retry_is_older;
     bool needs_lease, despite_drain, despite_window;
     uint64_t recalled_ms; /* when a person last took back what it runs; 0: never */
     const char *retry;    /* the version that it may try again while nothing serves; NULL: none */

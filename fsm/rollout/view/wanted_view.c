@@ -76,8 +76,7 @@ static bool must_abort(const struct seats *seats, const struct host_facts *facts
 {
     const struct wanted_plan *to = wanted_decider(seats->plans, seats->count, facts->next),
                              *from = wanted_decider(seats->plans, seats->count, seats->is.on);
-    return to != NULL && wanted_taken_back(to) &&
-           seat_of(seats, to)->plan != rescue_find_plan(seats, facts->installed) &&
+    return to != NULL && wanted_taken_back(to) && !rescue_allows(seats, facts->installed, facts->next) &&
            (from == NULL || !wanted_taken_back(from)) &&
            (!seats->is.has_nothing || (to->uninstalls && !to->may_be_innocent));
 }
@@ -104,13 +103,15 @@ static void add_retry(const struct seats *seats, const struct host_facts *facts,
 static void add_rescue(const struct seats *seats, const struct host_facts *facts, struct arena *arena,
                        struct plan_wish *wish)
 {
-    const struct plan *plan = facts->attempt != 0 && (wish->retry == NULL || facts->attempt % 2 == 0)
-                                  ? rescue_find_plan(seats, facts->installed)
-                                  : NULL;
-    if (plan == NULL)
+    const uint64_t turns = wish->retry != NULL ? 2 : 1;
+    if (facts->attempt == 0 || facts->attempt % turns != 0)
         return;
-    wish->retry = arena_printf(arena, "%s", plan->artifact.version);
+    const struct rescue rescue = rescue_find(seats, facts->installed, facts->attempt / turns - 1);
+    if (rescue.version == NULL)
+        return;
+    wish->retry = arena_printf(arena, "%s", rescue.version);
     wish->retry_is_rescue = true;
+    wish->retry_is_older = rescue.is_older;
     wish->retry_is_one_way = false;
 }
 
@@ -231,6 +232,7 @@ void plan_wanted_by_facts(struct reader reader, const struct host *host, const c
         .is_rollback = wanted_is_rollback(seats.plans, seats.count, &seats.is, &wanted),
         .is_immediate = left != NULL && left->phase == PLAN_ROLLED_BACK && wanted_taken_back(left) &&
                         seat_of(&seats, left)->plan->revert.pace == REVERT_IMMEDIATE,
+        .is_final = left != NULL && wanted_taken_back(left) && seat_of(&seats, left)->plan->budget.is_final,
         .must_abort = facts != NULL && must_abort(&seats, facts),
         .way_back_has_failed = wanted.why == WANTED_WAY_BACK_FAILED,
         .has_no_way_back = wanted.why == WANTED_NO_WAY_BACK,

@@ -1,65 +1,119 @@
 #include "fsm/rollout/wanted/rescue.h"
 
 #include "fsm/fleet/host_status.h"
+#include "fsm/rollout/older/level_6.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
-#define PATIENCE_MS 60000u  /* for the destination, and again for the first host that has returned */
-#define TRY_MS      300000u /* after which a try no longer holds up the others */
+#define TRY_MS   300000u /* after which a try no longer holds up the others */
+#define WAYS_MAX (EVIDENCE_RAN_MAX + 1)
 
-/* Has it served that version, and one other since? */
-static bool has_left(const struct host_artifact *row, const char *version)
+/* --- which versions --- */
+
+struct ways {
+    const struct seats *seats;
+    const char *installed;
+    struct rescue all[WAYS_MAX];
+    size_t count;
+};
+
+static const struct wanted_plan *find_decider(const struct seats *seats, const char *version)
 {
-    return row->evidence.ran_count > 1 && version_same(row->evidence.ran[1], version);
+    return wanted_decider(seats->plans, seats->count, version);
 }
 
-static bool may_return_to(const struct seats *seats, const struct wanted_plan *plan)
+/* An outage after a completed change must not start a version that nobody has ordered. @param its_plan  NULL: it is older than all */
+static bool is_forgotten(const struct seats *seats, const struct wanted_plan *its_plan, const char *version)
 {
-    return plan->phase == PLAN_ROLLED_BACK && seat_of(seats, plan)->plan->budget.may_rescue;
+    const uint64_t down_ms = seats->is.down_ms;
+    for (const struct wanted_plan *newer = seats->plans;
+         newer < (its_plan != NULL ? its_plan : seats->plans + seats->count); newer++)
+        if (newer->ran && (newer->phase == PLAN_COMPLETED ? newer->ended_ms < down_ms
+                                                          : seat_of(seats, newer)->plan->guard.has_completed))
+            return true;
+    if (its_plan == NULL || !wanted_taken_back(its_plan))
+        return false;
+    const struct plan_revert *revert = &seat_of(seats, its_plan)->plan->revert;
+    for (size_t i = 0; i < seats->is.ran_count && !version_same(seats->is.ran[i], version); i++) {
+        const struct wanted_plan *since = find_decider(seats, seats->is.ran[i]);
+        if (since == NULL || (since > its_plan && since->phase == PLAN_COMPLETED))
+            return revert->state != REVERT_RUNNING && revert->ended_ms < down_ms;
+    }
+    return false;
 }
 
-/* It passed its probe before it failed or was taken back, and must not hide the version that served before. */
-static bool is_failed_fix(const struct seats *seats, const char *version)
+/* The immediate pace would stop the host again as soon as it served. */
+static bool is_forbidden(const struct plan *plan)
 {
-    const struct wanted_plan *plan = wanted_decider(seats->plans, seats->count, version);
-    return plan != NULL && (plan->failed_ms != 0 || wanted_taken_back(plan)) && !may_return_to(seats, plan);
+    return !plan->budget.may_rescue || plan->budget.is_final || plan->despite_no_rollback ||
+           plan->budget.is_paused || (plan_is_withdrawn(plan) && plan->revert.pace == REVERT_IMMEDIATE);
 }
 
-/* A host that was offline for as long as a version served has never reported it as healthy. */
-static const char *find_last_served(const struct seats *seats)
+static void add_way(struct ways *self, const char *version)
 {
-    const struct wanted_plan *newest = seats->plans;
-    if (seats->count > 0 && newest->ran && wanted_taken_back(newest) && may_return_to(seats, newest) &&
-        standing_is_down_since(&seats->host, seats->row, newest->ended_ms) &&
-        !has_left(seats->row, newest->version))
-        return newest->version;
-    for (size_t i = 0; i < seats->is.ran_count; i++)
-        if (!is_failed_fix(seats, seats->is.ran[i]))
-            return seats->is.ran[i];
-    return NULL;
+    const struct seats *seats = self->seats;
+    const struct wanted_plan *to = find_decider(seats, version), *home = find_decider(seats, self->installed);
+    const bool is_older = home != NULL && (to == NULL || to > home),
+               has_ended = to != NULL && (to->phase == PLAN_ROLLED_BACK || to->phase == PLAN_CANCELLED) &&
+                           !to->is_superseded;
+    if (version_same(version, self->installed) || version_same(version, HOST_NO_VERSION) ||
+        is_forgotten(seats, to, version))
+        return;
+    if (has_ended ? is_forbidden(seat_of(seats, to)->plan) : !is_older)
+        return; /* a newer version that is still wanted comes as a retry */
+    if (is_older &&
+        (home->phase == PLAN_PAUSED || home->halted || seat_of(seats, home)->plan->budget.is_paused ||
+         wanted_find_barrier(seats->plans, seats->count, self->installed, version) != NULL))
+        return;
+    self->all[self->count++] = (struct rescue){version, seat_of(seats, is_older ? home : to)->plan, is_older};
 }
 
-struct plan *rescue_find_plan(const struct seats *seats, const char *installed)
+/* The newest plan's version counts without a healthy report if the host was offline while it served, or if a person has kept it. */
+static struct ways find_ways(const struct seats *seats, const char *installed)
 {
     const struct wanted_host *is = &seats->is;
-    const char *served = find_last_served(seats);
-    if (served == NULL || is->by_hand_ms != 0 || is->is_pinned || is->adopted.version != NULL ||
-        installed == NULL || version_same(installed, served))
-        return NULL;
-    const struct wanted_plan *left = wanted_decider(seats->plans, seats->count, served),
-                             *home = wanted_decider(seats->plans, seats->count, installed);
-    if (left == NULL || !may_return_to(seats, left) || (home != NULL && home < left))
-        return NULL;
-    struct plan *plan = seat_of(seats, left)->plan;
-    /* The immediate pace would stop the host again as soon as it served. */
-    const bool is_hurried = plan_is_withdrawn(plan) && plan->revert.pace == REVERT_IMMEDIATE;
-    return plan->budget.is_paused || is_hurried ? NULL : plan;
+    const struct wanted_plan *newest = seats->plans;
+    struct ways self = {.seats = seats, .installed = installed};
+    if (is->by_hand_ms != 0 || is->is_pinned || is->adopted.version != NULL)
+        return self;
+    if (seats->level < LEVEL_7) {
+        struct plan *plan = level_6_find_rescue(seats, installed);
+        self.all[0] = (struct rescue){.version = plan != NULL ? plan->artifact.version : NULL, .plan = plan};
+        self.count = plan != NULL;
+        return self;
+    }
+    while (newest < seats->plans + seats->count && !newest->has)
+        newest++;
+    if (newest < seats->plans + seats->count && !text_is_listed(is->ran, is->ran_count, newest->version) &&
+        (newest->keeps || (newest->ran && installed != NULL)))
+        add_way(&self, newest->version);
+    for (size_t i = 0; installed != NULL && i < is->ran_count; i++)
+        add_way(&self, is->ran[i]);
+    return self;
 }
+
+struct rescue rescue_find(const struct seats *seats, const char *installed, uint64_t attempt)
+{
+    const struct ways ways = find_ways(seats, installed);
+    return ways.count > 0 ? ways.all[attempt % ways.count] : (struct rescue){.version = NULL};
+}
+
+bool rescue_allows(const struct seats *seats, const char *installed, const char *version)
+{
+    const struct ways ways = find_ways(seats, installed);
+    for (size_t i = 0; i < ways.count; i++)
+        if (version_same(ways.all[i].version, version))
+            return true;
+    return false;
+}
+
+/* --- when --- */
 
 bool rescue_is_arrival(const struct plan *plan, const struct host_artifact *row)
 {
-    return row->evidence.healthy_ms != 0 && has_left(row, plan->artifact.version);
+    return row->evidence.healthy_ms != 0 && row->evidence.ran_count > 1 &&
+           version_same(row->evidence.ran[1], plan->artifact.version);
 }
 
 struct others {
@@ -83,15 +137,16 @@ static bool look_at_peer(void *context, const struct host *host, const struct ho
     return !self->has_try;
 }
 
-enum rescue_verdict rescue_judge(struct reader reader, const struct plan *plan, const struct seats *seats,
+enum rescue_verdict rescue_judge(struct reader reader, const struct rescue *rescue, const struct seats *seats,
                                  uint64_t now_ms)
 {
+    const struct plan *plan = rescue->plan;
     struct others others = {
         .plan = plan, .destination = host_last_status(seats->row).version, .now_ms = now_ms};
     peers_visit(&(struct peers){.reader = reader, .host_id = seats->host.host_id, .plan = plan}, look_at_peer,
                 &others);
-    const bool is_due = !others.has_try && now_ms >= others.serving_ms + PATIENCE_MS &&
-                        seats_moment(reader, now_ms) >= plan->ended_ms + PATIENCE_MS &&
-                        standing_is_down_since(&seats->host, seats->row, now_ms - PATIENCE_MS);
-    return !is_due ? RESCUE_LATER : others.has_arrival ? RESCUE_ALONE : RESCUE_IN_DOUBT;
+    const bool is_due = !others.has_try && now_ms >= others.serving_ms + RESCUE_PATIENCE_MS &&
+                        seats_moment(reader, now_ms) >= plan->ended_ms + RESCUE_PATIENCE_MS &&
+                        standing_is_down_since(&seats->host, seats->row, now_ms - RESCUE_PATIENCE_MS);
+    return !is_due ? RESCUE_LATER : others.has_arrival || rescue->is_older ? RESCUE_ALONE : RESCUE_IN_DOUBT;
 }

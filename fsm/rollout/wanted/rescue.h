@@ -1,23 +1,30 @@
-/* A host that an automatic rollback has left down tries the version that last served on it. Since level 6.
+/* A host on which nothing serves tries the versions that have served on it since the last change ended. Since level 6.
  *
- * The rollback is a diagnosis, and a destination that starts nowhere puts it in doubt. One host tries at a time, and the others keep
- * starting the destination as a control. Never if a person began the rollback, or after a verdict on errors or signs. Repeating
- * the rollback or giving it up keeps the rescue, unless that overrides no_rollback or takes the immediate pace.
- * An agent whose data was restored doesn't ask. */
+ * It doesn't matter who ordered the change, or why. One host tries at a time, and the others keep starting their target as a control.
+ * A version is forbidden by no_rollback, the immediate pace and a final undo; the agent adds restored data, which only it can see. */
 #pragma once
 
 #include "fsm/rollout/wanted/seat.h"
 
-enum rescue_verdict {
-    RESCUE_LATER,
-    RESCUE_ALONE,   /* the destination has come up on another host, so the rollback continues */
-    RESCUE_IN_DOUBT /* it hasn't, so the rollback stops no more hosts */
+#define RESCUE_PATIENCE_MS 60000u /* for the target, and again for the first host that has returned */
+
+struct rescue {
+    const char *version; /* NULL: there is none */
+    struct plan *plan;   /* of that version; if it is older, of the one that the host gives up */
+    bool is_older;
 };
 
-/** The plan whose version the host may return to; NULL: none. */
-struct plan *rescue_find_plan(const struct seats *seats, const char *installed);
+enum rescue_verdict {
+    RESCUE_LATER,
+    RESCUE_ALONE,   /* it says nothing about a rollback, which continues */
+    RESCUE_IN_DOUBT /* the destination has come up on no other host, so the rollback stops no more */
+};
+
+/** @param attempt  from 0; if there are several versions, they take turns */
+struct rescue rescue_find(const struct seats *seats, const char *installed, uint64_t attempt);
+bool rescue_allows(const struct seats *seats, const char *installed, const char *version);
 /** @param now_ms  the state's time */
-enum rescue_verdict rescue_judge(struct reader reader, const struct plan *plan, const struct seats *seats,
+enum rescue_verdict rescue_judge(struct reader reader, const struct rescue *rescue, const struct seats *seats,
                                  uint64_t now_ms);
 /** Has the host left the plan's version for one that serves? */
 bool rescue_is_arrival(const struct plan *plan, const struct host_artifact *row);

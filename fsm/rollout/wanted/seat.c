@@ -126,6 +126,7 @@ void seats_begin(struct reader reader, struct arena *arena, const char *artifact
         out->is.ran = out->row->evidence.ran;
         out->is.ran_count = out->row->evidence.ran_count;
         out->is.on = host_version_on(out->row);
+        out->is.down_ms = seats_moment(reader, out->row->evidence.down_ms);
         out->is.by_hand_ms = seats_moment(reader, out->row->by_hand_ms);
         out->is.adopted.version = out->row->adopted.version;
         out->is.adopted.since_ms = seats_moment(reader, out->row->adopted.since_ms);

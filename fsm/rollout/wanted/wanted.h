@@ -78,6 +78,7 @@ struct wanted_host {
     const char *const *ran;   /* versions that were healthy on it, newest first; none: unknown */
     size_t ran_count;
     uint64_t enrolled_ms;
+    uint64_t down_ms;    /* since when nothing serves on it; 0: something does */
     uint64_t by_hand_ms; /* since when it has what somebody gave it on the host itself; 0: it hasn't */
     struct {
         const char *version; /* of rule (8); NULL: that doesn't apply */

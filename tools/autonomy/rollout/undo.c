@@ -58,6 +58,8 @@ static enum cli_exit roll_back(struct cli *cli, const json_t *plans, size_t firs
     json_t *body = json_pack("{s:s, s:s, s:s*}", "strategy", "rollback", "reason", cli_value(cli, "reason"),
                              "pace", cli_typed(cli, "pace") ? cli_value(cli, "pace") : pace);
     put_wave_seconds(cli, body);
+    if (cli_on(cli, "final"))
+        json_object_set_new(body, "final", json_true());
     if (!undo_overrides(cli, "archive"))
         put_despite(cli, body);
     if (end > first + 1)
@@ -331,28 +333,29 @@ static bool asks_for_immediate(const struct cli *cli)
     return cli_typed(cli, "pace") && strcmp(cli_value(cli, "pace"), "immediate") == 0;
 }
 
-/* Rollbacks that are under way are repeated only to lift a limit. @return a new reference */
+/* Rollbacks are repeated only to lift a limit, or to make them final. @return a new reference */
 static json_t *list_hurried(struct cli *cli, const json_t *undo)
 {
     const json_t *rows = json_object_get(undo, "taken_back");
     const bool lifts =
         asks_for_immediate(cli) || undo_overrides(cli, "one_per") || undo_overrides(cli, "down");
     json_t *plans = json_array();
-    for (size_t i = 0; lifts && i < json_array_size(rows); i++)
-        if (member_is(cli, json_array_get(rows, i), "can_hurry", "true"))
+    for (size_t i = 0; (lifts || cli_on(cli, "final")) && i < json_array_size(rows); i++)
+        if (member_is(cli, json_array_get(rows, i),
+                      cli_on(cli, "final") && !lifts ? "can_be_final" : "can_hurry", "true"))
             json_array_append(plans, json_object_get(json_array_get(rows, i), "plan_id"));
     return plans;
 }
 
 static enum cli_exit hurry_rollbacks(struct cli *cli, json_t *undo, const json_t *plans)
 {
-    return carry_out(
-        cli, undo, plans, "staged",
-        arena_printf(
-            &cli->arena, "lets the rollback of %s %s", name_plans(cli, plans),
-            asks_for_immediate(cli)
-                ? "switch all remaining hosts at once, so the service will be down until they have started"
-                : "stop further hosts, although others are down"));
+    const char *effect =
+        asks_for_immediate(cli)
+            ? "switch all remaining hosts at once, so the service will be down until they have started"
+        : cli_typed(cli, "despite") ? "stop further hosts, although others are down"
+                                    : "keep its version from every host for good";
+    return carry_out(cli, undo, plans, "staged",
+                     arena_printf(&cli->arena, "lets the rollback of %s %s", name_plans(cli, plans), effect));
 }
 
 static enum cli_exit undo_hosts(struct cli *cli, const char *artifact, json_t *undo)
@@ -438,6 +441,10 @@ static const struct flag with_undo[] = {
      .help = "way_back: withdraw a version that no host runs; down: continue past hosts that are down; "
              "one_per: stop a host although another of its group is down; archive: go to a version whose "
              "archive seems to be gone"},
+    {.name = "final",
+     .type = FLAG_SWITCH,
+     .help = "the version never starts again, even on a host where nothing else does; for one that corrupts "
+             "data. It can be added to an earlier undo"},
     PACE_ROW,
     WAVE_ROW,
     DRY_RUN_ROW,
@@ -457,7 +464,7 @@ const struct command rollout_undo_row = {
     .detail =
         "Rolls back all releases of the version that most hosts run, after showing which version each "
         "will return to. While hosts are still reverting, it shows the progress and changes nothing, "
-        "unless you add --pace immediate. "
+        "unless you add --pace immediate or --final. "
         "If you might mean another version, it asks; with --yes it prints the commands to choose from "
         "instead. If no host has an agent, it rolls back the newest release. A release's id in place of "
         "ARTIFACT means that release alone.",

@@ -40,6 +40,10 @@ void undo_print_outlook(struct cli *cli, const json_t *undo, FILE *out)
                 i + 1 == json_array_size(scopes) ? ".\n" : "");
     if (*says)
         fprintf(out, "%s\n", printable(cli, says));
+    if (cli_on(cli, "final"))
+        fputs("The version never starts again, so a host on which the earlier one fails stays down.\n", out);
+    else if (*member_text(cli, undo, "if_not_final") && strcmp(pace, "staged") == 0)
+        fprintf(out, "%s\n", printable(cli, member_text(cli, undo, "if_not_final")));
     if (*old_agents)
         fprintf(out, "%s\n", printable(cli, old_agents));
     if (*member_text(cli, undo, "lacks"))

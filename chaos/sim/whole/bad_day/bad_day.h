@@ -107,6 +107,8 @@ void promises_check_comeback(void);
 void way_up_note_service(void);
 void way_up_watch_action(const struct sim_program *program);
 void way_up_forget_host(const struct sim_host *host);
+/** Does the manual count a move between these versions as restoring data? */
+bool way_up_may_restore(const struct sim_program *program, uint32_t from, uint32_t to);
 /** Has a hook restored the host's data since it last served? */
 bool way_up_has_restored(const struct sim_host *host);
 /** Is a host down that an earlier version of its own would bring back? */
@@ -136,6 +138,11 @@ void up_excuse_failed_hosts(void);
 void last_host_note_service(void);
 /** The host begins a switch or a restart that the cluster has ordered. @param from  the version that a rollback leaves */
 void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t from);
+
+/* promise_rates.c: 2 */
+void rates_note_service(void);
+/** As last_host_check_turn(). */
+void rates_check_turn(const struct sim_host *mine, enum move move, uint32_t from);
 
 /* promise_way_out.c: 7 */
 /** An operator releases a good version, and then runs only the commands that the cluster prints. */

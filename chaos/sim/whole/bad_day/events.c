@@ -105,6 +105,12 @@ static void begin_long_outage(struct sim_host *host)
     begin_outage(200 * SECOND_MS);
 }
 
+static void poison_workers(struct sim_host *host)
+{
+    (void)host;
+    fleet.poisons_workers = true;
+}
+
 /* --- trouble on one host --- */
 
 static void break_host(struct sim_host *host)
@@ -133,6 +139,7 @@ static void cut_host_off(struct sim_host *host)
 void events_end(void)
 {
     drains_end();
+    fleet.poisons_workers = false;
     EACH_HOST (host)
         worker_fail_requests(&host->programs[PROGRAM_WEB], false);
 }
@@ -156,4 +163,5 @@ const struct day_event day_events[DAY_EVENTS] = {
     {"the machine dies", trouble_destroy_machine, true},
     {"reboot", trouble_reboot_machine, true},
     {"cut off", cut_host_off, true},
+    {"new workers fail requests", poison_workers, false},
 };

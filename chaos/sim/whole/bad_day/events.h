@@ -4,7 +4,7 @@
 #include "chaos/sim/whole/bad_day/bad_day.h"
 
 #define DAY_CHANGES 7ull /* the first of the events */
-#define DAY_EVENTS  18ull
+#define DAY_EVENTS  19ull
 
 struct day_event {
     const char *name;

@@ -10,6 +10,7 @@
 
 #include "base/amount.h"
 #include "chaos/sim/children.h"
+#include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/bad_day/events.h"
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
@@ -161,7 +162,7 @@ static void pass_tick(void)
 static bool is_all_well(void)
 {
     EACH_HOST (host)
-        if (!worker_serves(&host->programs[PROGRAM_WEB]) || host->failing_ms != 0)
+        if (!worker_serves(&host->programs[PROGRAM_WEB]) || truth_has_held(host, FACT_ERRORS, world.now_ms))
             return false;
     return has_ended(fleet.shipped);
 }
@@ -189,6 +190,7 @@ static void open_fleet(uint32_t hosts, bool is_drawn)
 {
     world.report.checks_promises = day.is_sick = day.is_calm = fleet.has_only_current_agents = true;
     world.settings = "election_timeout_ms: 3000\nheartbeat_ms: 1000\n"; /* one node needs few heartbeats */
+    world.first_level = mutant_is("rules-of-level-6") ? LEVEL_6 : 0;
     day_form_cluster(1);
     fleet_open(hosts);
     day.max_parallel = is_drawn ? world_draw(1, 2) : 1;

@@ -146,9 +146,10 @@ WRAP(guard_pass_over_host, void, const struct slots *slots, struct seat *seat)
         REAL(guard_pass_over_host)(slots, seat);
 }
 
-WRAP(rescue_find_plan, struct plan *, const struct seats *seats, const char *installed)
+WRAP(rescue_find, struct rescue, const struct seats *seats, const char *installed, uint64_t attempt)
 {
-    return mutant_is("stranded-for-good") ? NULL : REAL(rescue_find_plan)(seats, installed);
+    return mutant_is("stranded-for-good") ? (struct rescue){.version = NULL}
+                                          : REAL(rescue_find)(seats, installed, attempt);
 }
 
 WRAP(group_find_busy, const char *, struct reader reader, const char *artifact, uint64_t group,

@@ -154,6 +154,7 @@ void neighbours_play_day(void)
     day.max_parallel = 1;
     day_form_cluster(world.options.nodes != 0 ? world.options.nodes : 1);
     fleet.has_files = world_chance(50);
+    fleet.app_needs_web = true;
     fleet.watch_action = watch_action;
     fleet_open(world_draw(2, 4));
     EACH_HOST (host)

@@ -141,7 +141,7 @@ static void check_stay(const struct sim_program *program)
 {
     const struct journey *journey = journey_of(program);
     PROMISE(!journey->is_rollback || !journey->was_steady || journey->was_disturbed ||
-                day.versions[journey->from].has_apply || day.versions[journey->to].has_apply ||
+                way_up_may_restore(program, journey->from, journey->to) ||
                 read_standing(journey->from).is_immediate,
             "destination/no-return", "%s was serving 1.%u, and stays on 1.%u, which doesn't start",
             program->host->name, journey->from, journey->to);
@@ -178,7 +178,7 @@ void back_watch_action(const struct sim_program *program)
     check_drain(program);
     if (core->state == STATE_STARTING && journey->is_ordered && day.versions[linked].no_rollback)
         journey->barrier = linked;
-    journey->has_applied |= core->state == STATE_STARTING && day.versions[linked].has_apply;
+    journey->has_applied |= core->state == STATE_STARTING && way_up_has_restored(program->host);
     journey->has_arrived |= core->state == STATE_RESTING && core->is_recorded && linked == journey->to;
 }
 
@@ -247,8 +247,7 @@ void promises_check_comeback(void)
             continue;
         PROMISE(!must_serve(program), worker_serves(program) ? "drain/unpaid" : "comes-back/serves",
                 "%s has the sound version %s, and doesn't serve", host->name, program->link.version);
-        const bool has_hook = day.versions[journey->from].has_apply || day.versions[journey->to].has_apply;
-        PROMISE(!must_retry(program), has_hook ? "comes-back/way-up" : "comes-back/retries",
+        PROMISE(!must_retry(program), "comes-back/retries",
                 "nothing serves on %s, although the completed version would", host->name);
     }
 }

@@ -2,7 +2,7 @@
 #include "chaos/sim/whole/bad_day/truth.h"
 
 #define LEASE_MS  (10 * SECOND_MS) /* a host begins so long after its request at the latest */
-#define ANSWER_MS (15 * SECOND_MS) /* a host that doesn't answer for so long counts as tried */
+#define ANSWER_MS (15 * SECOND_MS) /* a rollback waits so long for a host that doesn't answer */
 
 static struct service {
     uint64_t served_ms; /* when it last served, outside a switch */
@@ -20,6 +20,7 @@ static bool serves(const struct sim_host *host)
 
 void last_host_note_service(void)
 {
+    rates_note_service();
     EACH_HOST (host) {
         struct service *self = &services[host - fleet.hosts];
         const struct unit_core *core = &host->programs[PROGRAM_WEB].core;
@@ -53,6 +54,7 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
 {
     const struct sim_host *awaited = NULL;
     uint32_t installed = 0;
+    rates_check_turn(mine, move, from);
     if (!day.is_sick || !serves(mine) || truth_has_held(mine, FACT_UNPROBED, world.now_ms - SECOND_MS))
         return;
     services[mine - fleet.hosts].begun_ms = world.now_ms;
@@ -60,7 +62,7 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
         check_partners(mine);
     EACH_HOST (host) {
         const struct service *other = &services[host - fleet.hosts];
-        if (host == mine)
+        if (host == mine || host->is_removed)
             continue;
         if (world.now_ms < other->served_ms + LEASE_MS && other->served_ms > other->begun_ms + SECOND_MS)
             return;
@@ -74,7 +76,10 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
             (move == MOVE_ROLLBACK && other->steady_ms <= day.released_ms[from] + TRUTH_REPORT_MS);
         const bool is_taken_out = drains_out_ms(host) > day.despite_down_ms + LEASE_MS &&
                                   world.now_ms > drains_out_ms(host) + LEASE_MS;
-        awaited = !is_taken_out && (is_excused || may_be_unheard(host)) ? awaited : host;
+        awaited = !is_taken_out && (is_excused || (may_be_unheard(host) &&
+                                                   (move == MOVE_ROLLBACK || day.despite_down_ms != 0)))
+                      ? awaited
+                      : host;
     }
     PROMISE(awaited == NULL || installed < day.max_parallel, "stays-up/last-host",
             "%s is the last host that serves, and is stopped beside %s", mine->name, truth_describe(awaited));

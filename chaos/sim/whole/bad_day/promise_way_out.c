@@ -107,8 +107,10 @@ static bool remove_machine(void)
         return false;
     const char *name = text_of("%.*s", (int)strcspn(at + strlen(command), " "), at + strlen(command));
     EACH_HOST (host)
-        if (strcmp(host->name, name) == 0)
+        if (strcmp(host->name, name) == 0) {
             host->site = NULL; /* a machine that is gone for good is nobody's partner */
+            host->is_removed = true;
+        }
     person.commands++;
     (void)world_do("DELETE", text_of("/v1/hosts/%s?reason=r", name), NULL);
     return true;

@@ -29,20 +29,19 @@ void way_up_forget_host(const struct sim_host *host)
 
 struct orders {
     uint64_t index;
-    uint32_t settled;           /* the version that all hosts should run; NONE while a change is under way */
-    uint64_t banned, withdrawn; /* versions, as bits */
+    uint64_t completed, withdrawn, returning, banned; /* versions, as bits */
     bool is_paused;
 };
 
 static void add_plan(struct orders *self, const struct plan *plan, uint32_t number)
 {
     const bool is_withdrawn = plan_is_withdrawn(plan);
-    if (!plan_phase_terminal(plan->phase) || plan->revert.state == REVERT_RUNNING)
-        self->settled = NONE;
-    else if (plan->phase == PLAN_COMPLETED || (self->settled != NONE && plan->revert.state == REVERT_KEPT))
-        self->settled = number;
+    self->completed |= (uint64_t)(plan->phase == PLAN_COMPLETED) << number;
+    self->returning |= (uint64_t)(plan->revert.state == REVERT_RUNNING) << number;
     self->withdrawn |= (uint64_t)is_withdrawn << number;
-    self->banned |= (uint64_t)(is_withdrawn && plan->revert.pace == REVERT_IMMEDIATE) << number;
+    self->banned |=
+        (uint64_t)(is_withdrawn && (plan->revert.pace == REVERT_IMMEDIATE || plan->budget.is_final))
+        << number;
     self->is_paused |= plan->phase == PLAN_PAUSED || plan->budget.is_paused || plan_is_frozen(plan);
 }
 
@@ -53,7 +52,7 @@ static const struct orders *read_orders(void)
     struct plan plan;
     if (orders.index == reference_index())
         return &orders;
-    orders = (struct orders){.index = reference_index()};
+    orders = (struct orders){.index = reference_index(), .completed = 1};
     arena_init(&arena, FLEET_ARENA);
     for (uint32_t number = 1; number <= fleet.shipped; number++)
         if (fleet_plan(reference_view(), number, &arena, &plan))
@@ -64,11 +63,14 @@ static const struct orders *read_orders(void)
 
 /* --- what the host has done --- */
 
-static bool restores_data(const struct sim_program *program, uint32_t from, uint32_t to)
+bool way_up_may_restore(const struct sim_program *program, uint32_t from, uint32_t to)
 {
-    bool has_backup = program->host->has_read_errors;
-    for (uint32_t number = to; number <= from; number++)
-        has_backup |= day.versions[number].has_before;
+    const struct journal *journal = &program->core.journal;
+    bool has_backup = program->core.node_level < LEVEL_7 || program->host->has_read_errors ||
+                      day.versions[from].has_before || day.versions[to].has_before ||
+                      journal_find(journal, text_of("1.%u", to), NULL) == NULL;
+    for (size_t i = 0; i < JOURNAL_KEPT_MAX; i++)
+        has_backup |= day.versions[fleet_number(journal->kept[i].version)].has_before;
     return has_backup && (day.versions[from].has_apply || day.versions[to].has_apply);
 }
 
@@ -81,14 +83,19 @@ static void forget_versions(struct past *self, uint32_t first, uint32_t last)
     self->count = count;
 }
 
+/* A change has ended for a host once it serves a completed version, and no rollback is under way. */
 static void note_service(struct past *self, uint32_t version)
 {
     forget_versions(self, version, version);
     memmove(self->served + 1, self->served, (KEPT_MAX - 1) * sizeof self->served[0]);
     self->served[0] = version;
     self->count += self->count < KEPT_MAX;
-    self->count = self->count > 1 && read_orders()->settled == version ? 1 : self->count;
     self->has_restored = false;
+    if (self->count == 1 || (read_orders()->completed >> version & 1) == 0)
+        return;
+    for (uint32_t other = 0; other <= fleet.shipped; other++)
+        if (other < version || ((read_orders()->withdrawn & ~read_orders()->returning) >> other & 1) != 0)
+            forget_versions(self, other, other);
 }
 
 void way_up_note_service(void)
@@ -108,7 +115,7 @@ void way_up_watch_action(const struct sim_program *program)
     if (program->action.kind != ACTION_HOOK || strcmp(hook->kind, "apply") != 0)
         return;
     const uint32_t from = fleet_number(hook->from), to = fleet_number(hook->to);
-    if (to < from && restores_data(program, from, to)) {
+    if (to < from && way_up_may_restore(program, from, to)) {
         forget_versions(self, to + 1, NONE);
         self->has_restored = true;
     }
@@ -138,7 +145,7 @@ static bool is_forbidden(const struct sim_program *program, uint32_t to)
     for (uint32_t number = to + 1; number <= from; number++)
         if (day.versions[number].no_rollback)
             return true;
-    return (read_orders()->banned >> to & 1) != 0 || (to < from && restores_data(program, from, to));
+    return (read_orders()->banned >> to & 1) != 0 || (to < from && way_up_may_restore(program, from, to));
 }
 
 static bool is_left_down(const struct sim_host *host)

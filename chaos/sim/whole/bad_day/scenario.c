@@ -6,7 +6,7 @@
 
 #define STEP_MAX_S  25u
 #define COMEBACK_MS (5 * MINUTE_MS)
-#define RESCUE_MS   (3 * MINUTE_MS) /* for each stranded host */
+#define RESCUE_MS   (12 * MINUTE_MS) /* for each stranded host, whose pauses grow to ten minutes */
 #define ERRORS_S    120u
 #define CALM_MS     (20 * SECOND_MS)
 

@@ -33,6 +33,7 @@ static struct version_traits read_traits(const struct sim_program *self, const s
                                    .has_probe = program_has_worker(self) && !version.lacks_probe,
                                    .has_hold = version.has_hold,
                                    .has_before = version.has_before,
+                                   .may_back_up = version.has_before,
                                    .has_apply = version.has_apply,
                                    .has_drain = version.has_drain,
                                    .has_undrain = version.has_drain,
@@ -57,6 +58,10 @@ static void load_versions(struct sim_program *self, struct unit_event *result)
 {
     result->loaded = load_traits(self, self->action.release, false);
     result->other = read_traits(self, self->action.other, false);
+    result->may_have_backup =
+        self->host->has_read_errors || result->loaded.may_back_up || result->other.may_back_up;
+    for (size_t i = 0; i < JOURNAL_KEPT_MAX; i++)
+        result->may_have_backup |= read_traits(self, &self->core.journal.kept[i], false).may_back_up;
     result->has_keeper = self->keeper.version[0] != '\0';
     result->loaded.is_kept =
         result->has_keeper && strcmp(self->keeper.version, self->action.release->version) == 0;
@@ -187,6 +192,10 @@ void actions_look(struct sim_program *self, struct unit_event *result)
         worker_keep(self, journal->now.version);
     look->worker = worker_status(self);
     look->is_healthy = may_probe && (!result->loaded.has_worker || worker_serves(self));
+    if (!agent_is_older(self->host))
+        look->sample = worker_sample(self);
+    if (fleet.app_needs_web && self == &self->host->programs[PROGRAM_APP])
+        (void)text_print(look->named[0], sizeof look->named[0], "%s", fleet_program_names[PROGRAM_WEB]);
     look->passed_ms = look->is_healthy ? world.now_ms : 0;
     if (!look->is_healthy)
         (void)text_print(look->why, sizeof look->why, "its probe gets no answer");

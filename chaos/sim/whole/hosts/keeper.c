@@ -81,7 +81,8 @@ static void start_worker(void *context)
     struct sim_keeper *keeper = &self->keeper;
     const struct sim_version version = program_version(self, keeper->version);
     keeper->failed_ms = 0;
-    keeper->has_errors = version.flaw == FLAW_ERRORS;
+    keeper->is_poisoned = fleet.poisons_workers;
+    keeper->has_errors = version.flaw == FLAW_ERRORS || keeper->is_poisoned;
     keeper->status.worker = ++last_pid;
     keeper->status.began_ms = world.now_ms;
     keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
@@ -120,6 +121,7 @@ void worker_fail_requests(struct sim_program *self, bool fails)
 {
     self->keeper.failed_ms = sum_failed_ms(self);
     self->host->failing_ms = fails ? world.now_ms : 0;
+    program_wake(self);
 }
 
 /* --- its keeper --- */
@@ -184,7 +186,8 @@ struct worker_sample worker_sample(const struct sim_program *self)
     const bool counts = self->keeper.status.worker != 0 && !self->host->gets_no_requests;
     const uint64_t requests = counts ? (world.now_ms - self->keeper.status.began_ms) / REQUEST_MS : 0;
     const uint64_t failed = counts ? sum_failed_ms(self) / REQUEST_MS : 0;
-    const bool is_sick = program_version(self, self->keeper.version).flaw == FLAW_ERRORS;
+    const bool is_sick =
+        program_version(self, self->keeper.version).flaw == FLAW_ERRORS || self->keeper.is_poisoned;
     struct worker_sample sample = {
         .counts = program_has_worker(self),
         .counted = {.requests = requests, .errors = failed + (is_sick ? (requests - failed) * 2 / 5 : 0)}};

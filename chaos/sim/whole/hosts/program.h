@@ -47,7 +47,7 @@ struct sim_keeper {
     struct alarm next; /* change of its worker */
     uint32_t pauses;
     uint64_t failed_ms; /* for which this worker has failed all requests, in spells that are over */
-    bool is_up, is_stopping, has_errors;
+    bool is_up, is_stopping, has_errors, is_poisoned;
 };
 
 struct sim_program {

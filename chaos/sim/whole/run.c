@@ -52,6 +52,7 @@ static const struct scenario {
     {"sick-day", play_sick_day, 0},
     {"drain-day", play_drain_day, 0},
     {"tight-spot", play_tight_spot, 0},
+    {"situations", play_situation, 0},
     {"explore", play_explore, 0},
     {"cross-check", play_cross_check, 0},
 };

@@ -54,6 +54,9 @@ void play_tight_spot(void);
 void play_cross_check(void);
 void play_switch_race(void);
 
+/* bad_day/situations.c */
+void play_situation(void);
+
 /* bad_day/explore.c */
 void play_explore(void);
 

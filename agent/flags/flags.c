@@ -138,7 +138,7 @@ static void note_unread(struct edge_flags *self, const json_t *staged)
     pthread_mutex_lock(&self->lock);
     json_array_foreach(staged, i, change)
     {
-        const char *name = json_text_at(change, "name"), *flags = json_text_at(change, "flags");
+        const char *name = json_member_text(change, "name"), *flags = json_member_text(change, "flags");
         json_object_set_new(unread, name,
                             *flags ? json_loads(flags, 0, NULL)
                                    : json_incref(json_object_get(self->unread, name)));
@@ -215,7 +215,7 @@ void edge_flags_report(struct edge_flags *self, bool with_readers, struct json_t
     json_array_foreach(self->state.host.staged, i, change)
     {
         json_t *row = flag_staged_report(change, self->state.write_ms == 0, with_readers);
-        if (json_object_get(self->unread, json_text_at(change, "name")) == NULL)
+        if (json_object_get(self->unread, json_member_text(change, "name")) == NULL)
             json_object_set_new(row, "detail", json_string(STAGED_READ));
         json_array_append_new(artifacts, row);
     }

@@ -81,9 +81,9 @@ static json_t *decode_object(const char *text)
 
 static bool key_fits(const json_t *key, const struct algorithm *algorithm)
 {
-    const char *use = json_text_at(key, "use"), *only = json_text_at(key, "alg");
-    return strcmp(json_text_at(key, "kty"), algorithm->key_type) == 0 &&
-           strcmp(json_text_at(key, "crv"), algorithm->curve_name) == 0 &&
+    const char *use = json_member_text(key, "use"), *only = json_member_text(key, "alg");
+    return strcmp(json_member_text(key, "kty"), algorithm->key_type) == 0 &&
+           strcmp(json_member_text(key, "crv"), algorithm->curve_name) == 0 &&
            (use[0] == '\0' || strcmp(use, "sig") == 0) &&
            (only[0] == '\0' || strcmp(only, algorithm->name) == 0);
 }
@@ -92,8 +92,8 @@ static bool import_rsa(const json_t *key, gnutls_pubkey_t out)
 {
     gnutls_datum_t modulus = {0}, exponent = {0};
     unsigned bits = 0;
-    const bool good = decode_base64(json_text_at(key, "n"), &modulus) &&
-                      decode_base64(json_text_at(key, "e"), &exponent) && exponent.size <= 4 &&
+    const bool good = decode_base64(json_member_text(key, "n"), &modulus) &&
+                      decode_base64(json_member_text(key, "e"), &exponent) && exponent.size <= 4 &&
                       exponent.data[0] != 0 &&
                       (exponent.size > 1 || exponent.data[0] > 1) && /* with 1, anybody can sign */
                       gnutls_pubkey_import_rsa_raw(out, &modulus, &exponent) == 0 &&
@@ -108,8 +108,8 @@ static bool import_point(const json_t *key, const struct algorithm *algorithm, g
 {
     gnutls_datum_t x = {0}, y = {0};
     const bool has_y = algorithm->number_bytes > 0;
-    const bool good = decode_base64(json_text_at(key, "x"), &x) &&
-                      (!has_y || decode_base64(json_text_at(key, "y"), &y)) &&
+    const bool good = decode_base64(json_member_text(key, "x"), &x) &&
+                      (!has_y || decode_base64(json_member_text(key, "y"), &y)) &&
                       gnutls_pubkey_import_ecc_raw(out, algorithm->curve, &x, has_y ? &y : NULL) == 0 &&
                       gnutls_pubkey_verify_params(out) == 0;
     gnutls_free(x.data);
@@ -157,8 +157,8 @@ static json_t *trim_key(const json_t *key)
     static const char *const members[] = {"kty", "kid", "alg", "crv", "n", "e", "x", "y"};
     json_t *trimmed = json_object();
     for (size_t i = 0; i < sizeof members / sizeof members[0]; i++)
-        if (json_text_at(key, members[i])[0] != '\0')
-            json_object_set_new(trimmed, members[i], json_string(json_text_at(key, members[i])));
+        if (json_member_text(key, members[i])[0] != '\0')
+            json_object_set_new(trimmed, members[i], json_string(json_member_text(key, members[i])));
     return trimmed;
 }
 
@@ -224,21 +224,21 @@ static enum error_code check_signature(const char *token, const json_t *header, 
                                        struct error *error)
 {
     const json_t *all = json_object_get(keys, "keys");
-    const char *id = json_text_at(header, "kid");
+    const char *id = json_member_text(header, "kid");
     const struct algorithm *algorithm = NULL;
     uint32_t tried = 0;
     for (size_t i = 0; i < ALGORITHM_COUNT; i++)
-        if (strcmp(json_text_at(header, "alg"), algorithms[i].name) == 0)
+        if (strcmp(json_member_text(header, "alg"), algorithms[i].name) == 0)
             algorithm = &algorithms[i];
     if (algorithm == NULL)
         return error_set(error, ERROR_INVALID, "the JWT's algorithm \"%.20s\" isn't accepted",
-                         json_text_at(header, "alg"));
+                         json_member_text(header, "alg"));
     if (json_object_get(header, "crit") != NULL)
         return error_set(error, ERROR_INVALID, "the JWT needs an extension (crit) that isn't supported");
     const bool only_key = id[0] == '\0' && json_array_size(all) == 1; /* needs no name */
     for (size_t i = 0; i < json_array_size(all) && tried < JWT_KEYS_MAX; i++) {
         const json_t *key = json_array_get(all, i);
-        if (!key_fits(key, algorithm) || (!only_key && strcmp(json_text_at(key, "kid"), id) != 0))
+        if (!key_fits(key, algorithm) || (!only_key && strcmp(json_member_text(key, "kid"), id) != 0))
             continue;
         if (is_signed_by(token, key, algorithm))
             return ERROR_OK;
@@ -285,7 +285,7 @@ static enum error_code check_times(const json_t *claims, const struct jwt_wanted
 static enum error_code check_claims(const json_t *claims, const struct jwt_wanted *wanted,
                                     struct error *error)
 {
-    if (strcmp(json_text_at(claims, "iss"), wanted->issuer) != 0)
+    if (strcmp(json_member_text(claims, "iss"), wanted->issuer) != 0)
         return error_set(error, ERROR_INVALID, "the JWT isn't from %s", wanted->issuer);
     if (!jwt_is_for(claims, wanted->audience))
         return error_set(error, ERROR_INVALID, "the JWT's audience isn't %s", wanted->audience);

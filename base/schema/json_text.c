@@ -143,7 +143,7 @@ void json_put(json_t *object, const char *name, json_t *value)
     CHECK(failed == 0, "%s has no JSON form", name);
 }
 
-const char *json_text_at(const json_t *object, const char *name)
+const char *json_member_text(const json_t *object, const char *name)
 {
     const char *text = json_string_value(json_object_get(object, name));
     return text != NULL ? text : "";

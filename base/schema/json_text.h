@@ -20,4 +20,4 @@ struct json_t *json_of_time(uint64_t wall_ms);
 /** Takes `value`, which must not be NULL. */
 void json_put(struct json_t *object, const char *name, struct json_t *value);
 /** "" unless the member is a text. */
-const char *json_text_at(const struct json_t *object, const char *name);
+const char *json_member_text(const struct json_t *object, const char *name);

@@ -141,9 +141,9 @@ static void record_with_old_commands(struct download *download, const struct bac
 static void record_download(struct download *download)
 {
     const json_t *manifest = download->manifest;
-    const struct backup_downloaded about = {.backup_id = json_text_at(manifest, "backup_id"),
-                                            .node = json_text_at(manifest, "node"),
-                                            .checksum = json_text_at(manifest, "checksum"),
+    const struct backup_downloaded about = {.backup_id = json_member_text(manifest, "backup_id"),
+                                            .node = json_member_text(manifest, "node"),
+                                            .checksum = json_member_text(manifest, "checksum"),
                                             .reason = download->reason[0] ? download->reason : NULL,
                                             .index = manifest_u64(manifest, "index"),
                                             .bytes = backup_tar_bytes(download->tar),
@@ -176,7 +176,7 @@ static enum error_code list_archives(const struct download *download, json_t *mo
         json_array_append(json_object_get(more, is_packed ? "archives" : "lacking_archives"), row);
         struct file_id id;
         if (download->with_archives && !is_packed &&
-            file_id_make(json_text_at(row, "artifact"), json_text_at(row, "sha256"), &id))
+            file_id_make(json_member_text(row, "artifact"), json_member_text(row, "sha256"), &id))
             files_doubt(download->owner->files, &id);
     }
     json_decref(needed);
@@ -331,7 +331,8 @@ static void begin_download(struct downloads *self, struct operation *operation)
         snprintf(slot->id, sizeof slot->id, "%016" PRIx64 "%s", service->now.node_id, random);
         (void)text_print(slot->folder, sizeof slot->folder, "%s/checkpoints/download-%s",
                          service->config->data_dir, random);
-        (void)text_print(slot->reason, sizeof slot->reason, "%s", json_text_at(operation->body, "reason"));
+        (void)text_print(slot->reason, sizeof slot->reason, "%s",
+                         json_member_text(operation->body, "reason"));
         memcpy(slot->principal, operation->principal, sizeof slot->principal);
         memcpy(slot->request_id, operation->request_id, sizeof slot->request_id);
         worker_submit(self->worker, &slot->job);
@@ -402,7 +403,7 @@ static void read_chunk(struct download *download, struct operation *operation)
 
 static bool has_verb(const struct operation *operation, const char *verb)
 {
-    return strcmp(json_text_at(operation->body, "verb"), verb) == 0;
+    return strcmp(json_member_text(operation->body, "verb"), verb) == 0;
 }
 
 /* Not in operation->call, which a new leader would cancel. */
@@ -472,7 +473,7 @@ static const char *find_holder(const struct service *service, const char *id)
 
 void downloads_run(struct downloads *self, struct operation *operation)
 {
-    const char *id = json_text_at(operation->body, "download_id");
+    const char *id = json_member_text(operation->body, "download_id");
     const char *holder = operation->forwarded ? NULL : find_holder(self->service, id);
     struct download *download = find_download(self, id);
     if (!self->service->joined || self->service->stopping) {

@@ -75,9 +75,9 @@ static bool add_rows(struct backup_tar *self, const json_t *rows, bool are_archi
 {
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const json_t *row = json_array_get(rows, i);
-        const struct member member = {.name = json_text_at(row, are_archives ? "sha256" : "name"),
-                                      .sha256 = json_text_at(row, "sha256"),
-                                      .artifact = are_archives ? json_text_at(row, "artifact") : NULL,
+        const struct member member = {.name = json_member_text(row, are_archives ? "sha256" : "name"),
+                                      .sha256 = json_member_text(row, "sha256"),
+                                      .artifact = are_archives ? json_member_text(row, "artifact") : NULL,
                                       .bytes = manifest_u64(row, "bytes")};
         struct file_id id;
         if ((are_archives && !file_id_make(member.artifact, member.sha256, &id)) || !add_member(self, member))
@@ -96,7 +96,8 @@ enum error_code backup_tar_new(json_t *manifest, struct backup_tar **out, struct
     self->text = backup_manifest_text(manifest);
     self->members =
         memory_zero(1 + json_array_size(files) + json_array_size(archives), sizeof *self->members);
-    if (time_parse(json_text_at(manifest, "created_at"), &created_ms) == 0 && created_ms / 1000 <= OCTAL_MAX)
+    if (time_parse(json_member_text(manifest, "created_at"), &created_ms) == 0 &&
+        created_ms / 1000 <= OCTAL_MAX)
         self->time_s = created_ms / 1000;
     if (strlen(self->text) > MANIFEST_BYTES_MAX ||
         !add_member(self, (struct member){.name = BACKUP_MANIFEST, .bytes = strlen(self->text)}) ||
@@ -219,8 +220,8 @@ static enum error_code copy_content(const struct member *member, struct place fr
 
 bool backup_tar_measure_archive(const char *data_dir, json_t *row)
 {
-    const struct member member = {.artifact = json_text_at(row, "artifact"),
-                                  .sha256 = json_text_at(row, "sha256")};
+    const struct member member = {.artifact = json_member_text(row, "artifact"),
+                                  .sha256 = json_member_text(row, "sha256")};
     char path[PATH_TEXT_BYTES], hex[2 * DIGEST_BYTES + 1];
     struct error ignored = {0};
     struct file_id id;

@@ -65,7 +65,7 @@ static struct recovery *own(struct operation *operation)
 
 static bool is_resync(const struct operation *operation)
 {
-    return strcmp(json_text_at(operation->body, "strategy"), "resync-node") == 0;
+    return strcmp(json_member_text(operation->body, "strategy"), "resync-node") == 0;
 }
 
 /** The first piece of evidence of this class, about the node of this id. NULL: any */
@@ -75,8 +75,8 @@ static const json_t *find_evidence(const json_t *report, const char *class, cons
     const json_t *finding;
     json_array_foreach(json_object_get(report, "evidence"), i, finding)
     {
-        if ((!class || strcmp(json_text_at(finding, "class"), class) == 0) &&
-            (!node_id || strcmp(json_text_at(finding, "node_id"), node_id) == 0))
+        if ((!class || strcmp(json_member_text(finding, "class"), class) == 0) &&
+            (!node_id || strcmp(json_member_text(finding, "node_id"), node_id) == 0))
             return finding;
     }
     return NULL;
@@ -182,7 +182,7 @@ static void commit_request(struct operation *operation)
 {
     const struct recovery_request body = {.strategy = is_resync(operation) ? STRATEGY_RESYNC_NODE
                                                                            : STRATEGY_PROMOTE_LEADER,
-                                          .reason = json_text_at(operation->body, "reason"),
+                                          .reason = json_member_text(operation->body, "reason"),
                                           .node = json_string_value(json_object_get(operation->body, "node")),
                                           .force = json_is_true(json_object_get(operation->body, "force"))};
     operation_hold(operation);
@@ -289,7 +289,7 @@ static void on_told(void *context, const struct client_answer *answer)
     operation->call = NULL;
     if (answered && json_parse(answer->body, &json, &error) != ERROR_OK)
         json = NULL;
-    const char *code = json_text_at(json, "code");
+    const char *code = json_member_text(json, "code");
     const bool is_unknown =
         answered ? strcmp(code, "unknown") == 0 || (answer->status >= 500 && !refusal_is_ours(json))
                  : answer->sent;
@@ -308,7 +308,7 @@ static void on_told(void *context, const struct client_answer *answer)
         commit_outcome(
             operation, ENDS_FAILED,
             "the node was removed from the membership, but it didn't take the order to join again: %.300s",
-            answered ? json_text_at(json, "detail") : answer->message);
+            answered ? json_member_text(json, "detail") : answer->message);
     }
     json_decref(json);
 }
@@ -379,7 +379,7 @@ static void on_statement(void *context, const struct client_answer *answer)
     operation->call = NULL;
     if (answer->error == ERROR_OK && json_parse(answer->body, &said, &error) != ERROR_OK)
         said = NULL;
-    const bool joins = said && json_text_at(said, "cluster_id")[0] == '\0';
+    const bool joins = said && json_member_text(said, "cluster_id")[0] == '\0';
     if ((answer->error != ERROR_OK || joins) &&
         clock_now_ms(&self->clock) < own(operation)->started_ms + STARTS_MS) {
         json_decref(said);
@@ -396,17 +396,17 @@ static void on_statement(void *context, const struct client_answer *answer)
     const uint64_t node_id = (uint64_t)json_integer_value(json_object_get(said, "node_id"));
     const bool lost =
         (own(operation)->accused && node_id == own(operation)->node_id) ||
-        json_text_at(said, "fenced")[0] != '\0' ||
+        json_member_text(said, "fenced")[0] != '\0' ||
         (uint64_t)json_integer_value(json_object_get(said, "generation")) < self->now.generation;
     own(operation)->node_id = node_id;
     if (joins)
         operation_refuse(operation, 409, "nothing_to_recover",
                          "%s doesn't belong to a cluster yet: it has nothing to archive, and joins by itself",
                          own(operation)->name);
-    else if (strcmp(json_text_at(said, "cluster_id"), self->now.cluster_id) != 0)
+    else if (strcmp(json_member_text(said, "cluster_id"), self->now.cluster_id) != 0)
         operation_refuse(operation, 409, "two_clusters",
                          "%s belongs to cluster %.40s, and this is cluster %s; neither was changed",
-                         own(operation)->name, json_text_at(said, "cluster_id"), self->now.cluster_id);
+                         own(operation)->name, json_member_text(said, "cluster_id"), self->now.cluster_id);
     else if (!lost && !json_is_true(json_object_get(operation->body, "force")))
         operation_refuse(operation, 409, "nothing_to_recover",
                          "%s is a healthy member, and there is no evidence against it; to archive its data "
@@ -428,7 +428,7 @@ static void ask_identity(struct operation *operation)
 static void resync_run(struct operation *operation, const json_t *report)
 {
     struct service *self = operation->service;
-    const char *node = json_text_at(operation->body, "node");
+    const char *node = json_member_text(operation->body, "node");
     char id[17];
     if (!node[0])
         operation_refuse(operation, 422, "invalid_field", "node: required for resync-node");
@@ -500,15 +500,15 @@ static void promote_run(struct operation *operation, const json_t *report)
     const json_t *silent = json_array_get(json_object_get(report, "unanswered"), 0);
     if (stale)
         json_object_set(operation->body, "node", json_object_get(stale, "node"));
-    if (stale && !find_node(operation, json_text_at(stale, "node_id")))
+    if (stale && !find_node(operation, json_member_text(stale, "node_id")))
         operation_refuse(operation, 404, "member_not_found", "%s leads on, and is no member",
-                         json_text_at(stale, "node"));
+                         json_member_text(stale, "node"));
     else if (stale || json_is_true(json_object_get(operation->body, "force")))
         operation_move(operation, REQUESTING);
     else if (!json_is_true(json_object_get(report, "complete")))
         operation_refuse(operation, 409, "node_silent",
                          "it is not known whether somebody leads on in an older epoch: %.200s: %.300s",
-                         json_text_at(silent, "url"), json_text_at(silent, "reason"));
+                         json_member_text(silent, "url"), json_member_text(silent, "reason"));
     else
         operation_refuse(operation, 409, "nothing_to_recover",
                          "no node leads in an older epoch, so promote-leader has nothing to end; to confirm "
@@ -538,9 +538,9 @@ static void on_looked_before(void *context, const struct act_answer *answer)
 /** Did the request of this record ask for the same? What an id was used for before isn't told for anything else. */
 static bool asks_the_same(const struct operation *operation, const struct audit_record *record)
 {
-    const char *node = json_text_at(operation->body, "node"); /* promote-leader finds it by itself */
-    return strcmp(record->action, json_text_at(operation->body, "strategy")) == 0 && record->reason &&
-           strcmp(record->reason, json_text_at(operation->body, "reason")) == 0 &&
+    const char *node = json_member_text(operation->body, "node"); /* promote-leader finds it by itself */
+    return strcmp(record->action, json_member_text(operation->body, "strategy")) == 0 && record->reason &&
+           strcmp(record->reason, json_member_text(operation->body, "reason")) == 0 &&
            (!node[0] || strcmp(said_of(record, "node"), node) == 0) &&
            (strcmp(said_of(record, "forced"), "true") == 0) ==
                json_is_true(json_object_get(operation->body, "force"));

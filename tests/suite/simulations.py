@@ -49,6 +49,7 @@ FIXED = {
     "whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1",
     "whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
+    "whole_rules": "sim-whole --scenario rules --seeds 1..38",  # each row twice
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
     "whole_situations": "sim-whole --scenario situations --seeds 1..48",  # each row three times

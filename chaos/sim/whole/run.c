@@ -53,6 +53,7 @@ static const struct scenario {
     {"drain-day", play_drain_day, 0},
     {"tight-spot", play_tight_spot, 0},
     {"situations", play_situation, 0},
+    {"rules", play_rules, 0},
     {"explore", play_explore, 0},
     {"cross-check", play_cross_check, 0},
 };

@@ -57,6 +57,9 @@ void play_switch_race(void);
 /* bad_day/situations.c */
 void play_situation(void);
 
+/* bad_day/rules.c */
+void play_rules(void);
+
 /* bad_day/explore.c */
 void play_explore(void);
 

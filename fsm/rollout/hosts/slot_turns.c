@@ -78,7 +78,10 @@ static bool needs_no_slot(const struct slots *self, const struct seat *seat, enu
         return true; /* or it would start a version that it should have left */
     if (is_on_its_way(self))
         return claim != CLAIM_SERVING && standing_last(&self->seats->host, self->seats->row) != STANDING_UP;
-    return find_slot(self) != SLOT_DOWN && slots_is_away(self);
+    /* It would keep the last host's place in the stage, also after `--despite down`. */
+    const bool is_awaited =
+        self->rules->awaits_silent && seat->plan->budget.spared != NULL && !plan_is_withdrawn(seat->plan);
+    return find_slot(self) != SLOT_DOWN && slots_is_away(self) && !is_awaited;
 }
 
 /* A host that a rollback has stopped only seems to have nothing to lose, and another offer would hide how its try ends. */

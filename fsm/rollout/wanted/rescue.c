@@ -69,7 +69,13 @@ static void add_way(struct ways *self, const char *version)
     self->all[self->count++] = (struct rescue){version, seat_of(seats, is_older ? home : to)->plan, is_older};
 }
 
-/* The newest plan's version counts without a healthy report if the host was offline while it served, or if a person has kept it. */
+/* A host that is offline for as long as a version serves never reports it as healthy. */
+static bool may_have_served(const struct seats *seats, const struct wanted_plan *plan)
+{
+    return plan->ran || (plan->failed_ms != 0 && seat_of(seats, plan)->plan->revert.nodes > 0);
+}
+
+/* A version that a person has kept is also a way up for hosts that never had it. */
 static struct ways find_ways(const struct seats *seats, const char *installed)
 {
     const struct wanted_host *is = &seats->is;
@@ -86,7 +92,7 @@ static struct ways find_ways(const struct seats *seats, const char *installed)
     while (newest < seats->plans + seats->count && !newest->has)
         newest++;
     if (newest < seats->plans + seats->count && !text_is_listed(is->ran, is->ran_count, newest->version) &&
-        (newest->keeps || (newest->ran && installed != NULL)))
+        (newest->keeps || (installed != NULL && may_have_served(seats, newest))))
         add_way(&self, newest->version);
     for (size_t i = 0; installed != NULL && i < is->ran_count; i++)
         add_way(&self, is->ran[i]);

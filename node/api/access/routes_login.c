@@ -224,7 +224,7 @@ static bool choose_issuer(struct request *request, struct login *self)
 {
     uint32_t count = 0;
     const struct issuer *all = read_issuers(request, &count), *chosen = NULL;
-    const char *url = json_text_at(self->claims.jwt, "iss");
+    const char *url = json_member_text(self->claims.jwt, "iss");
     bool url_known = false;
     if (all == NULL)
         return false;
@@ -262,9 +262,9 @@ static const json_t *take_act(struct request *request, const char *name)
     if (request->act_status == 200)
         return answer;
     if (request->act_status == 403) {
-        refuse_login(request, json_text_at(answer, "detail"));
-    } else if (strcmp(json_text_at(answer, "code"), "busy") == 0) {
-        problem_answer(request, 503, "busy", "%s", json_text_at(answer, "detail"));
+        refuse_login(request, json_member_text(answer, "detail"));
+    } else if (strcmp(json_member_text(answer, "code"), "busy") == 0) {
+        problem_answer(request, 503, "busy", "%s", json_member_text(answer, "detail"));
     } else {
         struct service_status *node = arena_new(&request->arena, sizeof *node);
         service_status(request->service, node);
@@ -285,12 +285,12 @@ static void take_keys(struct request *request)
 static void take_userinfo(struct request *request)
 {
     struct login *self = login_of(request);
-    const char *subject = json_text_at(self->claims.jwt, "sub");
+    const char *subject = json_member_text(self->claims.jwt, "sub");
     const json_t *answer = take_act(request, "userinfo");
     if (answer == NULL)
         return;
     self->claims.userinfo = answer;
-    if (subject[0] != '\0' && strcmp(subject, json_text_at(self->claims.userinfo, "sub")) == 0)
+    if (subject[0] != '\0' && strcmp(subject, json_member_text(self->claims.userinfo, "sub")) == 0)
         judge_login(request);
     else
         refuse_login(request, "the access token and the JWT aren't the same person's");
@@ -308,7 +308,7 @@ static void ask_issuer(struct request *request, enum service_act act, json_t *qu
 /** @return "": the issuer doesn't publish that */
 static const char *get_discovered(const struct login *self, const char *name)
 {
-    return json_text_at(json_object_get(self->published, "discovery"), name);
+    return json_member_text(json_object_get(self->published, "discovery"), name);
 }
 
 /* --- judging; each step returns false when the request is answered or waits --- */
@@ -386,12 +386,12 @@ static bool complete_claims(struct request *request, const struct login *self)
 static bool is_unverified(const json_t *claims)
 {
     return json_is_false(json_object_get(claims, "email_verified")) ||
-           strcasecmp(json_text_at(claims, "email_verified"), "false") == 0;
+           strcasecmp(json_member_text(claims, "email_verified"), "false") == 0;
 }
 
 static bool check_person(struct request *request, const struct login *self)
 {
-    const char *client = json_text_at(self->claims.jwt, "azp");
+    const char *client = json_member_text(self->claims.jwt, "azp");
     if (client[0] != '\0' && strcmp(client, self->issuer.audience) != 0) {
         refuse_login(request, "the JWT was issued to another client (azp)");
         return false;
@@ -569,8 +569,8 @@ static void take_redeemed(struct request *request)
     struct login *self = login_of(request);
     const json_t *tokens = take_act(request, "tokens");
     if (tokens == NULL || !take_tokens(request, self,
-                                       (struct login_body){json_text_at(tokens, "id_token"),
-                                                           json_text_at(tokens, "access_token")}))
+                                       (struct login_body){json_member_text(tokens, "id_token"),
+                                                           json_member_text(tokens, "access_token")}))
         return;
     self->published = NULL; /* the JWT says whose keys it needs */
     judge_login(request);

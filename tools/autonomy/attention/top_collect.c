@@ -74,7 +74,7 @@ static const json_t *member_at(const json_t *members, const char *url)
     json_t *member;
     json_array_foreach(members, i, member)
     {
-        if (strcmp(json_text_at(member, "url"), url) == 0)
+        if (strcmp(json_member_text(member, "url"), url) == 0)
             return member;
     }
     return NULL;
@@ -94,8 +94,9 @@ void top_learn(struct top *self, const struct json_t *status)
     }
     json_array_foreach(members, i, member)
     {
-        if (*json_text_at(member, "url"))
-            (void)node_at(self, json_text_at(member, "url")); /* past the bound it shows without figures */
+        if (*json_member_text(member, "url"))
+            (void)node_at(self,
+                          json_member_text(member, "url")); /* past the bound it shows without figures */
     }
     /* A member that is gone is asked no more. */
     for (uint32_t n = 0; n < self->node_count; n++)
@@ -103,7 +104,7 @@ void top_learn(struct top *self, const struct json_t *status)
             self->nodes[kept++] = self->nodes[n];
     self->node_count = kept;
     if (!*self->cluster_id)
-        snprintf(self->cluster_id, sizeof self->cluster_id, "%s", json_text_at(status, "cluster_id"));
+        snprintf(self->cluster_id, sizeof self->cluster_id, "%s", json_member_text(status, "cluster_id"));
 }
 
 /* --- one look --- */
@@ -132,7 +133,7 @@ static void ask_nodes(struct look *self)
         transfer_run(top->client, self->asked, 2 * self->count);
     for (uint32_t i = 0; i < self->count; i++) {
         const struct cluster_answer *answer = &self->asked[2 * i].answer;
-        const char *id = json_text_at(answer->json, "cluster_id");
+        const char *id = json_member_text(answer->json, "cluster_id");
         /* Another cluster's node at an address that was one of ours is none. */
         bool ours = answer->exit == CLI_DONE && json_is_object(answer->json) &&
                     (!*id || !*top->cluster_id || strcmp(id, top->cluster_id) == 0);
@@ -165,7 +166,7 @@ static void choose_best(struct look *self)
 static uint32_t answered_as(const struct look *self, const char *name)
 {
     for (uint32_t i = 0; i < self->count; i++)
-        if (self->status[i] && strcmp(json_text_at(self->status[i], "node_id"), name) == 0)
+        if (self->status[i] && strcmp(json_member_text(self->status[i], "node_id"), name) == 0)
             return i;
     return UINT32_MAX;
 }
@@ -228,11 +229,11 @@ static uint64_t furthest(const struct look *self)
 /* What the node says itself; what the others know of it where it says nothing. */
 static json_t *member_row(struct look *self, const json_t *member, uint64_t commit_index)
 {
-    const char *name = json_text_at(member, "name"), *url = json_text_at(member, "url");
+    const char *name = json_member_text(member, "name"), *url = json_member_text(member, "url");
     uint32_t at = answered_as(self, name), asked = at < self->count ? at : asked_at(self, url);
     const json_t *own = at < self->count ? self->status[at] : NULL;
     json_t *row = json_pack("{s:s, s:s, s:s, s:b, s:O*}", "name", name, "url", url, "member_role",
-                            json_text_at(member, "role"), "answers", own != NULL, "reachable",
+                            json_member_text(member, "role"), "answers", own != NULL, "reachable",
                             json_object_get(member, "reachable"));
     uint64_t applied = number_of(own ? own : member, "applied_index");
     if (own) {
@@ -279,8 +280,8 @@ static void add_cluster(struct look *self, json_t *out)
         json_object_set(out, names[i], json_object_get(best, names[i]));
     json_object_set(out, "write_ready", json_object_get(quorum, "write_ready"));
     for (uint32_t i = 0; i < self->count; i++) {
-        const char *name = json_text_at(self->status[i], "node_id");
-        if (strcmp(json_text_at(self->status[i], "role"), "leader") == 0 && answered_as(self, name) == i)
+        const char *name = json_member_text(self->status[i], "node_id");
+        if (strcmp(json_member_text(self->status[i], "role"), "leader") == 0 && answered_as(self, name) == i)
             json_array_append_new(leaders, json_string(name));
     }
     json_object_set_new(out, "leaders", leaders); /* two of them: one hasn't noticed yet, or worse */
@@ -328,7 +329,7 @@ static void add_plans(struct look *self, const struct transfer *lists, uint32_t 
             total++;
             if (wanted < TOP_PLANS_MAX)
                 pages[wanted++].path = arena_printf(&cli->arena, "/v1/rollouts/%s?consistency=stale",
-                                                    cli_escape(cli, json_text_at(plan, "plan_id")));
+                                                    cli_escape(cli, json_member_text(plan, "plan_id")));
         }
     }
     ask_source(self, pages, wanted);
@@ -406,7 +407,7 @@ static void add_silence(struct look *self, json_t *out)
     for (uint32_t i = 0; i < self->count; i++)
         json_array_append_new(tried, json_string(self->asked[2 * i].answer.message));
     if (!*top->silent_since)
-        snprintf(top->silent_since, sizeof top->silent_since, "%s", json_text_at(out, "time"));
+        snprintf(top->silent_since, sizeof top->silent_since, "%s", json_member_text(out, "time"));
     json_object_set_new(out, "silent_since", json_string(top->silent_since));
     json_object_set_new(out, "tried", tried);
     top->commit_index = 0;

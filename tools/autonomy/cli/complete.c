@@ -146,9 +146,9 @@ static void offer_rows(struct completer *self, const json_t *rows, const char *n
     json_t *row;
     json_array_foreach(rows, i, row)
     {
-        if (i < NAMES_MAX && is_harmless(json_text_at(row, name)))
-            offer(self, json_text_at(row, name),
-                  name_valid(json_text_at(row, what)) ? json_text_at(row, what) : "", after);
+        if (i < NAMES_MAX && is_harmless(json_member_text(row, name)))
+            offer(self, json_member_text(row, name),
+                  name_valid(json_member_text(row, what)) ? json_member_text(row, what) : "", after);
     }
 }
 
@@ -208,7 +208,7 @@ static void offer_changes(struct completer *self)
                        : NULL;
     self->lead = arena_printf(&self->cli->arena, "%s%s=", self->lead, key);
     self->value = equals + 1;
-    if (strcmp(json_text_at(flag, "type"), "bool") == 0)
+    if (strcmp(json_member_text(flag, "type"), "bool") == 0)
         offer_choices(self, "true|false");
     json_decref(flag);
 }

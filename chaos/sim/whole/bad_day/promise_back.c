@@ -32,7 +32,7 @@ void back_forget_host(const struct sim_host *host)
 }
 
 struct standing {
-    bool is_completed, is_withdrawn, is_immediate, is_frozen, is_open, is_paused;
+    bool is_completed, is_withdrawn, allows_no_return, is_frozen, is_open, is_paused;
     bool was_given_up; /* its rollback, after hosts had got their offers */
 };
 
@@ -47,7 +47,7 @@ static struct standing read_standing(uint32_t number)
             .is_completed = plan.phase == PLAN_COMPLETED,
             .is_withdrawn = plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
             .was_given_up = plan.revert.state == REVERT_KEPT && plan.budget.slots[SLOT_RECALLED] > 0,
-            .is_immediate = plan.revert.pace == REVERT_IMMEDIATE,
+            .allows_no_return = plan.revert.pace == REVERT_IMMEDIATE || plan.budget.is_final,
             .is_open = !plan_phase_terminal(plan.phase),
             .is_paused = plan.phase == PLAN_PAUSED || plan_is_frozen(&plan),
             .is_frozen = plan_is_frozen(&plan)};
@@ -142,7 +142,7 @@ static void check_stay(const struct sim_program *program)
     const struct journey *journey = journey_of(program);
     PROMISE(!journey->is_rollback || !journey->was_steady || journey->was_disturbed ||
                 way_up_may_restore(program, journey->from, journey->to) ||
-                read_standing(journey->from).is_immediate,
+                read_standing(journey->from).allows_no_return,
             "destination/no-return", "%s was serving 1.%u, and stays on 1.%u, which doesn't start",
             program->host->name, journey->from, journey->to);
 }

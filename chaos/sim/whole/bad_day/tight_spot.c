@@ -65,11 +65,11 @@ static void release_during_restart(void)
     complete_release((struct sim_version){0});
 }
 
-/* After an `apply`, the first host can't return. */
+/* After an `apply` that restores data, the first host can't return. */
 static void roll_back_to_dead_version(bool has_apply)
 {
     open_fleet(1, 1);
-    complete_release((struct sim_version){.has_apply = has_apply});
+    complete_release((struct sim_version){.has_before = has_apply, .has_apply = has_apply});
     day.versions[0].is_outdated = true;
     (void)world_do("POST", "/v1/rollouts/h1/recover",
                    "{'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'}");

@@ -138,7 +138,7 @@ static void host_that_was_down_stays_down_in_its_switch(void **state)
     assert_service("suspect", "null");
 }
 
-static void one_exit_before_an_offer_excuses_nothing(void **state)
+static void trouble_before_an_offer_excuses_no_worker(void **state)
 {
     struct fixture *self = begin(state);
     report_both(self, UP("1") EXITED(0));
@@ -147,7 +147,8 @@ static void one_exit_before_an_offer_excuses_nothing(void **state)
     publish(self, "q", "2", "1", OPEN);
     report_both(self, SWITCHING);
     struct view *view = open_view(self);
-    assert_true(evidence_was_failing(host_read_artifact(view_reader(view), "a", "web", &self->arena), "web"));
+    assert_false(
+        evidence_was_failing(host_read_artifact(view_reader(view), "a", "web", &self->arena), "web"));
     assert_false(
         evidence_was_failing(host_read_artifact(view_reader(view), "b", "web", &self->arena), "web"));
     view_close(view);
@@ -356,7 +357,7 @@ int main(void)
         serving_test(newer_reading_wins_while_the_records_are_behind),
         serving_test(late_switch_has_no_tick_and_is_an_outage_if_nothing_serves),
         serving_test(host_that_was_down_stays_down_in_its_switch),
-        serving_test(one_exit_before_an_offer_excuses_nothing),
+        serving_test(trouble_before_an_offer_excuses_no_worker),
         serving_test(worker_that_exits_now_and_then_does_not_hold_a_wait),
         serving_test(rollback_waits_for_a_new_error_rate),
         serving_test(earlier_crashes_hide_no_errors_from_a_wait),

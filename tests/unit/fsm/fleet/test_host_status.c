@@ -88,6 +88,7 @@ static void say(struct world *self, const char *installed, enum artifact_health 
                                            false,
                                            false,
                                            false,
+                                           false,
                                            false};
     settle(self);
 }

@@ -2,7 +2,7 @@
  * which of them would get an order. The plan that releases version N is called pN. */
 #pragma once
 
-#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/view/budget_view.h"
 #include "support/fleet_fixture.h"
 
 #define HOSTS     6u

@@ -58,7 +58,7 @@ static void two_hosts_are_not_each_others_witness(void **state)
     assert_int_not_equal(read_row(0).lease, read_row(1).lease);
 }
 
-static void peers_that_do_not_answer_count_as_tried(void **state)
+static void release_waits_for_peers_that_do_not_answer(void **state)
 {
     (void)state;
     take_down("2345");
@@ -69,7 +69,26 @@ static void peers_that_do_not_answer_count_as_tried(void **state)
         fall_silent(i);
     assert_false(gets_lease(0));
     wait_seconds(16);
+    assert_false(gets_lease(0));
+    agents[0].more = NULL;
+    fall_silent(1);
+    assert_stall(STALL_LAST_HOST, "h1");
+    steer(", \"strategy\": \"retry\", \"despite_down\": true");
+    assert_turns("0");
     assert_true(gets_lease(0));
+}
+
+static void hosts_that_are_down_go_before_the_last_one_at_any_limit(void **state)
+{
+    (void)state;
+    create("p2", 2, "", ", \"guard\": {\"prove_seconds\": 1, \"max_parallel\": 6}");
+    assert_turns("0");
+    finish(0, ARRIVES);
+    wait_seconds(2);
+    steer(", \"strategy\": \"skip_failed\"");
+    assert_turns("1");
+    take_down("02345");
+    assert_false(gets_lease(1));
 }
 
 static void dead_machine_is_no_witness_beside_hosts_that_are_down(void **state)
@@ -255,7 +274,8 @@ int main(void)
         TEST(slot_is_kept_until_the_lease_is_given_back),
         TEST(last_host_yields_to_one_that_is_down),
         TEST(two_hosts_are_not_each_others_witness),
-        TEST(peers_that_do_not_answer_count_as_tried),
+        TEST(release_waits_for_peers_that_do_not_answer),
+        TEST(hosts_that_are_down_go_before_the_last_one_at_any_limit),
         TEST(dead_machine_is_no_witness_beside_hosts_that_are_down),
         TEST(host_that_fails_meanwhile_uses_up_the_budget),
         TEST(partner_that_has_just_died_is_noticed),

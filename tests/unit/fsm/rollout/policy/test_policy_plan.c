@@ -266,7 +266,7 @@ static void stranded_canary_outside_the_policy_holds_nothing_up(void **state)
 {
     (void)state;
     set_policy("web", IN_PROD REQUIRED);
-    fall_silent(&agents[PROD_WEB]);
+    assert_ok(SEND("host.pin", "{'host_id': 'prod-1', 'artifact': 'web', 'reason': 'r'}"));
     strand_canary("2", WEB);
     assert_string_equal(agents[STAGING_WEB].version, "2");
     RELEASE("fix", "3", DB);

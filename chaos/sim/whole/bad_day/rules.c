@@ -1,0 +1,365 @@
+/* The scenario `rules`: seed N plays row N, a situation in which a host needs a way up, a witness fails its requests, or a failure
+ * may have an excuse. The checks of a sick day apply throughout. Most rows fail with `--mutant rules-of-level-6`. */
+#include "chaos/sim/mutants.h"
+#include "chaos/sim/whole/bad_day/truth.h"
+#include "chaos/sim/whole/releases.h"
+#include "chaos/sim/whole/scenarios.h"
+
+#define WEB(number) (&fleet.hosts[number].programs[PROGRAM_WEB])
+
+/* --- steps --- */
+
+static uint64_t starts[DAY_VERSIONS_MAX]; /* of a version, in switches and returns */
+static const struct sim_host *first_stopped;
+
+static void watch_action(const struct sim_program *program)
+{
+    const enum unit_state state = program->core.state;
+    if (program != &program->host->programs[PROGRAM_WEB])
+        return;
+    if (program->action.kind == ACTION_LINK)
+        starts[fleet_number(program->action.release->version)]++;
+    if (first_stopped == NULL && (state == STATE_STOPPING || state == STATE_RESTART_STOPPING))
+        first_stopped = program->host;
+    promises_watch_action(program);
+}
+
+/* The checks of the views know only `web`. */
+static void pass_seconds(uint64_t seconds)
+{
+    for (; seconds > 0; seconds--) {
+        world_run(SECOND_MS);
+        (fleet.hosts->programs[PROGRAM_APP].is_open ? promises_note_hosts : promises_check_views)();
+    }
+}
+
+static uint32_t count_serving(uint32_t version)
+{
+    uint32_t count = 0;
+    EACH_HOST (host)
+        count += worker_serves(&host->programs[PROGRAM_WEB]) &&
+                 fleet_number(host->programs[PROGRAM_WEB].keeper.version) == version;
+    return count;
+}
+
+static void await_serving(uint32_t version, uint32_t hosts, uint64_t minutes)
+{
+    for (const uint64_t end_ms = world.now_ms + minutes * MINUTE_MS; count_serving(version) < hosts;
+         pass_seconds(1))
+        REQUIRE(world.now_ms < end_ms, "rules", "%u hosts serve 1.%u, and %u should", count_serving(version),
+                version, hosts);
+}
+
+static void complete_release(struct sim_version version)
+{
+    (void)people_release(version, true);
+    await_serving((uint32_t)fleet.shipped, fleet.count, 5);
+    expect_outcome(fleet.shipped, "completed");
+    pass_seconds(70);
+    first_stopped = NULL;
+}
+
+static void open_fleet(uint32_t hosts)
+{
+    world.report.checks_promises = day.is_sick = day.is_calm = fleet.has_only_current_agents = true;
+    world.first_level = mutant_is("rules-of-level-6") ? LEVEL_6 : 0;
+    day.max_parallel = 1;
+    day_form_cluster(1);
+    fleet.watch_action = watch_action;
+    fleet_open(hosts);
+    complete_release((struct sim_version){0});
+}
+
+static void have_outage(uint64_t seconds)
+{
+    trouble_set_outage(OUTAGE_EXITS);
+    pass_seconds(seconds);
+    trouble_set_outage(OUTAGE_NONE);
+}
+
+static void roll_back(const char *more)
+{
+    const char *refusal =
+        people_send("/v1/rollouts/h2/recover",
+                    text_of("{'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'%s}", more));
+    REQUIRE(refusal == NULL, "rules", "the rollback is refused: %s", refusal);
+}
+
+/* 1.2 has completed, and 1.1 no longer starts. The operator undoes it while the database is away. */
+static void undo_in_outage(struct sim_version version, const char *more)
+{
+    open_fleet(3);
+    complete_release(version);
+    day.versions[1].is_outdated = true;
+    trouble_set_outage(OUTAGE_EXITS);
+    pass_seconds(10);
+    roll_back(more);
+    starts[2] = 0;
+    have_outage(30);
+}
+
+/* --- a way up --- */
+
+static void person_undoes_a_good_version(void)
+{
+    undo_in_outage((struct sim_version){.has_apply = true}, "");
+    await_serving(2, 3, 10);
+}
+
+static void restored_data_keeps_a_version_away(void)
+{
+    undo_in_outage((struct sim_version){.has_before = true, .has_apply = true}, "");
+    pass_seconds(900);
+    REQUIRE(starts[1] > 0 && starts[2] == 0, "rules", "a host has returned to 1.2 with the data of 1.1");
+}
+
+static void final_version_never_starts_again(void)
+{
+    undo_in_outage((struct sim_version){0}, ", 'final': true");
+    pass_seconds(600);
+    (void)people_release((struct sim_version){.flaw = FLAW_NO_START}, true);
+    pass_seconds(600);
+    REQUIRE(starts[1] > 0 && starts[3] > 0 && starts[2] == 0, "rules", "a host has returned to 1.2");
+}
+
+static void final_comes_later(void)
+{
+    person_undoes_a_good_version();
+    roll_back(", 'final': true");
+    starts[1] = starts[2] = 0;
+    pass_seconds(600);
+    REQUIRE(starts[1] > 0 && starts[2] == 0, "rules", "no host has left 1.2, or one has returned to it");
+}
+
+static void rescued_host_keeps_its_version(void)
+{
+    person_undoes_a_good_version();
+    pass_seconds(120);
+    starts[1] = 0;
+    EACH_HOST (host) {
+        trouble_reboot_machine(host);
+        pass_seconds(90);
+        drains_take_host(host);
+        REQUIRE(host->leave != LEAVE_NONE, "rules", "%s can't be drained", host->name);
+        drains_end();
+        pass_seconds(90);
+    }
+    REQUIRE(starts[1] == 0 && count_serving(2) == 3, "rules", "a host was sent to 1.1 again");
+}
+
+static void kept_version_goes_to_hosts_that_never_had_it(void)
+{
+    open_fleet(3);
+    (void)people_release((struct sim_version){0}, true);
+    await_serving(2, 1, 2);
+    day.versions[0].is_outdated = day.versions[1].is_outdated = true;
+    pass_seconds(2);
+    roll_back("");
+    have_outage(20);
+    pass_seconds(180);
+    roll_back(", 'policy': 'keep'");
+    fleet.starts_empty = true;
+    fleet_add_host();
+    await_serving(2, 4, 15);
+}
+
+static void broken_host_tries_less_and_less(void)
+{
+    undo_in_outage((struct sim_version){0}, "");
+    EACH_HOST (host)
+        host->broken_below = DAY_VERSIONS_MAX;
+    pass_seconds(1800);
+    starts[2] = 0;
+    pass_seconds(1800);
+    REQUIRE(starts[2] > 0 && starts[2] <= 3ull * fleet.count, "rules",
+            "hosts have tried 1.2 %u times in half an hour", (uint32_t)starts[2]);
+}
+
+static void outage_after_a_release_starts_no_older_version(void)
+{
+    open_fleet(3);
+    complete_release((struct sim_version){0});
+    starts[1] = 0;
+    have_outage(600);
+    await_serving(2, 3, 2);
+    REQUIRE(starts[1] == 0, "rules", "a host has gone back to 1.1");
+}
+
+/* --- witnesses --- */
+
+static void fail_on_all_but_the_first(void)
+{
+    open_fleet(3);
+    worker_fail_requests(WEB(1), true);
+    worker_fail_requests(WEB(2), true);
+    pass_seconds(45);
+}
+
+static void expect_failing_host_first(void)
+{
+    pass_seconds(60);
+    REQUIRE(first_stopped != NULL && first_stopped != fleet.hosts, "rules", "no failing host went first");
+}
+
+static void restart_begins_with_a_failing_host(void)
+{
+    fail_on_all_but_the_first();
+    people_restart();
+    expect_failing_host_first();
+}
+
+static void release_begins_with_a_failing_host(void)
+{
+    fail_on_all_but_the_first();
+    (void)people_release((struct sim_version){0}, true);
+    expect_failing_host_first();
+}
+
+static void stalled_undo_continues_when_its_host_answers(void)
+{
+    open_fleet(3);
+    complete_release((struct sim_version){0});
+    fleet.poisons_workers = true;
+    roll_back("");
+    pass_seconds(200);
+    REQUIRE(count_serving(2) == 2 && way_out_advises("--despite down"), "rules", "the undo hasn't stalled");
+    fleet.poisons_workers = false;
+    EACH_HOST (host)
+        if (host->programs[PROGRAM_WEB].keeper.is_poisoned)
+            worker_crash(&host->programs[PROGRAM_WEB]);
+    await_serving(1, 3, 3);
+}
+
+static void shared_errors_stop_no_undo(void)
+{
+    open_fleet(3);
+    complete_release((struct sim_version){0});
+    roll_back("");
+    EACH_HOST (host)
+        worker_fail_requests(&host->programs[PROGRAM_WEB], true);
+    await_serving(1, 3, 3);
+}
+
+static void lose_second_host_for_a_while(void)
+{
+    open_fleet(2);
+    agent_crash(&fleet.hosts[1], 3 * MINUTE_MS);
+    worker_kill(WEB(1));
+}
+
+static void release_waits_for_a_rebooting_host(void)
+{
+    lose_second_host_for_a_while();
+    (void)people_release((struct sim_version){0}, true);
+    await_serving(2, 2, 6);
+}
+
+static void restart_waits_for_a_rebooting_host(void)
+{
+    lose_second_host_for_a_while();
+    people_restart();
+    pass_seconds(170);
+    REQUIRE(first_stopped == NULL, "rules", "the last host was restarted");
+    pass_seconds(90);
+    REQUIRE(first_stopped == fleet.hosts, "rules", "the restart hasn't continued");
+}
+
+static void install_app(void)
+{
+    views_stop();
+    EACH_HOST (host)
+        program_preinstall(&host->programs[PROGRAM_APP], "1.0");
+    pass_seconds(30);
+}
+
+static void strangers_slow_start_holds_up_no_rollback(void)
+{
+    open_fleet(2);
+    complete_release((struct sim_version){0});
+    install_app();
+    day.versions[0].start_ms = day.versions[0].start_within_ms =
+        10 * MINUTE_MS; /* `app` has the traits of 1.0 */
+    (void)people_send("/v1/restarts/app", "{'reason': 'r'}");
+    pass_seconds(10);
+    roll_back("");
+    await_serving(1, 2, 2);
+}
+
+static void lose_app_on_one_of_two_hosts(void)
+{
+    open_fleet(2);
+    install_app();
+    program_set_unhealthy(&fleet.hosts[1].programs[PROGRAM_APP], true);
+    pass_seconds(30);
+}
+
+static void stranger_that_is_down_holds_up_nothing(void)
+{
+    lose_app_on_one_of_two_hosts();
+    complete_release((struct sim_version){0});
+}
+
+static void declared_neighbour_does(void)
+{
+    fleet.app_needs_web = true;
+    lose_app_on_one_of_two_hosts();
+    (void)people_release((struct sim_version){0}, true);
+    pass_seconds(300);
+    REQUIRE(fleet_number(WEB(0)->link.version) == 1, "rules", "the last host of the app has switched");
+}
+
+/* --- excuses --- */
+
+static void hang_after_an_outage_is_rolled_back(void)
+{
+    open_fleet(2);
+    have_outage(20);
+    await_serving(1, 2, 2);
+    pass_seconds(25);
+    (void)people_release((struct sim_version){0}, true);
+    await_serving(2, 1, 2);
+    pass_seconds(2);
+    program_set_unhealthy(WEB(fleet_number(WEB(0)->link.version) == 2 ? 0 : 1), true);
+    await_serving(1, 2, 3);
+    expect_outcome(2, "rolled_back");
+}
+
+static void outage_fails_no_migration(void)
+{
+    open_fleet(3);
+    (void)people_release((struct sim_version){.has_before = true}, true);
+    await_serving(2, 1, 2);
+    day.versions[0].is_outdated = day.versions[1].is_outdated = true;
+    pass_seconds(2);
+    have_outage(15);
+    await_serving(2, 1, 3);
+    pass_seconds(60);
+    way_out_follow_status();
+    await_serving(2, 3, 5);
+}
+
+void play_rules(void)
+{
+    static void (*const rows[])(void) = {
+        person_undoes_a_good_version,
+        restored_data_keeps_a_version_away,
+        final_version_never_starts_again,
+        final_comes_later,
+        rescued_host_keeps_its_version,
+        kept_version_goes_to_hosts_that_never_had_it,
+        broken_host_tries_less_and_less,
+        outage_after_a_release_starts_no_older_version,
+        restart_begins_with_a_failing_host,
+        release_begins_with_a_failing_host,
+        stalled_undo_continues_when_its_host_answers,
+        shared_errors_stop_no_undo,
+        release_waits_for_a_rebooting_host,
+        restart_waits_for_a_rebooting_host,
+        stranger_that_is_down_holds_up_nothing,
+        declared_neighbour_does,
+        strangers_slow_start_holds_up_no_rollback,
+        hang_after_an_outage_is_rolled_back,
+        outage_fails_no_migration,
+    };
+    rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
+}

@@ -1,0 +1,73 @@
+/* Goal: a worker is failing while more than a fifth of its recent requests fail, and never by chance or for old errors.
+ * Method: totals that grow once a second. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "agent/core/error_watch.h"
+
+static struct error_watch watch;
+static struct worker_counts counted;
+static uint64_t process, now_ms;
+
+static void start_worker(void)
+{
+    process++;
+    counted = (struct worker_counts){0};
+}
+
+/* @return the last verdict */
+static bool serve(uint32_t seconds, uint64_t requests, uint64_t errors)
+{
+    bool is_failing = false;
+    while (seconds-- > 0) {
+        counted.requests += requests;
+        counted.errors += errors;
+        is_failing = error_watch_note(&watch, process, &counted, now_ms += 1000);
+    }
+    return is_failing;
+}
+
+static void long_past_hides_neither_errors_nor_their_end(void **state)
+{
+    (void)state;
+    start_worker();
+    assert_false(serve(86400, 100, 3));
+    assert_true(serve(5, 100, 100));
+    assert_true(serve(86400, 100, 21));
+    assert_false(serve(20, 100, 20));
+}
+
+static void new_worker_is_judged_by_its_own_requests(void **state)
+{
+    (void)state;
+    start_worker();
+    assert_true(serve(1, 20, 20));
+    start_worker();
+    assert_false(serve(1, 20, 0));
+    counted.requests = 0; /* its counters start over */
+    assert_false(serve(1, 1, 1));
+}
+
+static void little_traffic_takes_longer_and_none_is_no_failure(void **state)
+{
+    (void)state;
+    start_worker();
+    assert_false(serve(9, 1, 1));
+    assert_true(serve(60, 1, 1));
+    assert_true(serve(60, 0, 0));
+    assert_false(serve(240, 0, 0));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(long_past_hides_neither_errors_nor_their_end),
+        cmocka_unit_test(new_worker_is_judged_by_its_own_requests),
+        cmocka_unit_test(little_traffic_takes_longer_and_none_is_no_failure),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

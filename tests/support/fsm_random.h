@@ -57,6 +57,8 @@ FIXTURE_FN const char *random_rollout(struct fsm_random *r, char *json, size_t b
                     PICK(a.d[2], "", "", "\"despite_down\": true", "\"despite_one_per\": true",
                          "\"with_plans\": [\"p1\", \"p2\"]"),
                     json, bytes);
+        if (r->level >= 7 && a.d[3] % 4 == 0)
+            add_level_5(r, "\"final\": true", json, bytes);
         return "rollout.recover";
     case 3:
         snprintf(json, bytes, "{\"plan_id\": \"p%u\", \"stage_id\": \"s%u\"}", plan, stage);
@@ -263,7 +265,7 @@ FIXTURE_FN const char *random_restart(const struct fsm_random *r, const struct d
 }
 
 /* A host in trouble, as agents describe it since level 5. */
-FIXTURE_FN const char *random_facts(const struct draws *a, char *json, size_t bytes)
+FIXTURE_FN const char *random_facts(const struct fsm_random *r, const struct draws *a, char *json, size_t bytes)
 {
     snprintf(
         json, bytes,
@@ -272,7 +274,7 @@ FIXTURE_FN const char *random_facts(const struct draws *a, char *json, size_t by
         "\"health\": \"%s\", \"activity\": \"%s\", \"%s\": true}}]}]}",
         a->d[1] % 12, PICK(a->d[2], "lacks_second", "flags_unwritten"), a->d[3] % 9,
         PICK(a->d[4], "unhealthy", "crashing"), PICK(a->d[5], "idle", "switching", "returning"),
-        PICK(a->d[6], "borrowed_hook_failed", "owes_undrain", "wants_retry"));
+        r->level >= 7 && a->d[7] % 4 == 0 ? "is_failing" : PICK(a->d[6], "borrowed_hook_failed", "owes_undrain", "wants_retry"));
     return "host.report";
 }
 
@@ -355,7 +357,7 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
     if (r->level >= 3 && a.d[0] % 16 >= 12)
         return random_restart(r, &a, json, bytes);
     if (r->level >= 5 && a.d[0] % 16 == 5)
-        return random_facts(&a, json, bytes);
+        return random_facts(r, &a, json, bytes);
     if (a.d[0] % 16 == 4) {
         snprintf(json, bytes,
                  "{\"hosts\": [{\"host_id\": \"e%u\", \"relay\": {\"deadletters\": 1, \"letters\": "

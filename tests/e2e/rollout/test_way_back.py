@@ -71,5 +71,37 @@ def test_host_tries_again_while_nothing_serves():
             assert versions([host]) == [version]
 
 
+def assert_stays_down_on_1(host):
+    wait_for("three failed starts in a row", lambda: [deed for deed in deeds(host) if deed.startswith("start")][-3:] == ["start 1"] * 3)
+    assert deeds(host).count("start 2") == 1, deeds(host)
+    (host.folder / "broken-start-1").unlink()
+    host.wait_well("rules")
+    assert versions([host]) == ["1"]
+
+
+def test_host_returns_past_an_apply_until_the_undo_is_final():
+    with fleet(1, nodes=1) as (cluster, (host,)):
+        for version in "12":
+            release(cluster, pack(host, version, ("apply",)))
+        (host.folder / "broken-start-1").touch()
+        assert "--final forbids that" in run(cluster, "rollout", "undo", "rules", "--dry-run")
+        run(cluster, "rollout", "undo", "rules", "--yes", "--wait", code=9)
+        host.wait_well("rules")
+        assert versions([host]) == ["2"]
+        (host.folder / "deeds").write_text("start 2\n")
+        run(cluster, "rollout", "undo", "rules", "--version", "2", "--final", "--yes")
+        assert_stays_down_on_1(host)
+        run(cluster, "rollout", "recover", "rules-2", "rollback", "--policy", "keep", "--yes", code=1)
+
+
+def test_host_whose_data_was_restored_does_not_return():
+    with fleet(1, nodes=1) as (cluster, (host,)):
+        for version in "12":
+            release(cluster, pack(host, version, ("apply",), restores=True))
+        (host.folder / "broken-start-1").touch()
+        run(cluster, "rollout", "undo", "rules", "--yes", "--wait", code=9)
+        assert_stays_down_on_1(host)
+
+
 if __name__ == "__main__":
     main(globals())

@@ -23,14 +23,15 @@
 
 /* Not fuzzed. Input: bodies that node/http/flow.c has taken by the same tables */
 
-#define LOOK_AGAIN_MS  250u         /* between two looks at what is due */
-#define EXPIRE_MS      60000u       /* between two looks for old readings */
-#define VERSIONS_MS    1000u        /* between two looks at which versions are watched */
-#define SEND_MS        1000u        /* between two messages to the leader */
-#define SEND_WAIT_MS   2000u        /* for its answer */
-#define SETTLE_MS      3000u        /* by then a new leader has heard what the others keep */
-#define RECONNECT_MS   15000u       /* and the hosts of its predecessor */
-#define WAIT_MS_MAX    2000u        /* between two looks while hosts are waited for */
+#define LOOK_AGAIN_MS  250u   /* between two looks at what is due */
+#define EXPIRE_MS      60000u /* between two looks for old readings */
+#define VERSIONS_MS    1000u  /* between two looks at which versions are watched */
+#define SEND_MS        1000u  /* between two messages to the leader */
+#define SEND_WAIT_MS   2000u  /* for its answer */
+#define SETTLE_MS      3000u  /* by then a new leader has heard what the others keep */
+#define RECONNECT_MS   15000u /* and the hosts of its predecessor */
+#define WAIT_MS_MAX    2000u  /* between two looks at a plan that waits for its hosts */
+#define PAUSES_MAX     1024u
 #define TASK_ARENA     (512u << 20) /* as many plans as there may be tasks; none comes near its bound */
 #define READINGS_ARENA (8u << 20)
 #define MSGPACK_BIN_32 0xc6
@@ -50,6 +51,10 @@ struct monitors {
     char plan_id[NAME_BYTES_MAX + 1]; /* the command under way is about */
     bool had_passed;                  /* its watch, which goes on until the stage is left */
     uint64_t look_ms;
+    struct pause {
+        uint64_t plan, until_ms;
+    } pauses
+        [PAUSES_MAX]; /* by the hash of the plan's id; a plan that loses its place is only looked at sooner */
     struct aftercare aftercare;
     uint64_t idle_index; /* of the state at the last look, if no plan needed a monitor then; else 0 */
     char after[NAME_BYTES_MAX +
@@ -139,18 +144,20 @@ static bool check(struct monitors *self, struct view *view, const struct monitor
                   struct arena *arena)
 {
     const uint64_t time_ms = consensus_time_ms(self->service->consensus);
-    if (time_ms < task->next_ms)
+    const uint64_t now_ms = clock_now_ms(&self->service->clock), plan = span_hash(span_text(task->plan_id));
+    struct pause *pause = &self->pauses[plan % PAUSES_MAX];
+    if (time_ms < task->next_ms || (pause->plan == plan && now_ms < pause->until_ms))
         return false;
     const bool asks_prometheus = task->prometheus.errors != NULL;
     struct monitor_check counted = {0};
     if (asks_prometheus &&
         (task->hosts == 0 || !prometheus_gather(self->prometheus, view, task, arena, &counted)))
         return false;
-    struct gathering found = gather(self->readings, view, task, clock_now_ms(&self->service->clock),
-                                    self->led_ms + SETTLE_MS, time_ms, arena);
+    struct gathering found =
+        gather(self->readings, view, task, now_ms, self->led_ms + SETTLE_MS, time_ms, arena);
     if (!asks_prometheus && is_too_early(self, task, &found)) { /* looking at all hosts costs something */
         const uint64_t pause_ms = task->settings.fast_interval_ms / 8;
-        self->look_ms += pause_ms < WAIT_MS_MAX ? pause_ms : WAIT_MS_MAX;
+        *pause = (struct pause){plan, now_ms + (pause_ms < WAIT_MS_MAX ? pause_ms : WAIT_MS_MAX)};
         return false;
     }
     if (asks_prometheus) { /* agents still see health, neighbours and leaks */

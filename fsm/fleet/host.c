@@ -256,6 +256,7 @@ static const struct field host_fields[] = {
     ROW(host, seq, FIELD_U64, .level = LEVEL_5),
     ROW(host, seen, FIELD_U64, .level = LEVEL_5),
     ROW(host, maintenance, FIELD_STRUCT, .schema = &maintenance_schema, .level = LEVEL_6),
+    ROW(host, is_overdue, FIELD_BOOL, .level = LEVEL_7),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 

@@ -187,6 +187,7 @@ struct host_report {
 struct host_silent { /* host.silent */
     const char **hosts;
     size_t host_count;
+    bool is_overdue; /* they are only that so far. Since level 7 */
 };
 
 struct host_reports { /* host.report */
@@ -327,6 +328,7 @@ struct host {
     uint64_t shown_index;               /* from which on previews have shown how it differs */
     uint64_t seq, seen; /* as in its report, but `seen` is before that report's entry. Since level 5 */
     struct host_maintenance maintenance; /* since level 6 */
+    bool is_overdue; /* views show it as silent, but `silent_ms` isn't set yet. Since level 7 */
 
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
     struct host_summary stored;

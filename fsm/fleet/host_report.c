@@ -327,6 +327,8 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         plan_host_leaves(apply, host.host_id);
     host.returned_ms = is_back && apply->level >= LEVEL_4 ? apply->time_ms : host.returned_ms;
     host.silent_ms = 0;
+    const bool was_overdue = host.is_overdue;
+    host.is_overdue = false;
     take_description(&host, report);
     host_relay_take(apply, &host, &report->relay, &noted->troubles);
     add_rows(apply, &host, report);
@@ -357,7 +359,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
     for (size_t i = 0; i < count; i++)
         news[i].free = has_evidence[i] ? host.artifacts[i].told.name : news[i].free;
     restart_hear(apply, &host, report, was_pending);
-    bool moved = adoption_take_report(apply, &host, report) || !known || is_back || is_other;
+    bool moved = adoption_take_report(apply, &host, report) || !known || is_back || was_overdue || is_other;
     moved |= maintenance_take_report(apply, &host, report) || is_other_machine;
     drop_empty_rows(&host, report);
     host_write(apply, &host); /* before the plans look: they may offer something else at once */
@@ -421,29 +423,33 @@ const struct command_type host_report_command = {
 static const struct field silent_fields[] = {
     ROW(host_silent, hosts, FIELD_TEXTS, .count_offset = offsetof(struct host_silent, host_count),
         .required = true, .min = 1, .max = HOST_REPORTS_MAX),
+    ROW(host_silent, is_overdue, FIELD_BOOL, .level = LEVEL_7),
 };
 static const struct schema silent_schema = SCHEMA("host.silent", struct host_silent, silent_fields);
 
 #define SILENT_NAMED_MAX 20u /* in the record */
 
-/* @return false: it is on record already, or no host */
-static bool note_one_silent(struct apply *apply, const char *host_id)
+/* @return whether it counts as silent now, and didn't before */
+static bool note_one_silent(struct apply *apply, const char *host_id, bool is_overdue)
 {
     struct apply_part part;
     struct host host;
     apply_part_begin(apply, &part);
     const bool is_new = name_valid(host_id) && host_read(apply_reader(apply), host_id, apply->arena, &host) &&
                         host.silent_ms == 0;
-    if (is_new) {
+    if (is_new && !is_overdue) {
         host.silent_ms = apply->time_ms;
         restart_note_silent(apply, &host);
         host_schedule_leaving(apply, &host);
+    }
+    if (is_new) {
+        host.is_overdue = is_overdue;
         host_write(apply, &host);
         if (apply->level >= LEVEL_5) /* its slot, its partners and the pace depend on it */
             plan_host_settle_all(apply, host_id);
     }
     apply_part_end(apply, &part);
-    return is_new;
+    return is_new && !is_overdue;
 }
 
 static void note_silent(struct apply *apply, const void *body)
@@ -453,7 +459,7 @@ static void note_silent(struct apply *apply, const void *body)
     const char *names = "";
     uint64_t count = 0;
     for (size_t i = 0; i < request->host_count; i++)
-        if (note_one_silent(apply, request->hosts[i]) && count++ < SILENT_NAMED_MAX)
+        if (note_one_silent(apply, request->hosts[i], request->is_overdue) && count++ < SILENT_NAMED_MAX)
             names =
                 arena_printf(apply->arena, "%s%s%s", names, names[0] == '\0' ? "" : ", ", request->hosts[i]);
     plan_errands_close(apply, errands);

@@ -44,7 +44,7 @@ static bool differs_from(const struct host *host, const struct host_report *repo
     struct host_relay relay = report->relay;
     size_t told = 0;
     host_relay_limit(&relay, level);
-    if (host->silent_ms != 0 || !text_same(host->agent_version, report->agent_version) ||
+    if (host->silent_ms != 0 || host->is_overdue || !text_same(host->agent_version, report->agent_version) ||
         !host_labels_same(host, report) || !host_relay_same(&host->relay, &relay) ||
         host_relay_has_ended(host, &report->relay) ||
         (level >= LEVEL_5 &&

@@ -7,11 +7,13 @@
 
 #include "base/check.h"
 #include "base/logger.h"
+#include "fsm/attention/pulses.h"
 #include "fsm/fleet/host_leave.h"
 #include "fsm/result.h"
 #include "node/client/client.h"
 #include "node/fleet/batch.h"
 #include "node/fleet/hosts.h"
+#include "node/requests/bulletin.h"
 #include "node/requests/change.h"
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
@@ -24,6 +26,7 @@
 #define LOAD_HOSTS      1000u          /* that a new leader reads of the state in one turn */
 #define COUNT_MS        1000u          /* between two looks at the listening clock */
 #define STALL_MS        5000u          /* a longer gap between them means that this node was stalled */
+#define HOST_BYTES      (16u << 20)    /* of memory for one host's record */
 
 struct silence {
     struct service *service;
@@ -36,6 +39,7 @@ struct silence {
     uint64_t look_ms, before_ms; /* the next look; whoever wasn't heard since then is silent: */
     json_t *silent;              /* names, in the command on its way */
     struct batch batch;
+    uint64_t pulses_ms;             /* of the pulses that were last searched for overdue hosts */
     uint64_t listened_ms;           /* that the listening clock lacks */
     uint64_t counted_ms;            /* up to then */
     bool forgetting, has_forgotten; /* host.forget is on its way; it may have left work */
@@ -239,6 +243,19 @@ static void on_proposed(void *context, const struct outcome *outcome)
     self->look_ms = 0; /* there may be more */
 }
 
+static void propose_names(struct silence *self, bool is_overdue, service_done_fn *done)
+{
+    struct host_silent body = {.host_count = json_array_size(self->silent), .is_overdue = is_overdue};
+    if (body.host_count == 0)
+        return;
+    body.hosts = (const char **)memory_zero(body.host_count, sizeof *body.hosts);
+    for (size_t i = 0; i < body.host_count; i++)
+        body.hosts[i] = json_string_value(json_array_get(self->silent, i));
+    self->proposing = true;
+    change_by_node(self->service, OWN_COMMAND(host_silent_command, body), "", done, self);
+    free((void *)body.hosts);
+}
+
 static void look(struct silence *self, uint64_t now_ms)
 {
     const uint64_t after_ms = self->service->config->fleet_stale_after_ms;
@@ -251,15 +268,50 @@ static void look(struct silence *self, uint64_t now_ms)
     json_array_clear(self->silent);
     batch_begin(&self->batch);
     hosts_each(self->hosts, add_silent, self);
-    if (json_array_size(self->silent) == 0)
-        return;
-    struct host_silent body = {.host_count = json_array_size(self->silent)};
-    body.hosts = (const char **)memory_zero(body.host_count, sizeof *body.hosts);
-    for (size_t i = 0; i < body.host_count; i++)
-        body.hosts[i] = json_string_value(json_array_get(self->silent, i));
-    self->proposing = true;
-    change_by_node(self->service, OWN_COMMAND(host_silent_command, body), "", on_proposed, self);
-    free((void *)body.hosts);
+    propose_names(self, false, on_proposed);
+}
+
+static void on_overdue(void *context, const struct outcome *outcome)
+{
+    struct silence *self = context;
+    self->proposing = false;
+    if (batch_end(&self->batch, outcome) == BATCH_TAKEN)
+        self->pulses_ms = 0; /* there may be more */
+}
+
+static bool counts_as_alive(struct view *view, const char *host_id)
+{
+    struct arena arena;
+    struct host host;
+    arena_init(&arena, HOST_BYTES);
+    const bool counts =
+        host_read(view_reader(view), host_id, &arena, &host) && host.silent_ms == 0 && !host.is_overdue;
+    arena_done(&arena);
+    return counts;
+}
+
+/* Views show a host as silent up to minutes before look() finds it. The pace of a release mustn't count it meanwhile. */
+static void record_overdue(struct silence *self)
+{
+    struct pulses *pulses = bulletin_hold_pulses(self->service);
+    if (!self->proposing && pulses != NULL && pulses->unheard_count > 0 &&
+        pulses->wall_ms != self->pulses_ms) {
+        struct view *view = state_view(self->service->state);
+        self->pulses_ms = pulses->wall_ms;
+        json_array_clear(self->silent);
+        batch_begin(&self->batch);
+        for (const struct pulse_host *each = pulses->unheard; each < pulses->unheard + pulses->unheard_count;
+             each++) {
+            if (each->silent_ms == 0 || !counts_as_alive(view, each->host))
+                continue;
+            if (!batch_add(&self->batch, strlen(each->host) + NAME_HEAD_BYTES))
+                break;
+            json_array_append_new(self->silent, json_string(each->host));
+        }
+        state_view_close(self->service->state, view);
+        propose_names(self, true, on_overdue);
+    }
+    bulletin_drop_pulses(pulses);
 }
 
 /* --- the listening clock (fsm/fleet/host_leave.h) --- */
@@ -319,6 +371,8 @@ void silence_turn(struct silence *self)
         look(self, now_ms);
     if (service->level >= LEVEL_5)
         count_listening(self, now_ms);
+    if (service->level >= LEVEL_7)
+        record_overdue(self);
 }
 
 struct silence *silence_open(struct service *service, struct hosts *hosts)

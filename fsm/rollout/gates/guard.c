@@ -41,8 +41,8 @@ uint64_t guard_count_scope(const struct plan *plan)
 
 uint64_t guard_count_live(const struct plan *plan)
 {
-    const uint64_t scope = guard_count_scope(plan);
-    return scope > plan->budget.silent ? scope - plan->budget.silent : 0;
+    const uint64_t scope = guard_count_scope(plan), gone = plan->budget.silent + plan->budget.overdue;
+    return scope > gone ? scope - gone : 0;
 }
 
 static uint64_t count_reached(const struct plan_counts *counts)

@@ -23,7 +23,7 @@ uint64_t guard_quota(const struct plan_guard_spec *spec, uint64_t hosts, uint64_
 /** How many of so many hosts may switch at a time, in either direction. */
 uint64_t guard_pace(const struct plan_guard_spec *spec, uint64_t hosts);
 uint64_t guard_count_scope(const struct plan *plan);
-/** The scope without its silent hosts, by which the pace and the quotas go. */
+/** The scope without the hosts that views show as silent, by which the pace and the quotas go. */
 uint64_t guard_count_live(const struct plan *plan);
 /** Hosts that were offered the version, and haven't gone on to another. */
 uint64_t guard_count_reached(const struct plan *plan);

@@ -46,7 +46,7 @@ bool guard_host_is_available(const struct apply *apply, const struct seats *seat
         return false; /* a rehearsal doesn't replace a canary that it has lost */
     if (seat->plan->current == 0 && !guard_allows_canary(seat->plan, &seats->host))
         return false;
-    return seats->host.silent_ms == 0 && seats->host.twin_ms == 0 &&
+    return seats->host.silent_ms == 0 && !seats->host.is_overdue && seats->host.twin_ms == 0 &&
            !maintenance_awaits_start(&seats->host, seats->row) &&
            (!plan_stages_flags(seat->plan) || plan_flags_admits(seat->plan, &seats->host)) &&
            seat->node.deferred_ms <= apply->time_ms &&

@@ -598,6 +598,15 @@ static void seat_idle(struct party *self, struct seat *seat)
     }
 }
 
+/* @return whether that is a change */
+static bool set_overdue(struct plan *plan, struct plan_node *node, bool is_overdue)
+{
+    const bool was_overdue = node->budget.is_overdue;
+    node->budget.is_overdue = is_overdue && plan_is_guarded(plan) && node->stage != PLAN_STAGE_NONE;
+    plan->budget.overdue += (uint64_t)node->budget.is_overdue - was_overdue;
+    return node->budget.is_overdue != was_overdue;
+}
+
 static void place(struct party *self, size_t i)
 {
     struct seat *seat = &self->seats.all[i];
@@ -621,6 +630,7 @@ static void place(struct party *self, size_t i)
     if (seat->plan->current == 0 && (seat->node.stage != 0 || seat->node.state == NODE_PENDING))
         plan_flags_drop_canary(seat->plan, seat->node.node_id);
     slots_place(&self->slots, seat);
+    seat->changed |= set_overdue(seat->plan, &seat->node, self->seats.host.is_overdue);
     if (seat->changed)
         plan_node_save(self->apply, seat->plan, &seat->node);
 }
@@ -646,6 +656,7 @@ static void release(struct apply *apply, struct plan *plan, const char *host_id)
         plan_node_count(apply, plan, &node, NODE_SUPERSEDED);
     if (plan_is_guarded(plan))
         plan_node_restage(apply, plan, &node, PLAN_STAGE_NONE);
+    (void)set_overdue(plan, &node, false);
     plan_node_save(apply, plan, &node);
 }
 

@@ -39,10 +39,11 @@ struct node_budget {
     bool was_down;          /* before this switch, and not because of us */
     bool had_no_stake;      /* in this switch, whatever had taken it down. Since level 6 */
     bool failed_while_sick; /* so its last failure is no evidence, also after it recovers. Since level 6 */
-    bool had_answered,
-        had_requests; /* before its turn in a rollback: it was up and not failing; and in use. Since level 7 */
-    bool is_silent;   /* only in the scope of a guarded plan */
-    uint32_t list;    /* enum claim */
+    bool had_answered;      /* before its turn in a rollback, it was up and not failing. Since level 7 */
+    bool had_requests;      /* and it was in use. Since level 7 */
+    bool is_silent;         /* only in the scope of a guarded plan */
+    bool is_overdue;        /* likewise; see struct host. Since level 7 */
+    uint32_t list;          /* enum claim */
     uint64_t list_stage, group; /* where it waits */
     uint64_t since_ms;          /* the moment of its last change of slot, unless that began a switch */
     uint64_t
@@ -59,7 +60,7 @@ struct budget_others {
 
 struct plan_budget {
     uint64_t slots[SLOT_COUNT];
-    uint64_t silent;             /* hosts with `is_silent` */
+    uint64_t silent, overdue;    /* hosts with `is_silent`, and with `is_overdue` */
     uint64_t changed_ms;         /* when a slot last changed, or a survey ended */
     uint64_t look_ms;            /* when to check on the hosts that are switching; 0: never */
     struct budget_others others; /* as of the last lineup, if hosts were waiting */

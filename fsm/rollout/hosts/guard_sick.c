@@ -10,6 +10,7 @@
 #include "fsm/rollout/older/level_6.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/turns/standing.h"
 
 static bool applies(const struct seats *seats, const struct plan *plan)
@@ -114,7 +115,8 @@ static bool is_absent_canary(const struct slots *slots, const struct seat *seat)
     if (plan->current > 0 || !version_same(seats->is.on, plan->artifact.version) || has_answered(seats, plan))
         return false;
     if (slots_is_away(slots) && seat->there)
-        return has_other_hosts(plan);
+        return has_other_hosts(plan) ||
+               (seats->level >= LEVEL_7 && plan->stages[0].counts.state[NODE_ACTIVATED] > 1);
     if (seats->row->evidence.asked == 0)
         slots_ask_host(slots);
     plan->budget.look_ms = plan_earlier(plan->budget.look_ms, slots->apply->time_ms + BUDGET_ANSWER_MS);
@@ -133,6 +135,12 @@ void guard_pass_over_host(const struct slots *slots, struct seat *seat)
     struct plan *plan = seat->plan;
     if (!applies(seats, plan) || !seats->plans[seat - seats->all].may_have)
         return;
+    if (seats->level >= LEVEL_7 && seat->node.budget.slot == SLOT_LOST && !has_answered(seats, plan) &&
+        version_same(seats->is.on,
+                     plan->artifact.version)) { /* it had the version, so this plan didn't stop it */
+        slot_set(slots->apply, plan, &seat->node, SLOT_EXCUSED);
+        seat->changed = true;
+    }
     if (guard_has_passed_over(seat)) {
         const bool is_back =
             has_answered(seats, plan) && !still_crashes(seats, plan) &&

@@ -48,6 +48,7 @@ FIXED = {
     "whole_churn": "sim-whole --scenario churn --seeds 1..2 --minutes 35",
     "whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1",
     "whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20",
+    "whole_ended_canaries": "sim-whole --scenario ended-canary --seeds 31..60",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
     "whole_rules": "sim-whole --scenario rules --seeds 1..38",  # each row twice
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",

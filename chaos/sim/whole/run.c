@@ -56,6 +56,9 @@ static const struct scenario {
     {"rules", play_rules, 0},
     {"explore", play_explore, 0},
     {"cross-check", play_cross_check, 0},
+    {"ended-canary", play_ended_canary, 0},
+    {"ended-hosts", play_ended_hosts, 0},
+    {"waiting-releases", play_waiting_releases, 0},
 };
 #define SCENARIOS (sizeof scenarios / sizeof scenarios[0])
 

@@ -23,6 +23,9 @@ void play_flag_differences(void);
 
 /* scenario_hardships.c */
 void play_hardships(void);
+void play_ended_canary(void);
+void play_ended_hosts(void);
+void play_waiting_releases(void);
 
 /* scenario_sick.c */
 void play_sick_node(void);

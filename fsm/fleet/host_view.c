@@ -539,7 +539,8 @@ static const struct field offer_fields[] = {
                  OR_LEFT_OUT),
     LEASE_SHAPES,
     SHAPE_YES_NO("despite_drain", .help = "a `drain` that fails doesn't hold the switch up", OR_LEFT_OUT),
-    SHAPE_YES_NO("despite_window", .help = "a host that is down doesn't wait for its window", OR_LEFT_OUT),
+    SHAPE_YES_NO("despite_window",
+                 .help = "a host that is down or fails requests doesn't wait for its window", OR_LEFT_OUT),
 };
 static const struct schema offer_shape = SHAPE("host offer", offer_fields);
 static const char *const strategies[] = {"retry", "force", "purge"};

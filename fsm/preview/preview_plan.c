@@ -338,7 +338,7 @@ static void say_choices(struct telling *self, const struct plan *before, const c
         preview_say(self,
                     "The version never starts again, so a host on which the earlier one fails stays down.");
     if (request->despite_window)
-        preview_say(self, "Hosts that are down will switch outside their window.");
+        preview_say(self, "Hosts that are down or fail requests will switch outside their window.");
     if (request->with_plan_count > 0)
         preview_say(self, "This also applies to release %s%s, whose hosts aren't counted here.",
                     request->with_plans[0], request->with_plan_count > 1 ? " and others" : "");

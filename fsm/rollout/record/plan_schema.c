@@ -186,7 +186,7 @@ static const struct field recover_fields[] = {
         .max = 2 * PLAN_SIBLINGS_MAX, .omit_empty = true, .level = LEVEL_5,
         .help = "other plans of the artifact to roll back in the same step, within one budget"),
     ROW(plan_recover, despite_window, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
-        .help = "hosts that are down no longer wait for their window"),
+        .help = "hosts that are down or fail requests no longer wait for their window"),
     ROW_AS(plan_recover, is_final, "final", FIELD_BOOL, .omit_empty = true, .level = LEVEL_7,
            .help = "of a rollback: no host returns to the version, even if nothing else starts there"),
 };

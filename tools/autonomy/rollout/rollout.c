@@ -591,7 +591,7 @@ static const struct flag with_recover[] = {
      .value = "MARK",
      .choices = "no_rollback|way_back|down|one_per|window",
      .help = "no_rollback: go back even across a version that has changed data for good; way_back: withdraw "
-             "a version that hosts need for their own rollback; window: retry on hosts that are down outside "
+             "a version that hosts need for their own rollback; window: retry on sick hosts outside "
              "their window; down, one_per: continue a rollback or a "
              "retry past hosts that are down, or without one_per"},
     {.name = "with",

@@ -24,6 +24,7 @@ static struct scripted_host {
     const char *hanging;         /* likewise, until they are cancelled */
     enum error_code hold_answer; /* of every `hold` */
     uint32_t exits;              /* of a worker that runs again */
+    struct worker_counts counted;
     uint64_t lost_ms;
     bool is_window_closed, has_staged_flags, is_disk_full;
 
@@ -92,6 +93,7 @@ static inline void keep_worker(const struct release *release, struct unit_event 
                                                     .last = "exit code 1",
                                                     .began_ms = host.now_ms}
                            : (struct keeper_status){.worker = 7, .exits = host.exits};
+    look->sample.counted = host.counted;
     if (!look->is_healthy)
         (void)text_print(look->why, sizeof look->why, "its probe fails");
 }

@@ -22,6 +22,19 @@ static void update_waits_for_the_window_and_then_for_the_node(void **state)
     assert_string_equal(host.core.report.hold.id, "");
 }
 
+static void override_of_the_window_is_for_a_worker_that_fails_its_requests(void **state)
+{
+    (void)state;
+    host.is_window_closed = true;
+    host.counted = (struct worker_counts){.errors = 3000, .requests = 100000};
+    send_offer('3', (struct offer){.despite_window = true});
+    EXPECT("", true);
+    host.counted = (struct worker_counts){.errors = 3100, .requests = 100100};
+    EXPECT("", true);
+    repeat_answer();
+    EXPECT("stop2 start3 ", true);
+}
+
 static void busy_worker_is_asked_less_and_less_often(void **state)
 {
     (void)state;
@@ -92,6 +105,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(update_waits_for_the_window_and_then_for_the_node, set_up),
+        cmocka_unit_test_setup(override_of_the_window_is_for_a_worker_that_fails_its_requests, set_up),
         cmocka_unit_test_setup(busy_worker_is_asked_less_and_less_often, set_up),
         cmocka_unit_test_setup(unhealthy_worker_holds_only_as_long_as_a_start_may_take, set_up),
         cmocka_unit_test_setup(hold_that_gives_no_answer_is_passed_over, set_up),

@@ -270,11 +270,6 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
                                void *context);
 /** What came before the crashes on the first hosts of the fleet; NULL: nothing stands out. */
 const char *fleet_name_suspects(struct view *view, struct attention_time *time, struct arena *arena);
-/** Visits all hosts, each in memory that the next one gets. */
-typedef void fleet_host_fn(void *context, const struct host *host, struct arena *arena);
-void fleet_each(struct view *view, fleet_host_fn *visit, void *context);
-/** The same with the rows of staged flag changes. */
-void fleet_each_with_flags(struct view *view, fleet_host_fn *visit, void *context);
 
 /* --- restart_conditions.c --- */
 

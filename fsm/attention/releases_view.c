@@ -7,6 +7,7 @@
 #include "base/schema/shape.h"
 #include "fsm/attention/charts.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/serving.h"
 #include "fsm/flags/staging.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/gates/guard.h"

@@ -118,3 +118,11 @@ struct error_limits serving_find_limits(const struct plan *plan);
  * stays within the limit, and the worker answers most requests. */
 enum error_rating serving_rate_errors(struct monitor_counts worker, struct monitor_counts version,
                                       uint64_t limit_bps);
+
+/* --- fleet_conditions.c --- */
+
+/** Visits all hosts, each in memory that the next one gets. */
+typedef void fleet_host_fn(void *context, const struct host *host, struct arena *arena);
+void fleet_each(struct view *view, fleet_host_fn *visit, void *context);
+/** The same with the rows of staged flag changes. */
+void fleet_each_with_flags(struct view *view, fleet_host_fn *visit, void *context);

@@ -6,6 +6,7 @@
 #include "fsm/incident/inquiry.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/trail/alert.h"
 #include "fsm/trail/audit_store.h"
 #include "fsm/trail/record_text.h"
 
@@ -16,7 +17,8 @@ struct calm {
     uint64_t blind_ms;         /* up to this time there may have been more */
     struct name_list crashing; /* hosts, now */
     struct name_list silent;
-    uint64_t unseen; /* hosts of attached plans, beyond the bound */
+    const char *outage; /* an artifact that has one now */
+    uint64_t unseen;    /* hosts of attached plans, beyond the bound */
 };
 
 static void note_trouble(struct inquiry *self, struct calm *calm, uint64_t at_ms, uint64_t seq,
@@ -107,6 +109,19 @@ static void read_troubles(struct inquiry *self, struct calm *calm, const struct 
     note_blind(calm, record.timestamp);
 }
 
+/* The leader records outages only while an alert target wants them, so one may never get its end. */
+static void read_outages(struct inquiry *self, struct calm *calm, const char *artifact)
+{
+    struct audit_record end = {0};
+    const uint64_t began_seq = inquiry_last_seq(self, artifact, EVENT_OUTAGE_BEGAN);
+    const bool has_end = inquiry_last(self, artifact, EVENT_OUTAGE_ENDED, &end);
+    if (has_end)
+        note_trouble(self, calm, end.timestamp, end.seq, "There was an outage of", artifact);
+    if (began_seq > (has_end ? end.seq : 0) &&
+        alert_event_is_wanted(self->reader, EVENT_OUTAGE_BEGAN, self->arena))
+        calm->outage = artifact;
+}
+
 /* --- plans and kill switches --- */
 
 /* A monitor that stays degraded leaves no further record. */
@@ -183,6 +198,8 @@ void check_quiet(struct inquiry *self)
     const struct event_type *event;
     for (uint32_t rank = 1; (event = event_type_of_trouble(rank)) != NULL; rank++)
         read_troubles(self, &calm, event);
+    for (uint32_t i = 0; i < calm.scope.artifact_count && reader_meta(self->reader)->level >= LEVEL_7; i++)
+        read_outages(self, &calm, calm.scope.artifacts[i]);
     inquiry_each(self, THING_PLAN, look_at_plan, &calm);
     inquiry_each(self, THING_SWITCH, look_at_switch, &calm);
     inquiry_each(self, THING_HOST, look_at_host, &calm);
@@ -191,6 +208,13 @@ void check_quiet(struct inquiry *self)
         inquiry_add(self,
                     (struct finding){ANSWER_OPEN, SAY(self, "Workers keep ending on %s.", calm.crashing.text),
                                      .command = "autonomy fleet status"});
+    else if (self->sick != NULL || calm.outage != NULL)
+        inquiry_add(self,
+                    (struct finding){ANSWER_OPEN,
+                                     self->sick != NULL
+                                         ? SAY(self, "Workers are down or fail requests on %s.", self->sick)
+                                         : SAY(self, "The outage of %s isn't over.", calm.outage),
+                                     .command = "autonomy status"});
     else if (calm.trouble_ms + CHECK_QUIET_MS > self->now_ms)
         inquiry_add(self,
                     (struct finding){ANSWER_OPEN, SAY(self, "%s less than 15 minutes ago.", calm.trouble),

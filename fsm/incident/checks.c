@@ -120,13 +120,14 @@ const struct check incident_checks[CHECK_COUNT] = {
     {"review", check_review, "review= leads to the report", NULL},
 };
 
-void checks_evaluate(struct reader reader, const struct incident *incident, bool cut_off,
+void checks_evaluate(struct reader reader, const struct incident *incident, bool cut_off, const char *sick,
                      const uint64_t tally[TALLY_COUNT], struct arena *arena, struct finding out[CHECK_COUNT])
 {
     const struct store_meta *meta = reader_meta(reader);
     struct inquiry self = {.reader = reader,
                            .incident = incident,
                            .cut_off = cut_off,
+                           .sick = sick,
                            .tally = tally,
                            .now_ms = store_wall_ms(meta, meta->time_ms),
                            .kept = arena};

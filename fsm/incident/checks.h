@@ -1,7 +1,7 @@
-/* The checks of an incident: nobody ticks them, the state answers them. A view and the closing command read alike, so every
- * node that has applied the same entries gives the same answers.
+/* The checks of an incident: nobody ticks them, the state answers them. A view and the closing command read alike, but only
+ * a view knows the hosts' verdicts (checks_view.c). The command goes by the outages that were recorded from them.
  *
- * Their work is bounded by the incident's attachments and the CHECK_*_MAX below, whatever the fleet and the trail hold. */
+ * Apart from those verdicts, their work is bounded by the incident's attachments and the CHECK_*_MAX below, whatever the fleet and the trail hold. */
 #pragma once
 
 #include "fsm/incident/incident.h"
@@ -33,6 +33,9 @@ struct check {
 };
 extern const struct check incident_checks[CHECK_COUNT];
 
-/** As of the reader's time. @param cut_off, tally  see view_incident()  @param out  texts are in the arena */
-void checks_evaluate(struct reader reader, const struct incident *incident, bool cut_off,
+/** As of the reader's time. @param cut_off, tally  see view_incident()
+ * @param sick  the hosts on which something attached has a sick verdict; NULL: none is known  @param out  texts are in the arena */
+void checks_evaluate(struct reader reader, const struct incident *incident, bool cut_off, const char *sick,
                      const uint64_t tally[TALLY_COUNT], struct arena *arena, struct finding out[CHECK_COUNT]);
+/** @param findings  NULL: without checks */
+struct json_t *incident_json(const struct incident *self, const struct finding *findings, uint64_t now_ms);

@@ -341,7 +341,7 @@ static void close_incident(struct apply *apply, const void *body)
     self.closed_seq = next_seq(apply);
     self.cause = unless_blank(request->cause);
     self.close_reason = unless_blank(request->reason);
-    checks_evaluate(apply_reader(apply), &self, false, store_meta(apply->store)->tally, apply->arena,
+    checks_evaluate(apply_reader(apply), &self, false, NULL, store_meta(apply->store)->tally, apply->arena,
                     findings);
     self.lacking = lacking_checks(apply, findings);
     if (self.lacking != NULL && self.close_reason == NULL) {

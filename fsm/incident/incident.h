@@ -132,7 +132,7 @@ bool switch_reach_is_whole(const struct switch_reach *self);
 bool switch_reach_next(struct reader reader, const char *after, struct arena *arena,
                        struct switch_reach *out);
 
-/* --- incident_view.c, timeline_view.c --- */
+/* --- incident_view.c, checks_view.c, timeline_view.c --- */
 
 enum incident_filter { INCIDENTS_OPEN, INCIDENTS_CLOSED, INCIDENTS_ALL };
 

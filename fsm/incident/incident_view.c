@@ -22,8 +22,7 @@ static json_t *checks_json(const struct finding *findings)
     return list;
 }
 
-/* @param findings  NULL: without checks */
-static json_t *incident_json(const struct incident *self, const struct finding *findings, uint64_t now_ms)
+json_t *incident_json(const struct incident *self, const struct finding *findings, uint64_t now_ms)
 {
     json_t *json = schema_to_json(&incident_schema, self);
     if (findings != NULL) {
@@ -39,25 +38,6 @@ void incident_answer(struct apply *apply, const struct incident *self, const str
     const enum error_code code = value_from_json(json, apply_answer(apply), NULL);
     CHECK(code == ERROR_OK, "an incident is texts and numbers");
     json_decref(json);
-}
-
-enum error_code view_incident(struct view *self, const char *id, bool cut_off,
-                              const uint64_t tally[TALLY_COUNT], json_t **out, struct error *error)
-{
-    struct arena arena;
-    struct incident incident;
-    struct finding findings[CHECK_COUNT];
-    arena_init(&arena, INCIDENT_ARENA_BYTES);
-    const bool found = incident_find(view_reader(self), id, &arena, &incident);
-    if (found)
-        checks_evaluate(view_reader(self), &incident, cut_off, tally, &arena, findings);
-    enum error_code code = view_result(self, error);
-    if (code == ERROR_OK && found)
-        *out = incident_json(&incident, findings, view_wall_ms(self));
-    else if (code == ERROR_OK)
-        code = error_set(error, ERROR_NOT_FOUND, "there is no incident %.128s", id);
-    arena_done(&arena);
-    return code;
 }
 
 static json_t *incident_item(void *context, struct view *view, struct span key, struct span value,

@@ -9,6 +9,7 @@ struct inquiry {
     struct reader reader;
     const struct incident *incident;
     bool cut_off;
+    const char *sick; /* see checks_evaluate() */
     const uint64_t *tally;
     uint64_t now_ms;
     struct audit_anchor anchor;          /* what the trail has lost to prunes */

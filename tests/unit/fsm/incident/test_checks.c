@@ -2,6 +2,7 @@
  * Method: real commands and played hosts. Every look is taken twice, as a view and as a command would, and both must agree. */
 #include "support/incident_fixture.h"
 
+#include "fsm/attention/pulses.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/trail/alert.h"
 
@@ -12,7 +13,7 @@ static void evaluate(struct fixture *self, struct reader reader, struct finding 
 {
     struct incident incident;
     assert_true(incident_read(reader, 1, &self->arena, &incident));
-    checks_evaluate(reader, &incident, cut_off, fixture_describe(self).tally, &self->arena, out);
+    checks_evaluate(reader, &incident, cut_off, NULL, fixture_describe(self).tally, &self->arena, out);
 }
 
 #define expect(self, name, answer, words) expect_at(self, name, ANSWER_##answer, words, __LINE__)
@@ -529,6 +530,59 @@ static void quiet_begins_anew_with_each_trouble(void **state)
     expect(self, "quiet", UNKNOWN, "no word from h6.");
 }
 
+static const char *show_quiet(struct fixture *self, const struct pulses *pulses)
+{
+    struct error error = {0};
+    json_t *shown = NULL;
+    struct view *view = view_open(self->fsm);
+    view_set_pulses(view, pulses);
+    assert_int_equal(view_incident(view, "1", false, fixture_describe(self).tally, &shown, &error), ERROR_OK);
+    view_close(view);
+    const char *text = fixture_copy(self, json_string_value(json_at(shown, "checks.6.text")));
+    json_decref(shown);
+    return text;
+}
+
+static void worker_that_fails_its_requests_is_not_quiet(void **state)
+{
+    struct fixture *self = *state;
+    struct pulse_worker worker = {
+        .host = "h3", .version = "2", .errors = 9, .requests = 9, .rating = ERRORS_SERIOUS};
+    const struct pulses pulses = {
+        .artifacts = &(struct pulse){.artifact = "web", .workers = &worker, .worker_count = 1},
+        .artifact_count = 1};
+    publish(self, "bad", "2", "1", "[{}]");
+    fleet_prove(&fleet);
+    open_with(self, "");
+    wait_minutes(self, 20);
+    assert_string_equal(show_quiet(self, &pulses), "Workers are down or fail requests on h3.");
+    DO(self, "incident.attach", "{'incident_id': '1', 'attach': ['host/h1']}");
+    assert_non_null(strstr(show_quiet(self, &pulses), "Nothing attached has failed"));
+    DO(self, "incident.attach", "{'incident_id': '1', 'attach': ['plan/bad']}");
+    assert_string_equal(show_quiet(self, &pulses), "Workers are down or fail requests on h3.");
+    worker.rating = ERRORS_MINOR;
+    assert_non_null(strstr(show_quiet(self, &pulses), "Nothing attached has failed"));
+}
+
+static void quiet_begins_at_the_end_of_an_outage(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    publish(self, "bad", "2", "1", "[{}]");
+    fleet_prove(&fleet);
+    open_with(self, "'plan/bad'");
+    DO(self, "attention.report", "{'outages': [{'artifact': 'web', 'hosts': 3}]}");
+    wait_minutes(self, 20);
+    expect(self, "quiet", MET, "Nothing"); /* without a target, the leader would never record its end */
+    DO(self, "alert.target.set", "{'name': 'pager', 'url': 'http://127.0.0.1/a', 'reason': 'r'}");
+    expect(self, "quiet", OPEN, "The outage of web isn't over.");
+    DO(self, "attention.report", "{'outages': [{'artifact': 'web'}]}");
+    wait_minutes(self, 14);
+    expect(self, "quiet", OPEN, "There was an outage of web less");
+    wait_minutes(self, 1);
+    expect(self, "quiet", MET, "Nothing");
+}
+
 static void trouble_beyond_the_bound_is_no_quiet(void **state)
 {
     struct fixture *self = *state;
@@ -645,6 +699,8 @@ int main(void)
         incident_test(version_of_an_earlier_plan_is_no_fix),
         incident_test(fix_is_unknown_if_nothing_says_what_ran_before),
         incident_test(quiet_begins_anew_with_each_trouble),
+        incident_test(worker_that_fails_its_requests_is_not_quiet),
+        incident_test(quiet_begins_at_the_end_of_an_outage),
         incident_test(trouble_beyond_the_bound_is_no_quiet),
         incident_test(hosts_that_went_on_are_looked_at),
         incident_test(failing_fix_is_not_quiet),

@@ -22,11 +22,11 @@ struct service_question {
 
 struct service_version {
     const char *name, *plan_id;
-    const char *unmeasured; /* NULL: its error rate is known */
-    uint64_t hosts, serving;
-    bool is_unreadable;             /* it has counters, which give no rate */
-    bool awaits_rate;               /* its next reports will give the first one */
-    struct monitor_signals signals; /* the error rate first; a limit may be SIGNAL_NO_VALUE */
+    const char *unmeasured;           /* NULL: its error rate is known */
+    uint64_t hosts, serving, failing; /* the last two as `up` and `failing` of struct serving_counts */
+    bool is_unreadable;               /* it has counters, which give no rate */
+    bool awaits_rate;                 /* its next reports will give the first one */
+    struct monitor_signals signals;   /* the error rate first; a limit may be SIGNAL_NO_VALUE */
 };
 
 struct sick_host {

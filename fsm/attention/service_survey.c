@@ -173,6 +173,7 @@ void service_count_host(void *context, const struct host *host, struct arena *ar
     if (version != NULL) {
         version->hosts++;
         version->serving += verdict_is_up(&verdict);
+        version->failing += verdict_fails_most(&verdict);
     }
     if (self->suspects != NULL && verdict_is_sick(&verdict) && !verdict_is_undated(&verdict))
         suspects_add_host(self->suspects, host, row, verdict.began_ms);

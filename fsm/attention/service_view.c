@@ -103,8 +103,11 @@ const char *service_say_health(const struct service_survey *self)
     const uint64_t out = self->counts.maintenance;
     if (self->counts.total + out == 0)
         return "is on no host that has an agent";
-    const char *text = arena_printf(arena, "serves on %s",
-                                    words_of(self->counts.up, self->counts.total + out, "host", arena));
+    const bool may_miss_errors = self->counts.hosts[SERVING_ERRORS] >= PULSE_WORKERS_MAX &&
+                                 self->counts.up > self->counts.hosts[SERVING_ERRORS];
+    const char *text = arena_printf(
+        arena, "serves on %s%s", may_miss_errors ? "at most " : "",
+        words_of(self->counts.up - self->counts.failing, self->counts.total + out, "host", arena));
     if (out > 0)
         text = arena_printf(arena, "%s; %s %s in maintenance", text, words_number(out, arena),
                             out > 1 ? "are" : "is");
@@ -133,6 +136,8 @@ static json_t *hosts_json(const struct service_survey *self)
                              count_json(self->counts.up));
     for (enum serving state = 0; state < SERVING_COUNT; state++)
         json_object_set_new(json, serving_names[state], count_json(self->counts.hosts[state]));
+    if (self->counts.failing > 0)
+        json_object_set_new(json, "failing", count_json(self->counts.failing));
     if (self->counts.maintenance > 0)
         json_object_set_new(json, "maintenance", count_json(self->counts.maintenance));
     return json;
@@ -150,8 +155,9 @@ static json_t *version_json(const struct service_version *version)
     }
     return json_pack("{s:s, s:s?, s:o, s:o, s:o, s:s?, s:b}", "version", version->name, "plan_id",
                      version->plan_id, "hosts", count_json(version->hosts), "serving",
-                     count_json(version->serving), "signals", signals, "unmeasured", version->unmeasured,
-                     "unreadable", version->is_unreadable);
+                     count_json(version->serving), "failing",
+                     version->failing > 0 ? count_json(version->failing) : NULL, "signals", signals,
+                     "unmeasured", version->unmeasured, "unreadable", version->is_unreadable);
 }
 
 static json_t *sick_json(const struct sick_host *sick, bool shows_output)
@@ -237,9 +243,13 @@ enum error_code view_service(struct view *view, const struct service_question *q
 
 /* --- what the answer is made of --- */
 
+#define FAILING_COUNT                                                                                        \
+    SHAPE_COUNT("failing", .help = "among `serving`, but they fail most requests", OR_LEFT_OUT)
+
 static const struct field hosts_fields[] = {
     SHAPE_COUNT("total", .help = "with an agent, that have the artifact or should have it"),
     SHAPE_COUNT("serving", .help = "healthy, errors and crashing together"),
+    FAILING_COUNT,
     SHAPE_COUNT("down"),
     SHAPE_COUNT("crashing", .help = "up at this moment, but not for long yet"),
     SHAPE_COUNT("errors", .help = "up, with more errors than their version's limit; at most 200 are found"),
@@ -263,6 +273,7 @@ static const struct field version_fields[] = {
     SHAPE_TEXT("plan_id", .help = "its newest plan", OR_NULL),
     SHAPE_COUNT("hosts"),
     SHAPE_COUNT("serving"),
+    FAILING_COUNT,
     SHAPE_LIST("signals", signal_shape, .help = "the error rate first"),
     SHAPE_TEXT("unmeasured", .help = "why its error rate is unknown", OR_NULL),
     SHAPE_YES_NO("unreadable", .help = "it has counters, but they can't be used"),

@@ -347,6 +347,7 @@ void serving_count(struct serving_counts *self, const struct verdict *verdict)
     self->hosts[verdict->state]++;
     self->total++;
     self->up += verdict_is_up(verdict);
+    self->failing += verdict_fails_most(verdict);
     self->late += verdict->is_late;
     self->returning +=
         verdict->state == SERVING_CHANGING && verdict->row->told.facts.activity == ACTIVITY_RETURNING;

@@ -97,6 +97,7 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
 struct serving_counts {
     uint64_t hosts[SERVING_COUNT];
     uint64_t total, up, late, harmed;
+    uint64_t failing;     /* up, but they fail most requests, so no sentence says that they serve */
     uint64_t returning;   /* from a switch that didn't finish, and may have begun long ago */
     uint64_t interrupted; /* late, and served before */
     uint64_t lost;        /* unknown; or silent, and sick before */

@@ -10,7 +10,7 @@ import { capital, count, number } from "./words.js";
 
 /**
  * @typedef {{host_id: string, state: string, reason: string, version?: string, output?: string}} SickHost
- * @typedef {{version: string, plan_id?: string, hosts: number, serving: number, signals: import("./signals.js").Signal[], unmeasured?: string}} Version
+ * @typedef {{version: string, plan_id?: string, hosts: number, serving: number, failing?: number, signals: import("./signals.js").Signal[], unmeasured?: string}} Version
  * @typedef {{artifact: string, health: string, text: string, doubt?: string, sick: SickHost[], versions: Version[], changes: {at: string, text: string}[],
  *   release?: {plan_id: string, rank?: string} | null, suspect?: {text: string}, shared_cause?: boolean, output_hidden?: boolean, next?: {action: string, target: string} | null}} Service
  */
@@ -68,7 +68,7 @@ export function remedy(service) {
 
 /** @param {Version} one @param {Service} service */
 function versionRow(one, service) {
-  const { version, plan_id: id, hosts, serving, signals, unmeasured } = one;
+  const { version, plan_id: id, hosts, signals, unmeasured } = one, serving = one.serving - (one.failing ?? 0);
   const shown = signals.filter((signal, i) => signal.value != null && (i === 0 || signal.value > 0 || isBad(signal)));
   const fails = versionFails(one, service);
   return row({ id: version, mark: fails ? "harm" : serving < hosts || service.doubt ? "unknown" : "done",

@@ -54,11 +54,20 @@ static const char *say_signal(struct cli *cli, const json_t *signal)
     return "";
 }
 
+long long service_count_serving(const json_t *counts)
+{
+    return json_integer_value(json_object_get(counts, "serving")) -
+           json_integer_value(json_object_get(counts, "failing"));
+}
+
 static void print_version(struct cli *cli, const json_t *version)
 {
     const json_t *signals = json_object_get(version, "signals");
     const char *text = voice_fill(
-        cli, "Version {version}: {serving} of {hosts} serving[; errors aren't measured: {unmeasured}]",
+        cli,
+        arena_printf(&cli->arena,
+                     "Version {version}: %lld of {hosts} serving[; errors aren't measured: {unmeasured}]",
+                     service_count_serving(version)),
         version);
     for (size_t i = 0; i < json_array_size(signals); i++)
         text = arena_printf(&cli->arena, "%s%s", text, say_signal(cli, json_array_get(signals, i)));

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "tools/autonomy/attention/service_status.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
@@ -256,7 +257,7 @@ static enum cli_exit judge_release(struct cli *cli, const json_t *plan)
     return note_state(cli, exit, release_say_state(cli, plan, exit));
 }
 
-/* The restart may have completed long ago. @return NULL: a host is up, or the node doesn't say */
+/* The restart may have completed long ago. @return NULL: a host serves, or the node doesn't say */
 static const char *say_outage(struct cli *cli, const char *artifact)
 {
     struct cluster_answer answer;
@@ -264,8 +265,9 @@ static const char *say_outage(struct cli *cli, const char *artifact)
                         arena_printf(&cli->arena, "/v1/services/%s", cli_escape(cli, artifact)), NULL,
                         &answer);
     const json_t *hosts = json_object_get(answer.json, "hosts");
-    const char *text =
-        member_is(cli, hosts, "serving", "0") ? voice_fill(cli, "Now {artifact} {text}.", answer.json) : NULL;
+    const char *text = hosts != NULL && service_count_serving(hosts) == 0
+                           ? voice_fill(cli, "Now {artifact} {text}.", answer.json)
+                           : NULL;
     cluster_answer_done(&answer);
     return text;
 }

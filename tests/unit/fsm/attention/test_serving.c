@@ -196,7 +196,7 @@ static void earlier_crashes_hide_no_errors_from_a_wait(void **state)
     assert_wait("p", "ab", 0, "null: a (keeps crashing), b (fails requests)");
     report_web(self, "a", DOWN("1"));
     pass_time(self, CONFIRM_PATIENCE_MS);
-    assert_service("text", "serves on 1 of 2 hosts; 1 is down; 1 has crashed lately");
+    assert_service("text", "serves on 0 of 2 hosts; 1 is down; 1 has crashed lately");
     assert_wait("p", "ab", 0, "failed: a (not serving), b (fails requests)");
 }
 

@@ -129,11 +129,11 @@ struct finding {
     const char *turn;       /* what holds its next turn, as a clause; NULL: no other artifact does */
     const char *kept, *why; /* whole sentences; NULL: none */
     struct suspicion suspicion;
-    const char *remedies[4]; /* "continue: autonomy rollout resume web-2 --reason REASON", the safest first */
+    const char *remedies[8]; /* "continue: autonomy rollout resume web-2 --reason REASON", the safest first */
     uint32_t remedy_count;
     uint32_t stall;   /* enum stall */
     bool may_recover; /* its hosts have been down for only a moment */
-    bool undo;        /* as its rule says, unless the plan has no way back */
+    bool undo;        /* as its rule says, if release_may_advise_undo() */
 };
 
 struct attention_row {
@@ -203,12 +203,14 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
 
 /* --- release_conditions.c --- */
 
+#define PASS_PURPOSE "pass the stage anyway, though a fault would reach more hosts"
+
 /** The one condition of a plan. */
 struct finding release_find(struct view *view, const struct plan *plan, struct attention_time *time,
                             struct arena *arena);
 /** The words after `autonomy rollout` that take this plan back, and no other. */
 const char *release_spell_undo(const struct plan *plan, struct arena *arena);
-/** Adds that remedy, if there is a way back. */
+/** Adds that remedy, if release_may_advise_undo(). */
 void release_offer_undo(struct view *view, const struct plan *plan, struct arena *arena,
                         struct finding *found);
 /** That of each plan which may need someone. @return how many releases are under way */
@@ -220,6 +222,8 @@ void release_hosts(struct view *view, const struct plan *plan, uint32_t state, r
 
 /* --- release_hosts.c --- */
 
+/** Would its rollback leave a host that serves without any version? */
+bool release_undo_uninstalls(struct view *view, const struct plan *plan, struct arena *arena);
 /** "h1, h2": hosts that have its version, and don't serve. NULL: none was found */
 const char *release_name_sick(struct view *view, const struct plan *plan, struct attention_time *time,
                               struct arena *arena);
@@ -233,6 +237,10 @@ const char *release_say_proof(struct view *view, const struct plan *plan, uint64
 bool release_would_stay(struct reader reader, const struct plan *plan, struct arena *arena);
 /** Has the plan completed, so that such a rollback wouldn't even stop it? */
 bool release_has_no_way_back(struct reader reader, const struct plan *plan, struct arena *arena);
+/** Has the plan a way back that uninstalls no serving host, and did no restart come between it and the trouble?
+ * @param since_ms  when that began; 0: not known */
+bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,
+                             struct arena *arena);
 
 #define RELEASE_ACTIONS_MAX 13u
 /** Their names, the safest first. @return how many */
@@ -273,6 +281,9 @@ const char *fleet_name_suspects(struct view *view, struct attention_time *time, 
 
 /* --- restart_conditions.c --- */
 
+#define RESTART_STOP_PURPOSE "keep further hosts from restarting"
+/** @param artifact  may be NULL  @return the command that stops its restart; NULL: none is running */
+const char *restart_spell_stop(struct view *view, const char *artifact, struct arena *arena);
 void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 
 /* --- cluster_conditions.c --- */

@@ -4,6 +4,7 @@
 
 #include "base/shell.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/host_remedies.h"
 #include "fsm/attention/kept.h"
 #include "fsm/attention/name_table.h"
 #include "fsm/attention/serving.h"
@@ -69,7 +70,8 @@ struct trouble {
     struct finding finding; /* its reason is that of the first host */
     const char *names[NAMES_SHOWN];
     struct suspects *suspects; /* NULL: none are looked for */
-    uint64_t last_host;        /* the place in the walk of the one that was counted last */
+    struct host_remedies remedies;
+    uint64_t last_host; /* the place in the walk of the one that was counted last */
 };
 
 struct fleet_survey {
@@ -137,6 +139,8 @@ static void count_sick_worker(struct fleet_survey *self, const struct host *host
     const char *output;
     if (trouble->suspects != NULL && trouble->last_host != self->total && !verdict_is_undated(verdict))
         suspects_add_host(trouble->suspects, host, row, verdict->began_ms);
+    if (trouble->suspects != NULL)
+        host_remedies_add(&trouble->remedies, self->view, host, verdict, &self->arena);
     if (!count_host(self, trouble, host, verdict->since_ms))
         return;
     finding->artifact = arena_printf(&self->arena, "%s", row->told.name);
@@ -354,6 +358,20 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
         survey_adopted(self, host, arena);
 }
 
+/* An alert has only the first remedy, so that one is never a release. */
+static void add_remedies(struct fleet_survey *self, struct trouble *trouble)
+{
+    struct finding *finding = &trouble->finding;
+    const char *stop = restart_spell_stop(self->view, finding->suspicion.restart, &self->arena);
+    if (stop != NULL)
+        finding->remedies[finding->remedy_count++] =
+            arena_printf(&self->arena, RESTART_STOP_PURPOSE ": %s", stop);
+    if (trouble->remedies.release != NULL)
+        finding->remedies[finding->remedy_count++] = arena_printf(
+            &self->arena, "see why it is down: autonomy fleet describe %s", trouble->remedies.stranded_host);
+    host_remedies_list(&trouble->remedies, &self->arena, finding->remedies, &finding->remedy_count);
+}
+
 static void report_trouble(struct fleet_survey *self, struct trouble *trouble, enum condition condition,
                            finding_fn *found, void *context)
 {
@@ -366,6 +384,7 @@ static void report_trouble(struct fleet_survey *self, struct trouble *trouble, e
     finding->names = words_names(trouble->names, finding->count, &self->arena);
     if (trouble->suspects != NULL)
         finding->suspicion = suspects_name(trouble->suspects, self->total);
+    add_remedies(self, trouble);
     found(context, finding);
 }
 

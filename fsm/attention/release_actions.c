@@ -1,6 +1,7 @@
 /* Which actions a plan allows now. Each is one that its handler would accept, and that would change something. Roles aren't looked at. */
 #include "fsm/attention/conditions.h"
 #include "fsm/flags/flag_undo.h"
+#include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/guard.h"
@@ -27,6 +28,26 @@ bool release_would_stay(struct reader reader, const struct plan *plan, struct ar
 bool release_has_no_way_back(struct reader reader, const struct plan *plan, struct arena *arena)
 {
     return plan->phase == PLAN_COMPLETED && release_would_stay(reader, plan, arena);
+}
+
+static bool follows_restart(struct reader reader, const struct plan *plan, uint64_t since_ms,
+                            struct arena *arena)
+{
+    struct restart restart;
+    if (plan->phase != PLAN_COMPLETED || !restart_read(reader, plan->artifact.name, arena, &restart))
+        return false;
+    const uint64_t started_ms = store_wall_ms(reader_meta(reader), restart.started_ms);
+    return plan->ended_ms < started_ms && started_ms <= since_ms &&
+           since_ms <= started_ms + SUSPECT_BEFORE_MS &&
+           budget_meets_labels(plan, restart.request.labels, restart.request.label_count);
+}
+
+bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,
+                             struct arena *arena)
+{
+    const struct reader reader = view_reader(view);
+    return !release_has_no_way_back(reader, plan, arena) && !follows_restart(reader, plan, since_ms, arena) &&
+           !release_undo_uninstalls(view, plan, arena);
 }
 
 /* A rollback that left hosts where they are, or takes them back slowly, may be followed by one that doesn't. */
@@ -99,9 +120,9 @@ void release_add_way_on(struct view *view, const struct plan *plan, struct arena
 {
     static const struct {
         const char *action, *words, *more; /* before and after the plan; NULL: its stage */
-    } ways[] = {{"resume", "continue: autonomy rollout resume", ""},
+    } ways[] = {{"resume", "continue, once the cause is fixed: autonomy rollout resume", ""},
                 {"approve", "continue: autonomy rollout approve", NULL},
-                {"acknowledge", "pass the stage anyway: autonomy rollout monitor acknowledge", ""},
+                {"acknowledge", PASS_PURPOSE ": autonomy rollout monitor acknowledge", ""},
                 {"retry", "try again, once the cause is fixed: autonomy rollout recover", "retry"}};
     const char *actions[RELEASE_ACTIONS_MAX];
     if (finding->remedy_count > 0 || condition_rule(finding->condition)->rank != RANK_WAITS)

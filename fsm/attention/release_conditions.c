@@ -252,7 +252,7 @@ void release_offer_undo(struct view *view, const struct plan *plan, struct arena
         found->remedies[found->remedy_count++] =
             arena_printf(arena, "take it back: autonomy flags undo %s --reason REASON",
                          shell_word(plan->flags.keys[0], arena));
-    else if (!release_has_no_way_back(view_reader(view), plan, arena))
+    else if (release_may_advise_undo(view, plan, found->since_ms, arena))
         found->remedies[found->remedy_count++] = arena_printf(
             arena, "take it back: autonomy rollout %s --reason REASON", release_spell_undo(plan, arena));
 }
@@ -265,9 +265,9 @@ static void find_live(struct release *self)
     if (self->found.condition != RELEASE_SUSPECT)
         return;
     release_offer_undo(self->view, self->plan, self->arena, &self->found);
-    self->found.remedies[self->found.remedy_count++] = arena_printf(
-        self->arena, "pass the stage anyway: autonomy rollout monitor acknowledge %s --reason REASON",
-        self->plan->plan_id);
+    self->found.remedies[self->found.remedy_count++] =
+        arena_printf(self->arena, PASS_PURPOSE ": autonomy rollout monitor acknowledge %s --reason REASON",
+                     self->plan->plan_id);
 }
 
 /* Did its errors show just after a rollback to it? Another undo would go back one version further. */
@@ -648,7 +648,7 @@ static struct finding find_condition(struct view *view, const struct plan *plan,
         stall_explain_release(view, plan, time, arena, &self.found);
     self.found.undo = condition_rule(self.found.condition)->undo &&
                       (self.found.condition != RELEASE_REGRESSED || self.found.remedy_count > 0) &&
-                      !release_has_no_way_back(view_reader(view), plan, arena);
+                      release_may_advise_undo(view, plan, self.found.since_ms, arena);
     return self.found;
 }
 

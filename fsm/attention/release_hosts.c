@@ -5,6 +5,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/view/view.h"
+#include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/wanted.h"
 
 #define SAMPLE_MAX 64u
@@ -46,6 +47,30 @@ static const char *sample_stage(struct host_sample *self, uint64_t stage)
         return arena_printf(search->arena, "%s and others",
                             words_names(search->names, NAMES_SHOWN, search->arena));
     return self->matches == 0 ? NULL : words_names(search->names, self->matches, search->arena);
+}
+
+static void match_first_version(struct host_sample *self, const struct host *host,
+                                const struct host_artifact *row)
+{
+    const struct verdict verdict = serving_judge(self->search.view, host, row, self->time);
+    if (row->evidence.ran_count <= 1 && version_same(verdict.version, self->search.plan->artifact.version) &&
+        verdict_is_usable(&verdict))
+        add_match(self, host->host_id);
+}
+
+bool release_undo_uninstalls(struct view *view, const struct plan *plan, struct arena *arena)
+{
+    struct attention_time time = {view_wall_ms(view), UINT64_MAX};
+    struct host_sample serving = {
+        .search = {.view = view, .arena = arena, .plan = plan}, .time = &time, .visit = match_first_version};
+    if (plan_stages_flags(plan) || sample_stage(&serving, PLAN_STAGE_NONE) == NULL)
+        return false;
+    const struct destinations where =
+        destinations_find(view_reader(view), plan, DESTINATIONS_IF_NOW, DESTINATIONS_UNITS_STUCK, arena);
+    for (const struct undo_move *move = where.moves; move != NULL; move = move->next)
+        if (version_same(move->to, HOST_NO_VERSION))
+            return true;
+    return false;
 }
 
 /* --- after completion --- */

@@ -7,6 +7,7 @@
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/plan_status.h"
+#include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -138,6 +139,9 @@ json_t *release_verdict_json(struct view *view, const struct plan *plan, const s
         "{s:s, s:s, s:s?, s:s, s:s, s:o, s:b, s:o}", "subject", row.subject, "condition", rule->name, "rank",
         rule->rank == RANK_NONE ? NULL : attention_rank_names[rule->rank], "text", row.text, "detail",
         row.detail, "since", json_of_time(row.since_ms), "undo", finding->undo, "actions", actions);
+    if (rule->rank != RANK_NONE && !plan_phase_terminal(plan->phase) &&
+        release_undo_uninstalls(view, plan, arena))
+        json_object_set_new(json, "undo_uninstalls", json_true());
     return view_shown(view, json, "plan", plan->plan_id);
 }
 

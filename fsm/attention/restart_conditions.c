@@ -35,16 +35,25 @@ static bool is_overtaken(struct reader reader, const struct restart *restart, st
     return false;
 }
 
+const char *restart_spell_stop(struct view *view, const char *artifact, struct arena *arena)
+{
+    struct restart restart;
+    return artifact != NULL && restart_read(view_reader(view), artifact, arena, &restart) &&
+                   restart.phase == RESTART_RUNNING
+               ? arena_printf(arena, "autonomy fleet restarts stop %s --reason REASON", artifact)
+               : NULL;
+}
+
 static const char *say_purpose(struct reader reader, const struct restart *restart)
 {
     if (restart->awaits_partner)
         return "continue, once that host is back";
     if (restart->despite_down_ms + restart->failed.count + restart->excused == 0)
-        return "continue";
+        return "continue, once the cause is fixed";
     const struct peers all = {.reader = reader, .host_id = "", .restart = &restart->request};
     return restart->despite_down_ms != 0 || peers_have_one_left(&all)
-               ? "continue, though the last serving host may stop"
-               : "continue, though another host stops";
+               ? "continue, once the cause is fixed, though the last serving host may stop"
+               : "continue, once the cause is fixed, though another host stops";
 }
 
 static void report_restart(const struct restart_walk *walk, const struct restart *restart,

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/host_remedies.h"
 #include "fsm/attention/serving.h"
 #include "fsm/rollout/health/monitor_signal.h"
 
@@ -45,6 +46,8 @@ struct service_survey {
     struct service_version versions[SERVICE_VERSIONS_MAX];
     struct sick_host sick[SERVICE_SICK_MAX];
     uint32_t version_count, sick_count;
+    struct host_remedies remedies;
+    uint64_t pinned_down; /* hosts */
     struct suspects *suspects;
     struct suspicion suspicion;
     const struct plan *plan; /* the one that most needs a person, or else the newest; NULL: none */
@@ -69,6 +72,8 @@ enum advice_action {
     ADVICE_SEE_CLUSTER,
     ADVICE_SEE_RELEASE,
     ADVICE_SEE_HOST,
+    ADVICE_STOP_RESTART,
+    ADVICE_UNPIN,
     ADVICE_COUNT
 };
 

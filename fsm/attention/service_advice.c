@@ -56,7 +56,7 @@ static const struct plan *find_plan_to_undo(const struct service_survey *self)
                    : NULL;
     return self->suspicion.plan_id != NULL && plan_read(reader, self->suspicion.plan_id, self->arena, plan) &&
                    !plan_stages_flags(plan) && !plan_is_withdrawn(plan) &&
-                   !release_has_no_way_back(reader, plan, self->arena)
+                   release_may_advise_undo(self->view, plan, 0, self->arena)
                ? plan
                : NULL;
 }
@@ -71,6 +71,13 @@ struct advice service_advise(const struct service_survey *self)
         return (struct advice){
             ADVICE_UNDO_FLAG, flag, "take the flag back",
             arena_printf(arena, "autonomy flags undo %s --reason REASON", shell_word(flag, arena))};
+    const char *stop = restart_spell_stop(self->view, self->suspicion.restart, arena);
+    if (stop != NULL)
+        return (struct advice){ADVICE_STOP_RESTART, self->suspicion.restart, RESTART_STOP_PURPOSE, stop};
+    const uint64_t *hosts = self->counts.hosts;
+    if (self->remedies.unpin != NULL && /* no undo would move a sick host */
+        self->pinned_down == hosts[SERVING_DOWN] + hosts[SERVING_CRASHING] + hosts[SERVING_ERRORS])
+        return (struct advice){ADVICE_UNPIN, self->remedies.pinned_host, UNPIN_PURPOSE, self->remedies.unpin};
     const struct plan *plan = find_plan_to_undo(self);
     if (plan != NULL)
         return (struct advice){

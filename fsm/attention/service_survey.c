@@ -177,6 +177,9 @@ void service_count_host(void *context, const struct host *host, struct arena *ar
     }
     if (self->suspects != NULL && verdict_is_sick(&verdict) && !verdict_is_undated(&verdict))
         suspects_add_host(self->suspects, host, row, verdict.began_ms);
+    if (self->suspects != NULL)
+        host_remedies_add(&self->remedies, self->view, host, &verdict, self->arena);
+    self->pinned_down += host_remedies_need_unpin(&verdict);
     const char *only = self->question->host_id;
     if ((verdict.state >= SERVING_CHANGING && !verdict.is_late) ||
         (only != NULL && strcmp(only, host->host_id) != 0))

@@ -10,8 +10,9 @@
 
 enum service_health { SERVICE_HEALTHY, SERVICE_DEGRADED, SERVICE_DOWN, SERVICE_UNKNOWN, SERVICE_ABSENT };
 static const char *const health_names[] = {"healthy", "degraded", "down", "unknown", "absent"};
-static const char *const action_names[ADVICE_COUNT] = {"kill_switch", "undo_flag",   "undo_release",
-                                                       "see_cluster", "see_release", "see_host"};
+static const char *const action_names[ADVICE_COUNT] = {"kill_switch",  "undo_flag",   "undo_release",
+                                                       "see_cluster",  "see_release", "see_host",
+                                                       "stop_restart", "unpin"};
 
 /* --- the verdict --- */
 
@@ -153,7 +154,7 @@ static json_t *version_json(const struct service_version *version)
                                count_json(signal->value), "baseline", count_json(signal->baseline), "limit",
                                count_json(signal->limit), "verdict", signal_verdict_names[signal->verdict]));
     }
-    return json_pack("{s:s, s:s?, s:o, s:o, s:o, s:s?, s:b}", "version", version->name, "plan_id",
+    return json_pack("{s:s, s:s?, s:o, s:o, s:o*, s:o, s:s?, s:b}", "version", version->name, "plan_id",
                      version->plan_id, "hosts", count_json(version->hosts), "serving",
                      count_json(version->serving), "failing",
                      version->failing > 0 ? count_json(version->failing) : NULL, "signals", signals,
@@ -207,9 +208,21 @@ static json_t *advice_json(struct advice advice)
                            advice.target, "purpose", advice.purpose, "command", advice.command);
 }
 
+/* The commands for hosts that are down, without the one that is the advice already. */
+static void put_remedies(const struct service_survey *self, const struct advice *advice, json_t *json)
+{
+    struct host_remedies others = self->remedies;
+    struct finding list = {.remedy_count = 0};
+    others.unpin = advice->command == others.unpin ? NULL : others.unpin;
+    if (self->question->cluster->takes_changes)
+        host_remedies_list(&others, self->arena, list.remedies, &list.remedy_count);
+    finding_put_remedies(&list, json);
+}
+
 static json_t *service_json(const struct service_survey *self)
 {
     const struct service_question *question = self->question;
+    const struct advice advice = service_advise(self);
     json_t *versions = json_array(), *sick = json_array();
     for (uint32_t i = 0; i < self->version_count; i++)
         json_array_append_new(versions, version_json(&self->versions[i]));
@@ -221,7 +234,8 @@ static json_t *service_json(const struct service_survey *self)
                              "versions", versions, "sick", sick, "output_hidden", !question->shows_output,
                              "release", release_json(self), "changes", changes_json(self), "suspect",
                              suspect_json(&self->suspicion), "shared_cause", self->suspicion.is_shared,
-                             "next", advice_json(service_advise(self)));
+                             "next", advice_json(advice));
+    put_remedies(self, &advice, json);
     return view_shown(self->view, json, "artifact", question->artifact);
 }
 
@@ -303,7 +317,7 @@ static const struct field suspect_fields[] = {
 static const struct schema suspect_shape = SHAPE("service suspect", suspect_fields);
 static const struct field next_fields[] = {
     SHAPE_WORD("action", action_names),
-    SHAPE_TEXT("target", .help = "a kill switch, flag, plan or host", OR_NULL),
+    SHAPE_TEXT("target", .help = "a kill switch, flag, plan, host or artifact", OR_NULL),
     SHAPE_TEXT("purpose"),
     SHAPE_TEXT("command"),
 };
@@ -323,5 +337,6 @@ static const struct field service_fields[] = {
     SHAPE_STRUCT("suspect", suspect_shape, OR_NULL),
     SHAPE_YES_NO("shared_cause", .help = "there is no suspect, because hosts without the change fail too"),
     SHAPE_STRUCT("next", next_shape, .help = "null: nothing needs to be done", OR_NULL),
+    SHAPE_TEXTS("remedies", .help = "further commands, each after its purpose and its cost", OR_LEFT_OUT),
 };
 const struct schema service_shape = SHAPE("service", service_fields);

@@ -19,6 +19,7 @@
 #include "fsm/rollout/wanted/wanted.h"
 
 #define LOST_LOOKS_MAX 64u /* hosts of a stage, for each state */
+#define KEEP_PURPOSE   "give up, and keep this version, though its fault stays"
 
 /* --- remedies --- */
 
@@ -67,6 +68,13 @@ static void add_remedy(struct finding *found, const char *purpose, const char *c
 {
     found->remedies[found->remedy_count++] =
         arena_printf(arena, "%s: autonomy rollout %s%s --reason REASON", purpose, command, more);
+}
+
+static void add_undo(struct view *view, struct finding *found, const char *purpose, const struct plan *plan,
+                     struct arena *arena)
+{
+    if (release_may_advise_undo(view, plan, 0, arena))
+        add_remedy(found, purpose, release_spell_undo(plan, arena), "", arena);
 }
 
 static void add_removal(struct finding *found, const char *purpose, const struct plan *plan,
@@ -122,9 +130,28 @@ static void add_undrain(struct view *view, struct finding *found, const struct p
             search.host_id);
 }
 
+/* @return NULL: the host for which the last serving one waits answers, or is in maintenance */
+static const char *find_absent_witness(struct reader reader, const struct plan *plan, struct arena *arena)
+{
+    const char *host_id = budget_find_wait(reader, plan, STALL_LAST_HOST, arena).host_id;
+    struct host host;
+    return host_id != NULL && host_read(reader, host_id, arena, &host) &&
+                   standing_of(&host, NULL) != STANDING_DRAINED &&
+                   evidence_is_overdue(&host, host_artifact(&host, plan->artifact.name),
+                                       reader_meta(reader)->time_ms, BUDGET_ANSWER_MS)
+               ? host_id
+               : NULL;
+}
+
 static void add_override(struct view *view, struct finding *found, const struct plan *plan,
                          const char *command, struct arena *arena)
 {
+    const char *absent =
+        found->stall == STALL_LAST_HOST ? find_absent_witness(view_reader(view), plan, arena) : NULL;
+    if (absent != NULL)
+        add_removal(found,
+                    "continue, if that machine is gone for good, though the last serving host may stop", plan,
+                    absent, arena);
     add_remedy(found,
                budget_has_one_host_left(view_reader(view), plan)
                    ? "continue, though the last serving host may stop"
@@ -150,9 +177,10 @@ void stall_add_remedies(struct view *view, const struct plan *plan, struct arena
     if (found->stall != STALL_NONE && found->stall != STALL_DESTINATION)
         add_override(view, found, plan, staged, arena);
     if (found->stall != STALL_PARTNER)
-        add_remedy(found, "go further back", arena_printf(arena, "undo %s --to VERSION", plan->artifact.name),
-                   say_labels(&group), arena);
-    add_remedy(found, "give up, and keep this version", recover, " --policy keep", arena);
+        add_remedy(found, "go further back, though every host switches again",
+                   arena_printf(arena, "undo %s --to VERSION", plan->artifact.name), say_labels(&group),
+                   arena);
+    add_remedy(found, KEEP_PURPOSE, recover, " --policy keep", arena);
 }
 
 /* --- stalls --- */
@@ -216,7 +244,7 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
     if (plan->budget.is_paused && plan->revert.state == REVERT_RUNNING) {
         found->condition = RELEASE_REVERT_PAUSED;
         found->since_ms = plan->moved_ms;
-        add_remedy(found, "continue", "resume ", plan->plan_id, arena);
+        add_remedy(found, "continue, once the cause is fixed", "resume ", plan->plan_id, arena);
         return true;
     }
     found->version = plan->artifact.version;
@@ -225,8 +253,8 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
         found->condition = RELEASE_STALLED;
         found->names = budget_say_host(view_reader(view), plan, stranded, arena);
         found->why = quote_host(view_reader(view), plan, stranded, arena);
-        add_remedy(found, "give up, and keep this version",
-                   arena_printf(arena, "recover %s rollback", plan->plan_id), " --policy keep", arena);
+        add_remedy(found, KEEP_PURPOSE, arena_printf(arena, "recover %s rollback", plan->plan_id),
+                   " --policy keep", arena);
         return true;
     }
     explain_rollback(&search, plan, find_stall(plan, time));
@@ -235,11 +263,12 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
     return found->stall != STALL_NONE;
 }
 
-static void add_ways_past_failures(const struct plan *plan, struct arena *arena, struct finding *found)
+static void add_ways_past_failures(struct view *view, const struct plan *plan, struct arena *arena,
+                                   struct finding *found)
 {
     const char *recover = arena_printf(arena, "recover %s", plan->plan_id);
     add_remedy(found, "try again, once the cause is fixed", recover, " retry", arena);
-    add_remedy(found, "take it back", release_spell_undo(plan, arena), "", arena);
+    add_undo(view, found, "take it back", plan, arena);
     const uint64_t available = plan_is_guarded(plan) ? plan->stages[plan->stage_count - 1].counts.queued
                                                      : plan_sum(plan, NODE_PENDING);
     if (available + plan_sum(plan, NODE_ACTIVATED) > 0 && plan_may_skip(plan))
@@ -290,12 +319,13 @@ static const char *find_lost_host(struct reader reader, const struct plan *plan,
     return lost.count * 100 > (100 - GUARD_PROVEN_PERCENT) * reached ? lost.host_id : NULL;
 }
 
-static void explain_lost_host(struct reader reader, const struct plan *plan, struct arena *arena,
+static void explain_lost_host(struct view *view, const struct plan *plan, struct arena *arena,
                               struct finding *found)
 {
     const bool is_unexplained = condition_rule(found->condition)->rank == RANK_NONE;
-    const char *host_id =
-        is_unexplained || found->condition == RELEASE_STUCK ? find_lost_host(reader, plan, arena) : NULL;
+    const char *host_id = is_unexplained || found->condition == RELEASE_STUCK
+                              ? find_lost_host(view_reader(view), plan, arena)
+                              : NULL;
     if (host_id == NULL)
         return;
     if (is_unexplained) {
@@ -303,8 +333,7 @@ static void explain_lost_host(struct reader reader, const struct plan *plan, str
         found->why =
             words_line(arena_printf(arena, "%s has gone silent since it got this version", host_id), arena);
     }
-    add_remedy(found, "take it back, in case it has brought that host down", release_spell_undo(plan, arena),
-               "", arena);
+    add_undo(view, found, "take it back, in case it has brought that host down", plan, arena);
     add_removal(found, "continue, if that machine is gone for another reason", plan, host_id, arena);
 }
 
@@ -317,10 +346,11 @@ static bool awaits_window(struct reader reader, const struct plan *plan, struct 
            ((node.state == NODE_PENDING && node.deferred_ms != 0) || node.parked);
 }
 
-static void add_ways_past_choice(const struct plan *plan, struct arena *arena, struct finding *found)
+static void add_ways_past_choice(struct view *view, const struct plan *plan, struct arena *arena,
+                                 struct finding *found)
 {
     add_remedy(found, "let another host be the canary", "retry ", plan->plan_id, arena);
-    add_remedy(found, "take it back", release_spell_undo(plan, arena), "", arena);
+    add_undo(view, found, "take it back", plan, arena);
 }
 
 void stall_explain_release(struct view *view, const struct plan *plan, struct attention_time *time,
@@ -336,12 +366,12 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
         found->why = arena_printf(arena, "Stage %s waits: %s.", found->stage, found->turn);
     if (found->remedy_count == 0 && !plan_stages_flags(plan) &&
         guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS)
-        add_ways_past_failures(plan, arena, found);
+        add_ways_past_failures(view, plan, arena, found);
     if (found->remedy_count == 0 && guard_awaits_chosen_canary(plan) &&
         (found->condition == RELEASE_STUCK || stall != STALL_NONE))
-        add_ways_past_choice(plan, arena, found);
+        add_ways_past_choice(view, plan, arena, found);
     if (found->remedy_count == 0 && !plan_stages_flags(plan) && stall == STALL_NONE)
-        explain_lost_host(view_reader(view), plan, arena, found);
+        explain_lost_host(view, plan, arena, found);
     if (found->remedy_count == 0 && stall == STALL_NONE)
         add_undrain(view, found, plan, arena);
     if (stall == STALL_NONE || (plan->phase == PLAN_ACTIVE &&
@@ -357,14 +387,12 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
         return; /* another canary needs no override */
     const char *retry = arena_printf(arena, "recover %s retry", plan->plan_id);
     if (stall == STALL_LAST_HOST && found->remedy_count == 0 && awaits_window(view_reader(view), plan, arena))
-        add_remedy(found, "let the host that is down switch outside its window", retry, " --despite window",
-                   arena);
+        add_remedy(found, "let the host that doesn't serve switch outside its window", retry,
+                   " --despite window", arena);
     if (found->remedy_count == 0 && plan->phase == PLAN_ACTIVE && plan->current == 0 &&
         plan->budget.sick_tries > 0)
-        add_remedy(found, "take it back, since it has worked on no host", release_spell_undo(plan, arena), "",
-                   arena);
-    if (found->remedy_count + 1 < sizeof found->remedies / sizeof found->remedies[0])
-        add_undrain(view, found, plan, arena);
+        add_undo(view, found, "take it back, since it has worked on no host", plan, arena);
+    add_undrain(view, found, plan, arena);
     add_override(view, found, plan, retry, arena);
 }
 
@@ -422,10 +450,10 @@ void stall_offer_way_past_fix(struct view *view, const struct plan *plan, struct
     if (row == NULL || !plan_read_alone(reader, row->plan_id, arena, &fix) || plan_phase_terminal(fix.phase))
         return;
     found->why = quote_host(reader, plan, stuck.ids[0], arena);
-    add_remedy(found,
-               arena_printf(arena, "let %s go back, since it is down and can't download %s", stuck.ids[0],
-                            fix.artifact.version),
-               release_spell_undo(&fix, arena), "", arena);
+    add_undo(view, found,
+             arena_printf(arena, "let %s go back, since it is down and can't download %s", stuck.ids[0],
+                          fix.artifact.version),
+             &fix, arena);
 }
 
 bool stall_awaits_only_recovery(const struct plan *plan)

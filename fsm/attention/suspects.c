@@ -353,6 +353,7 @@ struct suspicion suspects_name(struct suspects *self, uint64_t hosts)
                                 i == 0 ? "" : ", and", gap, next->deed);
         out.flag = i == 0 ? next->flag : out.flag;
         out.plan_id = i == 0 ? next->plan_id : out.plan_id;
+        out.restart = i == 0 ? next->artifact : out.restart;
         next->hosts = 0;
     }
     out.text = out.text != NULL ? arena_printf(self->arena, "%s.", out.text) : NULL;

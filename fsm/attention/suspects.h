@@ -13,6 +13,7 @@ struct suspicion {
     const char *text;    /* whole sentences; NULL: no change stands out */
     const char *flag;    /* whose undo would take the likeliest one back; NULL: none */
     const char *plan_id; /* that has made the likeliest one; NULL: none */
+    const char *restart; /* the artifact whose restart is the likeliest one; NULL: none */
     bool is_shared;      /* no change is named, because hosts without it fail too */
 };
 

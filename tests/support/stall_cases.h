@@ -28,9 +28,9 @@ static void stalled_rollback_names_its_host_and_remedies(void **state)
     assert_plan("harm: web 2 could not be rolled back: 1 no longer starts on h0; the others stay on 2 | The "
                 "rollback is stalled. h0: it didn't come up.");
     assert_string_equal(page_at(self, "outcome"), "failed");
-    assert_string_equal(
-        answer_at(self, "items.0.remedies.3"),
-        "give up, and keep this version: autonomy rollout recover p rollback --policy keep --reason REASON");
+    assert_string_equal(answer_at(self, "items.0.remedies.3"),
+                        "give up, and keep this version, though its fault stays: autonomy rollout recover p "
+                        "rollback --policy keep --reason REASON");
     assert_done(run(self, "rollback.execute",
                     "{\"target\": \"rollout_plan\", \"resource\": \"p\", \"reason\": \"r\"}"));
     fleet_settle(&fleet);
@@ -132,8 +132,9 @@ static void stopped_restart_says_how_to_continue(void **state)
     tick(self);
     assert_row("restart/web", "no row");
     assert_done(run(self, "fleet.restart.stop", "%s", body));
-    assert_string_equal(answer_at(self, "items.0.remedies.0"),
-                        "continue: autonomy fleet restarts resume web --reason REASON");
+    assert_string_equal(
+        answer_at(self, "items.0.remedies.0"),
+        "continue, once the cause is fixed: autonomy fleet restarts resume web --reason REASON");
     pass_time(self, 25 * HOUR_MS);
     assert_row("restart/web", "no row");
     assert_done(run(self, "fleet.restart.resume", "%s", body));

@@ -137,7 +137,7 @@ def test_stalled_rollback_and_its_remedies():
         assert shop.starts().count("123") == 1
 
         run(shop.cluster, "rollout", "pause", "prod-3")
-        assert "next: continue: autonomy rollout resume prod-3" in shop.undo("--version", "3")
+        assert "next: continue, once the cause is fixed: autonomy rollout resume prod-3" in shop.undo("--version", "3")
         shop.follow(said, "give up")
         assert describe(shop.cluster, "prod-3")["outcome"] == "kept" and all(starts.endswith("3") for starts in shop.starts())
         assert "--to VERSION --labels env=prod" in said

@@ -147,6 +147,7 @@ void service_status_print(struct cli *cli, const json_t *service)
     (void)fflush(cli->out);
     if (json_is_object(json_object_get(service, "next")))
         hint_say(cli, "%s", printable(cli, voice_fill(cli, "{next.purpose}: {next.command}", service)));
+    hint_list(cli, json_object_get(service, "remedies"));
 }
 
 void service_status_print_host(struct cli *cli, const json_t *host)

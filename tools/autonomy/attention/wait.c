@@ -300,8 +300,10 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
         is_complete = false;
     }
     if (member_is(cli, restart, "phase", "stopped"))
-        text = arena_printf(&cli->arena, "%s To continue: autonomy fleet restarts resume %s --reason REASON",
-                            text, member_text(cli, restart, "artifact"));
+        text = arena_printf(
+            &cli->arena,
+            "%s To continue, once the cause is fixed: autonomy fleet restarts resume %s --reason REASON",
+            text, member_text(cli, restart, "artifact"));
     const char *outage = is_complete ? say_outage(cli, member_text(cli, restart, "artifact")) : NULL;
     if (outage != NULL)
         return note_state(cli, CLI_HOSTS_FAILED, arena_printf(&cli->arena, "%s %s", text, outage));

@@ -100,7 +100,7 @@ static void suggest_next(struct cli *cli, const json_t *plan)
     else if (member_is(cli, plan, "phase", "draft"))
         hint_say(cli, "autonomy rollout publish %s", plan_id);
     else if (member_is(cli, plan, "condition", "paused"))
-        hint_say(cli, "autonomy rollout resume %s", plan_id);
+        hint_say(cli, "once the cause is fixed: autonomy rollout resume %s", plan_id);
     else if (member_is(cli, plan, "undo", "true"))
         hint_say(cli, "to roll it back: autonomy %s --reason REASON",
                  printable(cli, release_say_undo(cli, plan)));

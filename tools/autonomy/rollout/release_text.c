@@ -189,19 +189,23 @@ const char *release_say_state(struct cli *cli, const json_t *plan, enum cli_exit
         member_is(cli, plan, "condition", "monitor_stopped"))
         return arena_printf(&cli->arena, "%s %s. %s", subject, member_text(cli, plan, "text"),
                             member_text(cli, plan, "detail"));
+    const char *choice =
+        json_is_true(json_object_get(plan, "undo_uninstalls"))
+            ? "You can"
+            : arena_printf(&cli->arena, "Take it back with `autonomy %s --reason REASON`, or",
+                           release_say_undo(cli, plan));
     if (release_awaits_acceptance(cli, plan))
         return arena_printf(&cli->arena,
-                            "%s waits: %s. Take it back with `autonomy %s --reason REASON`, or accept that "
+                            "%s waits: %s. %s accept that "
                             "with `autonomy rollout monitor acknowledge %s --reason REASON`.",
-                            subject, waits, release_say_undo(cli, plan), member_text(cli, plan, "plan_id"));
+                            subject, waits, choice, member_text(cli, plan, "plan_id"));
     const bool names_hosts = strcmp(member_text(cli, plan, "condition"), "stuck") != 0;
-    return arena_printf(
-        &cli->arena,
-        "%s waits: %s (%s). %s Take it back with `autonomy %s --reason "
-        "REASON`, or pass the stage with `autonomy rollout monitor acknowledge %s --reason REASON`.",
-        subject, waits, member_text(cli, json_object_get(plan, "guard"), "requests"),
-        names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
-        release_say_undo(cli, plan), member_text(cli, plan, "plan_id"));
+    return arena_printf(&cli->arena,
+                        "%s waits: %s (%s). %s %s pass the stage with `autonomy rollout monitor acknowledge "
+                        "%s --reason REASON`.",
+                        subject, waits, member_text(cli, json_object_get(plan, "guard"), "requests"),
+                        names_hosts ? member_text(cli, plan, "detail") : "It continues if that changes.",
+                        choice, member_text(cli, plan, "plan_id"));
 }
 
 void release_print_output(struct cli *cli, const json_t *plan)

@@ -13,7 +13,6 @@ const struct expected_failure sim_expected_failures[SIM_EXPECTED_MAX] = {
     {"recovery/old-agent", 800, .how = "an agent before 0.5.0 follows reverted disks if the log is as long as before when it returns, and it names no lost offer"},
     {"stays-up/silent-host", .is_current = true, .how = "a host that has been silent for a minute counts only against the change that stopped it"},
     {"comes-back/first-host", .is_current = true, .how = "an undo whose first host is replaced during its switch waits for a person"},
-    {"way-out/stranded", .is_current = true, .how = "`status` doesn't print the release that would bring hosts back from a rollback's destination"},
     {"way-out/slow", .is_current = true, .how = "a good version takes over 20 minutes to reach a sick fleet, although it keeps spreading"},
 };
 /* clang-format on */

@@ -350,6 +350,122 @@ static void stopped_restart_is_forgotten_only_after_a_release_to_its_hosts(void 
     assert_string_equal(row_says(self, "restart/web"), "no row");
 }
 
+static void host_that_fails_most_requests_does_not_serve(void **state)
+{
+    struct fixture *self = begin(state);
+    struct pulse_worker *worker = hear_worker((struct pulse_worker){
+        .host = "b", .version = "1", .errors = 30, .requests = 100, .rating = ERRORS_SERIOUS});
+    assert_service("text", "serves on 2 of 2 hosts; 1 answers with errors");
+    worker->errors = 100;
+    assert_service("text", "serves on 1 of 2 hosts; 1 answers with errors");
+    assert_service("hosts.serving", "2");
+    assert_service("hosts.failing", "1");
+    assert_service("versions.0.failing", "1");
+}
+
+/* --- advice --- */
+
+#define assert_advice(words)    assert_non_null(strstr(answer_at(self, "items"), words))
+#define assert_no_advice(words) assert_null(strstr(answer_at(self, "items"), words))
+#define STAGED_UNDO             ROLLBACK ", \"pace\": \"staged\""
+
+static bool may_advise_undo(struct fixture *self, const char *plan_id, uint64_t since_ms)
+{
+    struct plan plan;
+    struct view *view = open_view(self);
+    assert_true(plan_read(view_reader(view), plan_id, &self->arena, &plan));
+    const bool may = release_may_advise_undo(view, &plan, since_ms, &self->arena);
+    view_close(view);
+    return may;
+}
+
+static void suspect_restart_is_stopped_and_its_version_stays(void **state)
+{
+    static const char body[] = "{\"artifact\": \"web\", \"reason\": \"r\"}";
+    struct fixture *self = begin(state);
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, UP("2"));
+    host_says(self, "b", "\"agent_version\": \"0.6.0\", \"artifacts\": [{\"name\": \"web\", " UP("2") "}]");
+    pass_time(self, 2 * MINUTE_MS);
+    tick(self);
+    report_web(self, "a", UP("2"));
+    pass_time(self, 1000);
+    assert_done(run(self, "fleet.restart", "%s", body));
+    pass_time(self, 5000);
+    (void)hear_worker((struct pulse_worker){
+        .host = "b", .version = "2", .errors = 9, .requests = 9, .rating = ERRORS_SERIOUS});
+    assert_service("next.command", "autonomy fleet restarts stop web --reason REASON");
+    assert_advice("autonomy fleet restarts stop web");
+    assert_true(may_advise_undo(self, "q", self->log->wall_ms - MINUTE_MS));
+    assert_false(may_advise_undo(self, "q", self->log->wall_ms));
+    assert_done(run(self, "fleet.restart.stop", "%s", body));
+    assert_service("next.action", "see_host");
+    assert_no_advice("restarts stop");
+}
+
+static void pinned_host_that_is_down_is_offered_unpin(void **state)
+{
+    struct fixture *self = begin(state);
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, UP("2"));
+    assert_done(run(self, "host.pin", "{\"host_id\": \"b\", \"artifact\": \"web\", \"reason\": \"r\"}"));
+    report_web(self, "b", DOWN("2"));
+    assert_service("next.command", "autonomy fleet unpin b web --reason REASON");
+    assert_service("remedies", "missing");
+    assert_advice("autonomy fleet unpin b web");
+    report_web(self, "a", DOWN("2"));
+    assert_string_not_equal(service_at(self, "web", "next.action"), "unpin");
+    assert_non_null(strstr(service_at(self, "web", "remedies.0"), "fleet unpin b web"));
+}
+
+static void report_in_lab(struct fixture *self, const char *members)
+{
+    host_says(
+        self, "b",
+        arena_printf(
+            &self->arena,
+            "\"seen\": 1000000, \"labels\": {\"site\": \"my lab\"}, \"artifacts\": [{\"name\": \"web\", %s}]",
+            members));
+    tick(self);
+}
+
+static void host_that_is_down_after_a_rollback_is_offered_the_release(void **state)
+{
+    struct fixture *self = begin(state);
+    report_in_lab(self, UP("1"));
+    publish(self, "q", "2", "1", "[{\"target\": {\"labels\": {\"site\": \"my lab\"}}}]");
+    report_in_lab(self, UP("2"));
+    act(self, "q", "rollout.recover", STAGED_UNDO);
+    report_in_lab(self, UP("1"));
+    report_web(self, "a", DOWN("1"));
+    assert_no_advice("--despite withdrawn"); /* the rollback wasn't for a */
+    report_in_lab(self, DOWN("1"));
+    assert_advice("[\"see why it is down: autonomy fleet describe b\",");
+    assert_advice("autonomy release web-2.tar.gz --labels 'site=my lab' --despite withdrawn --reason REASON");
+    assert_non_null(strstr(service_at(self, "web", "remedies.0"), "--despite withdrawn"));
+    report_in_lab(self, UP("1"));
+    pass_time(self, HOUR_MS);
+    report_in_lab(self, DOWN("1"));
+    assert_no_advice("--despite withdrawn");
+}
+
+static void undo_that_would_uninstall_a_serving_host_is_not_advised(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    host_says(self, "a", "\"seen\": 1000000");
+    host_says(self, "b", "\"seen\": 1000000");
+    publish(self, "p", "1", NULL, "[{}], \"guard\": {\"prove_seconds\": 60}");
+    report_both(self, "\"offer_id\": \"\"");
+    report_both(self, UP("1"));
+    assert_done(verb(self, "pause"));
+    assert_string_equal(page_at(self, "undo_uninstalls"), "true");
+    report_web(self, "a", DOWN("1"));
+    assert_false(may_advise_undo(self, "p", 0));
+    report_web(self, "b", DOWN("1"));
+    assert_true(may_advise_undo(self, "p", 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -372,6 +488,11 @@ int main(void)
         serving_test(rollback_that_awaits_a_dead_machine_has_a_command),
         serving_test(advice_to_remove_a_partner_has_a_warning),
         serving_test(stopped_restart_is_forgotten_only_after_a_release_to_its_hosts),
+        serving_test(host_that_fails_most_requests_does_not_serve),
+        serving_test(suspect_restart_is_stopped_and_its_version_stays),
+        serving_test(pinned_host_that_is_down_is_offered_unpin),
+        serving_test(host_that_is_down_after_a_rollback_is_offered_the_release),
+        serving_test(undo_that_would_uninstall_a_serving_host_is_not_advised),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

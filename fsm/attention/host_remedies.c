@@ -33,10 +33,10 @@ static bool read_newest_plan(struct reader reader, const struct host *host, cons
     return false;
 }
 
-/* A person who chose the immediate pace wants the version gone at any cost. */
+/* A person who chose `--final` or the immediate pace wants the version gone at any cost. */
 static bool may_release_again(const struct plan *plan)
 {
-    const bool is_banned = plan->revert.pace == REVERT_IMMEDIATE;
+    const bool is_banned = plan->budget.is_final || plan->revert.pace == REVERT_IMMEDIATE;
     return plan_is_withdrawn(plan) && !is_banned && !plan_stages_flags(plan) &&
            !plan->guard.spec.skip_promote && !version_same(plan->artifact.version, HOST_NO_VERSION);
 }

@@ -180,7 +180,8 @@ void stall_add_remedies(struct view *view, const struct plan *plan, struct arena
         add_remedy(found, "go further back, though every host switches again",
                    arena_printf(arena, "undo %s --to VERSION", plan->artifact.name), say_labels(&group),
                    arena);
-    add_remedy(found, KEEP_PURPOSE, recover, " --policy keep", arena);
+    if (!plan->budget.is_final)
+        add_remedy(found, KEEP_PURPOSE, recover, " --policy keep", arena);
 }
 
 /* --- stalls --- */

@@ -28,8 +28,10 @@ static void override_of_the_window_is_for_a_worker_that_fails_its_requests(void 
     host.is_window_closed = true;
     host.counted = (struct worker_counts){.errors = 3000, .requests = 100000};
     send_offer('3', (struct offer){.despite_window = true});
+    EXPECT_AFTER(30, "", true);
+    repeat_answer();
     EXPECT("", true);
-    host.counted = (struct worker_counts){.errors = 3100, .requests = 100100};
+    host.counted = (struct worker_counts){.errors = 30000, .requests = 130000};
     EXPECT("", true);
     repeat_answer();
     EXPECT("stop2 start3 ", true);

@@ -132,7 +132,7 @@ struct finding {
     const char *remedies[8]; /* "continue: autonomy rollout resume web-2 --reason REASON", the safest first */
     uint32_t remedy_count;
     uint32_t stall;   /* enum stall */
-    bool may_recover; /* its hosts have been down for only a moment */
+    bool may_recover; /* its hosts have been down for only a moment, or wait out an outage */
     bool undo;        /* as its rule says, if release_may_advise_undo() */
 };
 

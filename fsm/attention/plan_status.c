@@ -168,7 +168,7 @@ static enum release_outcome judge_rollback(struct search *self, const struct fin
         (void)note_match(self, plan->guard.canary);
         return RELEASE_OUTCOME_FAILED;
     }
-    if (condition == RELEASE_STALLED ||
+    if ((condition == RELEASE_STALLED && !finding->may_recover) ||
         (condition == RELEASE_REVERT_FAILED && stall_awaits_only_recovery(plan)))
         return RELEASE_OUTCOME_FAILED;
     if (condition == RELEASE_REVERT_PAUSED || finding->may_recover)

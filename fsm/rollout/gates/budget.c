@@ -298,8 +298,8 @@ enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms)
         return STALL_NONE;
     if (count_waiting(plan).for_slot == 0)
         return others.is_moving ? STALL_NONE : STALL_PARTNER;
-    if (own->failed != NULL) /* hosts that only wait out an outage need no person */
-        return now_ms < own->wary_ms + BUDGET_ANSWER_MS ? STALL_NONE : STALL_FIRST_FAILED;
+    if (own->failed != NULL)
+        return STALL_FIRST_FAILED;
     /* A guarded plan may still roll back because of its own hosts. */
     const bool is_judged =
         goes_back || own->slots[SLOT_DOWN] == 0 || still_ms >= EVIDENCE_UNHEALTHY_MS + BUDGET_ANSWER_MS;

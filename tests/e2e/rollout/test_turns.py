@@ -36,9 +36,11 @@ class Site:
         for i, host in enumerate(hosts):
             (host.state / "name").write_text(f"web-{i}")
 
-    def release(self, version, *words, name="app", probe="true", code=0, prove="1s", **more):
+    def release(self, version, *words, name="app", probe="true", code=0, prove="1s", start_after=None, **more):
         worker = {"command": ["sh", "-c", SERVE], "environment": {"WORK": str(self.work)}, "stop_after": "2s",
                   "probe": {"command": ["sh", "-c", f'test -e "$EDGED_DATA/ready" && {probe}'], "every": "1s"}}
+        if start_after:
+            worker["start_after"] = start_after
         if (name, version) not in self.archives:
             self.archives[name, version] = Archive(self.cluster.folder, {"name": name, "version": version, "worker": worker, **more})
         return release(self.cluster, self.archives[name, version], *words, code=code, prove=prove)
@@ -305,11 +307,11 @@ def test_restart_watches_its_neighbour_after_the_turn():
 
 def test_proxy_spares_the_last_host_whose_app_serves():
     with open_site(hosts=2, probe='[ ! -e "$EDGED_DATA/sick" ]') as site:
-        site.release("a", "--wait", name="proxy")
+        site.release("a", "--wait", name="proxy", start_after=["app"])
         sick = site.hosts[1].artifact("app") / "data/sick"
         sick.touch()
         site.wait_status("web-1")
-        site.start_release("b", name="proxy")
+        site.start_release("b", name="proxy", start_after=["app"])
         site.wait_status("app is down on web-1, and web-0 is the last host that serves it")
         assert site.history("proxy")[-1] == "ab"
         sick.unlink()
@@ -472,7 +474,7 @@ def test_stranded_host_returns_after_a_fix_that_served_for_a_moment():
         set_limits(site.hosts[0], free_bytes=1, start_seconds=20)
         reach_last_stage(site)
         site.set("nostart-1", "crash-2")
-        wait_for("the rollback", lambda: describe(site.cluster, "app-2")["phase"] == "rolled_back")
+        site.undo(code=9)
         site.start_release("3", prove="5m")
         wait_for("the fix on record", lambda: site.ask("/v1/hosts/web-0")["artifacts"][0]["version"] == "3")
         site.set("crash-3")

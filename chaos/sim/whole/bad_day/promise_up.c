@@ -130,7 +130,7 @@ static struct count count_outages(const struct sim_host *mine)
     struct count count = {.names = ""};
     EACH_HOST (host) {
         const struct outage *outage = outage_of(host);
-        if (outage->out_for == MOVE_NONE || outage->is_excused)
+        if (outage->out_for == MOVE_NONE || outage->is_excused || host->is_removed)
             continue;
         count.partners += host != mine && host->site != NULL && mine->site != NULL;
         count.silent += is_long_silent(host, outage_of(mine));

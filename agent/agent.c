@@ -298,7 +298,7 @@ static const struct offer *offer_for(const char *name, const struct offer *offer
 }
 
 void agent_want(struct agent *self, const struct offer *offers, uint32_t count, bool held,
-                uint64_t node_level)
+                uint64_t cluster_level)
 {
     struct error error = {0};
     pthread_mutex_lock(&self->changing);
@@ -306,13 +306,13 @@ void agent_want(struct agent *self, const struct offer *offers, uint32_t count, 
         struct unit *unit = unit_of(self, offers[i].name, &error);
         if (unit)
             unit_want(unit, &offers[i], held,
-                      node_level); /* at once: an unused one may make place for the next */
+                      cluster_level); /* at once: an unused one may make place for the next */
         else
             log_error("agent", "an offer can't be taken", "artifact=%s why=\"%s\"", offers[i].name,
                       error.message);
     }
     for (uint32_t i = 0; i < self->unit_count; i++)
-        unit_want(self->units[i], offer_for(self->names[i], offers, count), held, node_level);
+        unit_want(self->units[i], offer_for(self->names[i], offers, count), held, cluster_level);
     pthread_mutex_unlock(&self->changing);
 }
 

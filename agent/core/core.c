@@ -359,7 +359,7 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
         self->other = event->other;
         self->may_have_backup = event->may_have_backup;
     }
-    self->node_level = event->wishes->node_level;
+    self->cluster_level = event->wishes->cluster_level;
     self->journal.is_immediate |= is_hurried(&self->journal, event->wishes);
     self->journal.was_serving &= !event->wishes->offer.is_final; /* also if that comes during the switch */
     self->state = from->take_result(self, event);

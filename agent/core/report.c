@@ -130,7 +130,7 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
         error_watch_note(&self->errors, look->worker.started_ms, &look->sample.counted, event->now_ms) &&
         well;
     self->has_news |= report->well != well ||
-                      (report->is_failing != is_failing && self->node_level >= LEVEL_7) ||
+                      (report->is_failing != is_failing && self->cluster_level >= LEVEL_7) ||
                       report->is_unprobed != is_unprobed || report->worker.exits < look->worker.exits ||
                       !report->was_looked_at || report->owes_undrain != owes_undrain;
     self->loaded = event->loaded;

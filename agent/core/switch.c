@@ -17,7 +17,7 @@ bool switch_has_apply(const struct unit_core *self)
  * Below level 7, a manifest can't be expected to say `restores`. */
 bool switch_restores_data(const struct unit_core *self)
 {
-    const bool may_have_backup = self->may_have_backup || self->node_level < LEVEL_7 ||
+    const bool may_have_backup = self->may_have_backup || self->cluster_level < LEVEL_7 ||
                                  (self->journal.goes_back && !self->journal.next_is_back);
     return !self->loaded.is_readable || (may_have_backup && switch_has_apply(self) &&
                                          self->loaded.has_worker && !self->loaded.is_external);
@@ -118,7 +118,7 @@ static enum unit_state take_over(struct unit_core *self, const struct unit_event
     journal->on_trial =
         !journal->next_is_back && !journal->goes_back && !is_rollback_to(&event->wishes->offer, version);
     self->up_ms = event->now_ms;
-    retry_note_outcome(self, self->node_level >= LEVEL_7 && version[0] &&
+    retry_note_outcome(self, self->cluster_level >= LEVEL_7 && version[0] &&
                                  !(journal->goes_back && switch_restores_data(self)));
     undrain_forget_failures(self);
     journal_keep(journal, &journal->now, self->settings->limits.versions);

@@ -421,10 +421,10 @@ void unit_forget(struct unit *self)
     unit_free(self);
 }
 
-void unit_want(struct unit *self, const struct offer *offer, bool held, uint64_t node_level)
+void unit_want(struct unit *self, const struct offer *offer, bool held, uint64_t cluster_level)
 {
     pthread_mutex_lock(&self->lock);
-    self->wishes.node_level = node_level;
+    self->wishes.cluster_level = cluster_level;
     wishes_take_answer(&self->wishes, offer, held, self->report.offer_id, clock_monotonic_ms());
     wake_thread(self);
     pthread_mutex_unlock(&self->lock);

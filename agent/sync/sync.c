@@ -389,7 +389,7 @@ static void take_orders(struct sync *self, const struct sync_verdict *verdict)
     }
     if (verdict->takes_offers)
         agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL,
-                   answer->node_level);
+                   answer->level);
     if (verdict->takes_restarts)
         agent_order_maintenance(self->agent, answer->maintenance);
 }

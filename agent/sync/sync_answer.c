@@ -48,7 +48,7 @@ struct answer_record {
     size_t offer_count;
     struct restart_order_record *restarts;
     size_t restart_count;
-    uint64_t node_level;
+    uint64_t node_level, level;
     struct relay_order_record *relay_orders;
     size_t relay_order_count;
     struct span staged;
@@ -136,6 +136,7 @@ static const struct field answer_fields[] = {
     ROW(answer_record, restarts, FIELD_LIST, .schema = &restart_schema,
         .count_offset = offsetof(struct answer_record, restart_count), .max = OFFERS_MAX),
     ROW(answer_record, node_level, FIELD_U64),
+    ROW(answer_record, level, FIELD_U64),
     ROW(answer_record, stale, FIELD_BOOL),
     ROW(answer_record, stay, FIELD_BOOL),
     ROW(answer_record, remembered, FIELD_BOOL),
@@ -324,6 +325,7 @@ enum error_code sync_read_with_base(struct span text, struct flags_base *base, s
     take_restarts(&record, out);
     take_bearings(&record, out);
     out->node_level = record.node_level;
+    out->level = record.level;
     out->relay_order_count = (uint32_t)record.relay_order_count;
     for (size_t i = 0; i < record.relay_order_count; i++) {
         COPY(out->relay_orders[i].order_id, record.relay_orders[i].order_id);

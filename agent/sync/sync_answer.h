@@ -43,6 +43,7 @@ struct sync_answer {
     const char **canary_of; /* names of artifacts */
     size_t canary_count;
     uint64_t node_level; /* the highest that its node understands; 0: it doesn't say */
+    uint64_t level;      /* the cluster's; 0: below 7 */
     struct relay_remote relay_orders[RELAY_ORDERS_MAX];
     uint32_t relay_order_count;
     struct span flags; /* a file, whole; bytes 0: this host has it */

@@ -581,6 +581,7 @@ static const struct field orders_fields[] = {
                 OR_LEFT_OUT),
     SHAPE_COUNT("node_level",
                 .help = "the highest that this node understands; from 3 on it takes `waits` and `restart`"),
+    SHAPE_COUNT("level", .help = "the cluster's, from 7 on", OR_LEFT_OUT),
     SHAPE_YES_NO("stale", .help = "this node may lack changes: look for a current one", OR_LEFT_OUT),
     SHAPE_ANY("flags_difference",
               .help = "in place of `flags`: the file's parts, each a text or [offset, length] in the base",

@@ -56,6 +56,7 @@ struct host_sync {
     bool is_heard, is_asked;   /* the leader, since it last waited */
     const char *unconfirmed;   /* why nothing may be activated; NULL: it may */
     struct lineage lineage;
+    uint32_t level;       /* the cluster's, as of the last look */
     const char *obstacle; /* why the host keeps what it has; NULL: it follows this cluster */
     bool must_compare;    /* its agent has yet to compare its flags with `file` */
     bool is_current;      /* the leader has confirmed this node's state since the host asked */
@@ -602,6 +603,8 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
                                 has_offers, next->flags));
     add_staged(self->staged, next->orders == SYNC_ORDERS_ALL, out->json);
     json_object_set_new(out->json, "history", json_string(self->history));
+    if (self->level >= LEVEL_7)
+        json_object_set_new(out->json, "level", json_integer(self->level));
     if (self->obstacle != NULL && self->report.followed != NULL)
         add_ahead(self, next, out->json);
     if (orders->maintenance != ORDER_NOTHING && hold == NULL)
@@ -679,6 +682,7 @@ static enum host_sync_step look(struct host_sync *self, struct host_sync_result 
     out->index = view_index(view);
     const uint64_t time_ms = reader_meta(view_reader(view))->time_ms;
     lineage_name_history(view, self->history);
+    self->level = reader_meta(view_reader(view))->level;
     view_pass_time(view, service_state_time_ms(service));
     const enum error_code code = read_state(self, view, &orders, &out->error);
     if (code == ERROR_OK)

@@ -70,8 +70,8 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
     return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) && can_be_sick(seats) &&
            seats->row->harmed == NULL &&
            (standing_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
-            (seats->level >= LEVEL_7 && (seat->node.budget.was_down || seat->node.budget.was_shaky) &&
-             seat->node.state == NODE_FAILED && standing_is_down(&seats->host, seats->row)) ||
+            (seats->level >= LEVEL_7 && seat->node.state == NODE_FAILED &&
+             (seat->node.budget.was_crashing || (seat->node.budget.was_down && standing_is_down(&seats->host, seats->row)))) ||
             still_crashes(seats, plan));
 }
 

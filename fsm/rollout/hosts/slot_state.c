@@ -521,8 +521,8 @@ void slots_take(struct slots *self, struct seat *seat)
     seat->node.budget.was_down = !is_up && (was_out ? before.was_down : !is_out_for_restart(self, plan));
     seat->node.budget.had_no_stake =
         self->rules->excuses_sick_host && standing_last(&seats->host, seats->row) > STANDING_PARTLY_UP;
-    seat->node.budget.was_shaky =
-        seats->level >= LEVEL_7 && standing_is_shaky(seats->row, self->apply->time_ms);
+    seat->node.budget.was_crashing =
+        seats->level >= LEVEL_7 && standing_keeps_crashing(seats->row, self->apply->time_ms);
     seat->node.budget.had_answered = self->rules->watches_rates && is_up && plan_is_withdrawn(plan) &&
                                      standing_failing_ms(&seats->host, seats->row) == 0;
     seat->node.budget.had_requests =

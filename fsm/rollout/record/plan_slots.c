@@ -23,7 +23,7 @@ static const struct field node_fields[] = {
     ROW(node_budget, failed_while_sick, FIELD_BOOL, .level = LEVEL_6),
     ROW(node_budget, had_answered, FIELD_BOOL, .level = LEVEL_7),
     ROW(node_budget, had_requests, FIELD_BOOL, .level = LEVEL_7),
-    ROW(node_budget, was_shaky, FIELD_BOOL, .level = LEVEL_7),
+    ROW(node_budget, was_crashing, FIELD_BOOL, .level = LEVEL_7),
     ROW(node_budget, is_overdue, FIELD_BOOL, .level = LEVEL_7),
 };
 const struct schema node_budget_schema = SCHEMA("node budget", struct node_budget, node_fields);

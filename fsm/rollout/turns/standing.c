@@ -42,12 +42,16 @@ bool standing_is_down_since(const struct host *host, const struct host_artifact 
 }
 
 /* Agents call a worker crashing for an hour after its last exit, which is too long to hold up a rollback. */
-bool standing_is_shaky(const struct host_artifact *row, uint64_t now_ms)
+bool standing_keeps_crashing(const struct host_artifact *row, uint64_t now_ms)
 {
     return row != NULL && (row->told.restarts > 0 || row->told.facts.health == ARTIFACT_CRASHING) &&
-           evidence_says_up(&row->told) &&
-           now_ms < (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) +
-                        EVIDENCE_STEADY_MS;
+           (!evidence_says_up(&row->told) ||
+            now_ms < (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) + EVIDENCE_STEADY_MS);
+}
+
+bool standing_is_shaky(const struct host_artifact *row, uint64_t now_ms)
+{
+    return standing_keeps_crashing(row, now_ms) && evidence_says_up(&row->told);
 }
 
 uint64_t standing_failing_ms(const struct host *host, const struct host_artifact *row)

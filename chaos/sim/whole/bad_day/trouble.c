@@ -119,6 +119,7 @@ void trouble_sicken_hosts(void)
 {
     const uint32_t percent = world_chance(50) ? 100 : 30;
     const struct sim_host *spared = &fleet.hosts[world_draw(0, fleet.count - 1)];
+    way_up_note_service(); /* a change may have ended since the last look */
     EACH_HOST (host) {
         if (host == spared || !worker_serves(&host->programs[PROGRAM_WEB]) || !world_chance(percent))
             continue;

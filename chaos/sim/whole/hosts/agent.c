@@ -30,7 +30,7 @@ static void take_offer(struct sim_program *program, const struct sync_answer *an
                 "%s gets version %s from a state that is older than its request", program->host->name,
                 offer->release.version);
     const bool is_new = offer != NULL && strcmp(offer->offer_id, program->wishes.offer.offer_id) != 0;
-    program->wishes.node_level = answer->node_level;
+    program->wishes.cluster_level = answer->level;
     wishes_take_answer(&program->wishes, offer, answer->hold != NULL, program->core.report.offer_id,
                        world.now_ms);
     if (!is_new || program->wishes.offer.name[0] == '\0')

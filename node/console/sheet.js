@@ -7,6 +7,7 @@ import { capital, who } from "./words.js";
 
 const ANSWER_MS = 3000;
 const AGAIN_MS = 700;
+const ALONE_MS = 2000;
 
 const dialog = document.querySelector("dialog");
 const closer = text => button(text, () => dialog.close());
@@ -106,6 +107,7 @@ class Sheet {
     this.keep({ unsure: { text, key } });
     const headers = { "Idempotency-Key": key, ...preview.token && { "X-Autonomy-Preview": preview.token } };
     const { repeats = "It can't happen twice" } = this.deed;
+    const began = Date.now();
     this.show("send", "Asking the cluster");
     for (let tries = 0; this.lives; tries++) {
       const answer = await optional(ask(this.deed.method ?? "POST", this.deed.path, { body, headers, ms: ANSWER_MS })), { error } = answer;
@@ -120,10 +122,18 @@ class Sheet {
       }
       const keptOut = tries > 0 && (error.status === 403 || !error.code); // this, and a proxy's refusals, say nothing of the tries before
       if (certain(error) && !keptOut) return this.refuse(error, button("Back", () => this.preview()));
+      const { alone } = this.deed;
+      if (alone && Date.now() - began > ALONE_MS && await alone.helps().catch(() => false) && this.lives) return this.sendAlone();
       this.show("unknown", "Not known yet whether it happened",
         [h("p", null, `Asking again. ${repeats}, and it may still happen if you close this. What you typed is kept.`), soft(error.message), actions(closer("Close"))]);
       await pause(AGAIN_MS);
     }
+  }
+
+  /** The cluster has taken too long, so this node does it alone. */
+  sendAlone() {
+    this.deed = this.deed.alone;
+    return this.send(this.deed.told);
   }
 
   /** @param sent  an earlier try may have arrived */

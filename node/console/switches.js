@@ -32,15 +32,18 @@ function reachText({ node, clients, behind, hosts, hosts_behind: hostsBehind }) 
 
 export function turnOn(name, reason) {
   const route = path`/v1/kill-switches/${name}`, done = `Kill switch ${name} is on`;
+  const alone = `${done} at ${status.node}, but not on record: other nodes and their hosts may not know`;
+  const helps = async () => covers(await read(route)) !== "no flag";
   async function follow() {
     const [one, reach] = await Promise.all([read(route), readReach(name)]), max = reach.clients + reach.hosts;
     if (!isOn(one) || !reach.active) return null; // before the switch is on, nobody lags
+    if (!one.active) return { by: one.local.actor, title: `${alone}. ${reachText(reach)}` }; // no bar, since other nodes may lag
     return { by: one.local?.actor ?? one.activated_by, title: `${done}. ${reachText(reach)}`, max, value: max - reach.behind - reach.hosts_behind };
   }
   const told = { title: `Turn kill switch ${name} on?`, deed: "Turn it on without a majority",
     text: `No leader answers. ${status.node} turns it on by itself and tells the nodes that it reaches. It goes on record when a majority is back.` };
   const repeats = "Each try turns it on, even after a reset in between";
-  sheet({ path: `${route}/activate`, why: reason, done, follow, alone: { path: `${route}/activate-here`, draft: `${route}/activate`, why: reason, done, follow, told, repeats } });
+  sheet({ path: `${route}/activate`, why: reason, done, follow, alone: { path: `${route}/activate-here`, draft: `${route}/activate`, why: reason, done: alone, follow, told, repeats, helps } });
 }
 
 function reset({ name }) {

@@ -182,6 +182,7 @@ struct cli {
     bool pending;     /* a page of a list said that it may be out of date */
     const char *
         expected_code; /* a refusal that cli_call() doesn't explain, but answers by clearing this; NULL: none */
+    bool expects_no_quorum; /* likewise, for a change that meets no quorum, or has an unknown outcome */
     struct progress progress;
     struct wait *wait;             /* the command waits for an outcome; else NULL */
     struct watch *watch;           /* --watch is on; else NULL */

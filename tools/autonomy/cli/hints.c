@@ -238,19 +238,17 @@ static bool sets_disable_new(const char *change)
            (strcmp(change + strlen(key), "1") == 0 || json_is_true(flag_truth(change + strlen(key))));
 }
 
-/* @return the kill switch that the command activates by a quorum; NULL: none */
+/* @return the kill switch that `flags set` activates; NULL: none */
 static const char *switch_activated(const struct cli *cli)
 {
     const char *path = cli->command ? cli->command->path : "";
-    if (strcmp(path, "kill-switch activate") == 0)
-        return cli_on(cli, "local") ? NULL : cli->positional[0];
     for (uint32_t i = 0; i < cli->positional_count && strcmp(path, "flags set") == 0; i++)
         if (sets_disable_new(cli->positional[i]))
             return "DISABLE_NEW";
     return NULL;
 }
 
-const char *hint_activate_locally(struct cli *cli)
+static const char *hint_activate_locally(struct cli *cli)
 {
     static const char *const kept[] = {"reason", "orchestrator-url", "operator"};
     const char *words[4 + 2 * sizeof kept / sizeof kept[0]] = {"kill-switch", "activate",

@@ -17,5 +17,3 @@ void hint_say(struct cli *cli, const char *format, ...) PRINTF(2, 3);
 void hint_list(struct cli *cli, const struct json_t *remedies);
 /** Prints one by the exit code, if nothing has been said yet. */
 void hint_default(struct cli *cli, enum cli_exit exit);
-/** The line that does without a quorum what this command does. @return NULL: it activates no kill switch, or is that line */
-const char *hint_activate_locally(struct cli *cli);

@@ -268,6 +268,12 @@ static bool breaks_glass(struct cli *cli, struct cluster_client *client, const s
     return done;
 }
 
+static bool lacks_quorum(const struct cluster_client *client, const struct cluster_answer *answer)
+{
+    return !client->stopped && (answer->status == 503 || (answer->exit == CLI_UNKNOWN &&
+                                                          strcmp(answer->code, CODE_REQUEST_TOO_OLD) != 0));
+}
+
 enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, const struct json_t *body,
                        struct json_t **out)
 {
@@ -297,7 +303,10 @@ enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, co
     enum cli_exit exit = answer.exit;
     if (exit != CLI_DONE && cli->expected_code != NULL && strcmp(answer.code, cli->expected_code) == 0)
         cli->expected_code = NULL;
-    else if (exit != CLI_DONE)
+    else if (change && cli->expects_no_quorum && lacks_quorum(client, &answer)) {
+        cli->expects_no_quorum = false;
+        client->unknown_why = exit == CLI_UNKNOWN ? arena_printf(&cli->arena, "%s", answer.message) : NULL;
+    } else if (exit != CLI_DONE)
         explain(cli, client, change, &answer);
     else if (!answer.json)
         exit = not_ours(cli, answer.url, "answered with something that isn't JSON");

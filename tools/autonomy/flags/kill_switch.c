@@ -1,4 +1,6 @@
 /* `autonomy kill-switch`. */
+#include "tools/autonomy/flags/kill_switch.h"
+
 #include <jansson.h>
 #include <string.h>
 
@@ -10,9 +12,8 @@
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
-#include "tools/autonomy/flags/reach.h"
 
-static const char *switch_path(struct cli *cli, const char *rest)
+const char *switch_make_path(struct cli *cli, const char *rest)
 {
     return arena_printf(&cli->arena, "/v1/kill-switches/%s%s", cli_escape(cli, cli->positional[0]), rest);
 }
@@ -20,39 +21,32 @@ static const char *switch_path(struct cli *cli, const char *rest)
 static enum cli_exit send(struct cli *cli, const char *method, const char *rest, json_t *body)
 {
     json_t *answer = NULL;
-    enum cli_exit exit = cli_call(cli, method, switch_path(cli, rest), body, &answer);
+    enum cli_exit exit = cli_call(cli, method, switch_make_path(cli, rest), body, &answer);
     json_decref(body);
     return answer_print(cli, exit, answer);
 }
 
-/* The same, and then which flags stay on: the change doesn't wait for that, nor does it fail for it. */
-static enum cli_exit send_and_warn(struct cli *cli, const char *method, const char *rest, json_t *body)
+void switch_say_answer(struct cli *cli, const json_t *answer)
 {
-    json_t *answer = NULL;
-    const enum cli_exit exit = cli_call(cli, method, switch_path(cli, rest), body, &answer);
-    const char *body_text = json_value_text(cli, body);
-    json_decref(body);
-    if (exit != CLI_DONE)
-        return exit;
     if (!cli->json && !voice_say(cli, answer))
         object_print(cli, answer);
     fflush(cli->out);
-    if (cli_on(cli, "local") && !reach_spread_switch(cli, switch_path(cli, rest), body_text))
-        fprintf(cli->err, "not every node has confirmed it; see who has it: autonomy kill-switch status %s\n",
-                printable(cli, cli->positional[0]));
+}
+
+void switch_warn_of_flags(struct cli *cli, json_t *answer, bool is_active)
+{
     json_t *left_on = switch_left_on(cli, answer, cli_on(cli, "local"));
     if (cli->json) {
         json_object_set(answer, "stays_on", left_on != NULL ? left_on : json_null());
         json_print(cli, answer);
     }
     left_on_warn(cli, left_on);
-    if (json_array_size(left_on) > 0 && strcmp(method, "POST") == 0)
+    if (json_array_size(left_on) > 0 && is_active)
         fputs("  A safe value can't change while the switch is active, and `flags set` has no effect until "
               "its reset.\n",
               cli->err);
     json_decref(left_on);
     json_decref(answer);
-    return exit;
 }
 
 /* What a switch holds: "all", "prefix CART_", or its flags. */
@@ -66,7 +60,7 @@ static const char *scope_of(struct cli *cli, const json_t *item)
                       : flags;
 }
 
-static const char *say_switch(struct cli *cli, const json_t *answer)
+const char *switch_say_state(struct cli *cli, const json_t *answer)
 {
     if (cli_on(cli, "local"))
         return voice_fill(cli, "Kill switch {name} is on at this node, which is telling the others.", answer);
@@ -119,76 +113,13 @@ static enum cli_exit run_switch_list(struct cli *cli)
     return exit;
 }
 
-static const struct command kill_switch_list_row = {
+const struct command kill_switch_list_row = {
     .path = "kill-switch list",
     .summary = "All kill switches and which are active",
     .run = run_switch_list,
     .sets = {with_find_artifact, with_server_read, with_watched, with_output_text},
     .example = "autonomy kill-switch list",
     .mcp = {.kind = MCP_READS},
-};
-
-#define WARNING_MS 1000u /* the switch is on by then, but a script may have another one to activate */
-
-/* A restored cluster has another id, and hosts take nothing from it until they are adopted. */
-static void warn_of_foreign_hosts(struct cli *cli)
-{
-    struct cluster_answer answer;
-    cluster_client_send_to(cli->client, cli->client->answered_url, "GET",
-                           "/v1/fleet/recovery?consistency=stale", NULL, WARNING_MS, &answer);
-    if (json_is_true(json_object_get(answer.json, "awaits_adoption")))
-        fputs("warning: hosts from before the restore won't get this switch until you run `autonomy fleet "
-              "adopt`\n",
-              cli->err);
-    cluster_answer_done(&answer);
-}
-
-static enum cli_exit run_switch_activate(struct cli *cli)
-{
-    if (cli_client(cli) == NULL)
-        return CLI_USAGE;
-    cli->client->hurries = true;
-    const enum cli_exit exit = send_and_warn(
-        cli, "POST", cli_on(cli, "local") ? "/activate-here" : "/activate",
-        json_pack("{s:s, s:s*}", "reason", cli_value(cli, "reason"), "until", cli_value(cli, "until")));
-    if (exit == CLI_DONE && !cli_on(cli, "local"))
-        warn_of_foreign_hosts(cli);
-    const char *local = exit == CLI_UNKNOWN ? hint_activate_locally(cli) : NULL;
-    if (local != NULL)
-        fprintf(cli->err, "or, also without a quorum:\n  %s\n", local);
-    return exit;
-}
-
-static const struct flag with_switch_activate[] = {
-    REASON_ROW(true),
-    {.name = "until",
-     .type = FLAG_TIME,
-     .side = TIME_AHEAD,
-     .value = "TIME",
-     .help = "end a freeze automatically at this time; not for a switch that covers flags"},
-    {.name = "local",
-     .type = FLAG_SWITCH,
-     .help = "activate on the answering node immediately, even without a quorum; it tells the others"},
-    {0}};
-
-/* A leader whose API is blocked needs up to three seconds to hand over. */
-static const struct flag with_server_stop[] = {URL_ROW, OPERATOR_ROW, TIMEOUT_ROW("5s"), REQUEST_ROW, {0}};
-
-static const struct command kill_switch_activate_row = {
-    .path = "kill-switch activate",
-    .summary = "Set a switch's flags to their safe values",
-    .run = run_switch_activate,
-    .say = say_switch,
-    .sets = {with_switch_activate, with_server_stop, with_output_text},
-    .positional = "NAME",
-    .names = NAMES_SWITCHES,
-    .positional_min = 1,
-    .positional_max = 1,
-    .needs_operator = true,
-    .detail = "Without a quorum, --local still works: programs that ask that node get safe values at once. "
-              "The node tells the others, and records the activation as soon as there is a majority.",
-    .example = "autonomy kill-switch activate DISABLE_NEW --reason \"INCIDENT: errors after promotion\"",
-    .mcp = {.kind = MCP_CHANGES, .look = &kill_switch_list_row, .looks_stale = true},
 };
 
 static enum cli_exit run_switch_reset(struct cli *cli)
@@ -225,7 +156,7 @@ static const struct command kill_switch_reset_row = {
     .path = "kill-switch reset",
     .summary = "Restore its flags to their set values",
     .run = run_switch_reset,
-    .say = say_switch,
+    .say = switch_say_state,
     .sets = {with_switch_reset, with_server_write, with_output_text},
     .positional = "NAME",
     .names = NAMES_SWITCHES,
@@ -247,7 +178,7 @@ static const struct command kill_switch_approve_row = {
     .path = "kill-switch approve",
     .summary = "Approve a reset that someone else requested",
     .run = run_switch_approve,
-    .say = say_switch,
+    .say = switch_say_state,
     .sets = {with_server_write, with_output_text},
     .positional = "NAME",
     .names = NAMES_SWITCHES,
@@ -280,7 +211,14 @@ static enum cli_exit run_switch_define(struct cli *cli)
         json_object_set_new(body, "all", json_true());
     if (artifacts)
         json_object_set_new(body, "artifacts", cli_split(artifacts));
-    return send_and_warn(cli, "PUT", "", body);
+    json_t *answer = NULL;
+    const enum cli_exit exit = cli_call(cli, "PUT", switch_make_path(cli, ""), body, &answer);
+    json_decref(body);
+    if (exit == CLI_DONE) {
+        switch_say_answer(cli, answer);
+        switch_warn_of_flags(cli, answer, false);
+    }
+    return exit;
 }
 
 static const struct flag with_switch_define[] = {
@@ -302,7 +240,7 @@ static const struct command kill_switch_define_row = {
     .path = "kill-switch define",
     .summary = "Create a kill switch",
     .run = run_switch_define,
-    .say = say_switch,
+    .say = switch_say_state,
     .sets = {with_switch_define, with_server_write, with_output_text},
     .positional = "NAME",
     .names = NAMES_SWITCHES,

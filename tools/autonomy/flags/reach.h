@@ -9,7 +9,5 @@ struct json_t *reach_ask_member(struct cli *cli, const struct json_t *members, c
                                 const char *path);
 /** @return a new reference: an object whose keys are the hosts that have polled any node lately */
 struct json_t *reach_list_hosts(struct cli *cli, const struct json_t *members);
-/** Repeats a local activation, which one node has just taken, at the others. @return whether all of them obey it */
-bool reach_spread_switch(struct cli *cli, const char *path, const char *body);
 /** @return a sentence in the command's arena; NULL: the host has polled a node lately */
 const char *reach_explain_absence(struct cli *cli, const struct json_t *members, const char *host_id);

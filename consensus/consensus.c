@@ -207,13 +207,29 @@ static void on_frame(void *context, uint64_t from, const char *address, struct s
     consensus_drive(self);
 }
 
+/* A refusal by another node than our leader may be that of a copy, which has a history of its own. */
+static bool is_given_up(const struct consensus *self, uint64_t node_id, enum wire_peer_event event)
+{
+    return event == WIRE_PEER_LATER ||
+           (event == WIRE_PEER_ROLLED_BACK && (!self->contact.quorum || node_id == self->seen.leader_id));
+}
+
+/* A leader counts on what the copy has acknowledged. Its successor has all those entries, and counts anew. */
+static void readmit_peer(struct consensus *self, uint64_t node_id)
+{
+    if (self->seen.role == CONSENSUS_LEADER)
+        handover_try(self, 0);
+    else
+        wire_peer_forgive(self->wire, node_id);
+}
+
 static void on_peer(void *context, uint64_t node_id, enum wire_peer_event event, const char *detail)
 {
     struct consensus *self = context;
 
     if (!self->started || self->closing || self->failed)
         return;
-    if (event == WIRE_PEER_ROLLED_BACK || event == WIRE_PEER_LATER) {
+    if (is_given_up(self, node_id, event)) {
         struct error error = {0};
         error_set(&error, ERROR_DENIED, "%s%s", event == WIRE_PEER_ROLLED_BACK ? "a peer says: " : "",
                   detail);
@@ -227,6 +243,8 @@ static void on_peer(void *context, uint64_t node_id, enum wire_peer_event event,
         self->pulse_ms = 0;
     }
     pulse_adapt_timing(self);
+    if (event == WIRE_PEER_BEHIND)
+        readmit_peer(self, node_id);
     if (event == WIRE_PEER_REMOVED)
         self->contact.removed_ms = consensus_now(self);
     if (event == WIRE_PEER_REFUSED && self->seen.role == CONSENSUS_FOLLOWER && self->seen.leader_id != 0)

@@ -171,8 +171,9 @@ static const char *resync(const struct judge *self, const char *name, uint64_t n
         forced ? " --force" : "");
 }
 
-static const char *const next_of_clone = "stop the process that was started from the copied data folder; the "
-                                         "other one is accepted again after 10 s";
+static const char *const next_of_clone =
+    "stop the process that was started from the copied data folder; if it "
+    "had taken the other one's place, that is accepted again after 10 s";
 
 static const char *const next_of_clusters =
     "decide which cluster's data to keep; stop the nodes of the other cluster, move their data folders away, "
@@ -622,9 +623,27 @@ static int by_class(const void *one, const void *other)
     return a->class != b->class ? (a->class > b->class) - (a->class < b->class) : strcmp(a->key, b->key);
 }
 
+static bool is_cloned(const struct detect_report *report, const char *node_id)
+{
+    for (size_t i = 0; i < report->finding_count; i++)
+        if (report->findings[i].class == DETECT_CLONED_NODE &&
+            strcmp(report->findings[i].node_id, node_id) == 0)
+            return true;
+    return false;
+}
+
+/* What one process lacks says nothing about another with its id, and a resync could hit the wrong one. */
+static void spare_twins(struct detect_report *report)
+{
+    for (size_t i = report->finding_count; i-- > 0;)
+        if (report->findings[i].class == DETECT_ROLLED_BACK && is_cloned(report, report->findings[i].node_id))
+            report->findings[i] = report->findings[--report->finding_count];
+}
+
 static void sum_up(const struct judge *self)
 {
     struct detect_report *out = self->out;
+    spare_twins(out);
     qsort(out->findings, out->finding_count, sizeof out->findings[0], by_class);
     for (size_t i = 0; i < out->finding_count; i++) {
         const uint32_t class = out->findings[i].class;

@@ -94,23 +94,13 @@ static uint32_t count_open(const struct wire *self, uint64_t node_id)
     return count;
 }
 
-static void peer_retry(struct wire_peer *peer, uint64_t delay_ms);
-
-/* Ends the open links of this id but `except`; with `incoming_only`, none of those that we opened. */
-static void end_links(struct wire *self, uint64_t node_id, const struct wire_link *except, bool incoming_only)
+static void end_incoming_links(struct wire *self, uint64_t node_id, const struct wire_link *except)
 {
     struct wire_link *next;
     for (struct wire_link *link = self->links; link != NULL; link = next) {
         next = link->next;
-        struct wire_peer *peer = link->peer;
-        if (link == except || link->state != LINK_OPEN || link->node_id != node_id ||
-            (incoming_only && peer != NULL))
-            continue;
-        link_close(link);
-        if (peer != NULL) {
-            peer->status.connected = false;
-            peer_retry(peer, 0); /* tells DOWN, too: this may be in the middle of the owner's work */
-        }
+        if (link != except && link->state == LINK_OPEN && link->node_id == node_id && link->peer == NULL)
+            link_close(link);
     }
 }
 
@@ -162,15 +152,12 @@ static enum wire_refusal judge_own_id(struct wire *self, const struct wire_hello
     return WIRE_REFUSED_CLONED;
 }
 
-static enum wire_refusal refuse_clones(struct wire *self, const struct wire_link *link,
-                                       const struct wire_hello *hello, struct error *sentence)
+static enum wire_refusal refuse_rival(const struct wire_hello *hello, struct error *sentence)
 {
-    error_set(sentence, ERROR_DENIED,
-              "two processes run as node %016llx, one of them at %s: both are refused",
-              (unsigned long long)hello->node_id, hello->address);
-    end_links(self, hello->node_id, link, false);
-    if (link->peer == NULL) /* an outgoing link tells it itself */
-        wire_tell(self, hello->node_id, WIRE_PEER_REJECTED, sentence->message);
+    error_set(
+        sentence, ERROR_DENIED,
+        "two processes run as node %016llx; the one at %s is refused until the other has been gone for %u s",
+        (unsigned long long)hello->node_id, hello->address, WIRE_RIVAL_MS / 1000);
     return WIRE_REFUSED_CLONED;
 }
 
@@ -205,7 +192,8 @@ static enum wire_refusal judge(struct wire *self, struct wire_link *link, const 
     }
     const uint32_t living = count_open(self, hello->node_id);
     struct wire_hello judged = *hello;
-    if (link->peer != NULL) /* an answer may be overtaken by what it acknowledges on its own connection */
+    if (link->peer != NULL &&
+        living > 0) /* an answer may be overtaken by what it acknowledges on its own connection */
         judged.log_end = 0;
     switch (wire_seen_judge(&self->seen, &judged, living, wire_now(self))) {
     case WIRE_REFUSE_ROLLED_BACK:
@@ -214,18 +202,18 @@ static enum wire_refusal judge(struct wire *self, struct wire_link *link, const 
                   "an older copy",
                   (unsigned long long)hello->node_id, (unsigned long long)hello->log_end);
         return WIRE_REFUSED_ROLLED_BACK;
-    case WIRE_REFUSE_BOTH:
-        return refuse_clones(self, link, hello, sentence);
+    case WIRE_REFUSE_BEHIND:
+        wire_tell(self, hello->node_id, WIRE_PEER_BEHIND, hello->address);
+        return refuse_rival(hello, sentence);
+    case WIRE_REFUSE_RIVAL:
+        return refuse_rival(hello, sentence);
     case WIRE_REFUSE_OLDER:
         error_set(sentence, ERROR_DENIED, "node %016llx has been started again since; its start %llu is over",
                   (unsigned long long)hello->node_id, (unsigned long long)hello->start_counter);
         return WIRE_REFUSED_OLD_START;
-    case WIRE_ADMIT_NEWER:
-        end_links(self, hello->node_id, link, false);
-        return WIRE_WELCOME;
     case WIRE_ADMIT:
         if (link->peer == NULL) /* it reconnected: what it had before is dead */
-            end_links(self, hello->node_id, link, true);
+            end_incoming_links(self, hello->node_id, link);
         return WIRE_WELCOME;
     }
     CHECK(false, "no verdict");
@@ -285,13 +273,18 @@ void wire_peer_holds(struct wire *self, uint64_t node_id, uint64_t index)
     wire_seen_holds(&self->seen, node_id, index);
 }
 
+void wire_peer_forgive(struct wire *self, uint64_t node_id)
+{
+    wire_seen_forgive(&self->seen, node_id);
+}
+
 void wire_witness(const struct wire *self, struct detect_witness *out)
 {
     out->held_count = out->refused_count = 0;
     for (size_t i = 0; i < WIRE_SEEN_MAX && out->held_count < DETECT_HELD_MAX; i++)
-        if (self->seen.entries[i].holds > 0)
+        if (self->seen.entries[i].current.holds > 0)
             out->held[out->held_count++] = (struct detect_held){.node_id = self->seen.entries[i].node_id,
-                                                                .index = self->seen.entries[i].holds};
+                                                                .index = self->seen.entries[i].current.holds};
     for (size_t i = 0; i < DETECT_REFUSALS_MAX; i++)
         if (self->refused[i].why != NULL)
             out->refused[out->refused_count++] = self->refused[i];

@@ -7,7 +7,7 @@
  * A connection is one-way: a node opens one to each peer it wants to talk to and reads from those opened to
  * it; both ends shake hands: {protocol, cluster_id, generation, node_id, incarnation, start counter, nonce,
  * address, end of its log}. Refused, with a reason for the log (on_refused): another cluster, another
- * generation, an id recorded as removed, a second living incarnation or an older start of one id, a log that
+ * generation, an id recorded as removed, a second process or an older start of one id (wire_seen.h), a log that
  * ends before what its node acknowledged to us, ourselves. An id that is merely unknown is heard: a lagging
  * voter may not know its peers yet.
  *
@@ -48,10 +48,11 @@ enum wire_peer_event {
     WIRE_PEER_UP,       /* our connection to it is open and shaken */
     WIRE_PEER_DOWN,     /* it ended or timed out */
     WIRE_PEER_REFUSED,  /* the port is closed or the connection was reset: the process is gone */
-    WIRE_PEER_REJECTED, /* a handshake failed for a reason that will stay: other cluster, removed id; also for
-                          an id (even our own) under which two processes speak */
+    WIRE_PEER_REJECTED, /* a handshake failed for a reason that will stay: other cluster, removed id, a rival;
+                          also for our own id, if another process speaks under it */
     WIRE_PEER_REMOVED,  /* the peer refused us: it has our id on record as removed */
     WIRE_PEER_ROLLED_BACK, /* the peer refused us: our log ends before what we acknowledged to it */
+    WIRE_PEER_BEHIND,      /* we refused it: it lacks what a copy has acknowledged in its place */
     WIRE_PEER_LATER        /* it is of a later generation of our cluster, which goes on without us */
 };
 
@@ -105,6 +106,8 @@ void wire_dismiss(struct wire *self, bool (*is_gone)(void *context, uint64_t nod
 /** This node acknowledged everything up to `index`, and it is committed: should it ever come back with less,
  * it is refused. */
 void wire_peer_holds(struct wire *self, uint64_t node_id, uint64_t index);
+/** After WIRE_PEER_BEHIND: nothing counts on what the copy has acknowledged, so the next attempt is admitted. */
+void wire_peer_forgive(struct wire *self, uint64_t node_id);
 /** Queues one frame of 1 .. FRAME_BYTES_MAX bytes. @return ERROR_UNAVAILABLE when not connected, ERROR_BUSY
  * when its queue is full; both are normal. */
 enum error_code wire_send(struct wire *self, uint64_t node_id, struct span payload);

@@ -384,6 +384,13 @@ void wire_peer_holds(struct wire *self, uint64_t node_id, uint64_t index)
         link->holds = index;
 }
 
+/* An id has one process at a time here. */
+void wire_peer_forgive(struct wire *self, uint64_t node_id)
+{
+    (void)self;
+    (void)node_id;
+}
+
 /* Who comes back with less than it acknowledged is refused by those who know, at its first word. */
 static bool shake(struct wire *self, struct fake_place *peer)
 {

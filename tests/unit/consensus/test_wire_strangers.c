@@ -172,33 +172,19 @@ static void other_clusters_reject_us(void **state)
     assert_int_equal(wire_send(a->wire, 102, span_text("x")), ERROR_UNAVAILABLE);
 }
 
-/* Goal: a second living process under one id silences both, loudly; a later start of the same folder takes
- * over. Method: the witness's id with another incarnation, then with a later and an earlier start. */
-static void second_process_under_one_id_silences_both(void **state)
+static void second_process_under_one_id_displaces_no_member(void **state)
 {
     struct fixture *self = *state;
-    struct node *node = open_with_witness(self), *witness = &self->nodes[1];
+    open_with_witness(self);
     assert_hello_refused(self, (struct wire_hello){.node_id = 101, .incarnation = "copy"},
                          WIRE_REFUSED_CLONED, "two processes run as node 0000000000000065");
-    assert_int_equal(node->rejected, 1);
-    WAIT_FOR(self, witness->downs == 1);    /* closed ... */
-    WAIT_FOR(self, witness->rejected >= 1); /* ... and refused when it came back */
-    assert_non_null(strstr(witness->last_detail, "two processes run as node 0000000000000065"));
-    assert_int_equal(witness->ups, 1);
-
-    const int fd = stranger_connect(self, node);
-    stranger_hello(fd, (struct wire_hello){.node_id = 101, .incarnation = "folder-1", .start_counter = 2});
-    stranger_frame(fd, span_text("restarted"));
-    WAIT_FOR(self, node->frames == 1);
-    assert_string_equal(node->last_payload, "restarted");
-    assert_hello_refused(
-        self, (struct wire_hello){.node_id = 101, .incarnation = "folder-1", .start_counter = 1},
-        WIRE_REFUSED_OLD_START, "node 0000000000000065 has been started again since; its start 1 is over");
+    assert_hello_refused(self,
+                         (struct wire_hello){.node_id = 101, .incarnation = "folder-1", .start_counter = 2},
+                         WIRE_REFUSED_CLONED, "two processes run as node 0000000000000065");
+    assert_witness_unharmed(self);
 }
 
-/* Goal: a later start of a folder ends what is left of the earlier one at once.
- * Method: two strangers with one folder, the second started later. */
-static void later_start_ends_the_earlier_connection(void **state)
+static void later_start_is_heard_once_the_earlier_one_has_ended(void **state)
 {
     struct fixture *self = *state;
     struct node *node = open_with_witness(self);
@@ -206,11 +192,12 @@ static void later_start_ends_the_earlier_connection(void **state)
     stranger_hello(first, (struct wire_hello){.start_counter = 1});
     stranger_frame(first, span_text("one"));
     WAIT_FOR(self, node->frames == 1);
+    assert_int_equal(shutdown(first, SHUT_WR), 0);
+    WAIT_FOR(self, stranger_is_closed(first));
     const int second = stranger_connect(self, node);
     stranger_hello(second, (struct wire_hello){.start_counter = 2});
     stranger_frame(second, span_text("two"));
     WAIT_FOR(self, node->frames == 2);
-    WAIT_FOR(self, stranger_is_closed(first));
     assert_int_equal(node->rejected, 0);
     const int third =
         stranger_connect(self, node); /* the same process again: its old connection must be dead */
@@ -220,22 +207,6 @@ static void later_start_ends_the_earlier_connection(void **state)
     WAIT_FOR(self, stranger_is_closed(second));
     assert_false(stranger_is_closed(third));
     assert_witness_unharmed(self);
-}
-
-/* Goal: when a peer's later start connects to us, our own connection to its earlier start is replaced at
- * once. Method: node 0 knows the witness; a stranger comes as the witness's next start. */
-static void later_start_renews_our_connection(void **state)
-{
-    struct fixture *self = *state;
-    struct node *node = open_with_witness(self);
-    node_knows(node, &self->nodes[1]);
-    WAIT_FOR(self, node->ups == 1);
-    stranger_hello(stranger_connect(self, node),
-                   (struct wire_hello){.node_id = 101, .incarnation = "folder-1", .start_counter = 2});
-    WAIT_FOR(self, node->downs == 1);
-    WAIT_FOR(self, node->rejected >= 1); /* the process at its address is the earlier start, which is past */
-    assert_non_null(strstr(node->last_detail, "has been started again since"));
-    assert_int_equal(node->ups, 1);
 }
 
 /* Goal: a node that comes back with less than it acknowledged is refused and told so; with as much it is
@@ -536,9 +507,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(former_id_of_an_address_harms_no_connection, set_up, tear_down),
         cmocka_unit_test_setup_teardown(wrong_nodes_are_rejected, set_up, tear_down),
         cmocka_unit_test_setup_teardown(other_clusters_reject_us, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(second_process_under_one_id_silences_both, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(later_start_ends_the_earlier_connection, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(later_start_renews_our_connection, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(second_process_under_one_id_displaces_no_member, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(later_start_is_heard_once_the_earlier_one_has_ended, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(refusals_are_logged_where_nobody_is_told, set_up, tear_down),
         cmocka_unit_test_setup_teardown(copies_of_ourselves_are_refused, set_up, tear_down),
         cmocka_unit_test_setup_teardown(junk_costs_its_connection_only, set_up, tear_down),

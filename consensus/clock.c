@@ -12,15 +12,11 @@ uint64_t consensus_own_wall_ms(struct consensus *self)
     return wall_read(&self->wall, clock.monotonic_ms(clock.context), clock.wall_ms(clock.context));
 }
 
-/* The leader's idea of the time: its own clock without its jumps, or the median of the voters' when it is
- * more than 10 s off that. */
-static uint64_t cluster_wall_ms(struct consensus *self)
+struct contact_time clock_find_time(const struct consensus *self)
 {
-    uint64_t wall_ms = consensus_own_wall_ms(self);
-
     if (!self->started || self->seen.configuration == NULL)
-        return wall_ms;
-    return (uint64_t)((int64_t)wall_ms + contact_wall_offset(&self->contact, self->seen.configuration));
+        return (struct contact_time){.clock_ms = self->wall.offset_ms, .is_agreed = true};
+    return contact_find_time(&self->contact, self->seen.configuration, self->wall.offset_ms);
 }
 
 /* --- the state's time --- */
@@ -35,21 +31,35 @@ static struct machine_clock machine_clock(const struct consensus *self)
     return clock;
 }
 
-static uint64_t by_wall(struct consensus *self, const struct machine_clock *clock)
+struct reading {
+    uint64_t now_ms;     /* monotonic */
+    uint64_t by_wall_ms; /* the state's time, by the wall clock that most voters have */
+    bool is_agreed;
+};
+
+static struct reading read_clocks(struct consensus *self, const struct machine_clock *clock)
 {
-    const int64_t time_ms = (int64_t)cluster_wall_ms(self) + clock->ahead_ms;
-    return time_ms < 0 ? 0 : (uint64_t)time_ms;
+    const struct clock own = self->options.clock;
+    const uint64_t now_ms = consensus_now(self);
+    (void)wall_read(&self->wall, now_ms, own.wall_ms(own.context));
+    const struct contact_time time = clock_find_time(self);
+    const int64_t time_ms = (int64_t)now_ms + time.clock_ms + clock->ahead_ms;
+    return (struct reading){now_ms, time_ms < 0 ? 0 : (uint64_t)time_ms, time.is_agreed};
 }
 
 uint64_t consensus_time_ms(struct consensus *self)
 {
     const struct machine_clock clock = machine_clock(self);
-    const uint64_t now_ms = consensus_now(self), by_wall_ms = by_wall(self, &clock);
+    const struct reading reading = read_clocks(self, &clock);
 
-    if (clock.steady)
-        return steady_read(&self->steady, now_ms, by_wall_ms, clock.time_ms);
-    steady_set(&self->steady, now_ms, by_wall_ms);
-    return by_wall_ms;
+    if (!clock.steady) {
+        steady_set(&self->steady, reading.now_ms, reading.by_wall_ms);
+        return reading.by_wall_ms;
+    }
+    /* Only the wall clocks can tell how long the cluster was down, and one of them alone may be wrong. */
+    if (!self->steady.known && !reading.is_agreed && clock.time_ms != 0)
+        steady_set(&self->steady, reading.now_ms, clock.time_ms);
+    return steady_read(&self->steady, reading.now_ms, reading.by_wall_ms, clock.time_ms);
 }
 
 uint64_t consensus_heard_time_ms(const struct consensus *self)
@@ -60,10 +70,11 @@ uint64_t consensus_heard_time_ms(const struct consensus *self)
 bool consensus_clock_parted(struct consensus *self, int64_t *ahead_ms)
 {
     const struct machine_clock clock = machine_clock(self);
-    const uint64_t time_ms = consensus_time_ms(self), by_wall_ms = by_wall(self, &clock);
+    const uint64_t time_ms = consensus_time_ms(self);
+    const struct reading reading = read_clocks(self, &clock);
 
-    *ahead_ms = clock.ahead_ms + (int64_t)(time_ms - by_wall_ms);
-    return clock.steady && steady_apart(time_ms, by_wall_ms);
+    *ahead_ms = clock.ahead_ms + (int64_t)(time_ms - reading.by_wall_ms);
+    return clock.steady && reading.is_agreed && steady_apart(time_ms, reading.by_wall_ms);
 }
 
 bool clock_ready(struct consensus *self)

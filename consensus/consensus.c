@@ -162,7 +162,7 @@ static void on_frame(void *context, uint64_t from, const char *address, struct s
         return;
     pulse_count_bytes(self, from, payload.bytes);
     message.from = from;
-    contact_clock(&self->contact, from, (int64_t)(message.wall_ms - consensus_own_wall_ms(self)));
+    contact_clock(&self->contact, from, (int64_t)(message.wall_ms - now_ms));
     switch (message.kind) {
     case MESSAGE_CONFIRM:
         on_confirm(self, &message);

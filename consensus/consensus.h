@@ -19,6 +19,7 @@
 #include "base/histogram.h"
 #include "base/limits.h"
 #include "consensus/detect.h"
+#include "consensus/health.h"
 #include "consensus/machine.h"
 #include "consensus/rules.h"
 
@@ -37,6 +38,8 @@
 /** Entries applied as one group, unless they have gathered on a follower (`gather_ms`): heartbeats, votes and HTTP wait while the
  * loop answers them. */
 #define CONSENSUS_APPLY_MAX          64u
+/** Wall clocks that are further apart don't agree. */
+#define CONSENSUS_CLOCK_OFF_MS       10000
 
 struct tls;
 struct uv_loop_s;
@@ -48,15 +51,14 @@ enum member_role { MEMBER_STANDBY, MEMBER_VOTER, MEMBER_SPARE }; /* libraft's nu
 struct consensus_member {
     uint64_t node_id;
     enum member_role role;
-    uint32_t bit;                       /* stands for it in `blocked` */
+    uint32_t bit;                       /* stands for it in `blocked` and `health.unreached` */
     char address[ADDRESS_BYTES_MAX];    /* of its wire, as the configuration has it */
     char reached_at[ADDRESS_BYTES_MAX]; /* where this node has a connection to it; "": it has none */
     bool connected;
     uint64_t heard_ms;      /* ago; UINT64_MAX: never */
     uint64_t match_index;   /* on the leader: what it is known to have; else 0 */
     uint64_t applied_index; /* on the leader: what its state had when it last answered; else 0, but our own */
-    int64_t wall_offset_ms; /* its wall clock less ours, from its last frame; 0: never heard */
-    uint64_t misses_id;     /* on the leader: a voter that it says it can't reach; 0: none */
+    int64_t clock_off_ms;   /* its wall clock less the one that most voters have; 0: never heard */
     bool fetching;          /* on the leader: it says that it fetches the state, and ... */
     uint32_t fetched_percent; /* ... how much it has */
     /* From its last pulse. Without a recent one, the numbers are CONSENSUS_UNKNOWN, and the rest is empty. */
@@ -70,6 +72,8 @@ struct consensus_member {
     bool current;     /* it has a leader, and isn't stale */
     bool crowded;     /* see consensus_set_crowded() */
     char zone[NAME_BYTES_MAX + 1];
+    struct member_health
+        health; /* an older build tells only its leader, and only of a full disk and one link */
 };
 
 struct consensus_status {
@@ -101,6 +105,7 @@ struct consensus_status {
     uint64_t taker_id;
     int64_t clock_jump_ms; /* how far the machine's clock has jumped within the last minute; it isn't believed
                               yet */
+    bool clocks_agree;     /* those of a majority of all voters */
     bool fetching;         /* a state transfer is under way */
     bool state_lost; /* the store is older than the log's snapshot, or diverged: reads must not trust it */
     bool state_diverged;  /* see consensus_replace_state() */
@@ -340,6 +345,8 @@ enum error_code consensus_member_remove(struct consensus *self, uint64_t node_id
 /** Says whether this node is running out of connections for hosts. It only shows in the status.
  * @param tell_others  false while a member may run a build that can't read this in a pulse */
 void consensus_set_crowded(struct consensus *self, bool crowded, bool tell_others);
+/** Passes on what only the owner knows. @param tell_others  false while a member's build can't read health in a pulse */
+void consensus_set_notes(struct consensus *self, const struct member_notes *notes, bool tell_others);
 /** Tells all members whose API this node can't call. While that includes the leader, this node lags, and becomes stale.
  * @param blocked  their bits in the configuration with this index; 0 while a member's build can't read it in a pulse */
 void consensus_set_blocked(struct consensus *self, uint32_t blocked, uint64_t configuration_index);
@@ -366,7 +373,7 @@ uint32_t consensus_traffic(const struct consensus *self, struct consensus_traffi
 uint64_t consensus_time_ms(struct consensus *self);
 /** The same on any node, extrapolated from what a leader said last. @return 0: none has, since this node started */
 uint64_t consensus_heard_time_ms(const struct consensus *self);
-/** Was the wall clock set, so that the state has to learn by how much it is ahead of it now? */
+/** Were the wall clocks of a majority of all voters set, so that the state has to learn by how much it is ahead of it now? */
 bool consensus_clock_parted(struct consensus *self, int64_t *ahead_ms);
 /** Decodes a configuration payload (an ENTRY_CHANGE's data): bounded, for the state machine's describe and
  * for tools. */

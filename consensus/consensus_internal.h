@@ -30,6 +30,8 @@
 /** On a slow disk the mark is written once in the time of so many syncs, since entries wait behind it. */
 #define DRIVE_MARK_SYNCS              8u
 #define PULSE_MS                      500u
+/** A disk is nearly full with less than so many times the reserve free. */
+#define PULSE_LOW_SPACE_RESERVES      8u
 /** How often connections of removed nodes are looked for. */
 #define DRIVE_DISMISS_MS              200u
 /** A leader whose own disk takes nothing for so many election timeouts hands over: it can't apply what others
@@ -204,8 +206,9 @@ struct consensus {
     struct confirm confirm;
     struct contact contact;
     struct pulse pulse; /* this node's own */
-    bool tells_crowded;
-    uint64_t pulse_ms; /* when the next is due */
+    bool tells_crowded, tells_health;
+    uint32_t unreached_before; /* the members that were out of reach at the last pulse */
+    uint64_t pulse_ms;         /* when the next is due */
     struct engine_timing timing;
     struct freshness freshness;
     struct placement placement;
@@ -260,6 +263,8 @@ void placement_review(struct consensus *self);
 uint64_t consensus_now(const struct consensus *self);
 /** The machine's wall clock, without its jumps. */
 uint64_t consensus_own_wall_ms(struct consensus *self);
+/** The voters' wall clock, with ours as it was read last. */
+struct contact_time clock_find_time(const struct consensus *self);
 /** Does the machine's clock hold? Not before the log is replayed: clock.set may stand in it. */
 bool clock_ready(struct consensus *self);
 /** The leader says now and then how far the state's time is. */

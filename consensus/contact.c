@@ -6,9 +6,6 @@
 
 #include "base/check.h"
 
-/* How far our own clock may be from the voters' median before theirs counts. */
-#define CONTACT_WALL_OFFSET_MS_MAX 10000
-
 void contact_init(struct contact *self, struct wire *wire, uint64_t node_id, uint32_t election_timeout_ms)
 {
     *self = (struct contact){.wire = wire,
@@ -133,11 +130,11 @@ void contact_found(struct contact *self, uint64_t node_id, const char *address)
         reach(self, peer, address, true);
 }
 
-void contact_clock(struct contact *self, uint64_t from, int64_t wall_offset_ms)
+void contact_clock(struct contact *self, uint64_t from, int64_t clock_ms)
 {
     struct contact_peer *peer = find(self, from);
     if (peer != NULL)
-        peer->wall_offset_ms = wall_offset_ms;
+        peer->clock_ms = clock_ms;
 }
 
 void contact_peer_event(struct contact *self, uint64_t node_id, enum wire_peer_event event)
@@ -273,15 +270,18 @@ void contact_stands(struct contact *self, uint64_t now_ms)
     self->hasten_ms = now_ms + CONTACT_AGAIN_MS;
 }
 
-static int compare_offsets(const void *a, const void *b)
+static uint32_t count_agreeing(const int64_t *clocks, uint32_t count, int64_t clock_ms)
 {
-    int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
-    return left < right ? -1 : left > right;
+    uint32_t agreeing = 0;
+    for (uint32_t i = 0; i < count; i++)
+        agreeing += llabs(clocks[i] - clock_ms) <= CONSENSUS_CLOCK_OFF_MS;
+    return agreeing;
 }
 
-int64_t contact_wall_offset(const struct contact *self, const struct configuration *configuration)
+struct contact_time contact_find_time(const struct contact *self, const struct configuration *configuration,
+                                      int64_t own_clock_ms)
 {
-    int64_t offsets[NODES_MAX];
+    int64_t clocks[NODES_MAX];
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < configuration->count; i++) {
@@ -290,15 +290,17 @@ int64_t contact_wall_offset(const struct contact *self, const struct configurati
         if (member->role != MEMBER_VOTER)
             continue;
         if (member->node_id == self->node_id)
-            offsets[count++] = 0;
-        else if (peer != NULL && peer->heard_ms > 0)
-            offsets[count++] = peer->wall_offset_ms;
+            clocks[count++] = own_clock_ms;
+        else if (peer != NULL && peer->clock_ms != 0)
+            clocks[count++] = peer->clock_ms;
     }
-    if (count == 0)
-        return 0;
-    qsort(offsets, count, sizeof offsets[0], compare_offsets);
-    /* Of two in the middle the one nearer to our own clock. */
-    int64_t lower = offsets[(count - 1) / 2], upper = offsets[count / 2];
-    int64_t median = llabs(lower) < llabs(upper) ? lower : upper;
-    return median > CONTACT_WALL_OFFSET_MS_MAX || median < -CONTACT_WALL_OFFSET_MS_MAX ? median : 0;
+    const uint32_t needed = configuration_voter_count(configuration) / 2 + 1;
+    int64_t best_ms = own_clock_ms;
+    uint32_t most = count_agreeing(clocks, count, own_clock_ms);
+    for (uint32_t i = 0; i < count && most < needed; i++) {
+        const uint32_t agreeing = count_agreeing(clocks, count, clocks[i]);
+        best_ms = agreeing > most ? clocks[i] : best_ms;
+        most = agreeing > most ? agreeing : most;
+    }
+    return (struct contact_time){.clock_ms = best_ms, .is_agreed = most >= needed};
 }

@@ -53,7 +53,7 @@ struct contact {
         bool moved;
         char recorded[ADDRESS_BYTES_MAX]; /* where the cluster's records had it last; "": they haven't said */
         uint64_t heard_ms;                /* 0: never */
-        int64_t wall_offset_ms;
+        int64_t clock_ms; /* its wall clock less our monotonic one, as of its last frame; 0: never heard */
         uint64_t applied_index; /* as it said last; the next, too */
         bool disk_full;
         uint64_t unreached, fetched_percent; /* as in MESSAGE_CONDITION ... */
@@ -81,7 +81,7 @@ void contact_members(struct contact *self, const struct configuration *configura
 bool contact_removed(const struct contact *self);
 /** A frame came. @return false when there is no room for another guest: drop the frame */
 bool contact_heard(struct contact *self, uint64_t from, const char *address, uint64_t now_ms);
-void contact_clock(struct contact *self, uint64_t from, int64_t wall_offset_ms);
+void contact_clock(struct contact *self, uint64_t from, int64_t clock_ms);
 void contact_peer_event(struct contact *self, uint64_t node_id, enum wire_peer_event event);
 /** The cluster has this address on record for a member. Each address is tried once, since what the member
  * itself has said after that is newer. */
@@ -114,5 +114,11 @@ void contact_gone(struct contact *self, uint64_t node_id, const struct configura
                   uint64_t leader_id, uint64_t term, uint64_t now_ms);
 /** This node became a candidate, by a timer or by contact_gone(): plans when it asks again. */
 void contact_stands(struct contact *self, uint64_t now_ms);
-/** The clock's offset that the voters agree on: their median when it is more than 10 s off ours, else 0. */
-int64_t contact_wall_offset(const struct contact *self, const struct configuration *configuration);
+
+struct contact_time {
+    int64_t clock_ms; /* as in struct contact_peer */
+    bool is_agreed;   /* by a majority of all voters */
+};
+/** The clock with which most voters agree, to CONSENSUS_CLOCK_OFF_MS; our own if none has more support. */
+struct contact_time contact_find_time(const struct contact *self, const struct configuration *configuration,
+                                      int64_t own_clock_ms);

@@ -20,7 +20,7 @@ struct record {
     uint64_t candidate, round, applied_index, unreached, fetched_percent, time_ms;
     bool disrupt_leader, pre_vote, granted;
     struct pulse pulse;
-    const char *zone;
+    const char *zone, *settings;
 };
 
 #define INDEX_MAX ((1ULL << 53) - 1)
@@ -125,7 +125,15 @@ static const struct field pulse_fields[] = {
      .offset = offsetof(struct record, pulse.crowded),
      .level = LEVEL_5},
     ROW_AS(record, pulse.blocked, "blocked", FIELD_U64, .max = UINT32_MAX, .level = LEVEL_6),
-    ROW_AS(record, pulse.blocked_index, "blocked_index", FIELD_U64, .level = LEVEL_6)};
+    ROW_AS(record, pulse.blocked_index, "blocked_index", FIELD_U64, .level = LEVEL_6),
+    ROW(record, settings, FIELD_TEXT, .max = NOTES_SETTINGS_BYTES - 1, .level = LEVEL_7),
+    ROW_AS(record, pulse.health.notes.certificate_end_s, "certificate_end_s", FIELD_U64, .level = LEVEL_7),
+    ROW_AS(record, pulse.health.notes.lacking_archives, "lacking_archives", FIELD_U64, .level = LEVEL_7),
+    ROW_AS(record, pulse.health.is_disk_low, "is_disk_low", FIELD_BOOL, .level = LEVEL_7),
+    ROW_AS(record, pulse.health.is_disk_full, "is_disk_full", FIELD_BOOL, .level = LEVEL_7),
+    ROW_AS(record, pulse.health.cannot_apply, "cannot_apply", FIELD_BOOL, .level = LEVEL_7),
+    ROW_AS(record, pulse.health.unreached, "unreached", FIELD_U64, .max = UINT32_MAX, .level = LEVEL_7),
+    ROW_AS(record, pulse.unreached_index, "unreached_index", FIELD_U64, .level = LEVEL_7)};
 
 static const struct schema schemas[MESSAGE_KIND_COUNT] = {
     [MESSAGE_APPEND] = SCHEMA("append", struct record, append_fields),
@@ -204,6 +212,8 @@ static void record_fill(const struct message *message, struct record *out)
     case MESSAGE_PULSE:
         out->pulse = message->pulse;
         out->zone = message->pulse.zone;
+        out->settings =
+            text_given(message->pulse.health.notes.settings) ? message->pulse.health.notes.settings : NULL;
         return;
     case MESSAGE_KIND_COUNT:
         break;
@@ -328,6 +338,8 @@ static void record_read(const struct record *record, struct message *out)
         out->pulse = record->pulse;
         (void)text_print(out->pulse.zone, sizeof out->pulse.zone, "%s",
                          record->zone != NULL ? record->zone : "");
+        (void)text_print(out->pulse.health.notes.settings, NOTES_SETTINGS_BYTES, "%s",
+                         record->settings != NULL ? record->settings : "");
         return;
     case MESSAGE_KIND_COUNT:
         break;

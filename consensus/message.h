@@ -14,6 +14,7 @@
 #include "base/entry.h"
 #include "base/error.h"
 #include "base/limits.h"
+#include "consensus/health.h"
 
 enum message_kind {
     MESSAGE_APPEND = 1, /* AppendEntries (Raft figure 3.1), also the heartbeat */
@@ -45,6 +46,8 @@ struct pulse {
     bool crowded;                    /* see consensus_set_crowded() */
     uint64_t blocked, blocked_index; /* see consensus_set_blocked() */
     char zone[NAME_BYTES_MAX + 1];
+    struct member_health health;
+    uint64_t unreached_index; /* of the configuration that the bits in `health` are for */
 };
 
 struct message {

@@ -121,6 +121,9 @@ void pulse_describe(const struct consensus *self, struct consensus_member *membe
     member->blocked = read_blocked(self, pulse);
     member->crowded = pulse->crowded;
     memcpy(member->zone, pulse->zone, sizeof member->zone);
+    member->health = pulse->health;
+    if (pulse->unreached_index != self->seen.configuration->index)
+        member->health.unreached = 0;
 }
 
 /* --- what follows for a majority --- */
@@ -170,7 +173,9 @@ static void measure_self(struct consensus *self)
                           .stale = own->stale,
                           .crowded = own->crowded,
                           .blocked = own->blocked,
-                          .blocked_index = own->blocked_index};
+                          .blocked_index = own->blocked_index,
+                          .health = own->health,
+                          .unreached_index = own->unreached_index};
     snprintf(own->zone, sizeof own->zone, "%s", self->options.zone != NULL ? self->options.zone : "");
     const struct majority acknowledged = measure_majority(self, acknowledge_ms);
     own->reaches_majority = acknowledged.is_known;
@@ -251,6 +256,18 @@ void consensus_set_crowded(struct consensus *self, bool crowded, bool tell_other
     self->tells_crowded = tell_others;
 }
 
+void consensus_set_notes(struct consensus *self, const struct member_notes *notes, bool tell_others)
+{
+    const bool is_news = notes->lacking_archives != self->pulse.health.notes.lacking_archives;
+
+    self->pulse.health.notes = *notes;
+    self->tells_health = tell_others;
+    if (!is_news)
+        return;
+    self->pulse_ms = consensus_now(self);
+    consensus_arm(self);
+}
+
 void consensus_set_blocked(struct consensus *self, uint32_t blocked, uint64_t configuration_index)
 {
     const uint64_t index = blocked != 0 ? configuration_index : 0;
@@ -263,11 +280,34 @@ void consensus_set_blocked(struct consensus *self, uint32_t blocked, uint64_t co
     consensus_arm(self);
 }
 
+/* A connection that is just being made is no news, so it counts once it is missing at two pulses. */
+static void measure_health(struct consensus *self, uint64_t now_ms)
+{
+    const struct configuration *configuration = self->seen.configuration;
+    struct member_health *health = &self->pulse.health;
+    uint32_t unreached = 0;
+
+    for (uint32_t i = 0; i < configuration->count; i++)
+        if (!contact_reachable(&self->contact, configuration->members[i].node_id, self->seen.role, now_ms))
+            unreached |= 1u << i;
+    health->unreached =
+        self->pulse.unreached_index == configuration->index ? unreached & self->unreached_before : 0;
+    self->unreached_before = unreached;
+    self->pulse.unreached_index = configuration->index;
+    health->is_disk_full = self->disk_full;
+    health->is_disk_low = log_space_low(self->log, PULSE_LOW_SPACE_RESERVES * self->options.reserve_bytes);
+    health->cannot_apply = consensus_cannot_apply(self);
+}
+
 static void send_pulse(struct consensus *self, const struct contact_peer *peer, uint64_t now_ms)
 {
     struct message message = {.kind = MESSAGE_PULSE, .pulse = self->pulse};
 
     message.pulse.crowded &= self->tells_crowded;
+    if (!self->tells_health) {
+        message.pulse.health = (struct member_health){0};
+        message.pulse.unreached_index = 0;
+    }
     message.pulse.sent_ms = now_ms;
     message.pulse.echo_ms = peer->pulse.said.sent_ms;
     message.pulse.held_ms = now_ms - peer->pulse.heard_ms;
@@ -287,6 +327,7 @@ void pulse_progress(struct consensus *self)
         return;
     self->pulse_ms = now_ms + PULSE_MS;
     self->pulse.stale = stale;
+    measure_health(self, now_ms);
     pulse_adapt_timing(self);
     for (uint32_t i = 0; i < self->contact.peer_count; i++)
         if (self->contact.peers[i].member)

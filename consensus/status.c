@@ -4,8 +4,14 @@
 
 #include "consensus/consensus_internal.h"
 
+static uint32_t find_bit(const struct configuration *configuration, uint64_t node_id)
+{
+    const struct configuration_member *member = configuration_find(configuration, node_id);
+    return member != NULL ? 1u << (member - configuration->members) : 0;
+}
+
 static void member_status(const struct consensus *self, const struct configuration_member *member,
-                          struct consensus_member *out)
+                          struct contact_time time, struct consensus_member *out)
 {
     const struct contact_peer *peer = contact_find(&self->contact, member->node_id);
 
@@ -17,15 +23,18 @@ static void member_status(const struct consensus *self, const struct configurati
     out->connected = contact_reachable(&self->contact, member->node_id, self->seen.role, consensus_now(self));
     if (member->node_id == self->identity.node_id) {
         out->heard_ms = 0;
+        out->clock_off_ms = self->wall.offset_ms - time.clock_ms;
         out->applied_index = self->applied_index;
         snprintf(out->reached_at, sizeof out->reached_at, "%s", self->advertise_address);
     } else if (peer != NULL) {
         out->applied_index = out->match_index != 0 ? peer->applied_index : 0;
-        out->wall_offset_ms = peer->wall_offset_ms;
+        out->clock_off_ms = peer->clock_ms != 0 ? peer->clock_ms - time.clock_ms : 0;
+        out->health.is_disk_full |=
+            self->seen.role == CONSENSUS_LEADER && out->match_index != 0 && peer->disk_full;
         if (peer->connected)
             memcpy(out->reached_at, peer->address, sizeof out->reached_at);
         if (contact_condition_holds(peer, consensus_now(self))) {
-            out->misses_id = peer->unreached;
+            out->health.unreached |= find_bit(self->seen.configuration, peer->unreached);
             out->fetching = peer->fetched_percent < MESSAGE_HAS_STATE;
             out->fetched_percent = out->fetching ? (uint32_t)peer->fetched_percent : 0;
         }
@@ -113,8 +122,10 @@ void consensus_status(const struct consensus *self, struct consensus_status *out
     out->membership_pending = seen->change_pending || self->change.phase != CHANGE_NONE;
     out->configuration_index = seen->configuration->index;
     out->member_count = seen->configuration->count;
+    const struct contact_time time = clock_find_time(self);
+    out->clocks_agree = time.is_agreed;
     for (uint32_t i = 0; i < seen->configuration->count; i++) {
-        member_status(self, &seen->configuration->members[i], &out->members[i]);
+        member_status(self, &seen->configuration->members[i], time, &out->members[i]);
         out->members[i].bit = 1u << i;
     }
 }

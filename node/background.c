@@ -1,11 +1,13 @@
 #include "node/background.h"
 
+#include "base/crypto/tls.h"
 #include "base/logger.h"
 #include "node/alerts/alerts.h"
 #include "node/audit/compressor.h"
 #include "node/audit/mirror_feed.h"
 #include "node/backup/jobs.h"
 #include "node/drill/drills.h"
+#include "node/files/files.h"
 #include "node/fleet/hosts.h"
 #include "node/fleet/pulse_exchange.h"
 #include "node/fleet/reach.h"
@@ -24,6 +26,7 @@
 #include "node/offline/skip_report.h"
 #include "node/renewal.h"
 #include "node/requests/status.h"
+#include "node/requests/warnings.h"
 #include "node/scrub/repairs.h"
 #include "node/scrub/scrub.h"
 #include "node/second_opinion.h"
@@ -59,11 +62,21 @@ static void note_clock(struct node *self)
     self->clock_jumped = jump_ms != 0;
 }
 
+static void share_health(struct node *self)
+{
+    struct service *service = &self->service;
+    struct tls *own_tls = identity_own_tls(self->identity);
+    struct member_notes notes = {.lacking_archives = files_count_lacking(self->files),
+                                 .certificate_end_s = own_tls != NULL ? tls_end_s(own_tls) : 0};
+    warning_digest_settings(service->config, notes.settings);
+    consensus_set_notes(service->consensus, &notes, members_support(&service->members, LEVEL_7));
+    consensus_set_crowded(service->consensus, http_server_is_crowded(self->http), service->level >= LEVEL_5);
+}
+
 static void run_pass(struct node *self)
 {
     if (self->http != NULL && self->service.joined && !self->service.consensus_closed)
-        consensus_set_crowded(self->service.consensus, http_server_is_crowded(self->http),
-                              self->service.level >= LEVEL_5);
+        share_health(self);
     status_publish(&self->service);
     drills_turn(self->drills);
     if (self->service.is_frozen) {

@@ -196,7 +196,7 @@ struct unit_core {
     struct stuck_reader stuck_reader;
     struct version_traits loaded, other;
     struct error_watch errors;
-    uint64_t cluster_level;     /* as in the wishes */
+    uint64_t cluster_level;  /* as in the wishes */
     bool may_have_backup;    /* as of the last load */
     bool was_applied;        /* the failed switch got as far as the worker */
     pid_t answered;          /* the starting worker that has passed its probe */

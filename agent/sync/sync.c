@@ -388,8 +388,7 @@ static void take_orders(struct sync *self, const struct sync_verdict *verdict)
         agent_note_canaries(self->agent, answer->canary_of, answer->canary_count);
     }
     if (verdict->takes_offers)
-        agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL,
-                   answer->level);
+        agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL, answer->level);
     if (verdict->takes_restarts)
         agent_order_maintenance(self->agent, answer->maintenance);
 }

@@ -29,8 +29,12 @@ struct attention_time {
 struct attention_node {
     const char *name;
     bool votes, reachable;
-    bool is_stale, is_crowded;
+    bool is_stale, is_crowded, is_disk_full, is_disk_low;
     uint32_t bit, blocked;       /* `blocked` has the bits of the nodes whose API it can't call */
+    uint32_t unreached;          /* and this, of those that its Raft connections don't reach */
+    int64_t clock_off_ms;        /* 0: its clock is right, or near enough */
+    uint64_t certificate_end_ms; /* 0: that is far off */
+    const char *odd_setting;     /* that must be equal on all nodes; NULL: none differs */
     uint64_t sync_ms, commit_ms; /* of a write to its log; of a change, if it led */
     uint64_t away_ms;            /* since when it isn't reachable, at the latest */
 };
@@ -54,7 +58,8 @@ struct attention_cluster {
     bool is_behind;                             /* this node's state may lack what is committed */
     bool is_cut_off;                            /* it has no majority, but the other nodes have */
     struct attention_node leader, faster_voter; /* without a name: unknown; none is much faster */
-    bool is_copy, disk_full;
+    bool is_copy, disk_full, clocks_disagree;
+    bool needs_every_voter;                /* of those that still work */
     uint64_t drill_every_ms;               /* drills.every */
     const struct switch_local *local_acts; /* that hold at this node, and aren't on record */
     uint32_t local_act_count, stranger_count;

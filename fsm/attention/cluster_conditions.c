@@ -157,13 +157,6 @@ static void report_policy_gap(void *context, const char *name, const char *gap)
 
 /* --- the cluster, as the state has it --- */
 
-static struct finding node_finding(enum condition condition, const char *name, struct arena *arena)
-{
-    return (struct finding){.condition = condition,
-                            .id = arena_printf(arena, "node/%s", name),
-                            .subject = arena_printf(arena, "Node %s", name)};
-}
-
 static bool visit_repair(void *context, struct span key, struct span value)
 {
     const struct finding_walk *walk = context;
@@ -259,18 +252,13 @@ static bool find_standstill(const struct attention_cluster *cluster, struct aren
 static void find_nodes_away(const struct attention_cluster *cluster, struct arena *arena, finding_fn *found,
                             void *context)
 {
-    uint32_t voters = 0, present = 0;
-    for (uint32_t i = 0; i < cluster->node_count; i++) {
-        voters += cluster->nodes[i].votes;
-        present += cluster->nodes[i].votes && cluster->nodes[i].reachable && !cluster->nodes[i].is_stale;
-    }
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct attention_node *node = &cluster->nodes[i];
         if (node->reachable || node->is_stale)
             continue;
         struct finding finding = node_finding(NODE_IS_AWAY, node->name, arena);
         finding.since_ms = node->away_ms;
-        if (node->votes && present == voters / 2 + 1)
+        if (node->votes && cluster->needs_every_voter)
             finding.why = "If one more fails, nothing can be changed.";
         found(context, &finding);
     }
@@ -282,7 +270,7 @@ static void find_sick_nodes(const struct attention_cluster *cluster, struct aren
 {
     for (uint32_t i = 0; i < cluster->node_count; i++) {
         const struct attention_node *node = &cluster->nodes[i];
-        if (!node->is_stale || strcmp(node->name, cluster->name) == 0)
+        if (!node->is_stale || node->is_disk_full || strcmp(node->name, cluster->name) == 0)
             continue;
         struct finding finding = node_finding(NODE_IS_STALE, node->name, arena);
         finding.why = node->sync_ms >= DISK_STUCK_MS ? "Its disk is slow, or hangs."
@@ -296,24 +284,6 @@ static void find_sick_nodes(const struct attention_cluster *cluster, struct aren
                                words_number(cluster->leader.commit_ms, arena), cluster->faster_voter.name,
                                words_number(cluster->faster_voter.commit_ms, arena));
     found(context, &finding);
-}
-
-static void find_blocked_paths(const struct attention_cluster *cluster, struct arena *arena,
-                               finding_fn *found, void *context)
-{
-    for (const struct attention_node *to = cluster->nodes; to < cluster->nodes + cluster->node_count; to++) {
-        const char *names[NODES_MAX];
-        uint32_t count = 0;
-        for (uint32_t i = 0; i < cluster->node_count; i++)
-            if ((cluster->nodes[i].blocked & to->bit) != 0)
-                names[count++] = cluster->nodes[i].name;
-        if (count == 0)
-            continue;
-        struct finding finding = node_finding(NODE_IS_BLOCKED, to->name, arena);
-        finding.id = arena_printf(arena, "path/%s", to->name);
-        finding.names = words_names(names, count, arena);
-        found(context, &finding);
-    }
 }
 
 static void find_crowded_nodes(const struct attention_cluster *cluster, struct arena *arena,
@@ -406,7 +376,7 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
             found(context, &finding);
         find_nodes_away(cluster, &arena, found, context);
         find_sick_nodes(cluster, &arena, found, context);
-        find_blocked_paths(cluster, &arena, found, context);
+        nodes_find_warnings(cluster, &arena, found, context);
         find_crowded_nodes(cluster, &arena, found, context);
         find_missing_archives(cluster, &arena, found, context);
     }

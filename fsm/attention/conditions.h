@@ -48,6 +48,7 @@ enum condition {
     HOSTS_TWINS,
 
     NODE_IS_BLOCKED,
+    NODE_IS_UNREACHED,
     NODE_IS_BEHIND,
     NODE_DISK_FULL,
     NODE_DIFFERS,
@@ -58,6 +59,11 @@ enum condition {
     NODE_IS_CROWDED,
     LEADER_IS_SLOW,
     NODE_LACKS_ARCHIVES,
+    CLOCKS_DISAGREE,
+    NODE_CLOCK_IS_OFF,
+    NODE_DISK_LOW,
+    NODE_CERTIFICATE_ENDS,
+    NODE_SETTING_DIFFERS,
     CLUSTER_IS_COPY,
     SWITCH_RESET_ASKED,
     HOSTS_FLAKY,
@@ -285,6 +291,13 @@ const char *fleet_name_suspects(struct view *view, struct attention_time *time, 
 /** @param artifact  may be NULL  @return the command that stops its restart; NULL: none is running */
 const char *restart_spell_stop(struct view *view, const char *artifact, struct arena *arena);
 void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
+
+/* --- node_warnings.c --- */
+
+struct finding node_finding(enum condition condition, const char *name, struct arena *arena);
+/** Of disks, links, clocks, certificates and settings, as the members report them. */
+void nodes_find_warnings(const struct attention_cluster *cluster, struct arena *arena, finding_fn *found,
+                         void *context);
 
 /* --- cluster_conditions.c --- */
 

@@ -261,8 +261,8 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
     explain_rollback(&search, plan, find_stall(plan, time));
     if (plan->budget.others.goes_later && budget_has_waiting(plan) && budget_count_switching(plan) == 0)
         budget_visit_siblings(view_reader(view), plan, explain_sibling, &search);
-    found->may_recover =
-        found->stall == STALL_FIRST_FAILED && plan->guard.harm == NULL && time_is_before(time, plan->budget.wary_ms + BUDGET_ANSWER_MS);
+    found->may_recover = found->stall == STALL_FIRST_FAILED && plan->guard.harm == NULL &&
+                         time_is_before(time, plan->budget.wary_ms + BUDGET_ANSWER_MS);
     return found->stall != STALL_NONE;
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/logger.h"
@@ -18,8 +19,10 @@
 /* Not fuzzed. Input: two members of another node's answer, read through jansson */
 
 #define SWEEP_MS       600000u
-#define SWEEP_AGAIN_MS 2000u /* while this node isn't current */
-#define STUCK_MS       5000u /* without a byte of any damaged archive */
+#define LOOK_MS        10000u /* for archives that were uploaded while this node was away */
+#define LOOK_AGAIN_MS  500u   /* while some are being copied */
+#define SWEEP_AGAIN_MS 100u   /* while this node isn't current */
+#define STUCK_MS       5000u  /* without a byte of any damaged archive */
 #define SWEEP_STUCK_MS 60000u
 #define ROUTE_BYTES    320u
 
@@ -31,6 +34,8 @@ struct copier {
     _Atomic bool closing;
     struct service_status status; /* as of this step */
     uint64_t progress_ms; /* when damage was found, or the last chunk arrived; 0: there is no damage */
+    uint64_t sweep_ms;    /* when the next whole sweep is due */
+    uint64_t looked_index;
 };
 
 /* --- other nodes --- */
@@ -171,16 +176,35 @@ static bool is_needed(void *context, const struct file_id *id)
     return false;
 }
 
-static void fetch_missing(struct copier *self, const struct bytes *needed)
+/* A peer that doesn't answer may have it. */
+static bool may_be_delivered(struct copier *self, const struct file_id *id)
 {
+    const struct consensus_status *now = &self->status.consensus;
+    for (uint32_t i = 0; i < now->member_count; i++) {
+        const struct peer peer = find_peer(self, &now->members[i]);
+        struct file_job question = {.id = *id};
+        if (peer.url != NULL && (ask_peer(self, peer, &question, 0).is_stored || question.failure[0] != '\0'))
+            return true;
+    }
+    return false;
+}
+
+/* An archive that no node has is asked for only in whole sweeps, and holds up nothing. */
+static void fetch_missing(struct copier *self, const struct bytes *needed, bool is_sweep)
+{
+    uint64_t lacking = 0;
     for (size_t at = 0; at < needed->length; at += sizeof(struct file_id)) {
         const struct file_id *id = (const struct file_id *)(needed->data + at);
         if (files_exist(self->files, id))
             continue;
-        log_warn("files", "this node lacks an archive that a plan needs, and asks the others",
-                 "artifact=%s sha256=%s", id->artifact, id->sha256);
-        (void)file_jobs_ask(files_jobs(self->files), id, FILE_FETCH);
+        lacking += lacking > 0 || may_be_delivered(self, id);
+        if (is_sweep)
+            log_warn("files", "this node lacks an archive that a plan needs, and asks the others",
+                     "artifact=%s sha256=%s", id->artifact, id->sha256);
+        if (is_sweep || lacking > 0)
+            (void)file_jobs_ask(files_jobs(self->files), id, FILE_FETCH);
     }
+    files_note_lacking(self->files, lacking);
 }
 
 /* @return when to look again */
@@ -199,26 +223,34 @@ static uint64_t note_damage(struct copier *self, const struct bytes *needed)
     return !damage.is_found ? SWEEP_MS : damage.is_stuck ? SWEEP_STUCK_MS : STUCK_MS;
 }
 
-/* A state that is behind would take a needed file for an unused one. @return how long until the next sweep */
-static uint64_t sweep_files(struct copier *self)
+/* A state that is behind would take a needed file for an unused one. @return how long until the next look */
+static uint64_t look_at_files(struct copier *self)
 {
+    const uint64_t now_ms = clock_monotonic_ms(), index = self->status.consensus.applied_index;
+    const bool is_sweep = now_ms >= self->sweep_ms;
     struct error error = {0};
     struct view *view;
     struct bytes needed;
-    if (self->status.freshness != NODE_CURRENT || !self->status.settled ||
-        service_view(self->service, &view, &error) != ERROR_OK)
+    if (self->status.freshness != NODE_CURRENT || !self->status.settled)
+        return SWEEP_AGAIN_MS;
+    if (!is_sweep && index == self->looked_index && files_count_lacking(self->files) == 0)
+        return amount_min(LOOK_MS, self->sweep_ms - now_ms);
+    if (service_view(self->service, &view, &error) != ERROR_OK)
         return SWEEP_AGAIN_MS;
     bytes_init(&needed, 0);
     view_needed_uploads(view, note_needed, &needed);
     const bool is_complete = view_result(view, &error) == ERROR_OK;
     service_view_close(self->service, view);
-    if (is_complete) {
+    self->looked_index = index;
+    if (is_complete && is_sweep)
         files_sweep(self->files, is_needed, &needed);
-        fetch_missing(self, &needed);
-    }
-    const uint64_t pause_ms = is_complete ? note_damage(self, &needed) : SWEEP_MS;
+    if (is_complete)
+        fetch_missing(self, &needed, is_sweep);
+    if (is_sweep)
+        self->sweep_ms = now_ms + (is_complete ? note_damage(self, &needed) : SWEEP_MS);
     bytes_done(&needed);
-    return pause_ms;
+    return is_complete && files_count_lacking(self->files) > 0 ? LOOK_AGAIN_MS
+                                                               : amount_min(LOOK_MS, self->sweep_ms - now_ms);
 }
 
 /* --- the thread --- */
@@ -228,13 +260,15 @@ static void *run_copier(void *context)
     struct copier *self = context;
     struct file_jobs *jobs = files_jobs(self->files);
     struct file_job job;
-    for (uint64_t sweep_ms = clock_monotonic_ms() + SWEEP_AGAIN_MS;;) {
-        const bool has_job = file_jobs_take(jobs, sweep_ms, &job);
+    files_note_lacking(self->files, 1); /* until it has looked */
+    for (uint64_t look_ms = 0;;) {
+        const bool has_job = file_jobs_take(jobs, look_ms, &job);
         if (self->closing)
             return NULL;
         service_status(self->service, &self->status);
         if (!has_job) {
-            sweep_ms = clock_monotonic_ms() + sweep_files(self);
+            const uint64_t pause_ms = look_at_files(self);
+            look_ms = clock_monotonic_ms() + pause_ms;
             continue;
         }
         job.failure[0] = '\0';
@@ -247,7 +281,7 @@ static void *run_copier(void *context)
         if (has_received && files_is_damaged(self->files, &job.id))
             self->progress_ms = clock_monotonic_ms();
         if (files_take_news(self->files))
-            sweep_ms = 0;
+            look_ms = self->sweep_ms = 0;
     }
 }
 

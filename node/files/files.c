@@ -46,7 +46,7 @@ struct files {
     _Atomic bool has_news;
     pthread_mutex_t damage_lock; /* the loop takes it, so nothing waits for the disk under it */
     struct files_damage damage;
-    _Atomic uint64_t repairs;
+    _Atomic uint64_t repairs, lacking;
 };
 
 bool file_id_make(const char *artifact, const char *sha256, struct file_id *out)
@@ -392,6 +392,16 @@ void files_note_damage(struct files *self, const struct files_damage *damage)
     pthread_mutex_lock(&self->damage_lock);
     self->damage = *damage;
     pthread_mutex_unlock(&self->damage_lock);
+}
+
+void files_note_lacking(struct files *self, uint64_t count)
+{
+    self->lacking = count;
+}
+
+uint64_t files_count_lacking(const struct files *self)
+{
+    return self->lacking;
 }
 
 uint64_t files_count_repairs(const struct files *self)

@@ -82,6 +82,9 @@ struct files_damage {
 /** These two never wait for the disk. */
 void files_note_damage(struct files *self, const struct files_damage *damage);
 struct files_damage files_get_damage(struct files *self);
+/** How many needed archives this node lacks while another node may deliver one, as the copier has last seen it. */
+void files_note_lacking(struct files *self, uint64_t count);
+uint64_t files_count_lacking(const struct files *self);
 /** How many damaged archives were replaced since the start. */
 uint64_t files_count_repairs(const struct files *self);
 

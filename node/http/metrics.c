@@ -10,6 +10,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
 #include "node/requests/margin.h"
+#include "node/requests/warnings.h"
 
 enum read {
     READ_WRITE, /* by the row's function */
@@ -411,6 +412,15 @@ static void write_zone_margin(struct metric_writer *writer, const struct metrics
         sample_with(writer, "zone", margin.zones[i].name, margin.zones[i].can_be_lost, 1);
 }
 
+static void write_warnings(struct metric_writer *writer, const struct metrics *metrics)
+{
+    const struct consensus_status *now = &metrics->node.consensus;
+    for (const struct consensus_member *own = now->members; own < now->members + now->member_count; own++)
+        for (enum node_warning kind = 0; kind < WARNING_COUNT && own->node_id == now->node_id; kind++)
+            sample_with(writer, "kind", node_warning_names[kind],
+                        warning_holds(now, own, kind, metrics->node.wall_ms), 1);
+}
+
 /* --- the table --- */
 
 #define FIELD(how, field) .read = (how), .offset = offsetof(struct metrics, field)
@@ -636,6 +646,9 @@ static const struct metric table[] = {
           BY(write_voter_margin)),
     GAUGE("can_lose_zone", "", "zone", "1 if this zone may fail without stopping changes.",
           BY(write_zone_margin)),
+    GAUGE("node_warning", "", "kind",
+          "1 while this node has the warning disk_low, clock_off, certificate_ends or settings_differ.",
+          BY(write_warnings)),
     GAUGE("sync_replicas", "", "", "Voters beside the leader that are in contact and close behind.",
           FIELD(READ_U32, node.sync_replica_count)),
     GAUGE("write_lag_seconds", "seconds", "",

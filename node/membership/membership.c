@@ -16,6 +16,7 @@
 
 #define AGAIN_MS     500u   /* between two attempts at what can't be done yet */
 #define SETTLE_MS    1000u  /* a new leader has heard from everybody by then, or they are away */
+#define HEALTH_MS    3000u  /* a member that has just started has said by then that it is well */
 #define REQUEST_MS   5000u  /* a new leader waits this long for a client to repeat its request */
 #define FINISH_MS    30000u /* so long a half-done replacement waits, and a leader tries to hand over */
 #define GHOST_MS     60000u /* so long a standby without a record has to be silent before it is taken out */
@@ -98,6 +99,7 @@ void membership_voters(const struct service *service, struct voters *out)
         const struct consensus_member *member = &service->now.members[i];
         const char *name = member_name(service, member->node_id);
         out->rows[i].node_id = member->node_id;
+        out->rows[i].bit = member->bit;
         out->rows[i].role = member->role;
         out->rows[i].reachable = member->connected || member->node_id == service->now.node_id;
         if (name[0])
@@ -129,6 +131,30 @@ static enum error_code can_vote(const struct service *service, uint64_t node_id,
     return ERROR_OK;
 }
 
+/** Would the cluster take changes, and keep its archives, without the member that this step takes out?
+ * @return ERROR_BUSY: no, but that may pass */
+static enum error_code can_spare(const struct service *service, const struct voters *voters,
+                                 const struct voters_step *step, bool force, struct error *error)
+{
+    uint32_t staying = 0, leaving = 0;
+    char flaw[2 * NAME_BYTES_MAX + 64] = "this node has no quorum";
+    for (uint32_t i = 0; i < voters->count; i++) {
+        if (voters->rows[i].role == MEMBER_VOTER)
+            *(voters->rows[i].node_id == step->node_id ? &leaving : &staying) |= voters->rows[i].bit;
+    }
+    const struct stop_judgement stop = margin_judge_stop(&service->now, staying, leaving);
+    if (leaving == 0 || stop.verdict == STOP_IS_SAFE || force)
+        return ERROR_OK;
+    if (stop.flaw.text != NULL)
+        status_say_flaw(service, stop.flaw, flaw, sizeof flaw);
+    return error_set(error, ERROR_BUSY,
+                     stop.verdict == STOP_ENDS_CHANGES
+                         ? "%s, so nothing could be changed without %s: fix that first, or use force"
+                         : "%s, which may be lost without %s: wait for that with `autonomy wait settled "
+                           "--nodes`, or use force",
+                     flaw, step->name);
+}
+
 enum error_code membership_check(const struct service *service, const struct voters *voters,
                                  const struct member_change *change, const struct voters_step *step,
                                  struct error *error)
@@ -139,6 +165,8 @@ enum error_code membership_check(const struct service *service, const struct vot
     else if (code == ERROR_OK &&
              change->kind == MEMBER_CHANGE_REPLACE) /* nobody goes before the next one can come */
         code = can_vote(service, change->replacement_id, error);
+    if (code == ERROR_OK && step->what != STEP_PROMOTE && step->reachable)
+        code = can_spare(service, voters, step, change->force, error);
     return code;
 }
 
@@ -170,11 +198,12 @@ static void refuse(struct membership *self, const struct member_change *change, 
 }
 
 /** A new leader doesn't know yet who is there, and a half-done change is worth some patience. */
-static bool may_wait(const struct membership *self, const struct member_change *change)
+static bool may_wait(const struct membership *self, const struct member_change *change, enum error_code code)
 {
     uint64_t now = clock_now_ms(&self->service->clock);
     bool half = change->kind == MEMBER_CHANGE_REPLACE && !member_configured(self->service, change->node_id);
-    return now < self->since_ms + SETTLE_MS || (half && now < self->change_ms + FINISH_MS);
+    return now < self->since_ms + SETTLE_MS || (code == ERROR_BUSY && now < self->change_ms + HEALTH_MS) ||
+           (half && now < self->change_ms + FINISH_MS);
 }
 
 static void on_altered(void *context, const struct result *result, const struct error *error)
@@ -262,7 +291,7 @@ static void work_on(struct membership *self, const struct member_change *change)
         log_info("membership", "changing", "change=%s member=%s step=%s node=%s",
                  member_change_kinds[change->kind], change->member,
                  (const char *const[]){"none", "promote", "demote", "remove"}[step.what], step.name);
-    else if (code == ERROR_NOT_LEADER || may_wait(self, change))
+    else if (code == ERROR_NOT_LEADER || may_wait(self, change, code))
         later(self);
     else
         refuse(self, change, error.message);

@@ -104,14 +104,6 @@ static void begin_round(struct paths *self, bool is_full, uint64_t now_ms)
 }
 
 /* An older build has no such route, and drops a pulse that has a result. */
-static bool has_older_member(const struct service *service)
-{
-    for (const struct member_row *row = NULL; (row = members_next(&service->members, row));)
-        if (row->level < LEVEL_6)
-            return true;
-    return false;
-}
-
 /* --- handing over --- */
 
 static void on_failover(void *context, const struct act_answer *answer)
@@ -177,7 +169,7 @@ void paths_turn(struct paths *self)
             hand_over(self, now_ms);
         return;
     }
-    const bool is_off = has_older_member(service);
+    const bool is_off = !members_support(&service->members, LEVEL_6);
     for (uint32_t i = 0; i < now->member_count; i++) {
         if (is_off || self->to[i].node_id != now->members[i].node_id || !is_alive(&now->members[i]))
             self->to[i] = (struct path){.node_id = now->members[i].node_id};

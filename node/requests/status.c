@@ -275,45 +275,23 @@ static void lag_elsewhere(const struct service *self, struct service_status *out
 
 /* --- quorum --- */
 
-static bool out_of_contact(const struct service *self, const struct consensus_member *member)
+void status_say_flaw(const struct service *self, struct flaw flaw, char *out, size_t out_bytes)
 {
-    return member->role == MEMBER_VOTER && member->node_id != self->now.node_id && !member->connected;
+    (void)text_print(out, out_bytes, "%s %s%s%s", member_name(self, flaw.node_id), flaw.text,
+                     flaw.other_id != 0 ? " " : "", member_name(self, flaw.other_id));
 }
 
-/** @return a voter whose API this member can't call; NULL: none */
-static const struct consensus_member *find_uncalled(const struct service *self,
-                                                    const struct consensus_member *member)
-{
-    for (uint32_t i = 0; i < self->now.member_count; i++)
-        if (self->now.members[i].role == MEMBER_VOTER && (member->blocked & self->now.members[i].bit) != 0)
-            return &self->now.members[i];
-    return NULL;
-}
-
-/** @param why  the first thing that is wrong with it; "" while it is healthy, or lost */
+/** @param why  the worst thing that is wrong with it; "" while it is healthy, or lost */
 static const char *quorum_health(const struct service *self, char *why, size_t why_bytes)
 {
+    const struct flaw flaw = margin_find_flaw(&self->now, margin_list_voters(&self->now));
     why[0] = '\0';
     if (self->quorum.missing[0])
         return "lost";
-    for (uint32_t i = 0; i < self->now.member_count; i++) {
-        const struct consensus_member *member = &self->now.members[i],
-                                      *missed = member_configured(self, member->misses_id),
-                                      *uncalled = find_uncalled(self, member);
-        if (out_of_contact(self, member))
-            snprintf(why, why_bytes, "%s is out of contact", member_name(self, member->node_id));
-        else if (member->role == MEMBER_VOTER && uncalled != NULL)
-            snprintf(why, why_bytes, "%s can't call the API of %s", member_name(self, member->node_id),
-                     member_name(self, uncalled->node_id));
-        else if (member->role == MEMBER_VOTER && member->stale && self->now.quorum)
-            snprintf(why, why_bytes, "%s is stale", member_name(self, member->node_id));
-        else if (member->role == MEMBER_VOTER && missed && !out_of_contact(self, missed) && why[0] == '\0')
-            snprintf(why, why_bytes, "%s can't reach %s: without this leader they may not find another",
-                     member_name(self, member->node_id), member_name(self, missed->node_id));
-        if (out_of_contact(self, member))
-            break;
-    }
-    return why[0] ? "degraded" : "healthy";
+    if (!flaw.is_certain)
+        return "healthy";
+    status_say_flaw(self, flaw, why, why_bytes);
+    return "degraded";
 }
 
 static bool cluster_can_write(const struct service *self, const struct service_status *out)

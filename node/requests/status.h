@@ -9,6 +9,7 @@
 #pragma once
 
 #include "node/requests/internal.h"
+#include "node/requests/margin.h"
 
 struct status *status_open(struct clock clock);
 void status_close(struct status *self);
@@ -57,3 +58,5 @@ const struct consensus_member *member_configured(const struct service *self, uin
 const char *member_url(const struct service *self, uint64_t node_id);
 /** Its name, also of a removed one; "" when it is unknown. */
 const char *member_name(const struct service *self, uint64_t node_id);
+/** "n3 has a full disk". */
+void status_say_flaw(const struct service *self, struct flaw flaw, char *out, size_t out_bytes);

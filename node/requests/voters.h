@@ -19,6 +19,7 @@ struct voters { /* the members as the leader sees them */
     uint32_t count;
     struct {
         uint64_t node_id;
+        uint32_t bit; /* as in struct consensus_member */
         enum member_role role;
         bool reachable;
         char name[NAME_BYTES_MAX + 1];

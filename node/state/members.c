@@ -92,3 +92,11 @@ const struct member_row *members_named(const struct members *self, const char *n
         continue;
     return row;
 }
+
+bool members_support(const struct members *self, uint32_t level)
+{
+    for (const struct member_row *row = NULL; (row = members_next(self, row));)
+        if (row->level < level)
+            return false;
+    return true;
+}

@@ -47,3 +47,5 @@ const struct member_row *members_find(const struct members *self, uint64_t node_
 const struct member_row *members_named(const struct members *self, const char *name);
 /** The next living member behind `row`; NULL before the first one and behind the last. */
 const struct member_row *members_next(const struct members *self, const struct member_row *row);
+/** Does the build of every living member support this level? */
+bool members_support(const struct members *self, uint32_t level);

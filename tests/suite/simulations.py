@@ -49,6 +49,7 @@ FIXED = {
     "whole_churn_day": "sim-whole --scenario churn --seeds 1..1 --minutes 1440 --nodes 1",
     "whole_wrong_silence": "sim-whole --scenario wrong-silence --seeds 1..20",
     "whole_ended_canaries": "sim-whole --scenario ended-canary --seeds 31..60",
+    "whole_stops": "sim-whole --scenario stops --seeds 1..20",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
     "whole_rules": "sim-whole --scenario rules --seeds 1..38",  # each row twice
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
@@ -73,6 +74,7 @@ DRAWN = {
     "sweep_recoveries": (500, "sim-whole --scenario recovery"),
     "sweep_held_flags": (3000, "sim-whole --scenario held-flags"),
     "sweep_blocked_ports": (3000, "sim-whole --scenario blocked-port"),
+    "sweep_stops": (500, "sim-whole --scenario stops"),
     "sweep_whole": (500, "sim-whole --minutes 3"),
 }
 MODEL_PARTS = ("small", "bugs", "designs", "exceptions", "large")

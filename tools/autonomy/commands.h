@@ -56,6 +56,7 @@ extern const struct command rollout_undo_row;
 extern const struct command ha_status_row;
 extern const struct command ha_split_brain_recover_row;
 extern const struct command ha_split_brain_detect_row;
+extern const struct command ha_check_row;
 extern const struct command ha_drill_row;
 extern const struct command ha_probe_row;
 extern const struct command fleet_adopt_row, fleet_describe_row, fleet_remove_row;

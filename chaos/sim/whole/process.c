@@ -28,12 +28,20 @@ static void announce_leader(void *context, uint64_t node_id, uint64_t term, cons
                     command);
 }
 
+static uint64_t read_wall_clock(void *context)
+{
+    const struct process *self = context;
+    return (uint64_t)((int64_t)clock_utc_ms() + self->clock_off_ms);
+}
+
 WRAP(consensus_open, enum error_code, const struct consensus_options *options, struct consensus **out,
      struct error *error)
 {
     struct consensus_options changed = *options;
     real_machine = options->machine;
     changed.machine.elected = announce_leader;
+    changed.clock.wall_ms = read_wall_clock;
+    changed.clock.context = world.starting;
     changed.rules_off = world.options.rules_off;
     return REAL(consensus_open)(&changed, out, error);
 }

@@ -56,6 +56,7 @@ static const struct scenario {
     {"rules", play_rules, 0},
     {"explore", play_explore, 0},
     {"cross-check", play_cross_check, 0},
+    {"stops", play_stops, 0},
     {"ended-canary", play_ended_canary, 0},
     {"ended-hosts", play_ended_hosts, 0},
     {"waiting-releases", play_waiting_releases, 0},

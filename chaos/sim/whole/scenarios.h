@@ -35,6 +35,7 @@ void play_slow_disks(void);
 /* scenario_members.c */
 void play_interrupted_member_changes(void);
 void play_dead_voter(void);
+void play_stops(void);
 
 /* scenario_split_brain.c */
 void play_healthy_searches(void);

@@ -39,6 +39,7 @@ struct process {
     struct httpd *daemon;
     bool is_frozen, disk_hangs;
     uint32_t sync_ms;      /* added to each sync of the log */
+    int64_t clock_off_ms;  /* of its wall clock, as consensus reads it */
     uint64_t thawed_ms;    /* when a random freeze last ended */
     bool is_server_frozen; /* by a drill */
     uint32_t drill_sync_ms;

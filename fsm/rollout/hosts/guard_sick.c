@@ -71,7 +71,8 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
            seats->row->harmed == NULL &&
            (standing_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
             (seats->level >= LEVEL_7 && seat->node.state == NODE_FAILED &&
-             (seat->node.budget.was_crashing || (seat->node.budget.was_down && standing_is_down(&seats->host, seats->row)))) ||
+             (seat->node.budget.was_crashing ||
+              (seat->node.budget.was_down && standing_is_down(&seats->host, seats->row)))) ||
             still_crashes(seats, plan));
 }
 

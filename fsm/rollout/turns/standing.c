@@ -46,7 +46,8 @@ bool standing_keeps_crashing(const struct host_artifact *row, uint64_t now_ms)
 {
     return row != NULL && (row->told.restarts > 0 || row->told.facts.health == ARTIFACT_CRASHING) &&
            (!evidence_says_up(&row->told) ||
-            now_ms < (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) + EVIDENCE_STEADY_MS);
+            now_ms < (row->evidence.healthy_ms != 0 ? row->evidence.healthy_ms : row->since_ms) +
+                         EVIDENCE_STEADY_MS);
 }
 
 bool standing_is_shaky(const struct host_artifact *row, uint64_t now_ms)

@@ -23,6 +23,8 @@
 #include "node/http/server_internal.h"
 #include "node/http/status.h"
 #include "node/http/strangers.h"
+#include "node/requests/margin.h"
+#include "node/requests/warnings.h"
 
 /* Not fuzzed. Input: a time that the node has written itself */
 
@@ -131,6 +133,20 @@ static struct question *note_question(struct request *request)
 
 /* --- what only this node knows --- */
 
+static void see_warnings(const struct service_status *status, const struct consensus_member *member,
+                         struct attention_node *out)
+{
+    const struct consensus_status *now = &status->consensus;
+    out->is_disk_full = member->health.is_disk_full;
+    out->unreached = (uint32_t)member->health.unreached;
+    out->is_disk_low = warning_holds(now, member, WARNING_DISK_LOW, status->wall_ms);
+    if (warning_holds(now, member, WARNING_CLOCK_OFF, status->wall_ms))
+        out->clock_off_ms = member->clock_off_ms;
+    if (warning_holds(now, member, WARNING_CERTIFICATE_ENDS, status->wall_ms))
+        out->certificate_end_ms = member->health.notes.certificate_end_s * 1000;
+    out->odd_setting = warning_find_odd_setting(now, member);
+}
+
 static void see_nodes(struct arena *arena, const struct service_status *status, struct attention_cluster *out)
 {
     for (uint32_t i = 0; i < status->consensus.member_count; i++) {
@@ -148,6 +164,7 @@ static void see_nodes(struct arena *arena, const struct service_status *status, 
             .commit_ms = member->commit_ms,
             .away_ms =
                 (was_heard ? status->wall_ms - member->heard_ms : status->started_wall_ms) / 1000 * 1000};
+        see_warnings(status, member, &out->nodes[i]);
         if (member->commit_ms != CONSENSUS_UNKNOWN && member->node_id == status->consensus.leader_id)
             out->leader = out->nodes[i];
         if (member->commit_ms != CONSENSUS_UNKNOWN && member->node_id == status->consensus.faster_id)
@@ -178,8 +195,12 @@ static bool is_behind(struct service *service, const struct service_status *stat
 struct attention_cluster attention_see_cluster(struct service *service, struct arena *arena)
 {
     struct service_status *status = arena_new(arena, sizeof *status);
+    struct margin margin;
     service_status(service, status);
+    margin_measure(&status->consensus, &margin);
     struct attention_cluster cluster = {
+        .needs_every_voter = margin.voters == 0,
+        .clocks_disagree = !status->consensus.clocks_agree,
         .name = status->name,
         .outside = text_given(status->removed)  ? status->removed
                    : text_given(status->fenced) ? status->fenced

@@ -56,6 +56,14 @@ static enum error_code list_member_work(struct request *request, struct view *vi
     return ERROR_OK;
 }
 
+static struct consensus_member find_own_member(const struct consensus_status *now)
+{
+    for (uint32_t i = 0; i < now->member_count; i++)
+        if (now->members[i].node_id == now->node_id)
+            return now->members[i];
+    return (struct consensus_member){0};
+}
+
 static enum error_code settled_get(struct request *request, struct view *view, json_t **out,
                                    struct error *error)
 {
@@ -72,6 +80,8 @@ static enum error_code settled_get(struct request *request, struct view *view, j
     }
     if (!node->settled && service_wall_ms(request->service) - node->started_wall_ms < MEETING_MS)
         json_array_append_new(work, json_sprintf("node %s is still joining the cluster", node->name));
+    if (node->settled && find_own_member(&node->consensus).health.notes.lacking_archives > 0)
+        json_array_append_new(work, json_sprintf("node %s has yet to copy uploaded archives", node->name));
     if (action_count > 0 || node->consensus.transferring || node->consensus.leader_id == 0)
         json_array_append_new(work, json_string("the leader is changing"));
     settled_list_work(view, work);

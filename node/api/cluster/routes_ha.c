@@ -87,6 +87,28 @@ static json_t *replication(const struct service_status *node)
     return json;
 }
 
+static const char *say_flaw(struct arena *arena, const struct service_status *node, struct flaw flaw)
+{
+    return flaw.text == NULL
+               ? NULL
+               : arena_printf(arena, "%s %s%s%s", status_name(arena, node, flaw.node_id), flaw.text,
+                              flaw.other_id != 0 ? " " : "",
+                              flaw.other_id != 0 ? status_name(arena, node, flaw.other_id) : "");
+}
+
+/* @return NULL: it can be stopped */
+static const char *say_why_needed(struct arena *arena, const struct service_status *node,
+                                  const struct consensus_member *member)
+{
+    const struct stop_judgement stop =
+        margin_judge_stop(&node->consensus, margin_list_voters(&node->consensus), member->bit);
+    if (!node->cluster_write_ready)
+        return "the cluster takes no changes";
+    if (stop.verdict == STOP_IS_SAFE)
+        return NULL;
+    return stop.flaw.text != NULL ? say_flaw(arena, node, stop.flaw) : "too few voters would be left";
+}
+
 #define MEMBER(ROW)                                                                                          \
     ROW(TEXT, "name", status_text(status_name(&request->arena, node, row->node_id)), OR_NULL)                \
     ROW(WORD, "role", json_string(member_role_names[row->role]), member_role_names)                          \
@@ -105,7 +127,10 @@ static json_t *replication(const struct service_status *node)
     ROW(COUNT, "sync_ms", status_u64(row->sync_ms), .help = "of a write to its log", OR_NULL)                \
     ROW(COUNT, "commit_ms", status_u64(row->commit_ms), .help = "of a change, if it led", OR_NULL)           \
     ROW(COUNT, "lag_ms", status_u64(row->lag_ms), .help = "how far its state may be behind", OR_NULL)        \
-    ROW(YES_NO, "stale", row->lag_ms == CONSENSUS_UNKNOWN ? json_null() : json_boolean(row->stale), OR_NULL)
+    ROW(YES_NO, "stale", row->lag_ms == CONSENSUS_UNKNOWN ? json_null() : json_boolean(row->stale), OR_NULL) \
+    ROW(YES_NO, "can_stop", json_boolean(why_needed == NULL),                                                \
+        .help = "the cluster takes changes, and would do so and keep its archives without this member")      \
+    ROW(TEXT, "needed_because", status_text(why_needed), .help = "null: it can be stopped", OR_NULL)
 static const struct field member_fields[] = {MEMBER(DESCRIBED)};
 static const struct schema member_shape = SHAPE("member", member_fields);
 static const struct field member_page_fields[] = SHAPE_PAGE(member_shape);
@@ -115,7 +140,7 @@ static json_t *member(struct request *request, const struct service_status *node
                       const struct consensus_member *row)
 {
     const bool self = row->node_id == node->consensus.node_id;
-    const char *url = "", *version = "";
+    const char *url = "", *version = "", *why_needed = say_why_needed(&request->arena, node, row);
     for (uint32_t i = 0; i < node->member_count; i++)
         if (node->members[i].node_id == row->node_id) {
             url = node->members[i].url;
@@ -147,11 +172,15 @@ static json_t *list_zones(const struct margin *margin, bool can_be_lost)
     ROW(COUNT, "voters", status_u64(margin.voters), .help = "null: this node sees no healthy majority",      \
         OR_NULL)                                                                                             \
     ROW(TEXTS, "zones", list_zones(&margin, true), .help = "any one of them")                                \
-    ROW(TEXTS, "critical_zones", list_zones(&margin, false), .help = "losing one of these stops all changes")
+    ROW(TEXTS, "critical_zones", list_zones(&margin, false),                                                 \
+        .help = "losing one of these stops all changes")                                                     \
+    ROW(TEXT, "flaw", status_text(say_flaw(arena, node, flaw)),                                              \
+        .help = "the worst that is wrong with a voter", OR_NULL)
 static const struct field margin_fields[] = {MARGIN(DESCRIBED)};
 static const struct schema margin_shape = SHAPE("margin", margin_fields);
-static json_t *show_margin(const struct service_status *node)
+static json_t *show_margin(struct arena *arena, const struct service_status *node)
 {
+    const struct flaw flaw = margin_find_flaw(&node->consensus, margin_list_voters(&node->consensus));
     struct margin margin;
     margin_measure(&node->consensus, &margin);
     json_t *json = json_object();
@@ -229,7 +258,7 @@ static json_t *show_scrub(struct request *request, const struct service_status *
         .help = "of tls.certificate; without one, of the node's own, which it renews")                       \
     ROW(TEXT, "stale", status_text(node->stale_reason), OR_NULL,                                             \
         .help = "why this node is; null: it is current")                                                     \
-    ROW(STRUCT, "can_lose", show_margin(node), margin_shape)                                                 \
+    ROW(STRUCT, "can_lose", show_margin(&request->arena, node), margin_shape)                                \
     ROW(STRUCT, "scrub", show_scrub(request, node), scrub_shape)                                             \
     ROW(STRUCT, "leader", holder(node), holder_shape)                                                        \
     ROW(STRUCT, "quorum", authority(node), authority_shape)                                                  \

@@ -294,9 +294,7 @@ static void guests_are_bounded_and_forgotten(void **state)
     bench_close(&bench);
 }
 
-/* Goal: our clock counts unless the voters' median is more than ten seconds off it.
- * Method: offsets of two other voters and of a standby, who has no say. */
-static void clock_follows_the_median_of_voters(void **state)
+static void time_needs_the_clocks_of_a_majority(void **state)
 {
     struct bench bench;
 
@@ -310,17 +308,19 @@ static void clock_follows_the_median_of_voters(void **state)
     for (uint64_t id = 1; id <= 4; id++)
         if (id != SELF)
             contact_heard(contact, id, "n:1", 10000);
+    assert_false(contact_find_time(contact, &bench.configuration, 1).is_agreed);
     contact_clock(contact, 1, 60000);
+    contact_clock(contact, 4, 60000); /* a standby doesn't count */
+    struct contact_time time = contact_find_time(contact, &bench.configuration, 1);
+    assert_true(!time.is_agreed && time.clock_ms == 1);
     contact_clock(contact, 2, 9000);
-    contact_clock(contact, 4, 99000);
-    assert_int_equal(contact_wall_offset(contact, &bench.configuration), 0); /* median 9,000 */
+    time = contact_find_time(contact, &bench.configuration, 1);
+    assert_true(time.is_agreed && time.clock_ms == 1);
     contact_clock(contact, 2, 61000);
-    assert_int_equal(contact_wall_offset(contact, &bench.configuration), 60000); /* of 0, 60,000 and 61,000 */
-    contact_clock(contact, 1, -60000);
+    time = contact_find_time(contact, &bench.configuration, 1);
+    assert_true(time.is_agreed && time.clock_ms == 60000);
     contact_clock(contact, 2, -70000);
-    assert_int_equal(contact_wall_offset(contact, &bench.configuration), -60000);
-    bench.configuration.members[1].role = MEMBER_STANDBY; /* two voters left: the one nearer to us */
-    assert_int_equal(contact_wall_offset(contact, &bench.configuration), 0);
+    assert_false(contact_find_time(contact, &bench.configuration, 1).is_agreed);
     bench_close(&bench);
 }
 
@@ -336,7 +336,7 @@ int main(void)
         cmocka_unit_test(hanging_member_is_out_of_a_leaders_reach),
         cmocka_unit_test(killed_leader_is_noticed_by_rank),
         cmocka_unit_test(guests_are_bounded_and_forgotten),
-        cmocka_unit_test(clock_follows_the_median_of_voters),
+        cmocka_unit_test(time_needs_the_clocks_of_a_majority),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -161,6 +161,8 @@ static void print_writable(struct cli *cli, const json_t *status)
                                                                            : "";
         trouble = arena_printf(&cli->arena, "%s%s", trouble, voice_fill(cli, pattern, member));
     }
+    if (*trouble == '\0')
+        trouble = voice_fill(cli, "[ {flaw}.]", margin);
     const char *survives = member_is(cli, margin, "voters", "0")
                                ? ", but can't afford to lose a voter."
                                : voice_fill(cli, "[, and survives the loss of {voters#voter}].", margin);
@@ -440,6 +442,7 @@ static const struct command ha_members_list_row = {
 
 const struct command *const ha_rows[] = {&ha_status_row,
                                          &ha_quorum_status_row,
+                                         &ha_check_row,
                                          &ha_failover_trigger_row,
                                          &ha_split_brain_recover_row,
                                          &ha_split_brain_detect_row,

@@ -1,0 +1,130 @@
+/* `autonomy cluster check`: an exit code for scripts that are about to stop a node. */
+#include <jansson.h>
+#include <string.h>
+
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/voice.h"
+#include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/commands.h"
+
+#define STATUS_PATH "/v1/ha/status"
+
+static const json_t *find_member(struct cli *cli, const json_t *status, const char *key, const char *value)
+{
+    const json_t *members = json_object_get(status, "members");
+    for (size_t i = 0; i < json_array_size(members); i++)
+        if (member_is(cli, json_array_get(members, i), key, value))
+            return json_array_get(members, i);
+    return NULL;
+}
+
+static bool takes_changes(struct cli *cli, const json_t *status)
+{
+    return member_is(cli, json_object_get(status, "quorum"), "write_ready", "true");
+}
+
+/* The leader hears every member, and a follower may not. If it doesn't answer, the first node's view stands.
+ * @param status  is replaced */
+static void prefer_leader(struct cli *cli, json_t **status)
+{
+    const json_t *leader = find_member(cli, *status, "leader", "true");
+    const char *url = leader != NULL ? member_text(cli, leader, "url") : "";
+    struct cluster_answer answer;
+    if (member_is(cli, *status, "role", "leader") || url[0] == '\0')
+        return;
+    cluster_client_send_to(cli->client, url, "GET", STATUS_PATH, NULL, cli->client->timeout_ms, &answer);
+    if (json_equal(json_object_get(answer.json, "cluster_id"), json_object_get(*status, "cluster_id"))) {
+        json_decref(*status);
+        *status = json_incref(answer.json);
+    }
+    cluster_answer_done(&answer);
+}
+
+/* A node before 0.7.0 says only how many voters can be lost. @return NULL: it can be stopped */
+static const char *say_why_needed(struct cli *cli, const json_t *status, const json_t *member)
+{
+    if (json_object_get(member, "can_stop") != NULL)
+        return json_string_value(json_object_get(member, "needed_because"));
+    const bool has_spare =
+        json_integer_value(json_object_get(json_object_get(status, "can_lose"), "voters")) > 0;
+    return has_spare || !member_is(cli, member, "role", "voter") ? NULL : "no voter can be lost";
+}
+
+/* @param without  NULL: any one voter  @return NULL: the check passes */
+static const char *find_obstacle(struct cli *cli, const json_t *status, const json_t *without)
+{
+    const json_t *members = json_object_get(status, "members");
+    if (!takes_changes(cli, status))
+        return voice_fill(
+            cli, "The cluster takes no changes, as far as {node_id} can tell[: {can_lose.flaw}].", status);
+    for (size_t i = 0; i < json_array_size(members) && json_array_size(members) > 1; i++) {
+        const json_t *member = json_array_get(members, i);
+        const char *why = say_why_needed(cli, status, member);
+        if (why != NULL && (without != NULL ? member == without : member_is(cli, member, "role", "voter")))
+            return arena_printf(&cli->arena, "Don't stop %s now: %s.", member_text(cli, member, "name"), why);
+    }
+    return NULL;
+}
+
+static enum cli_exit judge_status(struct cli *cli, const json_t *status)
+{
+    const char *name = cli_value(cli, "without");
+    const json_t *without = name != NULL ? find_member(cli, status, "name", name) : NULL;
+    if (name != NULL && without == NULL && takes_changes(cli, status)) {
+        (void)cli_fail(cli, CLI_FAILED, "no member is named \"%s\"", printable(cli, name));
+        hint_say(cli, "list them: autonomy cluster members list");
+        return CLI_FAILED;
+    }
+    const char *obstacle = find_obstacle(cli, status, without);
+    const char *text =
+        obstacle != NULL ? obstacle
+        : json_array_size(json_object_get(status, "members")) == 1
+            ? "The cluster takes changes. It has one node, so they stop while that is down."
+            : arena_printf(&cli->arena, "The cluster takes changes, and would do so without %s.",
+                           name != NULL ? name : "any one voter");
+    json_t *answer = json_pack("{s:b, s:s, s:s?}", "passed", obstacle == NULL, "text", text, "without", name);
+    if (cli->json)
+        json_print(cli, answer);
+    else if (cli->for_people)
+        voice_verdict(cli, obstacle == NULL ? MARK_GOOD : MARK_HARM, text);
+    else
+        fprintf(cli->out, "%s\n", printable(cli, text));
+    json_decref(answer);
+    return obstacle == NULL ? CLI_DONE : CLI_FAILED;
+}
+
+static enum cli_exit run_ha_check(struct cli *cli)
+{
+    json_t *status = NULL;
+    enum cli_exit exit = cli_call(cli, "GET", STATUS_PATH, NULL, &status);
+    if (exit == CLI_DONE) {
+        prefer_leader(cli, &status);
+        exit = judge_status(cli, status);
+    }
+    json_decref(status);
+    return exit;
+}
+
+static const struct flag with_check[] = {
+    {.name = "without",
+     .type = FLAG_WORD,
+     .names = NAMES_MEMBERS,
+     .value = "NODE",
+     .help = "the node that you want to stop; any one voter when absent"},
+    {0}};
+
+const struct command ha_check_row = {
+    .path = "ha check",
+    .name = "cluster check",
+    .summary = "Whether a node can be stopped now",
+    .run = run_ha_check,
+    .sets = {with_check, with_server_look, with_output_text},
+    .detail =
+        "Exits with 0 if the cluster takes changes, and would still do so without that node and keep its "
+        "archives; otherwise with 1, or with 3 if no node answers. A cluster of one passes while it takes "
+        "changes.",
+    .example = "autonomy cluster check --without n2",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "cluster status has can_stop for each member"},
+};

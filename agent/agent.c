@@ -336,12 +336,16 @@ void agent_note_canaries(struct agent *self, const char *const *names, size_t co
     for (size_t i = 0; i < count; i++)
         if (name_valid(names[i]))
             (void)unit_of(self, names[i], &ignored); /* a first offer may follow */
-    for (uint32_t i = 0; i < self->unit_count; i++) {
-        bool is_canary = false;
-        for (size_t j = 0; j < count; j++)
-            is_canary |= strcmp(names[j], self->names[i]) == 0;
-        unit_note_canary(self->units[i], is_canary);
-    }
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        unit_note_canary(self->units[i], text_is_listed(names, count, self->names[i]));
+    pthread_mutex_unlock(&self->changing);
+}
+
+void agent_bar_ways_back(struct agent *self, const char *const *names, size_t count)
+{
+    pthread_mutex_lock(&self->changing);
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        unit_bar_way_back(self->units[i], text_is_listed(names, count, self->names[i]));
     pthread_mutex_unlock(&self->changing);
 }
 

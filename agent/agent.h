@@ -92,6 +92,8 @@ struct agent_restart {
 void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count);
 /** The artifacts of which this host is still the canary. */
 void agent_note_canaries(struct agent *self, const char *const *names, size_t count);
+/** The artifacts whose previous version must never start again. */
+void agent_bar_ways_back(struct agent *self, const char *const *names, size_t count);
 /** All that the control plane wants, in place of what it wanted before. @param held  see unit_want() */
 void agent_want(struct agent *self, const struct offer *offers, uint32_t count, bool held,
                 uint64_t cluster_level);

@@ -36,3 +36,6 @@ enum artifact_failure {
 extern const char *const artifact_health_names[ARTIFACT_HEALTH_COUNT];
 extern const char *const artifact_activity_names[ACTIVITY_COUNT];
 extern const char *const artifact_failure_names[FAILURE_COUNT];
+
+/** How much of its requests a worker fails: up to a fifth, more, or over three quarters. */
+enum failing { FAILS_FEW, FAILS_MANY, FAILS_NEARLY_ALL };

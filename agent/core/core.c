@@ -360,6 +360,8 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
         self->may_have_backup = event->may_have_backup;
     }
     self->cluster_level = event->wishes->cluster_level;
+    self->has_no_way_back =
+        self->journal.on_trial && (self->has_no_way_back || event->wishes->has_no_way_back);
     self->journal.is_immediate |= is_hurried(&self->journal, event->wishes);
     self->journal.was_serving &= !event->wishes->offer.is_final; /* also if that comes during the switch */
     self->state = from->take_result(self, event);

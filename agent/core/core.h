@@ -133,7 +133,8 @@ struct version_traits {
     bool has_worker, has_probe, has_hold, has_before, has_apply, has_drain, has_undrain, is_external,
         has_compare, no_rollback;
     bool may_back_up; /* it has a `before` hook, or says `restores: true` */
-    bool is_kept;     /* a keeper looks after its worker now */
+    bool says_restores;
+    bool is_kept; /* a keeper looks after its worker now */
     bool has_start_within;
     uint64_t start_ms; /* how long that may take to come up */
     uint64_t stop_ms, hooks_ms;
@@ -198,6 +199,7 @@ struct unit_core {
     struct error_watch errors;
     uint64_t cluster_level;  /* as in the wishes */
     bool may_have_backup;    /* as of the last load */
+    bool has_no_way_back;    /* a node has said so during this trial */
     bool was_applied;        /* the failed switch got as far as the worker */
     pid_t answered;          /* the starting worker that has passed its probe */
     uint64_t start_began_ms; /* 0: the keeper is yet to be started */

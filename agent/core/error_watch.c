@@ -4,8 +4,8 @@
 #define MARK_MAX_MS 120000u
 #define ERRORS_MIN  10u /* fewer may be chance */
 
-bool error_watch_note(struct error_watch *self, uint64_t process, const struct worker_counts *counted,
-                      uint64_t now_ms)
+enum failing error_watch_note(struct error_watch *self, uint64_t process, const struct worker_counts *counted,
+                              uint64_t now_ms)
 {
     if (process != self->process)
         *self = (struct error_watch){.process = process, .newer.at_ms = now_ms};
@@ -16,6 +16,9 @@ bool error_watch_note(struct error_watch *self, uint64_t process, const struct w
         self->older = self->newer;
         self->newer = (struct error_mark){now_ms, counted->errors, counted->requests};
     }
-    const uint64_t errors = counted->errors - self->older.errors;
-    return errors >= ERRORS_MIN && errors > (counted->requests - self->older.requests) / 5;
+    const uint64_t errors = counted->errors - self->older.errors,
+                   requests = counted->requests - self->older.requests;
+    if (errors < ERRORS_MIN || errors <= requests / 5)
+        return FAILS_FEW;
+    return errors > requests - requests / 4 ? FAILS_NEARLY_ALL : FAILS_MANY;
 }

@@ -126,11 +126,11 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     const bool well = look->is_healthy && self->journal.now.version[0] && !obstacle;
     const bool is_unprobed = look->worker.worker > 0 && !event->loaded.is_external &&
                              (!event->loaded.is_readable || self->journal.owes_apply);
-    const bool is_failing =
-        error_watch_note(&self->errors, look->worker.started_ms, &look->sample.counted, event->now_ms) &&
-        well;
+    const enum failing rate = error_watch_note(&self->errors, look->worker.started_ms, &look->sample.counted,
+                                               event->now_ms),
+                       failing = well ? rate : FAILS_FEW;
     self->has_news |= report->well != well ||
-                      (report->is_failing != is_failing && self->cluster_level >= LEVEL_7) ||
+                      (report->failing != failing && self->cluster_level >= LEVEL_7) ||
                       report->is_unprobed != is_unprobed || report->worker.exits < look->worker.exits ||
                       !report->was_looked_at || report->owes_undrain != owes_undrain;
     self->loaded = event->loaded;
@@ -142,7 +142,7 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     report->failed_ms = report->well && !well ? event->now_ms : report->failed_ms;
     report->passed_ms = look->passed_ms;
     report->well = well;
-    report->is_failing = is_failing;
+    report->failing = failing;
     report->is_unprobed = is_unprobed;
     report->owes_undrain = owes_undrain;
     if (report->wants_retry && look->is_healthy &&

@@ -70,7 +70,7 @@ struct unit_report {
     bool files;                            /* the version in use has no worker */
     char named[AGENT_READERS_MAX]
               [NAME_BYTES_MAX + 1]; /* its `readers`, or its worker's `start_after`; "": no further one */
-    bool is_failing;                /* it is well, and fails its requests (error_watch.h) */
+    enum failing failing;           /* while it is well (error_watch.h) */
     enum absence absence;
     char drain_failure[DETAIL_BYTES]; /* why it last couldn't leave, until the next try or another version */
     struct hold_report hold;

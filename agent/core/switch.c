@@ -19,8 +19,9 @@ bool switch_restores_data(const struct unit_core *self)
 {
     const bool may_have_backup = self->may_have_backup || self->cluster_level < LEVEL_7 ||
                                  (self->journal.goes_back && !self->journal.next_is_back);
-    return !self->loaded.is_readable || (may_have_backup && switch_has_apply(self) &&
-                                         self->loaded.has_worker && !self->loaded.is_external);
+    const bool may_have_data = (self->loaded.has_worker && !self->loaded.is_external) ||
+                               self->loaded.says_restores || self->other.says_restores;
+    return !self->loaded.is_readable || (may_have_backup && may_have_data && switch_has_apply(self));
 }
 
 bool switch_excuse_apply(struct unit_core *self, const struct unit_event *event)
@@ -118,6 +119,7 @@ static enum unit_state take_over(struct unit_core *self, const struct unit_event
     journal->on_trial =
         !journal->next_is_back && !journal->goes_back && !is_rollback_to(&event->wishes->offer, version);
     self->up_ms = event->now_ms;
+    self->has_no_way_back = false;
     retry_note_outcome(self, self->cluster_level >= LEVEL_7 && version[0] &&
                                  !(journal->goes_back && switch_restores_data(self)));
     undrain_forget_failures(self);

@@ -444,6 +444,13 @@ void unit_note_canary(struct unit *self, bool is_canary)
     pthread_mutex_unlock(&self->lock);
 }
 
+void unit_bar_way_back(struct unit *self, bool is_barred)
+{
+    pthread_mutex_lock(&self->lock);
+    self->wishes.has_no_way_back = is_barred;
+    pthread_mutex_unlock(&self->lock);
+}
+
 void unit_leave(struct unit *self, enum leave_wish leave)
 {
     pthread_mutex_lock(&self->lock);

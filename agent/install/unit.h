@@ -67,6 +67,7 @@ void unit_want(struct unit *self, const struct offer *offer, bool held, uint64_t
 void unit_order_restart(struct unit *self, const struct restart_order *order);
 /** Whether this host is the canary of a release, by the answer that unit_want() gets next. */
 void unit_note_canary(struct unit *self, bool is_canary);
+void unit_bar_way_back(struct unit *self, bool is_barred);
 /** Takes it out of service, or back. */
 void unit_leave(struct unit *self, enum leave_wish leave);
 /** What somebody on this host wants; it comes first. @return ERROR_BUSY: another such command isn't done yet */

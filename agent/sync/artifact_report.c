@@ -134,8 +134,8 @@ static json_t *facts_json(const struct unit_report *report, uint64_t node_level,
     const bool awaits_look = !report->was_looked_at && report->now.version[0] && !report->is_switching;
     if ((report->is_unprobed || awaits_look) && node_level >= LEVEL_6)
         json_put(facts, "is_unprobed", json_true());
-    if (report->is_failing && report->well && node_level >= LEVEL_7)
-        json_put(facts, "is_failing", json_true());
+    if (report->failing != FAILS_FEW && report->well && node_level >= LEVEL_7)
+        json_put(facts, "failing", json_integer(report->failing));
     if (report->wants_retry)
         json_put(facts, "wants_retry", json_true());
     if (report->wants_retry && node_level >= LEVEL_6)

@@ -386,6 +386,7 @@ static void take_orders(struct sync *self, const struct sync_verdict *verdict)
     if (verdict->takes_restarts) {
         agent_order_restarts(self->agent, answer->restarts, answer->restart_count);
         agent_note_canaries(self->agent, answer->canary_of, answer->canary_count);
+        agent_bar_ways_back(self->agent, answer->no_way_back, answer->no_way_back_count);
     }
     if (verdict->takes_offers)
         agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL, answer->level);

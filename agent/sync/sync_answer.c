@@ -54,7 +54,8 @@ struct answer_record {
     struct span staged;
     const char *flags;
     bool flags_killed_only, stale, stay, remembered;
-    const char **canary_of;
+    const char **canary_of, **no_way_back;
+    size_t no_way_back_count;
     size_t canary_count;
     struct span order;
     const char *zone, *members_tag, *switch_tag, *notice_tag, *file_tag;
@@ -143,6 +144,8 @@ static const struct field answer_fields[] = {
     ROW(answer_record, staged, FIELD_VALUE, .max = FLAG_FILE_BYTES_MAX),
     ROW(answer_record, canary_of, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, canary_count),
         .max = OFFERS_MAX),
+    ROW(answer_record, no_way_back, FIELD_TEXTS,
+        .count_offset = offsetof(struct answer_record, no_way_back_count), .max = OFFERS_MAX),
     ROW(answer_record, order, FIELD_VALUE, .max = FLAG_KILLED_BYTES_MAX),
     ROW(answer_record, zone, FIELD_TEXT, .max = NAME_BYTES_MAX),
     ROW(answer_record, members, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, member_count),
@@ -310,6 +313,8 @@ enum error_code sync_read_with_base(struct span text, struct flags_base *base, s
     out->log_question = record.log_question;
     out->canary_of = record.canary_of;
     out->canary_count = record.canary_count;
+    out->no_way_back = record.no_way_back;
+    out->no_way_back_count = record.no_way_back_count;
     out->sync_after_ms = record.sync_after_ms;
     out->flags = span_text(record.flags && !record.flags_to_compare ? record.flags : "");
     out->reference = span_text(record.flags && record.flags_to_compare ? record.flags : "");

@@ -40,8 +40,8 @@ struct sync_answer {
     struct agent_restart restarts[OFFERS_MAX];
     uint32_t restart_count;
     enum maintenance_order maintenance;
-    const char **canary_of; /* names of artifacts */
-    size_t canary_count;
+    const char **canary_of, **no_way_back; /* names of artifacts */
+    size_t canary_count, no_way_back_count;
     uint64_t node_level; /* the highest that its node understands; 0: it doesn't say */
     uint64_t level;      /* the cluster's; 0: below 7 */
     struct relay_remote relay_orders[RELAY_ORDERS_MAX];

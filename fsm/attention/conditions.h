@@ -228,6 +228,9 @@ void release_hosts(struct view *view, const struct plan *plan, uint32_t state, r
 
 /* --- release_hosts.c --- */
 
+/** Does a host that doesn't serve wait for its window, or is it on hold? */
+bool release_defers_sick_host(struct view *view, const struct plan *plan, struct attention_time *time,
+                              struct arena *arena);
 /** Would its rollback leave a host that serves without any version? */
 bool release_undo_uninstalls(struct view *view, const struct plan *plan, struct arena *arena);
 /** "h1, h2": hosts that have its version, and don't serve. NULL: none was found */

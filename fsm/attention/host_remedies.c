@@ -51,6 +51,13 @@ static bool is_down_on_destination(struct reader reader, const struct plan *plan
            verdict->began_ms < (moved_ms > plan->ended_ms ? moved_ms : plan->ended_ms) + SUSPECT_BEFORE_MS;
 }
 
+static bool has_failed_to_start(struct reader reader, const struct plan *plan, const struct host *host,
+                                struct arena *arena)
+{
+    struct plan_node node;
+    return plan_node_read(reader, plan, host->host_id, arena, &node) && node.failed_ms != 0 && !node.ran;
+}
+
 /* @return NULL: `release` can't name the plan's hosts */
 static const char *spell_release(struct reader reader, const struct plan *plan, const struct host *host,
                                  struct arena *arena)
@@ -88,7 +95,7 @@ void host_remedies_add(struct host_remedies *self, struct view *view, const stru
     struct plan plan;
     arena_init(&one, PLAN_LINEUP_BYTES);
     if (read_newest_plan(reader, host, verdict->row->told.name, &one, &plan) && may_release_again(&plan) &&
-        is_down_on_destination(reader, &plan, verdict))
+        is_down_on_destination(reader, &plan, verdict) && !has_failed_to_start(reader, &plan, host, &one))
         self->release = spell_release(reader, &plan, host, arena);
     arena_done(&one);
     self->stranded_host = self->release != NULL ? arena_printf(arena, "%s", host->host_id) : NULL;
@@ -100,8 +107,8 @@ void host_remedies_list(const struct host_remedies *self, struct arena *arena, c
     if (self->unpin != NULL)
         out[(*count)++] = arena_printf(arena, UNPIN_PURPOSE ": %s", self->unpin);
     if (self->release != NULL)
-        out[(*count)++] = arena_printf(
-            arena,
-            "return to the withdrawn version if only that one starts, though its fault may return too: %s",
-            self->release);
+        out[(*count)++] = arena_printf(arena,
+                                       "return to the withdrawn version if only that one starts, though its "
+                                       "fault may return, and a restore isn't undone: %s",
+                                       self->release);
 }

@@ -93,6 +93,29 @@ const char *release_name_sick(struct view *view, const struct plan *plan, struct
 
 /* --- in an open stage --- */
 
+static bool match_deferred_sick(void *context, const struct plan_node *node)
+{
+    struct host_sample *self = context;
+    return (node->deferred_ms != 0 ? read_host(self, node->node_id) : ++self->search.looks < SAMPLE_MAX) &&
+           self->matches == 0;
+}
+
+static void match_not_serving(struct host_sample *self, const struct host *host,
+                              const struct host_artifact *row)
+{
+    const struct verdict verdict = serving_judge(self->search.view, host, row, self->time);
+    self->matches += verdict_is_sick(&verdict) && !verdict_is_usable(&verdict);
+}
+
+bool release_defers_sick_host(struct view *view, const struct plan *plan, struct attention_time *time,
+                              struct arena *arena)
+{
+    struct host_sample sample = {
+        .search = {.view = view, .arena = arena, .plan = plan}, .time = time, .visit = match_not_serving};
+    release_hosts(view, plan, NODE_PENDING, match_deferred_sick, &sample);
+    return sample.matches > 0;
+}
+
 static void match_on_trial(struct host_sample *self, const struct host *host, const struct host_artifact *row)
 {
     const uint64_t healthy_ms =

@@ -275,7 +275,8 @@ static void add_ways_past_failures(struct view *view, const struct plan *plan, s
     const uint64_t available = plan_is_guarded(plan) ? plan->stages[plan->stage_count - 1].counts.queued
                                                      : plan_sum(plan, NODE_PENDING);
     if (available + plan_sum(plan, NODE_ACTIVATED) > 0 && plan_may_skip(plan))
-        add_remedy(found, "continue without those hosts", recover, " skip_failed", arena);
+        add_remedy(found, "continue without those hosts, though the next ones may fail too", recover,
+                   " skip_failed", arena);
 }
 
 struct lost_hosts {
@@ -370,6 +371,12 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
     if (found->remedy_count == 0 && !plan_stages_flags(plan) &&
         guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS)
         add_ways_past_failures(view, plan, arena, found);
+    const char *retry = arena_printf(arena, "recover %s retry", plan->plan_id);
+    if (found->remedy_count == 0 && !plan_stages_flags(plan) && !plan->budget.despite_window &&
+        guard_find_blocker(plan) == BLOCKER_HOSTS_UNAVAILABLE &&
+        release_defers_sick_host(view, plan, time, arena))
+        add_remedy(found, "let the hosts that don't serve switch outside their window", retry,
+                   " --despite window", arena);
     if (found->remedy_count == 0 && guard_awaits_chosen_canary(plan) &&
         (found->condition == RELEASE_STUCK || stall != STALL_NONE))
         add_ways_past_choice(view, plan, arena, found);
@@ -388,7 +395,6 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
     }
     if (guard_awaits_chosen_canary(plan))
         return; /* another canary needs no override */
-    const char *retry = arena_printf(arena, "recover %s retry", plan->plan_id);
     if (stall == STALL_LAST_HOST && found->remedy_count == 0 && awaits_window(view_reader(view), plan, arena))
         add_remedy(found, "let the host that doesn't serve switch outside its window", retry,
                    " --despite window", arena);

@@ -249,9 +249,9 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         judge_version(apply, host, &host->artifacts[i], exits);
         if (apply->level >= LEVEL_6)
             date_downtime(&host->artifacts[i], before.healthy_ms, apply->time_ms);
-        self->failing_ms = !host->artifacts[i].told.facts.is_failing ? 0
-                           : self->failing_ms != 0                   ? self->failing_ms
-                                                                     : apply->time_ms;
+        self->failing_ms = host->artifacts[i].told.facts.failing == FAILS_FEW ? 0
+                           : self->failing_ms != 0                            ? self->failing_ms
+                                                                              : apply->time_ms;
         if (self->asked != 0 && report->seen >= self->asked && may_answer[i]) {
             self->asked = 0;
             self->answered_ms = self->asked_ms;

@@ -63,8 +63,9 @@ static const struct field facts_fields[] = {
         .help = "with `wants_retry`: which try this is, from 1. Such an agent obeys `needs_lease`"),
     ROW(host_facts, is_unprobed, FIELD_BOOL, .omit_empty = true, .level = LEVEL_6,
         .help = "its worker may serve, but the agent can't probe it"),
-    ROW(host_facts, is_failing, FIELD_BOOL, .omit_empty = true, .level = LEVEL_7,
-        .help = "its worker passes its probe, and has lately failed over 20 % of its requests"),
+    ROW(host_facts, failing, FIELD_U64, .max = FAILS_NEARLY_ALL, .omit_empty = true, .level = LEVEL_7,
+        .help =
+            "1: its worker passes its probe, and has lately failed over 20 % of its requests; 2: over 75 %"),
 };
 static const struct schema facts_schema = SCHEMA("host facts", struct host_facts, facts_fields);
 
@@ -275,7 +276,7 @@ void host_told_limit(struct host_told *told, uint32_t level)
 {
     if (level < LEVEL_7) {
         told->drain_failure = NULL;
-        told->facts.is_failing = false;
+        told->facts.failing = FAILS_FEW;
         told->start_after = NULL;
         told->start_after_count = 0;
     }

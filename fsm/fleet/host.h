@@ -72,7 +72,7 @@ struct host_facts {
     const char *installed, *next;
     uint32_t health, activity, failure;
     bool borrowed_hook_failed, owes_undrain, is_unprobed;
-    bool is_failing;  /* since level 7 */
+    uint64_t failing; /* enum failing. Since level 7 */
     bool wants_retry; /* never in a record */
     uint64_t attempt; /* likewise */
 };
@@ -445,6 +445,7 @@ struct host_orders {
     struct json_t *relay_orders; /* [{order_id, segment_id, peer_id, strategy}]: likewise; NULL: none */
     struct json_t *restarts;     /* [{restart_id, name, healthy_seconds}]: likewise */
     struct json_t *canary_of;    /* names of artifacts: likewise */
+    struct json_t *no_way_back;  /* likewise */
     uint32_t waiting;            /* offers and restarts among them that the host has, and waits with */
     bool withdrawn;              /* it waits with one that isn't among them */
     bool is_twin;                /* it gets nothing; `differs` then says whether to put that on record */

@@ -94,7 +94,7 @@ void host_trim_facts(struct host_told *told)
     facts->activity = ACTIVITY_IDLE;
     facts->next = NULL;
     if (host_told_is_plain(told) && facts->health != ARTIFACT_CRASHING && !facts->borrowed_hook_failed &&
-        !facts->is_failing)
+        facts->failing == FAILS_FEW)
         *facts = (struct host_facts){0};
 }
 
@@ -106,6 +106,6 @@ bool host_facts_same(const struct host_facts *a, const struct host_facts *b)
                (same_versions || (text_same(a->installed, b->next) && text_same(a->next, b->installed)));
     return same_versions && a->activity == b->activity && a->failure == b->failure &&
            a->borrowed_hook_failed == b->borrowed_hook_failed && a->owes_undrain == b->owes_undrain &&
-           a->is_unprobed == b->is_unprobed && a->is_failing == b->is_failing &&
+           a->is_unprobed == b->is_unprobed && a->failing == b->failing &&
            (a->health == ARTIFACT_CRASHING) == (b->health == ARTIFACT_CRASHING);
 }

@@ -291,10 +291,27 @@ static void add_watching(struct reader reader, const struct host *host, const st
     json_array_append_new(out->canary_of, json_string(row->told.name));
 }
 
+/* An agent returns from a version that crashes in its trial. The first exit is reported at once, so only then need it be told. */
+static void add_no_way_back(struct reader reader, const struct host *host, const struct host_artifact *row,
+                            const struct host_told *now, struct host_orders *out)
+{
+    if (now == NULL || now->facts.installed == NULL || host_told_is_plain(now) ||
+        row->evidence.ran_count == 0 || json_array_size(out->no_way_back) == AGENT_ARTIFACTS_MAX)
+        return;
+    const size_t previous = text_same(row->evidence.ran[0], now->facts.installed);
+    if (previous == row->evidence.ran_count ||
+        !plan_is_final(reader, host, row->told.name, row->evidence.ran[previous]))
+        return;
+    if (out->no_way_back == NULL)
+        out->no_way_back = json_array();
+    json_array_append_new(out->no_way_back, json_string(row->told.name));
+}
+
 bool host_orders_are_empty(const struct host_orders *self)
 {
     return !self->differs && !self->news && !self->withdrawn && !self->is_twin && !self->is_asked &&
            self->maintenance == ORDER_NOTHING && self->restarts == NULL && self->canary_of == NULL &&
+           self->no_way_back == NULL &&
            json_array_size(self->offers) + json_array_size(self->relay_orders) == 0;
 }
 
@@ -304,6 +321,7 @@ void host_orders_done(const struct host_orders *self)
     json_decref(self->relay_orders);
     json_decref(self->restarts);
     json_decref(self->canary_of);
+    json_decref(self->no_way_back);
 }
 
 enum error_code view_host_orders(struct view *self, const struct host_report *report, struct host_orders *out,
@@ -338,6 +356,8 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
         orders.differs |= row->evidence.asked != 0 && report->seen >= row->evidence.asked;
         orders.is_asked |= report->seen < row->evidence.asked && (host.answers || report->seen != 0);
         add_watching(reader, &host, row, now, &one, &orders);
+        if (reader_meta(reader)->level >= LEVEL_7)
+            add_no_way_back(reader, &host, row, now, &orders);
         arena_clear(&one);
     }
     if (known && !orders.is_twin && reader_meta(reader)->level >= LEVEL_6)
@@ -578,6 +598,8 @@ static const struct field orders_fields[] = {
     SHAPE_WORD("maintenance", maintenance_order_names, .help = "absent: the host stays in or out",
                OR_LEFT_OUT),
     SHAPE_TEXTS("canary_of", .help = "artifacts that the host reverts by itself if it loses contact",
+                OR_LEFT_OUT),
+    SHAPE_TEXTS("no_way_back", .help = "artifacts whose previous version must never start again",
                 OR_LEFT_OUT),
     SHAPE_COUNT("node_level",
                 .help = "the highest that this node understands; from 3 on it takes `waits` and `restart`"),

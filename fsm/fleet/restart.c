@@ -280,7 +280,7 @@ static void end_turn(struct apply *apply, const struct host *host, struct host_a
     row->holds_restart = false;
 }
 
-/* If all other hosts fail their requests too, the restart isn't the cause. */
+/* If all other hosts fail their requests as badly, the restart isn't the cause. */
 static bool fails_alone(struct apply *apply, const struct host *host, const struct host_artifact *row)
 {
     struct restart self;
@@ -289,8 +289,8 @@ static bool fails_alone(struct apply *apply, const struct host *host, const stru
         return false;
     const struct peers peers = {
         .reader = apply_reader(apply), .host_id = host->host_id, .restart = &self.request};
-    const struct peer_rates rates = peers_find_rates(&peers, NULL);
-    return rates.any_answers || !rates.any_fails;
+    const struct peer_rates rates = peers_find_rates(&peers, NULL, standing_failing(host, row));
+    return rates.any_does_better || !rates.any_is_up;
 }
 
 /* A restart that has stopped for lack of a witness tries again, without the override that a person's `resume` would give. */

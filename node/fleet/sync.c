@@ -612,6 +612,8 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
                             json_string(maintenance_order_names[orders->maintenance]));
     if (orders->canary_of != NULL)
         json_object_set_new(out->json, "canary_of", orders->canary_of);
+    if (orders->no_way_back != NULL)
+        json_object_set_new(out->json, "no_way_back", orders->no_way_back);
     if (self->node->freshness != NODE_CURRENT)
         json_object_set_new(out->json, "stale", json_true());
     if (self->node->freshness != NODE_CURRENT && self->has_local_switch)

@@ -127,8 +127,9 @@ static void note_trouble(struct kept_reading *kept, uint64_t errors_ms, uint64_t
     if (!is_severe && (trouble->is_severe || !release_is_excess(counts, lowest_limit_bps)))
         return;
     if (trouble->began_ms == 0 || is_severe != trouble->is_severe) {
+        const bool outlasts_switch = trouble->began_ms == 0 && trouble->seen_ms != 0 && !is_down;
         trouble->began_ms = is_down ? now_ms : errors_ms;
-        trouble->is_undated = !kept->was_measured;
+        trouble->is_undated = !kept->was_measured || outlasts_switch;
     }
     trouble->is_severe = is_severe;
     trouble->seen_ms = now_ms;
@@ -176,8 +177,9 @@ static void keep(struct kept_reading *kept, const struct monitor_reading *readin
 {
     const uint64_t errors_ms = date_errors(kept, reading, now_ms);
     note_loop(kept, reading, now_ms);
+    const bool was_failing = kept->trouble.is_severe && kept->trouble.down_ms == 0;
     if (reading->version != NULL && strcmp(kept->version, reading->version) != 0)
-        kept->trouble = (struct worker_trouble){0};
+        kept->trouble = (struct worker_trouble){.seen_ms = was_failing ? kept->trouble.seen_ms : 0};
     if (strcmp(kept->process, reading->process) != 0)
         kept->former_process = span_hash(span_text(kept->process));
     kept->reading = *reading;

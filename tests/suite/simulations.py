@@ -51,7 +51,7 @@ FIXED = {
     "whole_ended_canaries": "sim-whole --scenario ended-canary --seeds 31..60",
     "whole_stops": "sim-whole --scenario stops --seeds 1..20",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
-    "whole_rules": "sim-whole --scenario rules --seeds 1..38",  # each row twice
+    "whole_rules": "sim-whole --scenario rules --seeds 1..42",  # each row twice
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
     "whole_situations": "sim-whole --scenario situations --seeds 1..48",  # each row three times

@@ -265,16 +265,19 @@ FIXTURE_FN const char *random_restart(const struct fsm_random *r, const struct d
 }
 
 /* A host in trouble, as agents describe it since level 5. */
-FIXTURE_FN const char *random_facts(const struct fsm_random *r, const struct draws *a, char *json, size_t bytes)
+FIXTURE_FN const char *random_facts(const struct fsm_random *r, const struct draws *a, char *json,
+                                    size_t bytes)
 {
     snprintf(
         json, bytes,
         "{\"hosts\": [{\"host_id\": \"e%u\", \"agent_version\": \"0.5.0\", \"labels\": {\"site\": \"lab\"}, "
         "\"%s\": true, \"artifacts\": [{\"name\": \"app\", \"facts\": {\"installed\": \"2.%u\", "
-        "\"health\": \"%s\", \"activity\": \"%s\", \"%s\": true}}]}]}",
+        "\"health\": \"%s\", \"activity\": \"%s\", %s}}]}]}",
         a->d[1] % 12, PICK(a->d[2], "lacks_second", "flags_unwritten"), a->d[3] % 9,
         PICK(a->d[4], "unhealthy", "crashing"), PICK(a->d[5], "idle", "switching", "returning"),
-        r->level >= 7 && a->d[7] % 4 == 0 ? "is_failing" : PICK(a->d[6], "borrowed_hook_failed", "owes_undrain", "wants_retry"));
+        r->level >= 7 && a->d[7] % 4 == 0 ? PICK(a->d[6], "\"failing\": 1", "\"failing\": 2")
+                                          : PICK(a->d[6], "\"borrowed_hook_failed\": true",
+                                                 "\"owes_undrain\": true", "\"wants_retry\": true"));
     return "host.report";
 }
 

@@ -71,19 +71,20 @@ static bool has_harmed_neighbour(const struct slots *self)
     return row != NULL && row->harmed != NULL && !is_down_everywhere(self, row->harmed);
 }
 
-/* It answered its requests before a rollback's turn and fails them since, while hosts that haven't switched answer theirs. */
+/* It fails more of its requests than before a rollback's turn, and more than a host that hasn't switched. */
 static bool fails_since_rollback(const struct slots *self)
 {
     const struct seats *seats = self->seats;
     const uint64_t failing_ms = standing_failing_ms(&seats->host, seats->row);
+    const enum failing failing = standing_failing(&seats->host, seats->row);
     for (const struct seat *seat = seats->all; failing_ms != 0 && seat < seats->all + seats->count; seat++) {
         struct plan *plan = seat->plan;
         const struct peers peers = {
             .reader = apply_reader(self->apply), .host_id = seats->host.host_id, .plan = plan};
-        if (!seat->there || !seat->node.budget.had_answered || plan->revert.state != REVERT_RUNNING ||
-            plan->budget.despite_down_ms > failing_ms || seats->row->action != HOST_REVERT ||
-            version_same(seats->is.on, plan->artifact.version) ||
-            !peers_find_rates(&peers, plan->artifact.version).any_answers)
+        if (!seat->there || !seat->node.budget.was_up || failing <= seat->node.budget.failing ||
+            plan->revert.state != REVERT_RUNNING || plan->budget.despite_down_ms > failing_ms ||
+            seats->row->action != HOST_REVERT || version_same(seats->is.on, plan->artifact.version) ||
+            !peers_find_rates(&peers, plan->artifact.version, failing).any_does_better)
             continue;
         plan->budget.look_ms = plan_earlier(
             plan->budget.look_ms, self->apply->time_ms + BUDGET_ANSWER_MS); /* they may fail too by then */
@@ -523,10 +524,11 @@ void slots_take(struct slots *self, struct seat *seat)
         self->rules->excuses_sick_host && standing_last(&seats->host, seats->row) > STANDING_PARTLY_UP;
     seat->node.budget.was_crashing =
         seats->level >= LEVEL_7 && standing_keeps_crashing(seats->row, self->apply->time_ms);
-    seat->node.budget.had_answered = self->rules->watches_rates && is_up && plan_is_withdrawn(plan) &&
-                                     standing_failing_ms(&seats->host, seats->row) == 0;
+    seat->node.budget.was_up = self->rules->watches_rates && is_up && plan_is_withdrawn(plan);
+    seat->node.budget.failing =
+        seat->node.budget.was_up ? standing_failing(&seats->host, seats->row) : FAILS_FEW;
     seat->node.budget.had_requests =
-        seat->node.budget.had_answered && evidence_find_baseline(&seats->host, seats->row).usage.requests > 0;
+        seat->node.budget.was_up && evidence_find_baseline(&seats->host, seats->row).usage.requests > 0;
     seat->changed = true;
     if (seat->node.budget.slot == SLOT_AWAY || !budget_is_limited(plan, seat->node.stage))
         return;

@@ -40,8 +40,9 @@ struct node_budget {
     bool had_no_stake;      /* in this switch, whatever had taken it down. Since level 6 */
     bool failed_while_sick; /* so its last failure is no evidence, also after it recovers. Since level 6 */
     bool was_crashing;      /* before this switch, whether up or down at that moment. Since level 7 */
-    bool had_answered;      /* before its turn in a rollback, it was up and not failing. Since level 7 */
-    bool had_requests;      /* and it was in use. Since level 7 */
+    bool was_up;            /* before its turn in a rollback. Since level 7, as are the next two */
+    uint64_t failing;       /* enum failing, at that moment */
+    bool had_requests;      /* it was up, and in use */
     bool is_silent;         /* only in the scope of a guarded plan */
     bool is_overdue;        /* likewise; see struct host. Since level 7 */
     uint32_t list;          /* enum claim */

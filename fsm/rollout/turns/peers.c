@@ -139,6 +139,7 @@ bool peers_have_one_left(const struct peers *self)
 
 struct rate_search {
     const char *version;
+    enum failing failing;
     struct peer_rates rates;
 };
 
@@ -147,13 +148,13 @@ static bool note_rate(void *context, const struct host *host, const struct host_
     struct rate_search *self = context;
     if (standing_of(host, row) == STANDING_UP &&
         (self->version == NULL || text_same(row->told.version, self->version)))
-        *(standing_failing_ms(host, row) != 0 ? &self->rates.any_fails : &self->rates.any_answers) = true;
-    return !self->rates.any_answers;
+        self->rates = (struct peer_rates){true, standing_failing(host, row) < self->failing};
+    return !self->rates.any_does_better;
 }
 
-struct peer_rates peers_find_rates(const struct peers *self, const char *version)
+struct peer_rates peers_find_rates(const struct peers *self, const char *version, enum failing failing)
 {
-    struct rate_search search = {.version = version};
+    struct rate_search search = {.version = version, .failing = failing};
     peers_visit(self, note_rate, &search);
     return search.rates;
 }

@@ -4,6 +4,7 @@
  * them share answers. */
 #pragma once
 
+#include "base/host_facts.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
 
@@ -24,10 +25,10 @@ const char *peers_artifact(const struct peers *self);
 /** Does exactly one of them serve? */
 bool peers_have_one_left(const struct peers *self);
 struct peer_rates {
-    bool any_answers, any_fails; /* its requests, of the peers that are up */
+    bool any_is_up, any_does_better;
 };
-/** @param version  only the peers that have it; NULL: all */
-struct peer_rates peers_find_rates(const struct peers *self, const char *version);
+/** @param version  only the peers that have it; NULL: all  @param failing  of the host that they are compared with */
+struct peer_rates peers_find_rates(const struct peers *self, const char *version, enum failing failing);
 /** Asks the host's partners under one_per that weren't asked since `fresh_ms`; they are busy until they answer.
  * @return whether there were any. Then the plan has changed */
 bool peers_ask_partners(struct apply *apply, struct plan *plan, const struct host *host, uint64_t fresh_ms);

@@ -55,12 +55,23 @@ bool standing_is_shaky(const struct host_artifact *row, uint64_t now_ms)
     return standing_keeps_crashing(row, now_ms) && evidence_says_up(&row->told);
 }
 
-uint64_t standing_failing_ms(const struct host *host, const struct host_artifact *row)
+/* @return the row itself, unless it is of files and one of their readers fails its requests */
+static const struct host_artifact *find_failing(const struct host *host, const struct host_artifact *row)
 {
     for (size_t i = 0; row != NULL && row->told.files && i < host->artifact_count; i++) {
         const struct host_artifact *other = &host->artifacts[i];
         if (other->evidence.failing_ms != 0 && evidence_is_reader(&row->told, other->told.name))
-            return other->evidence.failing_ms;
+            return other;
     }
-    return row != NULL ? row->evidence.failing_ms : 0;
+    return row;
+}
+
+uint64_t standing_failing_ms(const struct host *host, const struct host_artifact *row)
+{
+    return row != NULL ? find_failing(host, row)->evidence.failing_ms : 0;
+}
+
+enum failing standing_failing(const struct host *host, const struct host_artifact *row)
+{
+    return row != NULL ? (enum failing)find_failing(host, row)->told.facts.failing : FAILS_FEW;
 }

@@ -28,3 +28,5 @@ bool standing_keeps_crashing(const struct host_artifact *row, uint64_t now_ms);
 bool standing_is_shaky(const struct host_artifact *row, uint64_t now_ms);
 /** Since when it is up and fails its requests, or a reader of its files does; 0: it doesn't. That lifts no limit. Since level 7. */
 uint64_t standing_failing_ms(const struct host *host, const struct host_artifact *row);
+/** How badly. Only a host that does worse than another gives way to it. */
+enum failing standing_failing(const struct host *host, const struct host_artifact *row);

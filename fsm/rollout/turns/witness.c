@@ -23,9 +23,10 @@ struct census {
     const struct level_rules *rules;
     struct arena *arena;
     uint64_t now_ms, began_ms, peers;
-    bool goes_back, is_failing; /* the host that would stop */
-    bool has_untried;           /* peers that are down, and have yet to get this plan's offer */
-    uint32_t candidates, busy;  /* peers that would do if they answered, and once their own turn ends */
+    bool goes_back;            /* the host that would stop */
+    enum failing failing;      /* likewise */
+    bool has_untried;          /* peers that are down, and have yet to get this plan's offer */
+    uint32_t candidates, busy; /* peers that would do if they answered, and once their own turn ends */
     bool is_found;
     enum lack allowed, worst; /* in a witness; among the peers that are none */
     struct witness_names unasked, unasked_busy, down;
@@ -138,7 +139,7 @@ static bool rule_out_peer(struct census *self, const struct host *host, const st
         is_awaited = host->maintenance.since_ms > despite_ms;
     else if (evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
         is_awaited = self->rules->awaits_silent && !self->goes_back && despite_ms == 0;
-    else if (failing_ms != 0 && !self->is_failing && !host_row_is_changing(row))
+    else if (standing_failing(host, row) > self->failing && !host_row_is_changing(row))
         is_awaited = failing_ms > despite_ms && !(self->goes_back && failing_ms <= self->began_ms);
     else
         return false;
@@ -200,8 +201,8 @@ struct witness witness_find(const struct witness_search *search, struct arena *a
         .now_ms = meta->time_ms,
         .began_ms = search->began_ms == 0 && plan != NULL ? plan->stages[0].opened_ms : search->began_ms,
         .goes_back = plan != NULL && plan_is_withdrawn(plan),
-        .is_failing = standing_failing_ms(search->host,
-                                          host_artifact(search->host, peers_artifact(&search->peers))) != 0};
+        .failing =
+            standing_failing(search->host, host_artifact(search->host, peers_artifact(&search->peers)))};
     struct census census = empty;
     if (census.rules->has_witness && search->limit != 0)
         peers_visit(&search->peers, count_peer, &census);

@@ -121,10 +121,9 @@ static json_t *undo_json(struct undo *self, const struct undo_request *request)
                                            reader_meta(self->reader)->level >= LEVEL_5));
     json_object_update_new(json, json_pack("{s:s*}", "lacks", budget_say_lacking(self->reader)));
     if (reader_meta(self->reader)->level >= LEVEL_7)
-        json_put(
-            json, "if_not_final",
-            json_string(
-                "A host on which the earlier version fails may return to this one; --final forbids that."));
+        json_put(json, "if_not_final",
+                 json_string("A host on which the earlier version fails may return to this one, unless its "
+                             "data was restored; --final forbids that."));
     self->despite_one_per = true;
     json_object_set_new(json, "if_despite_one_per", json_of_text(undo_say_pace(self, REVERT_STAGED)));
     if (undo_default_pace(self) == REVERT_STAGED)

@@ -212,6 +212,23 @@ static bool leaves_unrecorded_bad(const struct seats *seats, const char *install
            wanted_is_rollback(seats->plans, seats->count, &really, wanted);
 }
 
+static bool is_final(const struct seats *seats, const struct wanted_plan *plan)
+{
+    return plan != NULL && wanted_taken_back(plan) && seat_of(seats, plan)->plan->budget.is_final;
+}
+
+bool plan_is_final(struct reader reader, const struct host *host, const char *artifact, const char *version)
+{
+    struct seats seats;
+    struct roster roster;
+    roster_open(&roster, reader, artifact);
+    roster_read_version(&roster, version);
+    seats_read_for(&roster, &roster.arena, host, NULL, &seats);
+    const bool found = is_final(&seats, wanted_decider(seats.plans, seats.count, version));
+    roster_close(&roster);
+    return found;
+}
+
 void plan_wanted_by_facts(struct reader reader, const struct host *host, const char *artifact,
                           const struct host_facts *facts, struct arena *arena, struct plan_wish *out)
 {
@@ -232,7 +249,7 @@ void plan_wanted_by_facts(struct reader reader, const struct host *host, const c
         .is_rollback = wanted_is_rollback(seats.plans, seats.count, &seats.is, &wanted),
         .is_immediate = left != NULL && left->phase == PLAN_ROLLED_BACK && wanted_taken_back(left) &&
                         seat_of(&seats, left)->plan->revert.pace == REVERT_IMMEDIATE,
-        .is_final = left != NULL && wanted_taken_back(left) && seat_of(&seats, left)->plan->budget.is_final,
+        .is_final = is_final(&seats, left),
         .must_abort = facts != NULL && must_abort(&seats, facts),
         .way_back_has_failed = wanted.why == WANTED_WAY_BACK_FAILED,
         .has_no_way_back = wanted.why == WANTED_NO_WAY_BACK,

@@ -1,5 +1,5 @@
 """A host's side of a rollback, its drains and its retries, with real agents. Workers and hooks write down what they do."""
-from edge import Archive, text_of
+from edge import Archive, steady, text_of
 from harness import main, wait_for
 from agent.test_edge_fleet import fleet
 from rollout.test_release import release, run, set_limits, versions
@@ -100,6 +100,8 @@ def test_host_whose_data_was_restored_does_not_return():
             release(cluster, pack(host, version, ("apply",), restores=True))
         (host.folder / "broken-start-1").touch()
         run(cluster, "rollout", "undo", "rules", "--yes", "--wait", code=9)
+        release(cluster, pack(host, "3", ("apply",), restores=True, check=["false"]), code=8)
+        assert steady(lambda: deeds(host).count("start 2") == 1, 80), deeds(host)
         assert_stays_down_on_1(host)
 
 

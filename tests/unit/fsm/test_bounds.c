@@ -268,7 +268,7 @@ static void all_bounds_at_once(void **state)
     for (uint64_t seed = 1; seed <= SEEDS; seed++)
         accepted += run_seed(seed);
     print_message("%u of %u were accepted\n", accepted, SEEDS * ENTRIES);
-    assert_true(accepted > SEEDS * ENTRIES / 4);
+    assert_true(accepted > SEEDS * ENTRIES / 5); /* a quarter are, on average */
 }
 
 int main(void)

@@ -131,6 +131,23 @@ static void final_comes_later(void)
     REQUIRE(starts[1] > 0 && starts[2] == 0, "rules", "no host has left 1.2, or one has returned to it");
 }
 
+static void failed_fix_returns_to_no_final_version(void)
+{
+    open_fleet(2);
+    complete_release((struct sim_version){0});
+    (void)people_release((struct sim_version){0}, true);
+    await_serving(3, 1, 2);
+    struct sim_program *canary = WEB(fleet_number(WEB(0)->link.version) == 3 ? 0 : 1);
+    roll_back(", 'final': true");
+    starts[2] = 0;
+    for (uint32_t second = 0; second < 40 && fleet_number(canary->link.version) == 3;
+         second++, pass_seconds(1))
+        if (worker_serves(canary))
+            worker_crash(canary);
+    await_serving(1, 2, 5);
+    REQUIRE(starts[2] == 0, "rules", "the canary has returned to 1.2");
+}
+
 static void rescued_host_keeps_its_version(void)
 {
     person_undoes_a_good_version();
@@ -228,6 +245,21 @@ static void stalled_undo_continues_when_its_host_answers(void)
         if (host->programs[PROGRAM_WEB].keeper.is_poisoned)
             worker_crash(&host->programs[PROGRAM_WEB]);
     await_serving(1, 3, 3);
+}
+
+static void undo_that_fails_more_stops_spreading(void)
+{
+    open_fleet(3);
+    complete_release((struct sim_version){0});
+    day.versions[2].flaw = FLAW_ERRORS;
+    EACH_HOST (host)
+        host->programs[PROGRAM_WEB].keeper.has_errors = true;
+    pass_seconds(60);
+    roll_back("");
+    AWAIT(first_stopped != NULL, MINUTE_MS, "rules", "no host goes back");
+    worker_fail_requests(WEB(first_stopped - fleet.hosts), true);
+    pass_seconds(200);
+    REQUIRE(count_serving(2) == 2, "rules", "the undo has spread");
 }
 
 static void shared_errors_stop_no_undo(void)
@@ -360,6 +392,8 @@ void play_rules(void)
         strangers_slow_start_holds_up_no_rollback,
         hang_after_an_outage_is_rolled_back,
         outage_fails_no_migration,
+        failed_fix_returns_to_no_final_version,
+        undo_that_fails_more_stops_spreading,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -47,9 +47,9 @@ static void take_restart(struct sim_program *program, const struct sync_answer *
     for (uint32_t i = 0; i < answer->restart_count; i++)
         if (strcmp(answer->restarts[i].name, program->name) == 0)
             program->wishes.restart = answer->restarts[i].order;
-    program->wishes.is_canary = false;
-    for (size_t i = 0; i < answer->canary_count; i++)
-        program->wishes.is_canary |= strcmp(answer->canary_of[i], program->name) == 0;
+    program->wishes.is_canary = text_is_listed(answer->canary_of, answer->canary_count, program->name);
+    program->wishes.has_no_way_back =
+        text_is_listed(answer->no_way_back, answer->no_way_back_count, program->name);
 }
 
 static void take_maintenance(struct sim_host *host)

@@ -55,7 +55,7 @@ static void begin_rest(struct sim_program *self)
         alarm_set(&self->action_end, 1, end_action, self);
     else if (!self->action.is_idle || unit_awaits_time(core))
         alarm_set(&self->action_end, UNIT_LOOK_MS, end_action, self);
-    else if (core->journal.on_trial || core->journal.is_canary || core->report.is_failing ||
+    else if (core->journal.on_trial || core->journal.is_canary || core->report.failing != FAILS_FEW ||
              self->keeper.has_errors || self->host->failing_ms != 0)
         alarm_set(&self->action_end, TRIAL_LOOK_MS, end_action, self);
     self->must_look = false;

@@ -20,15 +20,15 @@ static void start_worker(void)
 }
 
 /* @return the last verdict */
-static bool serve(uint32_t seconds, uint64_t requests, uint64_t errors)
+static enum failing serve(uint32_t seconds, uint64_t requests, uint64_t errors)
 {
-    bool is_failing = false;
+    enum failing failing = FAILS_FEW;
     while (seconds-- > 0) {
         counted.requests += requests;
         counted.errors += errors;
-        is_failing = error_watch_note(&watch, process, &counted, now_ms += 1000);
+        failing = error_watch_note(&watch, process, &counted, now_ms += 1000);
     }
-    return is_failing;
+    return failing;
 }
 
 static void long_past_hides_neither_errors_nor_their_end(void **state)
@@ -37,7 +37,8 @@ static void long_past_hides_neither_errors_nor_their_end(void **state)
     start_worker();
     assert_false(serve(86400, 100, 3));
     assert_true(serve(5, 100, 100));
-    assert_true(serve(86400, 100, 21));
+    assert_int_equal(serve(30, 100, 76), FAILS_NEARLY_ALL);
+    assert_int_equal(serve(86400, 100, 21), FAILS_MANY);
     assert_false(serve(20, 100, 20));
 }
 

@@ -536,6 +536,26 @@ static void unprobed_worker_has_a_row(void **state)
     assert_non_null(strstr(row_says(self, "hosts/unprobed"), "has a worker that can't be probed: h1"));
 }
 
+static void members_warn_ahead_of_time(void **state)
+{
+    struct fixture *self = *state;
+    cluster.nodes[1].bit = 2;
+    cluster.nodes[2].unreached = 2;
+    assert_non_null(strstr(row_says(self, "link/n2"), "Node n2 can't be reached by n3"));
+    cluster.nodes[1].is_disk_low = cluster.nodes[2].is_disk_full = true;
+    assert_non_null(strstr(row_says(self, "disk/n2"), "Node n2 has little free disk space"));
+    assert_non_null(strstr(row_says(self, "disk/n3"), "Node n3 has a full disk"));
+    cluster.nodes[0].certificate_end_ms = 1800000000000;
+    assert_non_null(strstr(row_says(self, "certificate/n1"), "tls.certificate that ends at 2027-01-15"));
+    cluster.nodes[0].odd_setting = "audit.keep";
+    assert_non_null(strstr(row_says(self, "settings/n1"), "has another audit.keep than other nodes"));
+    cluster.nodes[1].clock_off_ms = -45000;
+    assert_non_null(strstr(row_says(self, "clock/n2"), "has a clock that is 45 seconds behind"));
+    cluster.nodes[1].clock_off_ms = 2 * 86400000 - 3;
+    cluster.clocks_disagree = true;
+    assert_non_null(strstr(row_says(self, "cluster/clocks"), "n2 is 2 days ahead"));
+}
+
 static void cluster_says_what_stops_it(void **state)
 {
     struct fixture *self = *state;
@@ -550,6 +570,7 @@ static void cluster_says_what_stops_it(void **state)
                           "no monitors and gives "
                           "hosts nothing until it is activated.");
     cluster.nodes[2].reachable = false;
+    cluster.needs_every_voter = true;
     assert_row("node/n3", "waits: Node n3 doesn't answer | The others continue without it. If one more "
                           "fails, nothing can be changed.");
     cluster.disk_full = true;
@@ -781,6 +802,7 @@ int main(void)
         attention_test(kill_switch_is_held_until_its_reset_is_approved),
         attention_test(unprobed_worker_has_a_row),
         attention_test(stopped_restart_says_how_to_continue),
+        attention_test(members_warn_ahead_of_time),
         attention_test(cluster_says_what_stops_it),
         attention_test(split_brain_and_break_glass_are_rows),
         attention_test(issuer_without_keys_is_a_row),

@@ -48,6 +48,7 @@ spec:
   ports:
     - {name: api, port: 7101}
 ---
+# This counts only ready pods. Before you drain a machine, also run: autonomy cluster check --without POD
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: autonomy}

@@ -444,4 +444,5 @@ def test_two_copies_of_a_whole_cluster():
     wires.close()
 
 
-main(globals())
+if __name__ == "__main__":
+    main(globals())

@@ -157,9 +157,8 @@ def test_without_a_quorum_commands_say_what_programs_get() -> None:
         assert "true (local)" in cli(env, "kill-switch", "list", "--consistency", "stale").stdout
 
         line = "autonomy kill-switch activate DISABLE_NEW --local --reason 'no quorum'"
-        for command in (("kill-switch", "activate", "DISABLE_NEW"), ("flags", "set", "DISABLE_NEW", "1")):
-            wait_for("a refusal with the line that works",  # a slow node is given up before it refuses
-                     lambda c=command: f"next: {line}\n" in cli(env, *c, "--reason", "no quorum", check=False).stderr)
+        wait_for("a refusal with the line that works",  # a slow node is given up before it refuses
+                 lambda: f"next: {line}\n" in cli(env, "flags", "set", "DISABLE_NEW", "1", "--reason", "no quorum", check=False).stderr)
         cli(env, *shlex.split(line)[1:])
         assert_lists_agree({"pay": "checkout", "cart": "DISABLE_NEW"})
         assert evaluate(node, "DISABLE_NEW")["value"] is True

@@ -113,6 +113,27 @@ def test_local_switch_at_an_isolated_node_reaches_the_others():
             wait_for("the other node to obey", lambda: other.ask("GET", f"{SWITCH}/reach").json()["active"])
 
 
+def test_one_command_works_without_a_quorum():
+    with SickCluster() as cluster:
+        cluster.change("PUT", "/v1/kill-switches/FREEZE", {"artifacts": ["web"]})
+        cluster.wait_equal()
+        env = cli_env(cluster, AUTONOMY_TIMEOUT="12s")
+        for node in cluster.nodes:
+            node.wire.down()
+        wait_for("the loss", lambda: not any(node.status()["quorum"]["write_ready"] for node in cluster.nodes))
+        assert cli(env, "kill-switch", "activate", "FREEZE", "--reason", "test", "--timeout", "4s", check=False).returncode not in (0, 2)
+        assert not any(stored_acts(node) for node in cluster.nodes)
+        run = cli(env, *ACTIVATE, "--until", "1h", "--output", "json")
+        answer = json.loads(run.stdout)
+        assert (sorted(answer["obeyed_by"]), answer["majority"], answer["recorded"]) == (["n1", "n2", "n3"], True, False), answer
+        assert "--until was lost" in run.stderr, run
+        assert all(cart_at(node)["value"] is False for node in cluster.nodes)
+        for node in cluster.nodes[1:]:
+            node.kill()
+        run = cli(env, *ACTIVATE, check=False)
+        assert run.returncode == EXIT_UNKNOWN and "only, which is no majority" in run.stdout, run
+
+
 def test_hosts_leave_room_for_people():
     with with_api(Cluster(2), "connections: 80") as cluster:
         full, other = cluster.nodes

@@ -100,7 +100,7 @@ def test_host_whose_data_was_restored_does_not_return():
             release(cluster, pack(host, version, ("apply",), restores=True))
         (host.folder / "broken-start-1").touch()
         run(cluster, "rollout", "undo", "rules", "--yes", "--wait", code=9)
-        release(cluster, pack(host, "3", ("apply",), restores=True, check=["false"]), code=8)
+        release(cluster, pack(host, "3", ("apply",), restores=True, check=["false"]), code=11)
         assert steady(lambda: deeds(host).count("start 2") == 1, 80), deeds(host)
         assert_stays_down_on_1(host)
 

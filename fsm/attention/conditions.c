@@ -122,7 +122,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [NODE_DISK_LOW]         = {"disk_low", RANK_WAITS, false,
         "has little free disk space", "It stops storing changes when the disk is full."},
     [NODE_CERTIFICATE_ENDS] = {"certificate_ends", RANK_WAITS, false,
-        "has a tls.certificate that ends at {time}", "Replace the file; the node reads it within half a minute."},
+        "has a tls.certificate that expires at {time}", "Replace the file; the node reads it within half a minute."},
     [NODE_SETTING_DIFFERS]  = {"settings_differ", RANK_WAITS, false,
         "has another {names} than other nodes", "The cluster's behaviour depends on which node leads. Give all nodes the same value."},
     [CLUSTER_IS_COPY]       = {"copy", RANK_WAITS, false,

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/fleet.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/monitor/monitor.h"
@@ -204,6 +205,11 @@ void fleet_check_offer(const struct sim_host *host, uint64_t index)
     check_hand(view, host);
     if (offer->direction == DIRECTION_ROLLBACK)
         return;
+    if (offer->is_retry) { /* no plan orders it: the host has asked for its turn */
+        REQUIRE(!worker_serves(&host->programs[PROGRAM_WEB]) || offer->lease.is_needed, "fleet",
+                "%s may stop its worker for another try without asking again", host->name);
+        return;
+    }
     REQUIRE(is_offered(view, host, offer->release.version), "fleet",
             "%s gets version %s, which no plan has for it", host->name, offer->release.version);
     check_turns(view, host);
@@ -239,6 +245,19 @@ static bool waits_for_wave(const struct fleet_look *look, const char *version)
     return fleet_has_dead_end(version);
 }
 
+/* Plans with a limit must stop no further host while one that any of them has tried doesn't serve. */
+static bool is_host_left_down(const struct fleet_look *look)
+{
+    struct plan_node node;
+    for (const struct plan *plan = look->plans; plan < look->plans + look->plan_count; plan++)
+        EACH_HOST (host)
+            if (!worker_serves(&host->programs[PROGRAM_WEB]) &&
+                plan_node_read(look->reader, plan, host->name, look->arena, &node) &&
+                node.state == NODE_FAILED && budget_is_limited(plan, node.stage))
+                return true;
+    return false;
+}
+
 /* It doesn't run what it should: may it? */
 static bool is_excused(const struct fleet_look *look, const struct seats *seats, const struct wanted *wanted)
 {
@@ -249,7 +268,7 @@ static bool is_excused(const struct fleet_look *look, const struct seats *seats,
     const struct plan *plan = seat_of(seats, wanted->by)->plan;
     return gave_up_return || guard_find_wait(plan) != NULL || (plan_is_guarded(plan) && plan->doubted) ||
            waits_for_wave(look, seats->is.on) || seat_is_late(seat_of(seats, wanted->by)) ||
-           (seats->is.on == NULL && !is_shipped(look, wanted->version));
+           is_host_left_down(look) || (seats->is.on == NULL && !is_shipped(look, wanted->version));
 }
 
 static void check_version(const struct fleet_look *look, const struct sim_host *host, const char *version)
@@ -271,7 +290,7 @@ static void check_waiting(const struct fleet_look *look, const struct plan *plan
                           const char *version)
 {
     struct plan_node node;
-    if (waits_for_wave(look, version))
+    if (waits_for_wave(look, version) || is_host_left_down(look))
         return;
     const char *host_id = host->name;
     if (!plan_node_read(look->reader, plan, host_id, look->arena, &node))

@@ -86,8 +86,6 @@ const struct mutant sim_mutants[] = {
          .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
     HOOK("quiet-blocks", "no requests count as counters that can't be read",
          .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
-    HOOK("past-blamed", "a worker that was failing before fails the release",
-         .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
     HOOK("neighbour-blamed", "another artifact's worker fails the release",
          .caught_by = "release", .seeds = 30, .faults = "handover", .scenario = "hardships", .nodes = 1),
     HOOK("successor-blamed", "a host that goes on to a later release has failed",

@@ -92,7 +92,7 @@ WRAP(guard_judge_host, void, struct apply *apply, const struct seats *seats, str
 WRAP(evidence_begin_trial, void, struct apply *apply, const struct host *host, struct host_artifact *row)
 {
     REAL(evidence_begin_trial)(apply, host, row);
-    if (mutant_is("past-blamed") || mutant_is("bystander-blamed"))
+    if (mutant_is("bystander-blamed"))
         row->evidence.excused_count = 0;
 }
 

@@ -1,4 +1,5 @@
 /* A good release meets trouble that isn't its fault, and must complete. */
+#include "chaos/sim/whole/bad_day/bad_day.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
 #include "fsm/rollout/gates/guard.h"
@@ -23,22 +24,15 @@ static void get_no_requests(void)
     start_release(1);
 }
 
-static void set_unhealthy(enum sim_program_kind program, bool unhealthy)
-{
-    EACH_HOST (host)
-        program_set_unhealthy(&host->programs[program], unhealthy);
-}
-
 /* A database is down before the release, and for minutes after the canary has switched. */
 static void fail_beforehand(void)
 {
-    set_unhealthy(PROGRAM_WEB, true);
+    trouble_set_outage(OUTAGE_PROBES);
     world_run(5 * SECOND_MS);
     start_release(1);
-    AWAIT(fleet_count_running("1.1") == 1, MINUTE_MS, "release", "1.1 finds no canary");
-    set_unhealthy(PROGRAM_WEB, true);
+    AWAIT(count_tried(1) == 1, MINUTE_MS, "release", "1.1 finds no canary");
     world_run(3 * MINUTE_MS);
-    set_unhealthy(PROGRAM_WEB, false);
+    trouble_set_outage(OUTAGE_NONE);
 }
 
 static void break_other_program(void)
@@ -47,7 +41,8 @@ static void break_other_program(void)
         program_preinstall(&host->programs[PROGRAM_APP], "2.0");
     start_release(1);
     AWAIT(count_tried(1) == 1, MINUTE_MS, "release", "1.1 finds no canary");
-    set_unhealthy(PROGRAM_APP, true);
+    EACH_HOST (host)
+        program_set_unhealthy(&host->programs[PROGRAM_APP], true);
 }
 
 void play_hardships(void)

@@ -523,7 +523,7 @@ void slots_take(struct slots *self, struct seat *seat)
     seat->node.budget.had_no_stake =
         self->rules->excuses_sick_host && standing_last(&seats->host, seats->row) > STANDING_PARTLY_UP;
     seat->node.budget.was_crashing =
-        seats->level >= LEVEL_7 && standing_keeps_crashing(seats->row, self->apply->time_ms);
+        self->rules->notes_crashes && standing_keeps_crashing(seats->row, self->apply->time_ms);
     seat->node.budget.was_up = self->rules->watches_rates && is_up && plan_is_withdrawn(plan);
     seat->node.budget.failing =
         seat->node.budget.was_up ? standing_failing(&seats->host, seats->row) : FAILS_FEW;

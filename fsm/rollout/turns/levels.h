@@ -16,6 +16,7 @@ struct level_rules {
     bool lets_down_first;   /* hosts that are down go before the last one that serves, whatever the limit */
     bool knows_strangers;   /* artifacts that don't name each other hold each other up less */
     bool keeps_rescued;     /* hosts on their version, while the rollback's destination serves nowhere */
+    bool notes_crashes;     /* before a switch, also of a worker that is up at that moment */
     bool watches_rates;     /* of the first host of a rollback or a restart */
 };
 

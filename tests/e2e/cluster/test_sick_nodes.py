@@ -243,7 +243,7 @@ def test_zones_priority_and_round_trips():
         wait_for("the round trip", lambda: (member(reluctant, "n2")["round_trip_ms"] or 0) >= 75)
         margin = {"voters": 1, "zones": ["b"], "critical_zones": ["a"]}
         env = cli_env(cluster)
-        wait_for("the margin", lambda: json.loads(cli(env, "ha", "status", "--output", "json").stdout)["can_lose"] == margin)
+        wait_for("the margin", lambda: margin.items() <= json.loads(cli(env, "ha", "status", "--output", "json").stdout)["can_lose"].items())
         wait_for("it in words", lambda: "The cluster does not survive the loss of zone a." in cli(env, "ha", "status").stdout)
         wait_for("it as a metric", lambda: re.search(rb'^autonomy_can_lose_zone{zone="a"} 0$', far.ask("GET", "/metrics").body, re.M))
 

@@ -546,7 +546,7 @@ static void members_warn_ahead_of_time(void **state)
     assert_non_null(strstr(row_says(self, "disk/n2"), "Node n2 has little free disk space"));
     assert_non_null(strstr(row_says(self, "disk/n3"), "Node n3 has a full disk"));
     cluster.nodes[0].certificate_end_ms = 1800000000000;
-    assert_non_null(strstr(row_says(self, "certificate/n1"), "tls.certificate that ends at 2027-01-15"));
+    assert_non_null(strstr(row_says(self, "certificate/n1"), "tls.certificate that expires at 2027-01-15"));
     cluster.nodes[0].odd_setting = "audit.keep";
     assert_non_null(strstr(row_says(self, "settings/n1"), "has another audit.keep than other nodes"));
     cluster.nodes[1].clock_off_ms = -45000;

@@ -8,7 +8,7 @@
 
 struct expected_failure {
     const char *check;
-    uint32_t seeds; /* among so many bad days, one must fail it; choose enough for about ten. 0: none need */
+    uint64_t seeds; /* among so many bad days, one must fail it; choose enough for about ten. 0: none need */
     const char *how;
     bool is_current; /* it fails at the newest level and with current agents, too */
 };

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #define EACH_MEMBER(member, status, bits)                                                                    \
-    for (const struct consensus_member *member = (status)->members;                                          \
-         member < (status)->members + (status)->member_count; member++)                                      \
-        if ((member->bit & (bits)) != 0)
+    for (const struct consensus_member *(member) = (status)->members;                                        \
+         (member) < (status)->members + (status)->member_count; (member)++)                                  \
+        if (((member)->bit & (bits)) != 0)
 
 static uint32_t count_members(uint32_t bits)
 {

@@ -21,7 +21,7 @@
 #define DAY_MS    (24 * 60 * MINUTE_MS)
 #define LEEWAY_MS (15 * SECOND_MS)
 #define EACH_NODE(node)                                                                                      \
-    for (struct process *node = world.processes; node < world.processes + world.count; node++)
+    for (struct process * (node) = world.processes; (node) < world.processes + world.count; (node)++)
 
 static bool is_disk_full[WORLD_NODES_MAX];
 
@@ -121,7 +121,10 @@ static bool says_can_stop(const struct process *asked, const struct process *nod
 
 static bool has_cut_link(const struct process *node)
 {
-    return memchr(world.cut[node->number], true, world.count) != NULL;
+    EACH_NODE (other)
+        if (world.cut[node->number][other->number])
+            return true;
+    return false;
 }
 
 /* A refusal may be too careful if the leader can't hear a node. So may one among five, where changes can go on around a cut link. */

@@ -109,9 +109,9 @@ static bool has_room(const struct hearing *self)
 static struct turn judge_budget(const struct hearing *self)
 {
     const char *culprit = self->request->switching == 0 ? self->request->down_host : NULL;
-    return has_room(self) || (culprit != NULL && strcmp(culprit, self->request->host->host_id) == 0)
-               ? (struct turn){.verdict = TURN_GO}
-               : blame_host(TURN_WAIT, culprit);
+    if (has_room(self) || (culprit != NULL && strcmp(culprit, self->request->host->host_id) == 0))
+        return (struct turn){.verdict = TURN_GO};
+    return blame_host(TURN_WAIT, culprit);
 }
 
 static struct turn judge_partners(const struct hearing *self)
@@ -196,6 +196,7 @@ struct witness turn_find_witness(struct reader reader, const struct plan *plan, 
                                           .limit = limit,
                                           .despite_down_ms = plan->budget.despite_down_ms};
     /* A removal is meant to stop the last host. */
-    return strcmp(plan->artifact.version, HOST_NO_VERSION) == 0 ? (struct witness){.verdict = WITNESS_FOUND}
-                                                                : witness_find(&search, arena);
+    if (strcmp(plan->artifact.version, HOST_NO_VERSION) == 0)
+        return (struct witness){.verdict = WITNESS_FOUND};
+    return witness_find(&search, arena);
 }

@@ -120,9 +120,9 @@ WRAP(budget_allows_stop, bool, const struct plan *plan, uint64_t stage, const ch
 WRAP(witness_find, struct witness, const struct witness_search *search, struct arena *arena)
 {
     const bool is_plan = search->peers.restart == NULL;
-    return is_plan && (ignores_budget(search->peers.plan) || mutant_is("witness-unneeded"))
-               ? (struct witness){.verdict = WITNESS_FOUND}
-               : REAL(witness_find)(search, arena);
+    if (is_plan && (ignores_budget(search->peers.plan) || mutant_is("witness-unneeded")))
+        return (struct witness){.verdict = WITNESS_FOUND};
+    return REAL(witness_find)(search, arena);
 }
 
 WRAP(drain_turn_judge, struct drain_turn, struct apply *apply, const struct drain_request *request,
@@ -148,8 +148,9 @@ WRAP(guard_pass_over_host, void, const struct slots *slots, struct seat *seat)
 
 WRAP(rescue_find, struct rescue, const struct seats *seats, const char *installed, uint64_t attempt)
 {
-    return mutant_is("stranded-for-good") ? (struct rescue){.version = NULL}
-                                          : REAL(rescue_find)(seats, installed, attempt);
+    if (mutant_is("stranded-for-good"))
+        return (struct rescue){.version = NULL};
+    return REAL(rescue_find)(seats, installed, attempt);
 }
 
 WRAP(group_find_busy, const char *, struct reader reader, const char *artifact, uint64_t group,

@@ -55,6 +55,7 @@ struct consensus_member {
     char address[ADDRESS_BYTES_MAX];    /* of its wire, as the configuration has it */
     char reached_at[ADDRESS_BYTES_MAX]; /* where this node has a connection to it; "": it has none */
     bool connected;
+    bool has_rival;         /* a second process runs under its id; either may be the copy */
     uint64_t heard_ms;      /* ago; UINT64_MAX: never */
     uint64_t match_index;   /* on the leader: what it is known to have; else 0 */
     uint64_t applied_index; /* on the leader: what its state had when it last answered; else 0, but our own */

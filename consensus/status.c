@@ -27,6 +27,7 @@ static void member_status(const struct consensus *self, const struct configurati
         out->applied_index = self->applied_index;
         snprintf(out->reached_at, sizeof out->reached_at, "%s", self->advertise_address);
     } else if (peer != NULL) {
+        out->has_rival = self->wire != NULL && wire_peer_has_rival(self->wire, member->node_id);
         out->applied_index = out->match_index != 0 ? peer->applied_index : 0;
         out->clock_off_ms = peer->clock_ms != 0 ? peer->clock_ms - time.clock_ms : 0;
         out->health.is_disk_full |=

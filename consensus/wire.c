@@ -278,6 +278,11 @@ void wire_peer_forgive(struct wire *self, uint64_t node_id)
     wire_seen_forgive(&self->seen, node_id);
 }
 
+bool wire_peer_has_rival(const struct wire *self, uint64_t node_id)
+{
+    return wire_seen_has_rival(&self->seen, node_id, wire_now(self));
+}
+
 void wire_witness(const struct wire *self, struct detect_witness *out)
 {
     out->held_count = out->refused_count = 0;

@@ -108,6 +108,8 @@ void wire_dismiss(struct wire *self, bool (*is_gone)(void *context, uint64_t nod
 void wire_peer_holds(struct wire *self, uint64_t node_id, uint64_t index);
 /** After WIRE_PEER_BEHIND: nothing counts on what the copy has acknowledged, so the next attempt is admitted. */
 void wire_peer_forgive(struct wire *self, uint64_t node_id);
+/** Does a second process ask for its place? */
+bool wire_peer_has_rival(const struct wire *self, uint64_t node_id);
 /** Queues one frame of 1 .. FRAME_BYTES_MAX bytes. @return ERROR_UNAVAILABLE when not connected, ERROR_BUSY
  * when its queue is full; both are normal. */
 enum error_code wire_send(struct wire *self, uint64_t node_id, struct span payload);

@@ -127,6 +127,15 @@ enum wire_verdict wire_seen_judge(struct wire_seen *self, const struct wire_hell
     return verdict;
 }
 
+bool wire_seen_has_rival(const struct wire_seen *self, uint64_t node_id, uint64_t now_ms)
+{
+    for (const struct wire_seen_entry *entry = self->entries; entry < self->entries + WIRE_SEEN_MAX; entry++)
+        if (entry->node_id == node_id)
+            return entry->rival_ms != 0 && now_ms < entry->rival_ms + WIRE_RIVAL_MS &&
+                   entry->rival_nonce != entry->current.nonce;
+    return false;
+}
+
 void wire_seen_holds(struct wire_seen *self, uint64_t node_id, uint64_t index)
 {
     struct wire_seen_entry *entry = find(self, node_id);

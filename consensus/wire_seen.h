@@ -47,6 +47,8 @@ enum wire_verdict {
  * @param living  connections of that id that are open now */
 enum wire_verdict wire_seen_judge(struct wire_seen *self, const struct wire_hello *hello, uint32_t living,
                                   uint64_t now_ms);
+/** Was another process of this id refused a moment ago, and hasn't been admitted since? */
+bool wire_seen_has_rival(const struct wire_seen *self, uint64_t node_id, uint64_t now_ms);
 /** It has acknowledged everything up to `index`, and that is committed. */
 void wire_seen_holds(struct wire_seen *self, uint64_t node_id, uint64_t index);
 /** Nothing here counts any more on what was acknowledged in the place of the former process. */

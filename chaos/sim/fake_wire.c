@@ -406,6 +406,14 @@ static bool shake(struct wire *self, struct fake_place *peer)
     return true;
 }
 
+/* This network has one process for each id. */
+bool wire_peer_has_rival(const struct wire *self, uint64_t node_id)
+{
+    (void)self;
+    (void)node_id;
+    return false;
+}
+
 void wire_witness(const struct wire *self, struct detect_witness *out)
 {
     (void)self;

@@ -495,12 +495,27 @@ bool kill_switch_activate(struct apply *apply, const char *name, const char *rea
     return activate_until(apply, name, reason, 0);
 }
 
+/* A request may wait at a frozen node while its sender activates the switch locally, and somebody resets it. */
+static bool was_reset_since_request(struct apply *apply, const struct switch_activate *request)
+{
+    struct kill_switch self;
+    return apply->level >= LEVEL_7 &&
+           kill_switch_read(apply_reader(apply), request->name, apply->arena, &self) && !self.active &&
+           text_is_listed(self.acts, self.act_count,
+                          switch_make_act_id(apply->arena, apply->request_id, apply->principal, request->name,
+                                             request->reason));
+}
+
 static void activate_switch(struct apply *apply, const void *body)
 {
     const struct switch_activate *request = body;
     struct kill_switch self;
-    if (activate_until(apply, request->name, request->reason, request->until_ms) &&
-        kill_switch_find(apply, request->name, &self))
+    if (was_reset_since_request(apply, request))
+        apply_refuse(apply, RESULT_SWITCH_INACTIVE,
+                     "kill switch %s was reset after this request; activate it with a new request id",
+                     request->name);
+    else if (activate_until(apply, request->name, request->reason, request->until_ms) &&
+             kill_switch_find(apply, request->name, &self))
         kill_switch_answer(apply, &self);
 }
 

@@ -113,6 +113,10 @@ void kill_switch_turn_on(struct apply *apply, struct kill_switch *self, const ch
                          const char *reason);
 /** Since when a reset is on its way, at most: what is activated later, it doesn't end. */
 uint64_t kill_switch_asked_ms(const struct apply *apply, const struct switch_reset *request);
+#define SWITCH_ACT_ID_BYTES 16u
+/** The id that every node gives the activation of this request, with or without a quorum. */
+const char *switch_make_act_id(struct arena *arena, const char *request_id, const char *principal,
+                               const char *name, const char *reason);
 /** Does this activation still say more than the record? It doesn't once it is there, or without such a switch. */
 bool switch_local_counts(struct reader reader, const struct switch_local *act);
 /** {name, flags | prefix | all, description, active, version, activated_at, activated_by, reason, last_reset,

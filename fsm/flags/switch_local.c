@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/hash.h"
 #include "fsm/commands.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
@@ -32,6 +33,17 @@ static bool is_known(const struct kill_switch *self, const char *act_id)
         if (strcmp(self->acts[i], act_id) == 0)
             return true;
     return false;
+}
+
+const char *switch_make_act_id(struct arena *arena, const char *request_id, const char *principal,
+                               const char *name, const char *reason)
+{
+    uint8_t digest[DIGEST_BYTES];
+    char *act_id = arena_new(arena, 2 * SWITCH_ACT_ID_BYTES + 1);
+    const char *text = arena_printf(arena, "%s\n%s\n%s\n%s", request_id, principal, name, reason);
+    hash_once(text, strlen(text), digest);
+    hex_encode(digest, SWITCH_ACT_ID_BYTES, act_id);
+    return act_id;
 }
 
 bool switch_local_counts(struct reader reader, const struct switch_local *act)

@@ -578,6 +578,9 @@ static const struct field restart_order_fields[] = {
     SHAPE_TEXT("restart_id"),
     SHAPE_TEXT("name"),
     SHAPE_COUNT("healthy_seconds", .help = "how long the new worker has to run well"),
+    SHAPE_YES_NO("awaits_rate",
+                 .help = "if the old worker had requests, also wait for the new one's error rate",
+                 OR_LEFT_OUT),
     LEASE_SHAPES,
 };
 static const struct schema restart_order_shape = SHAPE("host restart order", restart_order_fields);

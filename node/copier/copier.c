@@ -35,7 +35,6 @@ struct copier {
     struct service_status status; /* as of this step */
     uint64_t progress_ms; /* when damage was found, or the last chunk arrived; 0: there is no damage */
     uint64_t sweep_ms;    /* when the next whole sweep is due */
-    uint64_t looked_index;
 };
 
 /* --- other nodes --- */
@@ -226,22 +225,19 @@ static uint64_t note_damage(struct copier *self, const struct bytes *needed)
 /* A state that is behind would take a needed file for an unused one. @return how long until the next look */
 static uint64_t look_at_files(struct copier *self)
 {
-    const uint64_t now_ms = clock_monotonic_ms(), index = self->status.consensus.applied_index;
+    const uint64_t now_ms = clock_monotonic_ms();
     const bool is_sweep = now_ms >= self->sweep_ms;
     struct error error = {0};
     struct view *view;
     struct bytes needed;
     if (self->status.freshness != NODE_CURRENT || !self->status.settled)
         return SWEEP_AGAIN_MS;
-    if (!is_sweep && index == self->looked_index && files_count_lacking(self->files) == 0)
-        return amount_min(LOOK_MS, self->sweep_ms - now_ms);
     if (service_view(self->service, &view, &error) != ERROR_OK)
         return SWEEP_AGAIN_MS;
     bytes_init(&needed, 0);
     view_needed_uploads(view, note_needed, &needed);
     const bool is_complete = view_result(view, &error) == ERROR_OK;
     service_view_close(self->service, view);
-    self->looked_index = index;
     if (is_complete && is_sweep)
         files_sweep(self->files, is_needed, &needed);
     if (is_complete)

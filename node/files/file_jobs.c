@@ -66,6 +66,18 @@ void file_jobs_catch_up(struct file_jobs *self, const struct file_id *id, uint64
     pthread_mutex_unlock(&self->lock);
 }
 
+uint64_t file_jobs_count_fetches(struct file_jobs *self)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    uint64_t count = 0;
+    pthread_mutex_lock(&self->lock);
+    for (const struct file_job *job = self->all; job < self->all + FILE_JOBS_MAX; job++)
+        count +=
+            job->kind == FILE_FETCH && job->until_ms > now_ms && (job->due_ms == 0 || job->total_bytes > 0);
+    pthread_mutex_unlock(&self->lock);
+    return count;
+}
+
 bool file_jobs_take(struct file_jobs *self, uint64_t until_ms, struct file_job *out)
 {
     bool is_taken = false;

@@ -39,6 +39,9 @@ struct file_job file_jobs_ask(struct file_jobs *self, const struct file_id *id, 
 void file_jobs_catch_up(struct file_jobs *self, const struct file_id *id, uint64_t total_bytes,
                         uint64_t wanted_bytes);
 
+/** Files that are being fetched, but for those that no other node turned out to have. */
+uint64_t file_jobs_count_fetches(struct file_jobs *self);
+
 /** Waits for the job that has been due longest. @return false: none was by then, or the jobs were stopped */
 bool file_jobs_take(struct file_jobs *self, uint64_t until_ms, struct file_job *out);
 /** Stores what a step has found out; an until_ms of 0 ends the job. @param has_received  keeps the job going, at once */

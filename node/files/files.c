@@ -401,7 +401,8 @@ void files_note_lacking(struct files *self, uint64_t count)
 
 uint64_t files_count_lacking(const struct files *self)
 {
-    return self->lacking;
+    /* An upload is announced here before any plan can need it, so also before the next look. */
+    return self->lacking > 0 ? self->lacking : file_jobs_count_fetches(files_jobs(self));
 }
 
 uint64_t files_count_repairs(const struct files *self)

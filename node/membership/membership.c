@@ -150,6 +150,8 @@ static enum error_code can_spare(const struct service *service, const struct vot
     return error_set(error, ERROR_BUSY,
                      stop.verdict == STOP_ENDS_CHANGES
                          ? "%s, so nothing could be changed without %s: fix that first, or use force"
+                     : stop.verdict == STOP_HELPS_A_COPY
+                         ? "%s, so changes may be lost without %s: stop the copy first, or use force"
                          : "%s, which may be lost without %s: wait for that with `autonomy wait settled "
                            "--nodes`, or use force",
                      flaw, step->name);

@@ -80,6 +80,15 @@ static uint32_t count_working(const struct consensus_status *status, uint32_t me
     }
 }
 
+static struct flaw find_rival(const struct consensus_status *status, uint32_t members)
+{
+    EACH_MEMBER (member, status, members)
+        if (member->has_rival)
+            return (struct flaw){"runs twice, perhaps from a copy of its disk", member->node_id,
+                                 .is_certain = true};
+    return (struct flaw){0};
+}
+
 struct flaw margin_find_flaw(const struct consensus_status *status, uint32_t members)
 {
     EACH_MEMBER (member, status, members)
@@ -94,6 +103,8 @@ struct flaw margin_find_flaw(const struct consensus_status *status, uint32_t mem
     EACH_MEMBER (member, status, members)
         EACH_MEMBER (other, status, members & member->health.unreached)
             return (struct flaw){"can't reach", member->node_id, other->node_id, true};
+    if (find_rival(status, members).text != NULL)
+        return find_rival(status, members);
     EACH_MEMBER (member, status, members & ~list_sound(status, members))
         return (struct flaw){"hasn't said how it is", member->node_id, .is_certain = false};
     return (struct flaw){0};
@@ -118,6 +129,8 @@ struct stop_judgement margin_judge_stop(const struct consensus_status *status, u
     struct flaw lack = {0};
     if (!status->quorum || count_working(status, staying) < needed)
         return (struct stop_judgement){STOP_ENDS_CHANGES, margin_find_flaw(status, staying)};
+    if (find_rival(status, voters).text != NULL)
+        return (struct stop_judgement){STOP_HELPS_A_COPY, find_rival(status, voters)};
     EACH_MEMBER (member, status, staying) {
         if (member->health.notes.lacking_archives == 0)
             continue;

@@ -12,6 +12,7 @@ enum stop_verdict {
     STOP_IS_SAFE,
     STOP_ENDS_CHANGES,   /* or this node can't tell */
     STOP_RISKS_ARCHIVES, /* changes would go on, but no majority has copied all uploaded archives yet */
+    STOP_HELPS_A_COPY,   /* a copy of a voter would take its place, or be needed for every change */
 };
 
 /** What is wrong with a voter, as in "n2 can't reach n3". */

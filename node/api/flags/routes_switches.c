@@ -2,7 +2,6 @@
 #include <jansson.h>
 #include <string.h>
 
-#include "base/hash.h"
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
@@ -22,7 +21,6 @@
 #include "node/http/stream.h"
 
 #define SWITCH_ARENA_BYTES (1024u * 1024u)
-#define ACT_ID_BYTES       16u
 #define STORED_LOOK_MS     20u /* between two looks at the deadline and the record */
 
 struct local_activation {
@@ -195,15 +193,13 @@ static void answer_when_stored(struct request *request)
  * switch again, so all of them give it the same id. For other clients, each request is an activation. */
 static const char *make_act_id(struct request *request, const struct local_activation *given)
 {
-    uint8_t digest[DIGEST_BYTES];
-    char *act_id = arena_new(&request->arena, 2 * ACT_ID_BYTES + 1);
-    const char *text = arena_printf(&request->arena, "%s\n%s\n%s\n%s", request->request_id,
-                                    request->principal, given->name, given->reason);
     if (request->source == AUDIT_CLI)
-        hash_once(text, strlen(text), digest);
-    else
-        random_bytes(digest, ACT_ID_BYTES);
-    hex_encode(digest, ACT_ID_BYTES, act_id);
+        return switch_make_act_id(&request->arena, request->request_id, request->principal, given->name,
+                                  given->reason);
+    uint8_t bytes[SWITCH_ACT_ID_BYTES];
+    char *act_id = arena_new(&request->arena, 2 * sizeof bytes + 1);
+    random_bytes(bytes, sizeof bytes);
+    hex_encode(bytes, sizeof bytes, act_id);
     return act_id;
 }
 

@@ -102,15 +102,20 @@ static void look_for_copy(struct request *request)
     struct files *files = server_files(request->server);
     struct error error = {0};
     struct file_state state;
-    if (question->total_bytes == 0)
+    if (question->total_bytes == 0) {
         answer_state(request, files_find(files, &question->id), (struct file_job){0});
-    else if (files_append(files, &question->id, question->total_bytes, 0, (struct span){0}, &state, &error) !=
-             ERROR_OK)
-        problem_error(request, &error);
-    else if (state.is_stored)
-        answer_state(request, state, (struct file_job){0});
+        return;
+    }
+    const enum error_code code =
+        files_append(files, &question->id, question->total_bytes, 0, (struct span){0}, &state, &error);
+    struct file_job job = {0};
+    if (code != ERROR_OK ||
+        !state.is_stored) /* also without room: the job shows that this node lacks the file */
+        job = file_jobs_ask(files_jobs(files), &question->id, FILE_FETCH);
+    if (code == ERROR_OK)
+        answer_state(request, state, job);
     else
-        answer_state(request, state, file_jobs_ask(files_jobs(files), &question->id, FILE_FETCH));
+        problem_error(request, &error);
 }
 
 static void find_copy(struct request *request)

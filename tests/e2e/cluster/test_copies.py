@@ -3,7 +3,7 @@ import contextlib
 import shutil
 import signal
 
-from harness import Cluster, main, wait_for
+from harness import Cluster, cli, cli_env, main, wait_for
 from cluster.test_split_brain import extra_node, found, look
 
 
@@ -59,6 +59,8 @@ def test_node_returns_after_a_copy_has_taken_its_place():
             wait_for("a change that the copy acknowledges", lambda: change_at(copy))
             away.start()
             found(leader, "cloned_node")
+            assert all("runs twice" in member["needed_because"] for member in leader.status()["members"])
+            assert f"{away.name} runs twice" in cli(cli_env(cluster, AUTONOMY_ORCHESTRATOR_URL=leader.url), "cluster", "quorum").stdout
         assert_whole(cluster)
 
 

@@ -73,6 +73,15 @@ def test_last_copies_of_an_archive_are_not_removed():
         assert refused.returncode == 1 and "n2 has yet to copy uploaded archives" in refused.stderr, refused
 
 
+def test_node_knows_at_once_that_it_lacks_a_new_archive():
+    with Cluster(1) as cluster:
+        new = cluster.grow("stay_standby: true\nfiles: {total_bytes: 1}\n")
+        env = cli_env(cluster, AUTONOMY_ORCHESTRATOR_URL=new.url, AUTONOMY_TIMEOUT="60s")
+        cli(env, "wait", "settled", "--nodes", new.name)
+        upload(cluster)
+        assert "has yet to copy" in cli(env, "wait", "settled", "--nodes", new.name, "--timeout", "2s", check=False).stderr
+
+
 def test_one_wrong_clock_moves_no_date_after_a_power_cut():
     with Cluster(3) as cluster:
         wrong, right, late = cluster.nodes

@@ -101,6 +101,17 @@ def test_request_at_a_frozen_leader_does_not_undo_the_reset():
         wait_for("the flag to be on", lambda: all(cart_at(node)["value"] is True for node in cluster.nodes))
 
 
+def test_late_request_does_not_undo_the_reset_of_its_local_activation():
+    with SickCluster() as cluster:
+        env, once = cli_env(cluster, AUTONOMY_TIMEOUT="30s"), (*ACTIVATE, "--request-id", "once")
+        node = cluster.nodes[0]
+        cli(env, *once, "--local")
+        wait_for("the record", lambda: "local" not in node.ask("GET", SWITCH).json())
+        cluster.change("POST", f"{SWITCH}/reset", RESET)
+        assert "was reset after this request" in cli(env, *once, check=False).stderr
+        assert not node.ask("GET", SWITCH).json()["active"]
+
+
 def test_local_switch_at_an_isolated_node_reaches_the_others():
     with contextlib.ExitStack() as stack:
         fleet = Fleet(stack, Cluster(3))

@@ -214,7 +214,7 @@ def test_the_first_screen_with_and_without_a_quorum():
         wait_for("the quorum to be lost", lambda: '"lost"' in run("cluster quorum --output json").stdout)
         assert "shop" in run(status).stdout
         assert all(run(command, check=False, timeout="1s").returncode for command in (undo_release, undo_flag)) and flag_value() is True
-        run(stop)
+        assert run(stop, check=False).returncode == 5, "one node of three is no majority"
         assert flag_value() is False
 
 

@@ -88,6 +88,8 @@ LET_GO = re.compile(r"/rollout(s|_rows)/([^/]+)/(updated_at|revert/(converged|en
 
 # Earlier releases named a withdrawn version as the destination of this rollback.
 CORRECTED = ["/rollouts/back-unused/revert/version was '1', and is None"]
+# Remedies now say what they cost or need, and print the same commands.
+COSTS = re.compile(", though [^:]*(?=: autonomy )|(?<=continue), once the cause is fixed")
 # Level 5 can do more with a rollback.
 ADDED = ["/rollouts/back-failed/actions was [], and is ['repeat', 'give_up']",
          "/rollouts/back-waits/actions was ['rollback'], and is ['rollback', 'pause']"]
@@ -115,6 +117,7 @@ def check(node: Node, release: pathlib.Path, *besides: str, migrated: bool = Fal
     was = read_answers(release)
     now = {**look(node), **(look_at_level_3(node) if "incidents" in was else {})}
     now["answers"] = {path: key_settings(ask(node, path)) for path in was["answers"]}
+    now = json.loads(COSTS.sub("", json.dumps(now)))
     found = list(differences({k: v for k, v in was.items() if k not in ("build", "node", "audit", "printed", "agents", *besides)}, now))
     found = [one for one in found if not (migrated and (one in ADDED or let_go(node, one))) and one not in CORRECTED]
     found = [one for one in found if not (restored and UNHEARD.fullmatch(one))]

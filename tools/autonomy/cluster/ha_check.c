@@ -25,7 +25,8 @@ static bool takes_changes(struct cli *cli, const json_t *status)
     return member_is(cli, json_object_get(status, "quorum"), "write_ready", "true");
 }
 
-/* The leader hears every member, and a follower may not. If it doesn't answer, the first node's view stands.
+/* The leader hears every member, and a follower may not. If it doesn't answer, this machine may have no way to it,
+ * so the first node is asked again: by now it knows whether the leader lives.
  * @param status  is replaced */
 static void prefer_leader(struct cli *cli, json_t **status)
 {
@@ -35,6 +36,10 @@ static void prefer_leader(struct cli *cli, json_t **status)
     if (member_is(cli, *status, "role", "leader") || url[0] == '\0')
         return;
     cluster_client_send_to(cli->client, url, "GET", STATUS_PATH, NULL, cli->client->timeout_ms, &answer);
+    if (answer.exit != CLI_DONE) {
+        cluster_answer_done(&answer);
+        cluster_client_send(cli->client, "GET", STATUS_PATH, NULL, &answer);
+    }
     if (json_equal(json_object_get(answer.json, "cluster_id"), json_object_get(*status, "cluster_id"))) {
         json_decref(*status);
         *status = json_incref(answer.json);

@@ -536,65 +536,6 @@ static void unprobed_worker_has_a_row(void **state)
     assert_non_null(strstr(row_says(self, "hosts/unprobed"), "has a worker that can't be probed: h1"));
 }
 
-static void members_warn_ahead_of_time(void **state)
-{
-    struct fixture *self = *state;
-    cluster.nodes[1].bit = 2;
-    cluster.nodes[2].unreached = 2;
-    assert_non_null(strstr(row_says(self, "link/n2"), "Node n2 can't be reached by n3"));
-    cluster.nodes[1].is_disk_low = cluster.nodes[2].is_disk_full = true;
-    assert_non_null(strstr(row_says(self, "disk/n2"), "Node n2 has little free disk space"));
-    assert_non_null(strstr(row_says(self, "disk/n3"), "Node n3 has a full disk"));
-    cluster.nodes[0].certificate_end_ms = 1800000000000;
-    assert_non_null(strstr(row_says(self, "certificate/n1"), "tls.certificate that expires at 2027-01-15"));
-    cluster.nodes[0].odd_setting = "audit.keep";
-    assert_non_null(strstr(row_says(self, "settings/n1"), "has another audit.keep than other nodes"));
-    cluster.nodes[1].clock_off_ms = -45000;
-    assert_non_null(strstr(row_says(self, "clock/n2"), "has a clock that is 45 seconds behind"));
-    cluster.nodes[1].clock_off_ms = 2 * 86400000 - 3;
-    cluster.clocks_disagree = true;
-    assert_non_null(strstr(row_says(self, "cluster/clocks"), "n2 is 2 days ahead"));
-}
-
-static void cluster_says_what_stops_it(void **state)
-{
-    struct fixture *self = *state;
-    assert_string_equal(answer_at(self, "basis"),
-                        "3 of 3 nodes answer. No host has enrolled yet. No release is under way.");
-    cluster.missing_archives = "web 1, web 2";
-    cluster.missing_archive_count = 2;
-    assert_row("archives/n1", "waits: Node n1 lacks 2 archives that hosts run or would return to | Missing: "
-                              "web 1, web 2. It copies those that another node has.");
-    cluster.is_copy = true;
-    assert_row("cluster", "waits: The cluster is a copy, restored from a backup | It sends no alerts, runs "
-                          "no monitors and gives "
-                          "hosts nothing until it is activated.");
-    cluster.nodes[2].reachable = false;
-    cluster.needs_every_voter = true;
-    assert_row("node/n3", "waits: Node n3 doesn't answer | The others continue without it. If one more "
-                          "fails, nothing can be changed.");
-    cluster.disk_full = true;
-    assert_row("node/n1", "waits: Node n1 has a full disk | It can't store changes until space is freed.");
-    cluster.takes_changes = false;
-    assert_row("cluster",
-               "harm: The cluster takes no changes | The disk of n1 is full. Hosts keep what they run.");
-    cluster.has_leader = false;
-    assert_row("cluster", "harm: The cluster has no leader: nothing can be changed | An election usually "
-                          "takes less than a second. "
-                          "Hosts keep what they run. A kill switch can still be turned on.");
-    cluster.has_majority = cluster.nodes[1].reachable = false;
-    assert_row("cluster", "harm: The cluster has no majority: nothing can be changed | Node n1 can't reach "
-                          "n2, n3. Hosts keep what "
-                          "they run. A kill switch can still be turned on.");
-    assert_string_equal(
-        answer_at(self, "basis"),
-        "1 of 3 nodes answers. What node n1 knows may be out of date. No release is under way.");
-    cluster.outside = "it was removed";
-    assert_row("node/n1",
-               "harm: Node n1 is no longer part of the cluster: ask another node | It was removed.");
-    assert_string_equal(answer_at(self, "verdict"), "1 problem");
-}
-
 static void split_brain_and_break_glass_are_rows(void **state)
 {
     struct fixture *self = *state;

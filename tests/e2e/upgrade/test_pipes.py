@@ -155,6 +155,8 @@ def compare_script(cluster: Cluster, script: str, chapters: dict[str, str]) -> s
             # Commands for kill switches ask each node past the proxy, and a node stops counting a host that it hasn't heard for a while.
             if not cluster.security and entry.startswith(("rollout plan create --plan-id p ", "kill-switch")):
                 wait_for("both hosts", lambda: report_hosts(cluster))
+            if entry == "monitor list":  # the leader starts it a moment after the plan
+                wait_for("the monitor", lambda: cluster.nodes[0].look("/v1/monitors/m"))
             line = re.sub(" R$", " --reason r", entry.lstrip("!")).replace("PROXY", proxy.url).replace("COPY", str(cluster.folder / "copy"))
             if "BACKUP" in line:
                 line = line.replace("BACKUP", json.loads(cli(cli_env(cluster), "backup", "list", "--output", "json").stdout)[0]["backup_id"])

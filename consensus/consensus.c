@@ -214,7 +214,7 @@ static bool is_given_up(const struct consensus *self, uint64_t node_id, enum wir
            (event == WIRE_PEER_ROLLED_BACK && (!self->contact.quorum || node_id == self->seen.leader_id));
 }
 
-/* A leader counts on what the copy has acknowledged. Its successor has all those entries, and counts anew. */
+/* The leader relies on the copy's acknowledgements. Its successor has those entries, and asks every member again. */
 static void readmit_peer(struct consensus *self, uint64_t node_id)
 {
     if (self->seen.role == CONSENSUS_LEADER)

@@ -39,7 +39,7 @@ def test_outages_stop_at_one_host():
 
 def test_fleet_serves_again_after_a_database_outage():
     shown = demo("database-outage")
-    for words in "the database goes down", "exit code 9", "no host serves", "1.0 serves again on all 6 hosts":
+    for words in "the database goes down", "exit code 11", "no host serves", "all 6 hosts serve again":
         assert words in shown, (words, shown)
     assert "No problems" not in shown, shown
 

@@ -6,8 +6,9 @@
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
-#define TRY_MS   300000u /* after which a try no longer holds up the others */
-#define WAYS_MAX (EVIDENCE_RAN_MAX + 1)
+#define TRY_MS    300000u /* after which a try no longer holds up the others */
+#define OUTAGE_MS 180000u /* the patience while the earlier version is down on all other hosts that run it */
+#define WAYS_MAX  (EVIDENCE_RAN_MAX + 1)
 
 /* --- which versions --- */
 
@@ -124,9 +125,9 @@ bool rescue_is_arrival(const struct plan *plan, const struct host_artifact *row)
 
 struct others {
     const struct plan *plan;
-    const char *destination;
+    const char *destination, *way;
     uint64_t now_ms;
-    bool has_arrival, has_try;
+    bool has_arrival, has_try, is_way_run, does_way_serve;
     uint64_t serving_ms; /* since when the plan's version has served the longest; 0: it serves nowhere */
 };
 
@@ -138,6 +139,10 @@ static bool look_at_peer(void *context, const struct host *host, const struct ho
     self->has_arrival |=
         rescue_is_arrival(self->plan, row) && version_same(row->evidence.ran[0], self->destination);
     self->has_try |= row->lease == LEASE_HELD && self->now_ms < row->lease_ms + TRY_MS;
+    if (version_same(host_last_status(row).version, self->way)) {
+        self->is_way_run = true;
+        self->does_way_serve |= row->evidence.healthy_ms != 0;
+    }
     if (version_same(row->told.version, self->plan->artifact.version))
         self->serving_ms = plan_earlier(self->serving_ms, row->evidence.healthy_ms);
     return !self->has_try;
@@ -147,12 +152,17 @@ enum rescue_verdict rescue_judge(struct reader reader, const struct rescue *resc
                                  uint64_t now_ms)
 {
     const struct plan *plan = rescue->plan;
-    struct others others = {
-        .plan = plan, .destination = host_last_status(seats->row).version, .now_ms = now_ms};
+    struct others others = {.plan = plan,
+                            .destination = host_last_status(seats->row).version,
+                            .way = rescue->version,
+                            .now_ms = now_ms};
     peers_visit(&(struct peers){.reader = reader, .host_id = seats->host.host_id, .plan = plan}, look_at_peer,
                 &others);
+    const bool is_outage =
+        rescue->is_older && !plan_is_withdrawn(plan) && others.is_way_run && !others.does_way_serve;
     const bool is_due = !others.has_try && now_ms >= others.serving_ms + RESCUE_PATIENCE_MS &&
                         seats_moment(reader, now_ms) >= plan->ended_ms + RESCUE_PATIENCE_MS &&
-                        standing_is_down_since(&seats->host, seats->row, now_ms - RESCUE_PATIENCE_MS);
+                        standing_is_down_since(&seats->host, seats->row,
+                                               now_ms - (is_outage ? OUTAGE_MS : RESCUE_PATIENCE_MS));
     return !is_due ? RESCUE_LATER : others.has_arrival || rescue->is_older ? RESCUE_ALONE : RESCUE_IN_DOUBT;
 }

@@ -74,6 +74,7 @@ static const struct field restart_changed_fields[] = {
     SHAPE_TEXT("artifact"),
     SHAPE_WORD("phase", restart_phase_names),
     SHAPE_TEXT("restart_id"),
+    SHAPE_TEXT("scope", .help = "of its environment, as KEY=VALUE", OR_LEFT_OUT),
 };
 const struct schema restart_changed_shape = SHAPE("restart changed", restart_changed_fields);
 
@@ -166,13 +167,18 @@ static const struct field flag_fields[] = {
     SHAPE_TEXT("change_reason", OR_NULL),
     SHAPE_ANY("definition", .help = "in the flagd format, of a flag that was imported", OR_LEFT_OUT),
     SHAPE_TEXT("staged_by", .help = "the plan that is changing it", OR_LEFT_OUT),
+    SHAPE_TEXT("environment", .help = "absent in production", OR_LEFT_OUT),
+    SHAPE_YES_NO("follows", .help = "that environment has no value of its own", OR_LEFT_OUT),
+    SHAPE_ANY("environments",
+              .help = "in production: `stored` and `staged_by` of the others that have either", OR_LEFT_OUT),
     SHAPE_SUPERSEDED,
 };
 const struct schema flag_shape = SHAPE("flag", flag_fields);
 static const struct field flag_page_fields[] = SHAPE_PAGE(flag_shape);
 const struct schema flag_page_shape = SHAPE("flag page", flag_page_fields);
 
-static const struct field change_fields[] = {SHAPE_TEXT("key"), SHAPE_ANY("value"), SHAPE_COUNT("version")};
+static const struct field change_fields[] = {SHAPE_TEXT("key"), SHAPE_TEXT("environment", OR_LEFT_OUT),
+                                             SHAPE_ANY("value"), SHAPE_COUNT("version")};
 static const struct schema change_shape = SHAPE("flag change", change_fields);
 static const struct field changes_fields[] = {SHAPE_LIST("changes", change_shape), SHAPE_SUPERSEDED};
 const struct schema flag_changes_shape = SHAPE("flag changes", changes_fields);

@@ -145,6 +145,7 @@ static const struct field plan_fields[] = {
     SHAPE_TEXT("detail", .help = "why, in whole sentences; may be empty"),
     SHAPE_TIME("since", .help = "when the condition began", OR_NULL),
     SHAPE_YES_NO("undo", .help = "users may be hurt, and a rollback would end that"),
+    SHAPE_TEXT("scope", .help = "the labels that all its stages ask for, as KEY=VALUE,...", OR_LEFT_OUT),
     SHAPE_YES_NO("undo_uninstalls",
                  .help = "of a plan that needs a person: a rollback would uninstall a host that serves",
                  OR_LEFT_OUT),

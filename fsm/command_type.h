@@ -53,6 +53,7 @@ enum command_previews {
     PREVIEWS_FLAG,
     PREVIEWS_FLAG_PLAINLY,
     PREVIEWS_MESSAGE, /* plainly, with the `message` of its answer */
+    PREVIEWS_HOST_LABELS,
     PREVIEWS_COUNT
 };
 

@@ -19,7 +19,9 @@
 #include "fsm/access/issuer.h"
 #include "fsm/access/roles.h"
 #include "fsm/flags/flag.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/fleet/host.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/preview/preview.h"
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/record/plan.h"
@@ -50,8 +52,10 @@ const struct rooms rooms = {
                .find_affected = roles_find_affected,
                .identify_account = account_identify,
                .covers_attachment = touch_covers_attachment},
-    .flags = {.key_is = flag_key_is, .is_switch_key = flag_is_switch_key},
-    .fleet = {.key_is = host_key_is, .count = host_count},
+    .flags = {.key_is = flag_key_is,
+              .is_switch_key = flag_is_switch_key,
+              .follow_environments = flag_environments_follow},
+    .fleet = {.key_is = host_key_is, .count = host_count, .follow_environments = restart_follow_environments},
     .preview = {.token = preview_token},
     .rollout = {.count = plan_count,
                 .end_staged_changes = flag_plans_follow_entry,

@@ -32,6 +32,7 @@ bool request_is_remembered(struct reader reader, struct arena *arena, const char
                            const char *request_id);
 
 struct attachment;
+struct environments;
 
 /** What the files of fsm/ itself ask of the rooms: they include no room's header, and commands.c says which functions
  * answer. */
@@ -52,11 +53,16 @@ struct rooms {
     struct {
         bool (*key_is)(struct span key); /* of a flag or a kill switch */
         bool (*is_switch_key)(struct span key);
+        /** Drops what removed environments leave behind. @return false after a refusal */
+        bool (*follow_environments)(struct apply *apply, const struct environments *before,
+                                    const struct environments *after);
     } flags;
     struct {
         bool (*key_is)(struct span key); /* of a host */
         /** Counts what there is, as fsm/tally.h wants it: everything was 0 before. */
         void (*count)(struct reader reader, uint64_t tally[TALLY_COUNT]);
+        bool (*follow_environments)(struct apply *apply, const struct environments *before,
+                                    const struct environments *after);
     } fleet;
     struct {
         /** The token that a preview of the command would give now. */

@@ -559,7 +559,7 @@ bool store_key_is_record(struct span key)
 
 bool store_key_is_member_or_label(struct span key)
 {
-    return *(const char *)key.data == 'b' || span_equal(key, span_of("mlabel", strlen("mlabel")));
+    return *(const char *)key.data == 'b' || span_equal(key, span_text("mlabel"));
 }
 
 void store_put(struct store *self, const struct store_key *key, struct span value)

@@ -20,7 +20,7 @@
  *   'h' host_id                          a host of the fleet: what it has, and what it should have
  *   'm' "maintenance/"  hosts that are drained, or on their way back: fleet/maintenance.h
  *   'm' "forgotten/", "leaving/", "listened"  hosts that have left, their timers, and the clock: fleet/host_leave.h
- *   'Z' artifact                         its newest restart on all hosts
+ *   'Z' artifact                         its newest restart; each environment has its own, by the scoped name
  *   'Q' artifact                         - (restarts that have a turn to give)
  *   'y' artifact                         which hosts are still to be compared with its plans; without a name, for how many
  *   'e' artifact \0 number(8)            hosts that wait for it
@@ -61,6 +61,9 @@
  *   'm' "freezes"                        struct freezes
  *   'm' "policy/" name                   struct policy
  *   'm' "staged"                         struct staging; with "/" and a plan_id, its struct staged_flags
+ *   'm' "environments"                   struct environments
+ *   'm' "value/" environment "/" key     a flag's value outside production: flags/flag_environment.h
+ *   'm' "labels/" host_id                the labels that an operator gave a host: fleet/host_labels.h
  *   'm' "undo/" key                      struct flag_undo
  *   'm' "withdrawn/" key                 digest(8) of the flag's last staged change that was rolled back
  *   'm' "drills" ...                     drills and probes: drill/drill.h, drill/counters.h

@@ -1,6 +1,7 @@
 /* Decides who sees what workers have printed, and takes it out of every record that a view reads for anyone else.
  *
- * A worker may print secrets, so its output is for those who could replace it on every host. */
+ * A worker may print secrets, so its output is for those who could replace it on that host. What isn't tied to one host is for
+ * those who could replace it everywhere. */
 #pragma once
 
 #include "fsm/access/limit.h"
@@ -19,7 +20,8 @@ struct audience {
 
 /** @param self  borrowed until the view is closed */
 void audience_attach(struct audience *self, struct view *view);
-/** @param artifact  NULL: it could be any */
-bool audience_sees_output(struct view *view, const char *artifact);
+/** @param artifact  NULL: it could be any  @param labels  that each host in question has */
+bool audience_sees_scope(struct view *view, const char *artifact, const struct field_pair *labels,
+                         size_t count);
 /** Two views with the same text show the same, so they may share an answer. */
 const char *audience_describe(struct view *view, struct arena *arena);

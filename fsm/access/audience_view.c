@@ -8,6 +8,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/fleet/restart_record.h"
 #include "fsm/permissions.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 
 /* --- who --- */
@@ -29,10 +30,12 @@ static const struct audience *read_audience(struct view *view)
     return self;
 }
 
-bool audience_sees_output(struct view *view, const char *artifact)
+bool audience_sees_scope(struct view *view, const char *artifact, const struct field_pair *labels,
+                         size_t count)
 {
     const struct audience *self = read_audience(view);
-    return self->sees_all || (artifact != NULL && limits_cover_rollout(&self->limits, artifact, NULL, 0));
+    return self->sees_all ||
+           (artifact != NULL && limits_cover_rollout(&self->limits, artifact, labels, count));
 }
 
 const char *audience_describe(struct view *view, struct arena *arena)
@@ -54,11 +57,13 @@ struct screening {
     struct view *view;
     const char *artifact;
     struct arena *arena;
+    struct field_pair *labels; /* that the hosts of the record have */
+    size_t label_count;
 };
 
 static void choose_text(const struct screening *self, const char **text, const char *cause)
 {
-    if (cause != *text && !audience_sees_output(self->view, self->artifact))
+    if (cause != *text && !audience_sees_scope(self->view, self->artifact, self->labels, self->label_count))
         *text = cause;
 }
 
@@ -101,6 +106,8 @@ static void screen_fields(const struct screening *self, const struct schema *sch
 
 static void screen_host(struct screening *self, struct host *host)
 {
+    self->labels = host->labels;
+    self->label_count = host->label_count;
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_told *told = &host->artifacts[i].told;
         self->artifact = told->name;
@@ -142,6 +149,7 @@ static void screen_plan(struct screening *self, struct plan *plan)
 {
     const char *recorded = output_remove(plan->guard.harm, self->arena);
     self->artifact = plan->artifact.name;
+    self->label_count = plan->stage_count > 0 ? plan_find_scope(plan, self->arena, &self->labels) : 0;
     plan->guard.harm = complete_harm(self, plan);
     if (recorded != NULL && plan->last_reason != NULL && strcmp(recorded, plan->last_reason) == 0)
         plan->last_reason = plan->guard.harm;
@@ -154,9 +162,11 @@ static void screen_plan(struct screening *self, struct plan *plan)
 static void screen_record(struct view *view, const struct schema *schema, void *record, const char *artifact,
                           struct arena *arena)
 {
-    struct screening self = {view, artifact, arena};
-    if (schema == &restart_schema)
-        self.artifact = ((struct restart *)record)->request.artifact;
+    struct screening self = {.view = view, .artifact = artifact, .arena = arena};
+    if (schema == &restart_schema) {
+        const struct restart_request *request = &((struct restart *)record)->request;
+        self = (struct screening){view, request->artifact, arena, request->labels, request->label_count};
+    }
     if (schema == &host_schema)
         screen_host(&self, record);
     else if (schema == &plan_schema)

@@ -1,4 +1,5 @@
 #include "fsm/access/limit.h"
+#include "base/levels.h"
 
 #include <string.h>
 
@@ -29,20 +30,22 @@ static const char *labels_fault(const char *labels)
     }
 }
 
-const char *limit_fault(const char *text)
+const char *limit_fault(const char *text, uint32_t level)
 {
     const char *rollout = of_kind(text, ROLLOUT), *name = rollout ? rollout : of_kind(text, FLAG);
     if (name == NULL)
         return "a limit begins with rollout: or flag:";
     if (strlen(text) > LIMIT_BYTES_MAX)
         return "a limit has 256 bytes at most";
-    const size_t length = rollout ? strcspn(name, "@") : strlen(name);
+    const size_t length = rollout || level >= LEVEL_7 ? strcspn(name, "@") : strlen(name);
     if (length == 0)
         return "it names nothing; * stands for every name";
     if (memchr(name, '*', length - 1) != NULL)
         return "a * can only end a name";
     if (rollout && strcspn(name, ",: ") < length)
         return "it names one artifact; give several limits for several";
+    if (rollout == NULL && strchr(name + length, ',') != NULL)
+        return "a flag's limit names one environment, such as flag:*@env=staging";
     return name[length] == '@' ? labels_fault(name + length + 1) : NULL;
 }
 
@@ -77,6 +80,40 @@ static bool has_label(const char *wanted, const struct field_pair *labels, size_
             pattern_matches(value, strcspn(value, ","), labels[i].value))
             return true;
     return false;
+}
+
+/* @return "KEY=VALUE" of a limit on flags; NULL: it is another limit, or names no environment */
+static const char *find_environment(const char *limit)
+{
+    const char *at = of_kind(limit, FLAG) != NULL ? strchr(limit, '@') : NULL;
+    return at != NULL && labels_fault(at + 1) == NULL ? at + 1 : NULL;
+}
+
+bool limits_cover_value(const struct limits *self, const char *key, const struct field_pair *environment)
+{
+    for (size_t i = 0; i < self->count && environment != NULL; i++) {
+        const char *pattern = of_kind(self->texts[i], FLAG), *label = find_environment(self->texts[i]);
+        if (label != NULL && pattern_matches(pattern, strcspn(pattern, "@"), key) &&
+            has_label(label, environment, 1))
+            return true;
+    }
+    return limits_cover_flag(self, key);
+}
+
+bool limits_find_environment(const struct limits *self, struct arena *arena, struct field_pair *out)
+{
+    const char *found = NULL;
+    for (size_t i = 0; i < self->count; i++) {
+        const char *label = find_environment(self->texts[i]);
+        if (of_kind(self->texts[i], FLAG) == NULL)
+            continue;
+        if (label == NULL || (found != NULL && strcmp(found, label) != 0))
+            return false;
+        found = label;
+    }
+    if (found != NULL)
+        *out = (struct field_pair){arena_text(arena, found, strcspn(found, "=")), strchr(found, '=') + 1};
+    return found != NULL;
 }
 
 bool limits_cover_rollout(const struct limits *self, const char *artifact, const struct field_pair *labels,

@@ -1,5 +1,5 @@
-/* Limits narrow a role to parts: "flag:NAME", "rollout:ARTIFACT" and "rollout:ARTIFACT@KEY=VALUE,KEY=VALUE". A name may end
- * with *. Limits add up: each thing that a change touches must be covered by one of them, whole. What is neither a flag nor
+/* Limits narrow a role to parts: "flag:NAME", "flag:NAME@KEY=VALUE" for its values in one environment, "rollout:ARTIFACT"
+ * and "rollout:ARTIFACT@KEY=VALUE,KEY=VALUE". A name may end with *. Limits add up: each thing that a change touches must be covered by one of them, whole. What is neither a flag nor
  * a rollout is covered by none. */
 #pragma once
 
@@ -18,8 +18,13 @@ struct limits {
 /** @param pattern  its first `length` bytes: a name, or a beginning and * */
 bool pattern_matches(const char *pattern, size_t length, const char *name);
 /** @return what is wrong with it; NULL: nothing */
-const char *limit_fault(const char *text);
+const char *limit_fault(const char *text, uint32_t level);
+/** Its definition, and its value everywhere. */
 bool limits_cover_flag(const struct limits *self, const char *key);
+/** @param environment  its label; NULL: none are declared */
+bool limits_cover_value(const struct limits *self, const char *key, const struct field_pair *environment);
+/** The environment that all its limits on flags name. @return false: there is no such one */
+bool limits_find_environment(const struct limits *self, struct arena *arena, struct field_pair *out);
 /** All flags whose keys begin so, whichever there will be. */
 bool limits_cover_prefix(const struct limits *self, const char *prefix);
 /** @param labels  that each host which is meant has */

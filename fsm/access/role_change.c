@@ -174,7 +174,7 @@ static bool check_request(struct apply *apply, const struct role_change *body, b
     if (body->only_count > 0 && !(ROLE_BIT(body->role) & ROLES_OF_PARTS))
         return apply_refuse_field(apply, "only", "limits go with the roles operator, approver and client");
     for (size_t i = 0; i < body->only_count; i++) {
-        const char *fault = limit_fault(body->only[i]);
+        const char *fault = limit_fault(body->only[i], apply->level);
         if (fault == NULL && body->role == ROLE_CLIENT && strncmp(body->only[i], "flag:", 5) != 0)
             fault = "a client only evaluates flags";
         if (fault != NULL)

@@ -7,6 +7,7 @@
 #include "fsm/access/limit.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
+#include "fsm/environment.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/host.h"
@@ -14,6 +15,7 @@
 #include "fsm/incident/incident.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/flag_release.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/rollback/rollback.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -48,9 +50,30 @@ static const char *flag_beyond(const struct touch *self, const char *key)
                                                 : arena_printf(self->arena, "this changes the flag %s", key);
 }
 
+/* @param name  scoped */
+static const char *value_beyond(const struct touch *self, const char *name)
+{
+    const struct environments all = environments_read(self->reader, self->arena);
+    const char *key = environment_strip(name, self->arena), *suffix = environment_suffix(name);
+    if (all.count == 0 || flag_is_read_by_cluster(key))
+        return flag_beyond(self, key);
+    const struct field_pair environment = {all.label, suffix != NULL ? suffix : all.names[PRODUCTION]};
+    return limits_cover_value(self->limits, key, &environment)
+               ? NULL
+               : arena_printf(self->arena, "this changes the flag %s in %s", key, environment.value);
+}
+
+static const char *name_in_scope(const struct touch *self, const char *key)
+{
+    return environment_name_in_body(self->reader, key, self->type->schema, self->body, self->arena);
+}
+
+/* A command without a scope changes what all environments share. */
 static const char *one_flag(const struct touch *self)
 {
-    return flag_beyond(self, text_of(self, "key"));
+    const char *key = text_of(self, "key");
+    return schema_field(self->type->schema, "scope") != NULL ? value_beyond(self, name_in_scope(self, key))
+                                                             : flag_beyond(self, key);
 }
 
 static const char *set_flags(const struct touch *self)
@@ -58,7 +81,7 @@ static const char *set_flags(const struct touch *self)
     const struct flags_set *body = self->body;
     const char *beyond = NULL;
     for (size_t i = 0; i < body->change_count && beyond == NULL; i++)
-        beyond = flag_beyond(self, body->changes[i].key);
+        beyond = value_beyond(self, name_in_scope(self, body->changes[i].key));
     return beyond;
 }
 
@@ -75,22 +98,25 @@ static const char *flags_beyond(const struct touch *self, const char *const *key
 {
     const char *beyond = NULL;
     for (size_t i = 0; i < count && beyond == NULL; i++)
-        beyond = flag_beyond(self, keys[i]);
+        beyond = value_beyond(self, keys[i]);
     return beyond;
 }
 
 static const char *released_flags(const struct touch *self)
 {
-    const char *beyond = NULL;
-    for (size_t i = 0; flag_release_key(self->body, i) != NULL && beyond == NULL; i++)
-        beyond = flag_beyond(self, flag_release_key(self->body, i));
+    const struct flags_release *body = self->body;
+    const char *beyond = NULL, *key;
+    for (size_t i = 0; (key = flag_release_key(body, i)) != NULL && beyond == NULL; i++)
+        beyond =
+            i < body->change_count ? value_beyond(self, name_in_scope(self, key)) : flag_beyond(self, key);
     return beyond;
 }
 
 static const char *undone_flags(const struct touch *self)
 {
     const char **keys = NULL;
-    const size_t count = flag_undo_find_keys(self->reader, text_of(self, "key"), self->arena, &keys);
+    const size_t count =
+        flag_undo_find_keys(self->reader, name_in_scope(self, text_of(self, "key")), self->arena, &keys);
     return count > 0 ? flags_beyond(self, keys, count) : one_flag(self);
 }
 
@@ -234,12 +260,22 @@ static const char *one_plan(const struct touch *self)
     return others_beyond(self, plan_ids, count, plan.budget.undo);
 }
 
+static bool is_outside_production(const struct touch *self, const struct plan_create *body)
+{
+    struct plan plan = {.stages = arena_new(self->arena, (body->stage_count + 1) * sizeof *plan.stages),
+                        .stage_count = body->stage_count};
+    const struct environments all = environments_read(self->reader, self->arena);
+    for (size_t i = 0; i < body->stage_count; i++)
+        plan.stages[i].spec = body->stages[i];
+    return plan_environment(&all, &plan) != PRODUCTION;
+}
+
 /** A monitor that rolls back activates a kill switch. The one that is named like the artifact is there for that. */
 static const char *monitor_beyond(const struct touch *self, const struct plan_create *body)
 {
     struct monitor_settings settings = {0};
     struct error error = {0};
-    if (!monitor_is_given(body->monitor) ||
+    if (!monitor_is_given(body->monitor) || is_outside_production(self, body) ||
         monitor_settings_read(body->monitor, self->arena, &settings, &error) != ERROR_OK ||
         (body->guard.prove_seconds != 0 && settings.kill_switch == NULL))
         return NULL;
@@ -276,16 +312,18 @@ static const char *rolled_back(const struct touch *self)
 
 static const char *restart_beyond(const struct touch *self, const struct restart_request *request)
 {
-    const struct plan_target target = {.labels = request->labels, .label_count = request->label_count};
+    struct host host = {.labels = request->labels, .label_count = request->label_count};
+    if (request->host_id != NULL)
+        (void)host_read(self->reader, request->host_id, self->arena, &host);
+    const struct plan_target target = {.labels = host.labels, .label_count = host.label_count};
     return target_beyond(self, request->artifact, &target, "this restart", "this restart");
 }
 
 static const char *one_restart(const struct touch *self)
 {
     struct restart found;
-    return restart_read(self->reader, text_of(self, "artifact"), self->arena, &found)
-               ? restart_beyond(self, &found.request)
-               : NULL;
+    return restart_find(self->reader, self->body, self->arena, &found) ? restart_beyond(self, &found.request)
+                                                                       : NULL;
 }
 
 static const char *one_artifact(const struct touch *self)
@@ -310,10 +348,11 @@ static const char *new_restart(const struct touch *self)
 {
     const struct restart_request *body = self->body;
     const char *beyond = restart_beyond(self, body);
-    struct restart before;
-    if (beyond == NULL && restart_read(self->reader, body->artifact, self->arena, &before) &&
-        before.phase == RESTART_STOPPED && restart_beyond(self, &before.request) != NULL)
-        return "this would replace a stopped restart of other hosts";
+    const struct restart_request request = restart_complete(self->reader, body, self->arena);
+    const struct restarts before = restart_find_rivals(self->reader, &request, self->arena);
+    for (uint32_t i = 0; i < before.count && beyond == NULL; i++)
+        if (before.all[i].phase == RESTART_STOPPED && restart_beyond(self, &before.all[i].request) != NULL)
+            return "this would replace a stopped restart of other hosts";
     return beyond;
 }
 

@@ -189,6 +189,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "{is|are} in maintenance: {names}", "{why}"},
     [HOSTS_PINNED]          = {"pinned", RANK_HELD, false,
         "{is|are} pinned: {names}", "{why}"},
+    [HOSTS_LEFTOVER]        = {"leftover", RANK_HELD, false,
+        "{runs|run} a service that no release covers any more: {names}", "{why}"},
     [HOSTS_TOO_OLD]         = {"old_agent", RANK_HELD, false,
         "{has|have} an agent older than 0.4.0: {names}", "Flags with needs, such as {by}, keep their safe values there."},
     [DRILL_IS_RUNNING]      = {"drill", RANK_HELD, false,

@@ -3,6 +3,7 @@
 
 #include "fsm/attention/attention.h"
 #include "fsm/attention/suspects.h"
+#include "fsm/environment.h"
 
 struct plan;
 struct plan_node;
@@ -96,6 +97,7 @@ enum condition {
     RELEASE_FROZEN,
     HOSTS_MAINTENANCE,
     HOSTS_PINNED,
+    HOSTS_LEFTOVER,
     HOSTS_TOO_OLD,
     DRILL_IS_RUNNING,
 
@@ -126,6 +128,7 @@ struct finding {
     enum condition condition;
     const char *id, *subject;
     const char *artifact; /* that it is about; of hosts, the first one's. NULL: none */
+    uint32_t environment; /* of that release, or of those hosts */
     uint64_t since_ms;    /* 0: not known */
     uint64_t count;       /* {count}, {hosts}; it chooses in {one|many} */
     uint64_t total;       /* {of}: "2 of 5 hosts" */
@@ -242,6 +245,8 @@ const char *release_say_proof(struct view *view, const struct plan *plan, uint64
 
 /* --- release_actions.c, release_view.c --- */
 
+/** "shop 1.2 for env=staging". */
+const char *release_name(const struct plan *plan, struct arena *arena);
 /** Would a rollback move none of its hosts? False if there are too many to check. */
 bool release_would_stay(struct reader reader, const struct plan *plan, struct arena *arena);
 /** Has the plan completed, so that such a rollback wouldn't even stop it? */
@@ -291,7 +296,7 @@ const char *fleet_name_suspects(struct view *view, struct attention_time *time, 
 /* --- restart_conditions.c --- */
 
 #define RESTART_STOP_PURPOSE "keep further hosts from restarting"
-/** @param artifact  may be NULL  @return the command that stops its restart; NULL: none is running */
+/** @param artifact  a scoped name, or NULL  @return the command that stops its restart; NULL: none is running */
 const char *restart_spell_stop(struct view *view, const char *artifact, struct arena *arena);
 void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 

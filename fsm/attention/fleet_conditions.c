@@ -11,6 +11,7 @@
 #include "fsm/attention/suspects.h"
 #include "fsm/flags/flag.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_labels.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
@@ -78,20 +79,30 @@ struct fleet_survey {
     struct view *view;
     struct reader reader;
     struct attention_time *time;
+    finding_fn *found;
+    void *context;
     struct arena arena; /* a few names and one reason for each trouble */
-    struct trouble silent, crashing, unwell, drained, lacking, changed, foreign, relay, twins, pinned,
-        too_old;
-    struct trouble one_node, flags_unwritten, ahead, adopted, failing, flaky, unprobed, maintenance;
+    struct trouble silent, changed, foreign, relay, twins, pinned, too_old, leftover;
+    struct trouble one_node, flags_unwritten, ahead, adopted, maintenance;
+    struct environments environments;
+    struct sick_workers {
+        struct trouble crashing, unwell, drained, lacking, failing, flaky, unprobed;
+        uint64_t total; /* hosts in that environment */
+    } * sick[ENVIRONMENTS_MAX];
+    uint32_t environment; /* of the host in hand */
     bool counts_services; /* one of them may serve nowhere, although no host is sick */
     struct name_table artifacts;
     struct service {
         struct serving_counts counts;
+        uint32_t environment;
         const char *host_id, *why; /* the first host that is late */
         uint64_t since_ms;
     } * services[NAME_SLOTS];
     uint64_t total, unconfirmed, late;
-    uint32_t vain_lookups;    /* in plans, for hosts that rightly have no version */
-    uint32_t adopted_lookups; /* likewise, for adopted hosts */
+    uint32_t vain_lookups;     /* in plans, for hosts that rightly have no version */
+    uint32_t adopted_lookups;  /* likewise, for adopted hosts */
+    uint32_t leftover_lookups; /* and for hosts that were given labels */
+    bool has_given_labels;
 };
 
 /* A host counts once. @return whether it is the first with this trouble */
@@ -119,22 +130,22 @@ static const char *quote_row(struct fleet_survey *self, const struct host *host,
                       &self->arena);
 }
 
-static struct trouble *choose_trouble(struct fleet_survey *self, const struct verdict *verdict)
+static struct trouble *choose_trouble(struct sick_workers *sick, const struct verdict *verdict)
 {
     if (verdict->state == SERVING_ERRORS)
-        return verdict->is_minor ? &self->flaky : &self->failing;
+        return verdict->is_minor ? &sick->flaky : &sick->failing;
     if (verdict->state == SERVING_UNKNOWN)
-        return &self->unprobed;
+        return &sick->unprobed;
     if (verdict->keeps_exiting)
-        return &self->crashing;
-    return host_last_status(verdict->row).owes_undrain ? &self->drained : &self->unwell;
+        return &sick->crashing;
+    return host_last_status(verdict->row).owes_undrain ? &sick->drained : &sick->unwell;
 }
 
 static void count_sick_worker(struct fleet_survey *self, const struct host *host,
                               const struct verdict *verdict, struct arena *arena)
 {
     const struct host_artifact *row = verdict->row;
-    struct trouble *trouble = choose_trouble(self, verdict);
+    struct trouble *trouble = choose_trouble(self->sick[self->environment], verdict);
     struct finding *finding = &trouble->finding;
     const char *output;
     if (trouble->suspects != NULL && trouble->last_host != self->total && !verdict_is_undated(verdict))
@@ -149,20 +160,24 @@ static void count_sick_worker(struct fleet_survey *self, const struct host *host
                   verdict->keeps_exiting && row->told.restarts != 0 /* no count comes during a download */
                       ? arena_printf(arena, "it has ended %s", words_count(row->told.restarts, "time", arena))
                       : verdict_explain(verdict, arena, &output));
-    if (trouble == &self->drained)
+    if (trouble == &self->sick[self->environment]->drained)
         finding->remedies[finding->remedy_count++] =
             arena_printf(&self->arena, "see why the hook fails: autonomy fleet describe %s", host->host_id);
 }
 
 static void count_in_service(struct fleet_survey *self, const struct host *host,
-                             const struct host_artifact *row, const struct verdict *verdict)
+                             const struct host_artifact *row, const struct verdict *verdict,
+                             struct arena *arena)
 {
-    const uint32_t slot = name_table_add(&self->artifacts, row->told.name, &self->arena);
+    const uint32_t slot = name_table_add(
+        &self->artifacts, environment_qualify(&self->environments, self->environment, row->told.name, arena),
+        &self->arena);
     if (slot == NAME_SLOTS)
         return;
     if (self->services[slot] == NULL)
         self->services[slot] = arena_new(&self->arena, sizeof(struct service));
     struct service *service = self->services[slot];
+    service->environment = self->environment;
     serving_count(&service->counts, verdict);
     if (!verdict->is_late || service->host_id != NULL)
         return;
@@ -176,10 +191,11 @@ static void survey_artifact(struct fleet_survey *self, const struct host *host,
 {
     const struct verdict verdict = serving_judge(self->view, host, row, self->time);
     if ((verdict.state != SERVING_ABSENT || verdict.is_in_maintenance) && self->counts_services)
-        count_in_service(self, host, row, &verdict);
+        count_in_service(self, host, row, &verdict, arena);
     self->late += verdict.is_late && !verdict.is_by_reader;
     const bool has_other_row =
-        verdict.is_secondary && (row->told.files || self->lacking.last_host == self->total);
+        verdict.is_secondary &&
+        (row->told.files || self->sick[self->environment]->lacking.last_host == self->total);
     if (verdict_is_sick(&verdict) && !has_other_row)
         count_sick_worker(self, host, &verdict, arena);
     if (row->told.changed_ms != 0 && time_is_before(self->time, row->told.changed_ms + CHANGE_STAYS_MS) &&
@@ -189,13 +205,14 @@ static void survey_artifact(struct fleet_survey *self, const struct host *host,
 
 static void name_stalled_service(struct fleet_survey *self)
 {
-    for (uint32_t slot = 0; slot < NAME_SLOTS && self->unwell.finding.count == 0; slot++) {
+    for (uint32_t slot = 0; slot < NAME_SLOTS; slot++) {
         const struct service *service = self->services[slot];
-        if (service == NULL || !serving_is_stalled(&service->counts))
+        struct trouble *unwell = service != NULL ? &self->sick[service->environment]->unwell : NULL;
+        if (unwell == NULL || unwell->finding.count > 0 || !serving_is_stalled(&service->counts))
             continue;
-        (void)count_host(self, &self->unwell, &(struct host){.host_id = service->host_id}, service->since_ms);
-        self->unwell.finding.why = service->why;
-        self->unwell.finding.artifact = self->artifacts.names[slot];
+        (void)count_host(self, unwell, &(struct host){.host_id = service->host_id}, service->since_ms);
+        unwell->finding.why = service->why;
+        unwell->finding.artifact = environment_strip(self->artifacts.names[slot], &self->arena);
     }
 }
 
@@ -221,10 +238,11 @@ static void survey_installed(struct fleet_survey *self, const struct host *host,
             self->vain_lookups++;
             continue;
         }
-        if (count_host(self, &self->lacking, host, store_wall_ms(reader_meta(self->reader), row->since_ms))) {
-            self->lacking.finding.why =
+        struct trouble *lacking = &self->sick[self->environment]->lacking;
+        if (count_host(self, lacking, host, store_wall_ms(reader_meta(self->reader), row->since_ms))) {
+            lacking->finding.why =
                 quote_row(self, host, row, row->told.failed ? row->told.detail : "a rollback uninstalled it");
-            self->lacking.finding.by = arena_printf(&self->arena, "%s", wish.released_by);
+            lacking->finding.by = arena_printf(&self->arena, "%s", wish.released_by);
         }
         return;
     }
@@ -287,6 +305,28 @@ static void survey_adopted(struct fleet_survey *self, const struct host *host, s
     }
 }
 
+static void survey_leftovers(struct fleet_survey *self, const struct host *host, struct arena *arena)
+{
+    const struct store_key key = host_labels_key(host->host_id);
+    if (!self->has_given_labels || self->leftover_lookups >= SAMPLE_HOSTS || !reader_has(self->reader, &key))
+        return;
+    for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
+         row++) {
+        struct finding *finding = &self->leftover.finding;
+        const char *labels = NULL;
+        self->leftover_lookups++;
+        if (!host_version_is_known(host_status(host, row).version) || host_name_is_staged(row->told.name) ||
+            !plan_leaves_host(self->reader, host, row->told.name, &labels, arena) ||
+            !count_host(self, &self->leftover, host, 0))
+            continue;
+        finding->why = quote_row(self, host, row, "it gets no further release or rollback");
+        if (labels != NULL)
+            finding->remedies[finding->remedy_count++] = arena_printf(
+                &self->arena, "uninstall it: autonomy release --remove %s --labels %s --reason REASON",
+                row->told.name, shell_word(labels, arena));
+    }
+}
+
 static void survey_maintenance(struct fleet_survey *self, const struct host *host, struct arena *arena)
 {
     const struct host_maintenance *own = &host->maintenance;
@@ -306,11 +346,12 @@ static void survey_maintenance(struct fleet_survey *self, const struct host *hos
         host->host_id);
 }
 
-/* @return an artifact whose hosts are all in maintenance; NULL: none */
+/* @return an artifact whose hosts in production are all in maintenance; NULL: none */
 static const char *find_deserted_service(const struct fleet_survey *self)
 {
     for (uint32_t slot = 0; slot < NAME_SLOTS; slot++)
-        if (self->services[slot] != NULL && self->services[slot]->counts.total == 0)
+        if (self->services[slot] != NULL && self->services[slot]->counts.total == 0 &&
+            self->services[slot]->environment == PRODUCTION)
             return self->artifacts.names[slot];
     return NULL;
 }
@@ -321,6 +362,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     struct fleet_survey *self = context;
     const uint64_t silent_ms = serving_silent_ms(self->view, host);
     self->total++;
+    self->environment = environment_of_labels(&self->environments, host->labels, host->label_count);
+    self->sick[self->environment]->total++;
     if (maintenance_has_begun(host)) {
         if (host->followed != NULL)
             survey_ahead(self, host);
@@ -337,6 +380,7 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     for (size_t i = 0; i < host->artifact_count; i++)
         survey_artifact(self, host, &host->artifacts[i], arena);
     survey_relay(self, host);
+    survey_leftovers(self, host, arena);
     if (!host_composes_flags(host))
         (void)count_host(self, &self->too_old, host, 0);
     if (host->lacks_second)
@@ -372,31 +416,64 @@ static void add_remedies(struct fleet_survey *self, struct trouble *trouble)
     host_remedies_list(&trouble->remedies, &self->arena, finding->remedies, &finding->remedy_count);
 }
 
-static void report_trouble(struct fleet_survey *self, struct trouble *trouble, enum condition condition,
-                           finding_fn *found, void *context)
+/* @param hosts  among which it was found */
+static void report_among(struct fleet_survey *self, struct trouble *trouble, enum condition condition,
+                         uint64_t hosts, const char *place)
 {
     struct finding *finding = &trouble->finding;
     if (finding->count == 0)
         return;
     finding->condition = condition;
-    finding->id = arena_printf(&self->arena, "hosts/%s", condition_rule(condition)->name);
-    finding->subject = words_of(finding->count, self->total, "host", &self->arena);
+    finding->id = environment_qualify(&self->environments, finding->environment,
+                                      arena_printf(&self->arena, "hosts/%s", condition_rule(condition)->name),
+                                      &self->arena);
+    finding->subject =
+        arena_printf(&self->arena, "%s%s", words_of(finding->count, hosts, "host", &self->arena), place);
     finding->names = words_names(trouble->names, finding->count, &self->arena);
     if (trouble->suspects != NULL)
-        finding->suspicion = suspects_name(trouble->suspects, self->total);
+        finding->suspicion = suspects_name(trouble->suspects, hosts);
     add_remedies(self, trouble);
-    found(context, finding);
+    self->found(self->context, finding);
+}
+
+static void report_trouble(struct fleet_survey *self, struct trouble *trouble, enum condition condition)
+{
+    report_among(self, trouble, condition, self->total, "");
+}
+
+static void report_sick_workers(struct fleet_survey *self, uint32_t environment)
+{
+    struct sick_workers *sick = self->sick[environment];
+    const struct {
+        struct trouble *trouble;
+        enum condition condition;
+    } kinds[] = {{&sick->crashing, HOSTS_CRASHING}, {&sick->unwell, HOSTS_UNWELL},
+                 {&sick->failing, HOSTS_FAILING},   {&sick->flaky, HOSTS_FLAKY},
+                 {&sick->unprobed, HOSTS_UNPROBED}, {&sick->drained, HOSTS_DRAINED},
+                 {&sick->lacking, HOSTS_LACKING}};
+    const char *place = self->environments.count == 0
+                            ? ""
+                            : arena_printf(&self->arena, " in %s", self->environments.names[environment]);
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        kinds[i].trouble->finding.environment = environment;
+        report_among(self, kinds[i].trouble, kinds[i].condition, sick->total, place);
+    }
 }
 
 static void survey_fleet(struct fleet_survey *self, struct view *view, uint64_t hosts_max)
 {
-    const struct store_key drained = maintenance_key("");
+    const struct store_key drained = maintenance_key(""), labelled = host_labels_key("");
     self->counts_services = reader_meta(self->reader)->tally[TALLY_HOSTS_CHANGING] > 0 ||
                             reader_has_prefix(self->reader, &drained);
     arena_init(&self->arena, HOST_ARENA_BYTES);
-    self->crashing.suspects = suspects_new(view, &self->arena);
-    self->failing.suspects = suspects_new(view, &self->arena);
-    self->unwell.suspects = suspects_new(view, &self->arena);
+    self->environments = environments_read(self->reader, &self->arena);
+    self->has_given_labels = reader_has_prefix(self->reader, &labelled);
+    for (uint32_t i = PRODUCTION; i == PRODUCTION || i < self->environments.count; i++) {
+        struct sick_workers *sick = self->sick[i] = arena_new(&self->arena, sizeof *sick);
+        sick->crashing.suspects = suspects_new(view, &self->arena);
+        sick->failing.suspects = suspects_new(view, &self->arena);
+        sick->unwell.suspects = suspects_new(view, &self->arena);
+    }
     walk_hosts((struct host_walk){
         .view = view, .visit = survey_host, .context = self, .shows_staged = true, .hosts_left = hosts_max});
 }
@@ -405,7 +482,8 @@ const char *fleet_name_suspects(struct view *view, struct attention_time *time, 
 {
     struct fleet_survey self = {.view = view, .reader = view_reader(view), .time = time};
     survey_fleet(&self, view, SAMPLE_HOSTS);
-    const char *text = suspects_name(self.crashing.suspects, self.total).text;
+    const char *text =
+        suspects_name(self.sick[PRODUCTION]->crashing.suspects, self.sick[PRODUCTION]->total).text;
     text = text != NULL ? arena_printf(arena, "%s", text) : NULL;
     arena_done(&self.arena);
     return text;
@@ -421,33 +499,30 @@ static void name_needy_flag(void *context, const struct flag *flag)
 struct fleet_counts fleet_find(struct view *view, struct attention_time *time, finding_fn *found,
                                void *context)
 {
-    struct fleet_survey self = {.view = view, .reader = view_reader(view), .time = time};
+    struct fleet_survey self = {
+        .view = view, .reader = view_reader(view), .time = time, .found = found, .context = context};
     survey_fleet(&self, view, UINT64_MAX);
     name_stalled_service(&self);
     if (self.too_old.finding.count > 0)
         flag_each_with_needs(self.reader, name_needy_flag, &self);
     if (self.too_old.finding.by != NULL)
-        report_trouble(&self, &self.too_old, HOSTS_TOO_OLD, found, context);
-    report_trouble(&self, &self.silent, HOSTS_SILENT, found, context);
-    report_trouble(&self, &self.crashing, HOSTS_CRASHING, found, context);
-    report_trouble(&self, &self.unwell, HOSTS_UNWELL, found, context);
-    report_trouble(&self, &self.failing, HOSTS_FAILING, found, context);
-    report_trouble(&self, &self.flaky, HOSTS_FLAKY, found, context);
-    report_trouble(&self, &self.unprobed, HOSTS_UNPROBED, found, context);
-    report_trouble(&self, &self.drained, HOSTS_DRAINED, found, context);
-    report_trouble(&self, &self.lacking, HOSTS_LACKING, found, context);
-    report_trouble(&self, &self.flags_unwritten, HOSTS_FLAGS_UNWRITTEN, found, context);
-    report_trouble(&self, &self.one_node, HOSTS_ONE_NODE, found, context);
-    report_trouble(&self, &self.changed, HOSTS_CHANGED, found, context);
-    report_trouble(&self, &self.foreign, HOSTS_FOREIGN, found, context);
-    report_trouble(&self, &self.ahead, HOSTS_AHEAD, found, context);
-    report_trouble(&self, &self.adopted, HOSTS_ADOPTED, found, context);
-    report_trouble(&self, &self.relay, HOSTS_RELAY, found, context);
-    report_trouble(&self, &self.twins, HOSTS_TWINS, found, context);
+        report_trouble(&self, &self.too_old, HOSTS_TOO_OLD);
+    report_trouble(&self, &self.silent, HOSTS_SILENT);
+    for (uint32_t i = 0; i < ENVIRONMENTS_MAX && self.sick[i] != NULL; i++)
+        report_sick_workers(&self, i);
+    report_trouble(&self, &self.flags_unwritten, HOSTS_FLAGS_UNWRITTEN);
+    report_trouble(&self, &self.one_node, HOSTS_ONE_NODE);
+    report_trouble(&self, &self.changed, HOSTS_CHANGED);
+    report_trouble(&self, &self.foreign, HOSTS_FOREIGN);
+    report_trouble(&self, &self.ahead, HOSTS_AHEAD);
+    report_trouble(&self, &self.adopted, HOSTS_ADOPTED);
+    report_trouble(&self, &self.relay, HOSTS_RELAY);
+    report_trouble(&self, &self.twins, HOSTS_TWINS);
     self.maintenance.finding.by = find_deserted_service(&self);
     report_trouble(&self, &self.maintenance,
-                   self.maintenance.finding.by != NULL ? HOSTS_ALL_OUT : HOSTS_MAINTENANCE, found, context);
-    report_trouble(&self, &self.pinned, HOSTS_PINNED, found, context);
+                   self.maintenance.finding.by != NULL ? HOSTS_ALL_OUT : HOSTS_MAINTENANCE);
+    report_trouble(&self, &self.pinned, HOSTS_PINNED);
+    report_trouble(&self, &self.leftover, HOSTS_LEFTOVER);
     arena_done(&self.arena);
     return (struct fleet_counts){.total = self.total,
                                  .silent = self.silent.finding.count,

@@ -10,6 +10,7 @@
 #include "fsm/attention/hosts_view.h"
 #include "fsm/attention/serving.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
 
@@ -22,6 +23,7 @@ struct census {
     struct view *view;
     struct attention_time *time;
     const struct fleet_filter *filter;
+    struct environments environments;
     json_t *items[TILE_COUNT]; /* the first of each state after the cursor */
     json_t *all, *groups, *labels, *versions, *agents;
     json_t *running; /* ids of active and paused plans */
@@ -89,9 +91,20 @@ static const char *find_agent(const struct host *host)
     return text_given(host->agent_version) ? host->agent_version : "unknown";
 }
 
-static bool matches_filter(const struct fleet_filter *filter, const struct host *host, struct arena *arena)
+static bool is_in_scope(const struct fleet_filter *filter, const struct environments *environments,
+                        const struct host *host, struct arena *arena)
 {
-    bool is_found = page_finds(&filter->page, span_text(host->host_id)), has_label = filter->label == NULL;
+    struct field_pair *scope;
+    size_t count;
+    return plan_labels_split(filter->label, arena, &scope, &count) &&
+           environment_scope_has(environments, scope, count, host->labels, host->label_count);
+}
+
+static bool matches_filter(const struct fleet_filter *filter, const struct environments *environments,
+                           const struct host *host, struct arena *arena)
+{
+    bool is_found = page_finds(&filter->page, span_text(host->host_id)),
+         has_label = filter->label == NULL || is_in_scope(filter, environments, host, arena);
     bool has_version = filter->artifact == NULL && filter->version == NULL;
     is_found = is_found || text_same(filter->page.find, arena_printf(arena, "agent:%s", find_agent(host)));
     for (size_t i = 0; i < host->label_count && !(is_found && has_label); i++) {
@@ -154,7 +167,8 @@ static void count_host(void *context, const struct host *host, struct arena *are
     for (size_t i = 0; i < host->artifact_count; i++)
         if (find_version(&host->artifacts[i]) != NULL)
             count_value(self->versions, host->artifacts[i].told.name, find_version(&host->artifacts[i]));
-    if ((filter->state != TILE_COUNT && filter->state != tile) || !matches_filter(filter, host, arena))
+    if ((filter->state != TILE_COUNT && filter->state != tile) ||
+        !matches_filter(filter, &self->environments, host, arena))
         return;
     self->matching++;
     add_to_group(self, host, tile);
@@ -231,7 +245,11 @@ enum error_code view_fleet(struct view *view, const struct fleet_filter *filter,
         const struct store_key prefix = plan_phase_key(phase, "");
         view_scan(view, &prefix, false, note_running, self.running);
     }
+    struct arena arena;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    self.environments = environments_read(view_reader(view), &arena);
     fleet_each_with_flags(view, count_host, &self);
+    arena_done(&arena);
     json_t *json = json_pack("{s:I, s:o, s:o, s:o, s:I, s:o}", "total", (json_int_t)self.total, "counts",
                              self.all, "labels", self.labels, "versions", self.versions, "matching",
                              (json_int_t)self.matching, "groups", groups_json(&self));

@@ -2,9 +2,10 @@
 
 #include "fsm/attention/notice.h"
 #include "fsm/commands.h"
+#include "fsm/environment.h"
 
 static const struct field outage_fields[] = {
-    ROW(outage, artifact, FIELD_NAME, .required = true),
+    ROW(outage, artifact, FIELD_TEXT, .required = true, .max = SCOPED_NAME_BYTES_MAX),
     ROW(outage, hosts, FIELD_U64, .max = UINT32_MAX),
     ROW(outage, is_total, FIELD_BOOL),
     ROW(outage, plan_id, FIELD_NAME),

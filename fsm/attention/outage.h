@@ -1,4 +1,4 @@
-/* Outages: all that is wrong with one artifact's workers, as one alert and one more at its end. Since level 5.
+/* Outages: all that is wrong with one artifact's workers in one environment, as one alert and one more at its end. Since level 5.
  *
  * They are compared and committed together with the notices (notice.h). A notice that an outage covers is still recorded, and marked.
  * No record has a worker's output, because more people may read the trail than may read that.
@@ -17,10 +17,10 @@ struct apply;
 struct finding;
 
 struct outage {
-    const char *artifact;
-    uint64_t hosts;      /* that it affects; 0 in a command: it is over */
-    bool is_total;       /* no worker is healthy */
-    const char *plan_id; /* that its alert has named; NULL: none */
+    const char *artifact; /* a scoped name */
+    uint64_t hosts;       /* that it affects; 0 in a command: it is over */
+    bool is_total;        /* no worker is healthy */
+    const char *plan_id;  /* that its alert has named; NULL: none */
     const char *text, *detail, *remedy;
     const char *host_id; /* the sickest */
 

@@ -26,7 +26,8 @@ struct outage_search {
     struct view *view;
     struct attention_time *time;
     struct arena *arena;
-    struct name_table artifacts;
+    struct environments environments;
+    struct name_table artifacts; /* scoped names */
     struct artifact_state states[NAME_SLOTS];
     bool has_counted, has_missed; /* the hosts; a sick one, for lack of room */
 };
@@ -37,29 +38,27 @@ static struct artifact_state *find_state(struct outage_search *self, const char 
     return slot == NAME_SLOTS ? NULL : &self->states[slot];
 }
 
-static bool awaits_rate(struct view *view, const char *artifact, const char *version)
+static bool awaits_rate(struct view *view, const char *artifact, const char *version, uint32_t environment)
 {
-    const struct pulse pulse = pulses_find(view_pulses(view), artifact);
-    for (size_t i = 0; i < pulse.version_count; i++)
-        if (version_same(pulse.versions[i].version, version))
-            return pulse_awaits_rate(&pulse.versions[i]);
-    return false;
+    const struct pulse_version heard = pulses_find_version(view_pulses(view), artifact, version, environment);
+    return pulse_awaits_rate(&heard);
 }
 
 static void count_host(void *context, const struct host *host, struct arena *arena)
 {
     struct outage_search *self = context;
-    (void)arena;
+    const uint32_t environment = environment_of_labels(&self->environments, host->labels, host->label_count);
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
         const struct verdict verdict = serving_judge(self->view, host, row, self->time);
-        struct artifact_state *state = find_state(self, row->told.name);
+        struct artifact_state *state =
+            find_state(self, environment_qualify(&self->environments, environment, row->told.name, arena));
         self->has_missed |= verdict_is_harm(&verdict) && state == NULL;
         if (state == NULL)
             continue;
         serving_count(&state->counts, &verdict);
         state->awaits_rate |= state->recorded.hosts > 0 && verdict.state == SERVING_YES &&
-                              awaits_rate(self->view, row->told.name, verdict.version);
+                              awaits_rate(self->view, row->told.name, verdict.version, environment);
         if (version_same(state->recorded.host_id, host->host_id)) {
             state->has_named_host = verdict.state != SERVING_YES;
             state->is_named_host_changing = verdict.state == SERVING_CHANGING;
@@ -102,6 +101,7 @@ struct outage_search *outage_search_new(struct view *view, struct attention_time
     self->view = view;
     self->time = time;
     self->arena = arena;
+    self->environments = environments_read(view_reader(view), arena);
     view_scan(view, &all, false, read_outage, self);
     return self;
 }
@@ -162,7 +162,8 @@ bool outage_search_add(struct outage_search *self, const struct finding *finding
     static const char release_head[] = "rollout/";
     if (finding->artifact == NULL || condition_rule(finding->condition)->rank != RANK_HARM)
         return false;
-    struct artifact_state *state = find_state(self, finding->artifact);
+    struct artifact_state *state = find_state(
+        self, environment_qualify(&self->environments, finding->environment, finding->artifact, self->arena));
     if (state == NULL)
         return false;
     if (strncmp(finding->id, release_head, strlen(release_head)) == 0)
@@ -198,10 +199,11 @@ static const char *say_cause(const struct service_survey *survey, const struct a
 }
 
 /* A command is useless in part, so one that is too long is left to `status`. */
-static const char *say_remedy(const struct service_survey *survey)
+static const char *say_remedy(const struct service_survey *survey, const char *name)
 {
     const struct advice advice = service_advise(survey);
-    const char *look = arena_printf(survey->arena, "See `autonomy status %s`.", survey->question->artifact);
+    const char *look = arena_printf(survey->arena, "See `autonomy status %s`.",
+                                    environment_spell(view_reader(survey->view), name, survey->arena));
     const char *both = advice.command == NULL ? look
                                               : arena_printf(survey->arena, "%s To %s: `%s`.", look,
                                                              advice.purpose, advice.command);
@@ -223,7 +225,7 @@ static void describe_outage(const struct outage_search *self, const struct artif
         keep_text(self, arena_printf(&arena, "%s %s", outage->artifact, service_say_health(survey)));
     if (outage->is_worse) {
         outage->detail = keep_text(self, say_cause(survey, state));
-        outage->remedy = keep_text(self, say_remedy(survey));
+        outage->remedy = keep_text(self, say_remedy(survey, outage->artifact));
         outage->host_id = keep_text(self, survey->sick[0].host_id);
         outage->plan_id =
             state->plan_id != NULL ? state->plan_id : keep_text(self, survey->suspicion.plan_id);
@@ -290,8 +292,15 @@ struct outage_changes outage_search_finish(struct outage_search *self,
         struct outage change;
         if (!find_change(state, artifact, &change) || change.is_worse != (i < NAME_SLOTS))
             continue;
-        const struct service_question question = {
-            .artifact = artifact, .now_ms = self->time->now_ms, .cluster = cluster};
+        const struct environments *all = &self->environments;
+        const char *suffix = environment_suffix(artifact);
+        const struct field_pair label = {all->label,
+                                         suffix != NULL || all->count == 0 ? suffix : all->names[PRODUCTION]};
+        const struct service_question question = {.artifact = environment_strip(artifact, self->arena),
+                                                  .labels = &label,
+                                                  .label_count = all->count > 0,
+                                                  .now_ms = self->time->now_ms,
+                                                  .cluster = cluster};
         if (change.is_worse || (change.hosts == 0 && !change.awaits_rate))
             describe_outage(self, state, &question, &change);
         changes.items[changes.count++] = change;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "fsm/attention/name_table.h"
 #include "fsm/rollout/health/monitor_rule.h"
 #include "fsm/rollout/wanted/wanted.h"
@@ -66,6 +67,25 @@ struct pulse pulses_find(const struct pulses *self, const char *artifact)
     return pulse != NULL ? *pulse : (struct pulse){0};
 }
 
+struct pulse_version pulses_find_version(const struct pulses *self, const char *artifact, const char *version,
+                                         uint32_t environment)
+{
+    const struct pulse pulse = pulses_find(self, artifact);
+    struct pulse_version sum = {0};
+    for (size_t i = 0; i < pulse.version_count; i++) {
+        const struct pulse_version *each = &pulse.versions[i];
+        if (!text_same(each->version, version) ||
+            (environment != ENVIRONMENTS_MAX && environment != each->environment))
+            continue;
+        sum.version = each->version;
+        sum.unmeasured = text_given(sum.unmeasured) ? sum.unmeasured : each->unmeasured;
+        sum.counts |= each->counts;
+        sum.has_rate |= each->has_rate;
+        usage_extend(&sum.usage, &each->usage);
+    }
+    return sum;
+}
+
 const struct pulse_worker *pulses_find_worker(const struct pulses *self, const char *artifact,
                                               const char *host_id, const char *version)
 {
@@ -111,6 +131,7 @@ static const struct field version_fields[] = {
     ROW(pulse_version, counts, FIELD_BOOL),
     ROW(pulse_version, has_rate, FIELD_BOOL),
     ROW(pulse_version, usage, FIELD_STRUCT, .schema = &usage_schema),
+    ROW(pulse_version, environment, FIELD_U64, .omit_empty = true, .level = LEVEL_7),
 };
 static const struct schema version_schema = SCHEMA("pulse version", struct pulse_version, version_fields);
 

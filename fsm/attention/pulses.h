@@ -4,12 +4,14 @@
 #pragma once
 
 #include "base/schema/schema.h"
+#include "fsm/environment.h"
 #include "fsm/rollout/health/usage.h"
 #include "fsm/view_pulses.h"
 
-#define PULSE_VERSIONS_MAX 8u    /* of one artifact */
-#define PULSE_WORKERS_MAX  200u  /* of one artifact that fail requests; as many again that are down */
-#define PULSE_UNHEARD_MAX  2000u /* hosts */
+#define PULSE_VERSIONS_EACH 8u /* of one artifact in one environment */
+#define PULSE_VERSIONS_MAX  (PULSE_VERSIONS_EACH * ENVIRONMENTS_MAX)
+#define PULSE_WORKERS_MAX   200u  /* of one artifact that fail requests; as many again that are down */
+#define PULSE_UNHEARD_MAX   2000u /* hosts */
 
 struct pulse_version {
     const char *version;
@@ -17,6 +19,7 @@ struct pulse_version {
     bool counts;
     bool has_rate; /* some worker's reports span enough time for one */
     struct usage usage;
+    uint64_t environment;
 };
 
 /** See serving_rate_errors(). */
@@ -73,6 +76,9 @@ void pulses_finish(struct pulses *self);
 /* In these, `self` may be NULL. */
 /** @return an empty one if nothing was heard */
 struct pulse pulses_find(const struct pulses *self, const char *artifact);
+/** @param environment  ENVIRONMENTS_MAX: the sum of all  @return one without `version` if nothing was heard */
+struct pulse_version pulses_find_version(const struct pulses *self, const char *artifact, const char *version,
+                                         uint32_t environment);
 /** @return NULL: no worker of this version is listed for the host */
 const struct pulse_worker *pulses_find_worker(const struct pulses *self, const char *artifact,
                                               const char *host_id, const char *version);

@@ -33,13 +33,16 @@ bool release_has_no_way_back(struct reader reader, const struct plan *plan, stru
 static bool follows_restart(struct reader reader, const struct plan *plan, uint64_t since_ms,
                             struct arena *arena)
 {
-    struct restart restart;
-    if (plan->phase != PLAN_COMPLETED || !restart_read(reader, plan->artifact.name, arena, &restart))
-        return false;
-    const uint64_t started_ms = store_wall_ms(reader_meta(reader), restart.started_ms);
-    return plan->ended_ms < started_ms && started_ms <= since_ms &&
-           since_ms <= started_ms + SUSPECT_BEFORE_MS &&
-           budget_meets_labels(plan, restart.request.labels, restart.request.label_count);
+    const struct restarts found = restart_read_all(reader, plan->artifact.name, arena);
+    for (const struct restart *each = found.all;
+         plan->phase == PLAN_COMPLETED && each < found.all + found.count; each++) {
+        const uint64_t started_ms = store_wall_ms(reader_meta(reader), each->started_ms);
+        if (plan->ended_ms < started_ms && started_ms <= since_ms &&
+            since_ms <= started_ms + SUSPECT_BEFORE_MS &&
+            budget_meets_labels(plan, each->request.labels, each->request.label_count))
+            return true;
+    }
+    return false;
 }
 
 bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,

@@ -251,7 +251,7 @@ void release_offer_undo(struct view *view, const struct plan *plan, struct arena
     if (plan_stages_flags(plan))
         found->remedies[found->remedy_count++] =
             arena_printf(arena, "take it back: autonomy flags undo %s --reason REASON",
-                         shell_word(plan->flags.keys[0], arena));
+                         environment_spell(view_reader(view), plan->flags.keys[0], arena));
     else if (release_may_advise_undo(view, plan, found->since_ms, arena))
         found->remedies[found->remedy_count++] = arena_printf(
             arena, "take it back: autonomy rollout %s --reason REASON", release_spell_undo(plan, arena));
@@ -622,11 +622,9 @@ static struct finding find_condition(struct view *view, const struct plan *plan,
 {
     struct release self = {view, plan, time, arena, names_destination, {.condition = RELEASE_DRAFT}};
     self.found.id = arena_printf(arena, "rollout/%s", plan->plan_id);
-    self.found.subject =
-        version_same(plan->artifact.version, HOST_NO_VERSION)
-            ? arena_printf(arena, "The removal of %s", plan->artifact.name)
-            : arena_printf(arena, "%s %s", plan_stages_flags(plan) ? "The change of" : plan->artifact.name,
-                           plan->artifact.version);
+    self.found.subject = release_name(plan, arena);
+    const struct environments all = environments_read(view_reader(view), arena);
+    self.found.environment = plan_environment(&all, plan);
     self.found.artifact = plan_stages_flags(plan) ? NULL : plan->artifact.name;
     self.found.since_ms = plan->created_ms;
     self.found.count = plan_exposed(plan);

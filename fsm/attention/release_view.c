@@ -7,9 +7,32 @@
 #include "base/schema/shape.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/attention/plan_status.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+
+const char *release_name(const struct plan *plan, struct arena *arena)
+{
+    struct field_pair *labels;
+    const size_t count = plan_find_scope(plan, arena, &labels);
+    const char *name =
+        text_same(plan->artifact.version, HOST_NO_VERSION)
+            ? arena_printf(arena, "The removal of %s", plan->artifact.name)
+            : arena_printf(arena, "%s %s", plan_stages_flags(plan) ? "The change of" : plan->artifact.name,
+                           plan->artifact.version);
+    return count == 0 || (plan_stages_flags(plan) && environment_suffix(plan->flags.keys[0]) != NULL)
+               ? name
+               : arena_printf(arena, "%s for %s", name, plan_labels_join(labels, count, arena));
+}
+
+static void put_scope(const struct plan *plan, struct arena *arena, json_t *object)
+{
+    struct field_pair *labels;
+    const size_t count = plan_find_scope(plan, arena, &labels);
+    json_object_update_new(object, json_pack("{s:s*}", "scope", plan_labels_join(labels, count, arena)));
+}
 
 #define REASONS_MAX 20u
 #define NAMED_MAX   10u    /* hosts of one reason */
@@ -142,6 +165,7 @@ json_t *release_verdict_json(struct view *view, const struct plan *plan, const s
     if (rule->rank != RANK_NONE && !plan_phase_terminal(plan->phase) &&
         release_undo_uninstalls(view, plan, arena))
         json_object_set_new(json, "undo_uninstalls", json_true());
+    put_scope(plan, arena, json);
     return view_shown(view, json, "plan", plan->plan_id);
 }
 

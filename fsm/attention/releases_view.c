@@ -318,6 +318,7 @@ static const struct field summary_fields[] = {
     SHAPE_TEXT("detail"),
     SHAPE_TIME("since", OR_NULL),
     SHAPE_YES_NO("undo"),
+    SHAPE_TEXT("scope", .help = "the labels that all its stages ask for, as KEY=VALUE,...", OR_LEFT_OUT),
     SHAPE_TEXTS("actions"),
     SHAPE_ANY("staged", .help = "of a running flag change: each flag's new value, or else its default",
               OR_LEFT_OUT),

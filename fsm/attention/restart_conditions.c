@@ -40,7 +40,8 @@ const char *restart_spell_stop(struct view *view, const char *artifact, struct a
     struct restart restart;
     return artifact != NULL && restart_read(view_reader(view), artifact, arena, &restart) &&
                    restart.phase == RESTART_RUNNING
-               ? arena_printf(arena, "autonomy fleet restarts stop %s --reason REASON", artifact)
+               ? arena_printf(arena, "autonomy fleet restarts stop %s --reason REASON",
+                              environment_spell(view_reader(view), artifact, arena))
                : NULL;
 }
 
@@ -59,18 +60,18 @@ static const char *say_purpose(struct reader reader, const struct restart *resta
 static void report_restart(const struct restart_walk *walk, const struct restart *restart,
                            struct arena *arena)
 {
-    const char *artifact = restart->request.artifact, *why = output_remove(restart->why_stopped, arena);
+    const char *name = restart_scoped_name(restart, arena), *why = output_remove(restart->why_stopped, arena);
     const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(walk->view)), restart->updated_ms);
     if (!restart->has_stopped_itself && !time_is_before(walk->time, since_ms + STOP_STAYS_MS))
         return;
     const char *purpose = say_purpose(view_reader(walk->view), restart);
-    const char *remedy =
-        arena_printf(arena, "%s: autonomy fleet restarts resume %s --reason REASON", purpose, artifact);
+    const char *remedy = arena_printf(arena, "%s: autonomy fleet restarts resume %s --reason REASON", purpose,
+                                      environment_spell(view_reader(walk->view), name, arena));
     walk->found(walk->context,
                 &(struct finding){.condition = RESTART_IS_STOPPED,
-                                  .id = arena_printf(arena, "restart/%s", artifact),
-                                  .subject = arena_printf(arena, "The restart of %s", artifact),
-                                  .artifact = artifact,
+                                  .id = arena_printf(arena, "restart/%s", name),
+                                  .subject = arena_printf(arena, "The restart of %s", name),
+                                  .artifact = restart->request.artifact,
                                   .since_ms = since_ms,
                                   .count = restart->restarted + restart->failed.count,
                                   .why = words_line(arena_printf(arena, "The reason: %s", why), arena),

@@ -10,13 +10,15 @@
 
 #define SERVICE_VERSIONS_MAX 8u  /* that are told apart */
 #define SERVICE_SICK_MAX     10u /* that are named */
+#define SERVICE_PLANS_MAX    8u
 
 struct service_question {
     const char *artifact;
+    const struct field_pair *labels; /* only hosts and releases with these count */
+    size_t label_count;
     const char *host_id; /* the only sick host to name; NULL: the sickest */
     uint64_t now_ms;
     const struct attention_cluster *cluster;
-    bool shows_output;
 };
 
 /* --- service_survey.c --- */
@@ -40,6 +42,10 @@ struct service_survey {
     struct view *view;
     const struct service_question *question;
     struct arena *arena;
+    struct environments environments;
+    uint32_t environment;                    /* that the labels name; ENVIRONMENTS_MAX: none */
+    const char *plan_ids[SERVICE_PLANS_MAX]; /* the newest that may have hosts with the labels */
+    uint32_t plan_count;
     struct attention_time time;
     struct serving_counts counts;
     uint64_t unconfirmed; /* hosts */
@@ -48,6 +54,7 @@ struct service_survey {
     uint32_t version_count, sick_count;
     struct host_remedies remedies;
     uint64_t pinned_down; /* hosts */
+    bool shows_output;    /* the audience may release it to all hosts with the labels */
     struct suspects *suspects;
     struct suspicion suspicion;
     const struct plan *plan; /* the one that most needs a person, or else the newest; NULL: none */

@@ -1,7 +1,6 @@
 /* The one command to run next for a service. It takes a change back only if that change is the suspect. */
 #include <string.h>
 
-#include "base/shell.h"
 #include "fsm/attention/service.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -15,7 +14,8 @@ static const char *find_switch(const struct service_survey *self)
     const struct attention_cluster *cluster = self->question->cluster;
     const struct reader reader = view_reader(self->view);
     const char *flag = self->suspicion.flag, *name;
-    if (flag == NULL || kill_switch_covering(reader, flag, self->arena, &name) ||
+    if (flag == NULL || environment_suffix(flag) != NULL /* a switch would hit production too */ ||
+        kill_switch_covering(reader, flag, self->arena, &name) ||
         !kill_switch_naming(reader, flag, self->arena, &name))
         return NULL;
     for (uint32_t i = 0; i < cluster->local_act_count; i++)
@@ -68,9 +68,9 @@ struct advice service_advise(const struct service_survey *self)
     if (!self->question->cluster->takes_changes)
         return advise_without_quorum(self);
     if (flag != NULL)
-        return (struct advice){
-            ADVICE_UNDO_FLAG, flag, "take the flag back",
-            arena_printf(arena, "autonomy flags undo %s --reason REASON", shell_word(flag, arena))};
+        return (struct advice){ADVICE_UNDO_FLAG, flag, "take the flag back",
+                               arena_printf(arena, "autonomy flags undo %s --reason REASON",
+                                            environment_spell(view_reader(self->view), flag, arena))};
     const char *stop = restart_spell_stop(self->view, self->suspicion.restart, arena);
     if (stop != NULL)
         return (struct advice){ADVICE_STOP_RESTART, self->suspicion.restart, RESTART_STOP_PURPOSE, stop};

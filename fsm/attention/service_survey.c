@@ -1,12 +1,12 @@
 /* Counts the hosts of one artifact by version and by whether they serve, and finds the sickest. */
 #include <string.h>
 
+#include "fsm/access/audience.h"
 #include "fsm/attention/service.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/plan_outlook.h"
 #include "fsm/rollout/wanted/wanted.h"
-
-#define PLANS_MAX 8u /* the newest of the artifact */
 
 static const char *keep_text(const struct service_survey *self, const char *text)
 {
@@ -80,16 +80,25 @@ static const char *say_unmeasured(const struct plan *plan, const struct pulse_ve
     return heard->counts ? "too few requests were reported lately" : "its manifest has no worker.metrics";
 }
 
+/* The same version may have a plan in each scope. */
+static const char *find_plan_of_version(const struct service_survey *self, const char *version)
+{
+    const struct reader reader = view_reader(self->view);
+    struct plan plan;
+    for (uint32_t i = 0; i < self->plan_count && self->question->label_count > 0; i++)
+        if (plan_read_alone(reader, self->plan_ids[i], self->arena, &plan) &&
+            version_same(plan.artifact.version, version))
+            return self->plan_ids[i];
+    return plan_of_version(reader, self->question->artifact, version, self->arena);
+}
+
 static void measure_version(const struct service_survey *self, struct service_version *version)
 {
     const struct reader reader = view_reader(self->view);
-    const struct pulse pulse = pulses_find(view_pulses(self->view), self->question->artifact);
-    struct pulse_version heard = {0};
+    const struct pulse_version heard = pulses_find_version(view_pulses(self->view), self->question->artifact,
+                                                           version->name, self->environment);
     struct plan plan;
-    for (size_t i = 0; i < pulse.version_count; i++)
-        if (version_same(pulse.versions[i].version, version->name))
-            heard = pulse.versions[i];
-    version->plan_id = plan_of_version(reader, self->question->artifact, version->name, self->arena);
+    version->plan_id = find_plan_of_version(self, version->name);
     if (version->plan_id == NULL || !plan_read(reader, version->plan_id, self->arena, &plan))
         plan = (struct plan){.phase = PLAN_DRAFT};
     const struct usage *now = &heard.usage, *before = &plan.guard.score.detail.recent;
@@ -163,6 +172,9 @@ static void keep_sick(struct service_survey *self, struct sick_host sick)
 void service_count_host(void *context, const struct host *host, struct arena *arena)
 {
     struct service_survey *self = context;
+    if (!environment_scope_has(&self->environments, self->question->labels, self->question->label_count,
+                               host->labels, host->label_count))
+        return;
     const struct host_artifact *row = host_artifact(host, self->question->artifact);
     const struct verdict verdict = serving_judge(self->view, host, row, &self->time);
     serving_count(&self->counts, &verdict);
@@ -200,14 +212,32 @@ static enum attention_rank rank_release(const struct finding *finding)
     return finding->condition == RELEASE_DOWN ? RANK_NONE : condition_rule(finding->condition)->rank;
 }
 
+static void list_plans(struct service_survey *self)
+{
+    const struct service_question *question = self->question;
+    const struct reader reader = view_reader(self->view);
+    const char *plan_ids[PLAN_STARTED_MAX];
+    const uint32_t count =
+        plan_started(reader, question->artifact, self->arena,
+                     question->label_count > 0 ? PLAN_STARTED_MAX : SERVICE_PLANS_MAX, plan_ids);
+    for (uint32_t i = 0; i < count && self->plan_count < SERVICE_PLANS_MAX; i++) {
+        struct arena one;
+        struct plan plan;
+        arena_init(&one, PLAN_ARENA_BYTES);
+        if (question->label_count == 0 ||
+            (plan_read_alone(reader, plan_ids[i], &one, &plan) &&
+             budget_meets_labels(&plan, question->labels, question->label_count)))
+            self->plan_ids[self->plan_count++] = plan_ids[i];
+        arena_done(&one);
+    }
+}
+
 static void survey_plans(struct service_survey *self)
 {
     const struct reader reader = view_reader(self->view);
-    const char *plan_ids[PLANS_MAX];
-    const uint32_t count = plan_started(reader, self->question->artifact, self->arena, PLANS_MAX, plan_ids);
-    for (uint32_t i = 0; i < count; i++) {
+    for (uint32_t i = 0; i < self->plan_count; i++) {
         struct plan *plan = arena_new(self->arena, sizeof *plan);
-        if (!plan_read(reader, plan_ids[i], self->arena, plan))
+        if (!plan_read(reader, self->plan_ids[i], self->arena, plan))
             continue;
         const struct finding finding = release_find(self->view, plan, &self->time, self->arena);
         if (self->plan == NULL || (finding.condition != RELEASE_UNSERVED &&
@@ -226,6 +256,11 @@ struct service_survey *service_count_begin(struct view *view, const struct servi
     self->question = question;
     self->arena = arena;
     self->time = (struct attention_time){question->now_ms, UINT64_MAX};
+    self->environments = environments_read(view_reader(view), arena);
+    self->environment =
+        environment_is_named(&self->environments, question->labels, question->label_count)
+            ? environment_of_labels(&self->environments, question->labels, question->label_count)
+            : ENVIRONMENTS_MAX;
     return self;
 }
 
@@ -240,6 +275,9 @@ struct service_survey *service_survey(struct view *view, const struct service_qu
 {
     struct service_survey *self = service_count_begin(view, question, arena);
     self->suspects = suspects_new(view, arena);
+    self->shows_output =
+        audience_sees_scope(view, question->artifact, question->labels, question->label_count);
+    list_plans(self);
     fleet_each_with_flags(view, service_count_host, self);
     service_count_end(self);
     survey_plans(self);

@@ -4,6 +4,7 @@
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/service.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define CHANGES_MAX 4u
@@ -175,7 +176,7 @@ static json_t *release_json(const struct service_survey *self)
         return json_null();
     const struct attention_row row = finding_row(&self->release, self->arena);
     const struct condition_rule *rule = condition_rule(row.condition);
-    const bool shows_detail = self->question->shows_output || row.condition == RELEASE_UNDER_WAY;
+    const bool shows_detail = self->shows_output || row.condition == RELEASE_UNDER_WAY;
     return json_pack("{s:s, s:s, s:s?, s:s, s:s, s:s}", "plan_id", self->plan->plan_id, "condition",
                      rule->name, "rank", rule->rank == RANK_NONE ? NULL : attention_rank_names[rule->rank],
                      "subject", row.subject, "text", row.text, "detail", shows_detail ? row.detail : "");
@@ -184,8 +185,7 @@ static json_t *release_json(const struct service_survey *self)
 static json_t *changes_json(const struct service_survey *self)
 {
     struct recent_change changes[CHANGES_MAX];
-    const uint32_t count = suspects_list_changes(self->suspects, self->question->artifact, self->time.now_ms,
-                                                 CHANGES_MAX, changes);
+    const uint32_t count = suspects_list_changes(self, CHANGES_MAX, changes);
     json_t *list = json_array();
     for (uint32_t i = 0; i < count; i++)
         json_array_append_new(
@@ -227,30 +227,62 @@ static json_t *service_json(const struct service_survey *self)
     for (uint32_t i = 0; i < self->version_count; i++)
         json_array_append_new(versions, version_json(&self->versions[i]));
     for (uint32_t i = 0; i < self->sick_count; i++)
-        json_array_append_new(sick, sick_json(&self->sick[i], question->shows_output));
-    json_t *json = json_pack("{s:s, s:s, s:s, s:s?, s:o, s:o, s:o, s:b, s:o, s:o, s:o, s:b, s:o}", "artifact",
-                             question->artifact, "health", health_names[judge_health(self)], "text",
-                             service_say_health(self), "doubt", say_doubt(self), "hosts", hosts_json(self),
-                             "versions", versions, "sick", sick, "output_hidden", !question->shows_output,
-                             "release", release_json(self), "changes", changes_json(self), "suspect",
-                             suspect_json(&self->suspicion), "shared_cause", self->suspicion.is_shared,
-                             "next", advice_json(advice));
+        json_array_append_new(sick, sick_json(&self->sick[i], self->shows_output));
+    json_t *json =
+        json_pack("{s:s, s:s, s:s, s:s?, s:o, s:o, s:o, s:b, s:o, s:o, s:o, s:b, s:o}", "artifact",
+                  question->artifact, "health", health_names[judge_health(self)], "text",
+                  service_say_health(self), "doubt", say_doubt(self), "hosts", hosts_json(self), "versions",
+                  versions, "sick", sick, "output_hidden", !self->shows_output, "release", release_json(self),
+                  "changes", changes_json(self), "suspect", suspect_json(&self->suspicion), "shared_cause",
+                  self->suspicion.is_shared, "next", advice_json(advice));
     put_remedies(self, &advice, json);
+    json_object_update_new(
+        json,
+        json_pack("{s:s*}", "scope", plan_labels_join(question->labels, question->label_count, self->arena)));
     return view_shown(self->view, json, "artifact", question->artifact);
+}
+
+static bool is_absent(const struct service_survey *self)
+{
+    return self->counts.total + self->counts.maintenance == 0 && self->plan == NULL;
+}
+
+/* Those that have neither a host nor a release of it are left out. */
+static json_t *environments_json(const struct service_survey *whole)
+{
+    const struct environments *all = &whole->environments;
+    json_t *list = json_array();
+    for (uint32_t i = 0; i < all->count; i++) {
+        struct service_question question = *whole->question;
+        struct arena one;
+        arena_init(&one, PLAN_LINEUP_BYTES);
+        question.labels = &(struct field_pair){all->label, all->names[i]};
+        question.label_count = 1;
+        const struct service_survey *survey = service_survey(whole->view, &question, &one);
+        if (survey->counts.total + survey->counts.maintenance > 0 ||
+            (survey->plan != NULL && plan_environment(all, survey->plan) == i))
+            json_array_append_new(list, service_json(survey));
+        arena_done(&one);
+    }
+    return list;
 }
 
 enum error_code view_service(struct view *view, const struct service_question *question, json_t **out,
                              struct error *error)
 {
     struct arena arena;
+    enum error_code code;
     arena_init(&arena, PLAN_LINEUP_BYTES);
     const struct service_survey *survey = service_survey(view, question, &arena);
-    const enum error_code code =
-        survey->counts.total + survey->counts.maintenance == 0 && survey->plan == NULL &&
-                view_result(view, NULL) == ERROR_OK
-            ? error_set(error, ERROR_NOT_FOUND, "no host and no release has an artifact \"%s\"",
-                        question->artifact)
-            : view_answer(view, service_json(survey), out, error);
+    if (is_absent(survey) && view_result(view, NULL) == ERROR_OK) {
+        code = error_set(error, ERROR_NOT_FOUND, "no host and no release%s has an artifact \"%s\"",
+                         question->label_count > 0 ? " with these labels" : "", question->artifact);
+    } else {
+        json_t *json = service_json(survey);
+        if (survey->environments.count > 0 && question->label_count == 0 && question->host_id == NULL)
+            json_object_set_new(json, "environments", environments_json(survey));
+        code = view_answer(view, json, out, error);
+    }
     arena_done(&arena);
     return code;
 }
@@ -338,5 +370,9 @@ static const struct field service_fields[] = {
     SHAPE_YES_NO("shared_cause", .help = "there is no suspect, because hosts without the change fail too"),
     SHAPE_STRUCT("next", next_shape, .help = "null: nothing needs to be done", OR_NULL),
     SHAPE_TEXTS("remedies", .help = "further commands, each after its purpose and its cost", OR_LEFT_OUT),
+    SHAPE_TEXT("scope", .help = "the labels of the hosts that it is about", OR_LEFT_OUT),
+    SHAPE_ANY("environments",
+              .help = "without labels: a list with the same for each environment, production first",
+              OR_LEFT_OUT),
 };
 const struct schema service_shape = SHAPE("service", service_fields);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "fsm/attention/service.h"
 #include "fsm/flags/flag_undo.h"
 #include "fsm/fleet/host.h"
 #include "fsm/fsm.h"
@@ -38,12 +39,15 @@ struct suspect {
     uint64_t completed_ms; /* of a release; a host that gets it later is no new change. 0: it hasn't */
     uint64_t overtaken_ms; /* when a later release began that was withdrawn; 0: there is none */
     uint64_t old_holders;  /* of `holders`: they ran it long before their trouble */
+    uint32_t spared;       /* a bit for each environment that it hasn't reached */
+    const char *restart;   /* its scoped name, if it is one */
     bool is_release;
 };
 
 struct suspects {
     struct view *view;
     struct arena *arena;
+    struct environments environments;
     struct suspect all[SUSPECTS_MAX];
     uint32_t count, records;
     bool has_records;
@@ -79,6 +83,51 @@ static struct flag_undo read_step(const struct suspects *self, const struct audi
                               .is_undone = exists && (step.is_undone || step.is_hidden)};
 }
 
+static uint32_t spare_all_but(uint32_t environment)
+{
+    return ~(1u << environment);
+}
+
+/* Production's value also reaches the environments that follow it. */
+static uint32_t spare_own_values(const struct suspects *self, const char *key)
+{
+    uint32_t spared = 0;
+    struct arena one;
+    struct flag flag;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    for (uint32_t i = PRODUCTION + 1; i < self->environments.count; i++)
+        if (flag_read(view_reader(self->view), environment_qualify(&self->environments, i, key, &one), &one,
+                      &flag) &&
+            !flag.follows)
+            spared |= 1u << i;
+    arena_done(&one);
+    return spared;
+}
+
+static uint32_t find_spared(const struct suspects *self, const struct audit_record *record)
+{
+    const struct environments *all = &self->environments;
+    const char *text = audit_field(record, "labels");
+    struct field_pair *labels;
+    size_t count;
+    if (all->count == 0)
+        return 0;
+    if (environment_suffix(record->resource) != NULL)
+        return spare_all_but(environment_of_name(all, record->resource));
+    if (version_same(record->resource_type, "flag"))
+        return spare_own_values(self, record->resource);
+    return audit_field(record, "host") != NULL ||
+                   (text != NULL && plan_labels_split(text, self->arena, &labels, &count) &&
+                    environment_is_named(all, labels, count))
+               ? spare_all_but(PRODUCTION)
+               : 0;
+}
+
+static bool has_reached(const struct suspect *suspect, uint32_t environment)
+{
+    return environment == ENVIRONMENTS_MAX || (suspect->spared & 1u << environment) == 0;
+}
+
 static bool add_record(void *context, const struct audit_record *record)
 {
     struct suspects *self = context;
@@ -97,7 +146,9 @@ static bool add_record(void *context, const struct audit_record *record)
             .deed = arena_printf(self->arena, "%s %s %s", record->actor,
                                  version_same(record->action, "undo") ? "undid" : deeds[i].verb, resource),
             .flag = step.index == record->index && !step.is_undone ? resource : NULL,
-            .artifact = record->category != AUDIT_FLAGS ? resource : NULL,
+            .artifact = record->category != AUDIT_FLAGS ? environment_strip(resource, self->arena) : NULL,
+            .restart = record->category != AUDIT_FLAGS ? resource : NULL,
+            .spared = find_spared(self, record),
             .at_ms = record->timestamp};
     }
     return ++self->records < RECORDS_MAX;
@@ -140,16 +191,18 @@ static struct suspect *find_plan(struct suspects *self, const char *plan_id)
     if (self->count < SUSPECTS_MAX && plan_read_alone(view_reader(self->view), plan_id, &one, &plan)) {
         const bool is_flags = plan_stages_flags(&plan);
         found = &self->all[self->count++];
-        *found = (struct suspect){.deed = arena_printf(self->arena, "release %s changed %s", plan_id,
-                                                       is_flags ? plan.artifact.version : plan.artifact.name),
-                                  .flag = is_flags && !plan_phase_terminal(plan.phase)
-                                              ? arena_printf(self->arena, "%s", plan.flags.keys[0])
-                                              : NULL,
-                                  .plan_id = arena_printf(self->arena, "%s", plan_id),
-                                  .ended_ms = is_flags && !plan.guard.has_completed ? plan.ended_ms : 0,
-                                  .is_release = !is_flags,
-                                  .at_ms = plan.created_ms,
-                                  .reached = guard_count_reached(&plan) + plan_sum(&plan, NODE_REVERTED)};
+        *found = (struct suspect){
+            .deed = arena_printf(self->arena, "release %s changed %s", plan_id,
+                                 is_flags ? plan.artifact.version : plan.artifact.name),
+            .flag = is_flags && !plan_phase_terminal(plan.phase)
+                        ? arena_printf(self->arena, "%s", plan.flags.keys[0])
+                        : NULL,
+            .plan_id = arena_printf(self->arena, "%s", plan_id),
+            .ended_ms = is_flags && !plan.guard.has_completed ? plan.ended_ms : 0,
+            .is_release = !is_flags,
+            .spared = is_flags ? spare_all_but(plan_environment(&self->environments, &plan)) : 0,
+            .at_ms = plan.created_ms,
+            .reached = guard_count_reached(&plan) + plan_sum(&plan, NODE_REVERTED)};
         if (!is_flags && plan.phase == PLAN_COMPLETED) {
             found->completed_ms = plan.retried_ms > plan.ended_ms ? plan.retried_ms : plan.ended_ms;
             found->overtaken_ms = find_overtaking_ms(view_reader(self->view), &plan, &one);
@@ -265,6 +318,7 @@ struct suspects *suspects_new(struct view *view, struct arena *arena)
     struct suspects *self = arena_new(arena, sizeof *self);
     self->view = view;
     self->arena = arena;
+    self->environments = environments_read(view_reader(view), arena);
     return self;
 }
 
@@ -275,8 +329,10 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
     if (++self->unhealthy > HOSTS_MAX_SEEN)
         return;
     self->workers[self->unhealthy - 1] = span_hash(span_text(worker->told.name));
+    const uint32_t environment = environment_of_labels(&self->environments, host->labels, host->label_count);
     for (struct suspect *each = self->all; each < self->all + self->count; each++)
-        if (!each->is_release && (each->plan_id == NULL || since_ms <= each->ended_ms) &&
+        if (!each->is_release && has_reached(each, environment) &&
+            (each->plan_id == NULL || since_ms <= each->ended_ms) &&
             (each->artifact == NULL || strcmp(each->artifact, worker->told.name) == 0))
             blame(self, each, each->at_ms, since_ms);
     for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
@@ -353,7 +409,7 @@ struct suspicion suspects_name(struct suspects *self, uint64_t hosts)
                                 i == 0 ? "" : ", and", gap, next->deed);
         out.flag = i == 0 ? next->flag : out.flag;
         out.plan_id = i == 0 ? next->plan_id : out.plan_id;
-        out.restart = i == 0 ? next->artifact : out.restart;
+        out.restart = i == 0 ? next->restart : out.restart;
         next->hosts = 0;
     }
     out.text = out.text != NULL ? arena_printf(self->arena, "%s.", out.text) : NULL;
@@ -366,22 +422,27 @@ static int compare_changes(const void *a, const void *b)
     return x->at_ms != y->at_ms ? (x->at_ms > y->at_ms ? -1 : 1) : strcmp(x->deed, y->deed);
 }
 
-uint32_t suspects_list_changes(struct suspects *self, const char *artifact, uint64_t now_ms,
-                               uint32_t count_max, struct recent_change *out)
+uint32_t suspects_list_changes(const struct service_survey *survey, uint32_t count_max,
+                               struct recent_change *out)
 {
+    struct suspects *self = survey->suspects;
     const struct reader reader = view_reader(self->view);
+    const char *artifact = survey->question->artifact;
+    const uint64_t now_ms = survey->time.now_ms;
     struct recent_change *all = arena_new(self->arena, (SUSPECTS_MAX + 2 * count_max) * sizeof *all);
-    const char **plan_ids = arena_new(self->arena, count_max * sizeof *plan_ids);
     uint32_t count = 0, listed = 0;
     struct plan plan;
     read_changes(self);
     for (const struct suspect *each = self->all; each < self->all + self->count; each++)
-        if (!each->is_release && (each->artifact == NULL || strcmp(each->artifact, artifact) == 0))
+        if (!each->is_release && has_reached(each, survey->environment) &&
+            (each->artifact == NULL || strcmp(each->artifact, artifact) == 0))
             all[count++] = (struct recent_change){each->deed, each->at_ms};
-    for (uint32_t i = plan_started(reader, artifact, self->arena, count_max, plan_ids); i > 0; i--) {
-        if (!plan_read_alone(reader, plan_ids[i - 1], self->arena, &plan))
+    for (uint32_t i = survey->plan_count < count_max ? survey->plan_count : count_max; i > 0; i--) {
+        if (!plan_read_alone(reader, survey->plan_ids[i - 1], self->arena, &plan))
             continue;
-        const char *release = arena_printf(self->arena, "%s %s", artifact, plan.artifact.version);
+        const char *release = version_same(plan.artifact.version, HOST_NO_VERSION)
+                                  ? arena_printf(self->arena, "%s %s", artifact, plan.artifact.version)
+                                  : release_name(&plan, self->arena);
         all[count++] = (struct recent_change){
             arena_printf(self->arena, "%s released %s", plan.created_by, release), plan.stages[0].opened_ms};
         if (plan.phase == PLAN_ROLLED_BACK)

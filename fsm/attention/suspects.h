@@ -7,11 +7,12 @@
 
 struct host;
 struct host_artifact;
+struct service_survey;
 struct suspects;
 
 struct suspicion {
-    const char *text;    /* whole sentences; NULL: no change stands out */
-    const char *flag;    /* whose undo would take the likeliest one back; NULL: none */
+    const char *text; /* whole sentences; NULL: no change stands out */
+    const char *flag; /* whose undo would take the likeliest one back; NULL: none. Scoped, as is `restart` */
     const char *plan_id; /* that has made the likeliest one; NULL: none */
     const char *restart; /* the artifact whose restart is the likeliest one; NULL: none */
     bool is_shared;      /* no change is named, because hosts without it fail too */
@@ -28,6 +29,6 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
                        uint64_t since_ms);
 /** @param hosts  that were looked at, healthy or not */
 struct suspicion suspects_name(struct suspects *self, uint64_t hosts);
-/** The last day's changes of flags and of this artifact, newest first. @return how many */
-uint32_t suspects_list_changes(struct suspects *self, const char *artifact, uint64_t now_ms,
-                               uint32_t count_max, struct recent_change *out);
+/** The last day's changes of flags and of the survey's artifact that have reached its scope, newest first. @return how many */
+uint32_t suspects_list_changes(const struct service_survey *survey, uint32_t count_max,
+                               struct recent_change *out);

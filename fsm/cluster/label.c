@@ -5,6 +5,7 @@
 
 #include "base/schema/shape.h"
 #include "fsm/commands.h"
+#include "fsm/environment.h"
 #include "fsm/view.h"
 
 #define ARENA_BYTES    (64u * 1024u)
@@ -26,7 +27,7 @@ static const struct field row_fields[] = {
 static const struct schema label_schema = SCHEMA("label", struct label_row, row_fields);
 
 struct label_set { /* what is absent stays as it is */
-    const char *name, *colour, *url, *reason;
+    const char *name, *colour, *url, *reason, *environments;
 };
 static const struct field set_fields[] = {
     ROW(label_set, name, FIELD_NAME, .help = "what people call the cluster: shop-eu"),
@@ -35,6 +36,8 @@ static const struct field set_fields[] = {
     ROW(label_set, url, FIELD_TEXT, .max = LABEL_URL_BYTES_MAX,
         .help = "where browsers reach the cluster, for the links in alerts; empty: alerts have no link"),
     ROW(label_set, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+    ROW(label_set, environments, FIELD_TEXT, .max = REASON_BYTES_MAX, .omit_empty = true, .level = LEVEL_7,
+        .help = "a label and up to 8 values, production first: env=prod,staging; or none"),
 };
 static const struct schema set_schema = SCHEMA("label.set", struct label_set, set_fields);
 
@@ -124,13 +127,16 @@ static void set_label(struct apply *apply, const void *data)
     struct label_row row = read_row(apply_reader(apply), apply->arena);
     apply_attempt(apply, AUDIT_SYSTEM, EVENT_SYSTEM_LABEL_SET, "label", "cluster", "cluster", body->reason);
     if ((body->colour && !take_colour(apply, body->colour, &row)) ||
-        (body->url && !take_url(apply, body->url, &row)))
+        (body->url && !take_url(apply, body->url, &row)) ||
+        (body->environments && !environments_declare(apply, body->environments)))
         return;
     row.name = text_given(body->name) ? body->name : row.name;
     store_put_record(apply->store, &key, &label_schema, &row);
-    struct field_pair fields[] = {
-        {"colour", label_colour_names[row.colour]}, {"name", or_empty(row.name)}, {"url", or_empty(row.url)}};
-    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
+    struct field_pair fields[] = {{"colour", label_colour_names[row.colour]},
+                                  {"name", or_empty(row.name)},
+                                  {"url", or_empty(row.url)},
+                                  {"environments", body->environments}};
+    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0] - (body->environments == NULL));
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 3);
     value_text(answer, "name", row.name);

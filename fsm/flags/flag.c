@@ -8,6 +8,7 @@
 #include "base/semver.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/flag_room.h"
 #include "fsm/flags/flag_undo.h"
@@ -33,7 +34,7 @@ const char *const flag_reason_names[3] = {
         ROW(type_name, staged_only, FIELD_BOOL, .level = LEVEL_4)
 
 static const struct field flag_fields[] = {
-    KEY(flag),
+    ROW(flag, key, FIELD_TEXT, .required = true, .max = SCOPED_NAME_BYTES_MAX),
     TYPE(flag, FLAG_TYPE_COUNT),
     VALUE(flag, value, "value", false),
     VALUE(flag, fallback, "default", false),
@@ -46,6 +47,7 @@ static const struct field flag_fields[] = {
     ROW_AS(flag, off, "off", FIELD_BOOL, .level = LEVEL_2),
     ROW_AS(flag, definition, "definition", FIELD_VALUE, .level = LEVEL_2),
     GUARDS(flag),
+    ROW(flag, follows, FIELD_BOOL, .level = LEVEL_7),
 };
 const struct schema flag_schema = SCHEMA("flag", struct flag, flag_fields);
 
@@ -84,10 +86,8 @@ const struct schema flags_import_schema = SCHEMA("flags import", struct flags_im
            .help = "the command is refused if the flag has another version")
 
 static const struct field set_fields[] = {
-    KEY(flag_set),
-    VALUE(flag_set, value, "value", true),
-    REASON(flag_set),
-    EXPECTED(flag_set),
+    KEY(flag_set),       VALUE(flag_set, value, "value", true), REASON(flag_set), EXPECTED(flag_set),
+    SCOPE_ROW(flag_set),
 };
 const struct schema flag_set_schema = SCHEMA("flag setting", struct flag_set, set_fields);
 
@@ -103,6 +103,7 @@ static const struct field set_many_fields[] = {
            .count_offset = offsetof(struct flags_set, change_count), .schema = &flag_change_schema,
            .required = true, .min = 1, .max = FLAG_CHANGES_MAX),
     REASON(flags_set),
+    SCOPE_ROW(flags_set),
 };
 const struct schema flags_set_schema = SCHEMA("flag settings", struct flags_set, set_many_fields);
 
@@ -110,6 +111,7 @@ static const struct field unset_fields[] = {
     KEY(flag_remove),
     REASON(flag_remove),
     EXPECTED(flag_remove),
+    SCOPE_ROW(flag_remove),
 };
 const struct schema flag_unset_schema = SCHEMA("flag unsetting", struct flag_remove, unset_fields);
 
@@ -126,6 +128,7 @@ static const struct field undo_fields[] = {
     EXPECTED(flag_remove),
     ROW(flag_remove, despite_safe_value, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
         .help = "undoes even a change that has set a safe value"),
+    SCOPE_ROW(flag_remove),
 };
 const struct schema flags_undo_schema = SCHEMA("flag undo", struct flag_remove, undo_fields);
 
@@ -161,6 +164,11 @@ bool flag_built_in(const char *key)
     return find_built_in(key) != NULL;
 }
 
+bool flag_is_read_by_cluster(const char *key)
+{
+    return strcmp(key, FLAG_DISABLE_NEW) == 0 || strcmp(key, FLAG_ERROR_THRESHOLD) == 0;
+}
+
 const char *flag_built_in_at(size_t position)
 {
     return position < BUILT_IN_COUNT ? built_in[position].key : NULL;
@@ -179,7 +187,7 @@ bool flag_is_switch_key(struct span key)
 bool flag_key_is(struct span key)
 {
     return (key.bytes > 1 && *(const char *)key.data == 'f') || flag_is_switch_key(key) ||
-           staging_key_is(key);
+           staging_key_is(key) || flag_environment_key_is(key);
 }
 
 /* The switch of that name is where its value lives. */
@@ -196,7 +204,7 @@ static void read_disable_new(struct reader reader, struct arena *arena, struct f
         out->value = flag_value_bool(arena, true);
 }
 
-bool flag_read(struct reader reader, const char *key, struct arena *arena, struct flag *out)
+static bool read_shared(struct reader reader, const char *key, struct arena *arena, struct flag *out)
 {
     const struct store_key stored = flag_key(key);
     const struct built_in_flag *row = find_built_in(key);
@@ -214,6 +222,15 @@ bool flag_read(struct reader reader, const char *key, struct arena *arena, struc
     out->safe = out->fallback;
     if (strcmp(key, FLAG_DISABLE_NEW) == 0)
         read_disable_new(reader, arena, out);
+    return true;
+}
+
+bool flag_read(struct reader reader, const char *key, struct arena *arena, struct flag *out)
+{
+    if (!read_shared(reader, environment_strip(key, arena), arena, out))
+        return false;
+    if (environment_suffix(key) != NULL)
+        flag_environment_enter(reader, key, arena, out);
     return true;
 }
 
@@ -414,7 +431,10 @@ void flag_answer(struct apply *apply, const struct flag *flag)
 {
     struct flag_evaluation evaluation = {.flag = *flag};
     evaluate_flag(apply_reader(apply), apply->arena, &evaluation);
-    flag_pack(&evaluation, apply->index, apply_answer(apply));
+    if (environment_suffix(flag->key) != NULL)
+        apply_answer_json(apply, flag_json(&evaluation, apply->index));
+    else
+        flag_pack(&evaluation, apply->index, apply_answer(apply));
 }
 
 static const char *text_or_empty(const char *text)
@@ -549,8 +569,22 @@ bool flag_find(struct apply *apply, const char *key, struct flag *out)
 {
     if (flag_read(apply_reader(apply), key, apply->arena, out))
         return true;
-    apply_refuse(apply, RESULT_FLAG_NOT_FOUND, "there is no flag \"%s\"; define it first", key);
+    apply_refuse(apply, RESULT_FLAG_NOT_FOUND, "there is no flag \"%s\"; define it first",
+                 environment_strip(key, apply->arena));
     return false;
+}
+
+bool flag_name_in_scope(struct apply *apply, const char *key, const struct field_pair *scope,
+                        size_t scope_count, const char **name)
+{
+    if (!environment_check_scope(apply, scope, scope_count))
+        return false;
+    *name = environment_name_in(apply_reader(apply), key, scope, scope_count, apply->arena);
+    if (environment_suffix(*name) != NULL && flag_is_read_by_cluster(key))
+        apply_refuse(apply, RESULT_FLAG_BUILT_IN,
+                     "%s holds for the whole cluster, so %s can't have its own value", key,
+                     environment_suffix(*name));
+    return !apply_refused(apply);
 }
 
 bool flag_check_version(struct apply *apply, const struct flag *flag, uint64_t expected)
@@ -572,6 +606,7 @@ static bool check_change(struct apply *apply, const struct flag_change *change, 
 
 bool flag_foresee_set(struct apply *apply, const struct flag_change *change, struct flag *flag)
 {
+    flag->follows = false;
     return check_value(apply, flag, "value", change->value, &flag->value) &&
            flag_check_version(apply, flag, change->expected_version);
 }
@@ -641,6 +676,7 @@ static bool set_one(struct apply *apply, const struct flag_change *change, const
                flag_read(apply_reader(apply), FLAG_DISABLE_NEW, apply->arena, flag);
     const char *previous = flag_value_describe(apply, flag->value.bytes != 0 ? flag->value : flag->fallback);
     flag->value = value;
+    flag->follows = false;
     if (!flag_save(apply, flag, reason))
         return false;
     struct field_pair fields[] = {
@@ -655,9 +691,10 @@ static bool set_one(struct apply *apply, const struct flag_change *change, const
 static void set_flag(struct apply *apply, const void *body)
 {
     const struct flag_set *request = body;
-    const struct flag_change change = {request->key, request->value, request->expected_version};
+    struct flag_change change = {request->key, request->value, request->expected_version};
     struct flag flag;
-    if (set_one(apply, &change, request->reason, &flag))
+    if (flag_name_in_scope(apply, request->key, request->scope, request->scope_count, &change.key) &&
+        set_one(apply, &change, request->reason, &flag))
         flag_answer(apply, &flag);
 }
 
@@ -690,10 +727,13 @@ static void set_many(struct apply *apply, const void *body)
 {
     const struct flags_set *request = body;
     struct flag *flags = arena_new(apply->arena, request->change_count * sizeof *flags);
-    for (size_t i = 0; i < request->change_count; i++)
+    for (size_t i = 0; i < request->change_count; i++) {
+        struct flag_change change = request->changes[i];
         if (named_twice(apply, request, i) ||
-            !set_one(apply, &request->changes[i], request->reason, &flags[i]))
+            !flag_name_in_scope(apply, change.key, request->scope, request->scope_count, &change.key) ||
+            !set_one(apply, &change, request->reason, &flags[i]))
             return;
+    }
     const char *keys[FLAG_CHANGES_MAX];
     for (size_t i = 0; i < request->change_count; i++)
         keys[i] = flags[i].key;

@@ -40,8 +40,8 @@ enum flag_reason { FLAG_STATIC, FLAG_DEFAULT, FLAG_DISABLED };
 extern const char *const flag_type_names[FLAG_TYPE_COUNT];
 extern const char *const flag_reason_names[3];
 
-struct flag { /* key 'f' */
-    const char *key;
+struct flag {        /* key 'f' */
+    const char *key; /* scoped, if it was read that way: flag_environment.h */
     uint32_t type;
     struct span value;          /* what was set; bytes 0: nothing */
     struct span fallback, safe; /* fallback: the default */
@@ -54,6 +54,7 @@ struct flag { /* key 'f' */
     struct field_pair *needs; /* versions by artifact, as in the definition. Since level 4 */
     size_t need_count;
     bool staged_only; /* likewise */
+    bool follows;     /* its environment has no value of its own. Since level 7 */
     bool built_in;
     bool kept; /* it has a key in the store: defined, or built in and set once */
 };
@@ -92,17 +93,23 @@ struct flag_set {
     struct span value;
     const char *reason;
     uint64_t expected_version;
+    struct field_pair *scope; /* since level 7 */
+    size_t scope_count;
 };
 struct flags_set {
     struct flag_change *changes;
     size_t change_count;
     const char *reason;
+    struct field_pair *scope; /* since level 7 */
+    size_t scope_count;
 };
 
 struct flag_remove { /* of its value, or of the flag */
     const char *key, *reason;
     uint64_t expected_version; /* 0: any */
     bool despite_safe_value;   /* of an undo. Since level 5 */
+    struct field_pair *scope;  /* since level 7 */
+    size_t scope_count;
 };
 
 /** Why a flag that is right in itself can't be defined like that. */
@@ -129,15 +136,22 @@ extern const struct schema flag_schema, flag_change_schema, flag_imported_schema
     flags_import_schema, flag_set_schema, flags_set_schema, flag_unset_schema, flag_delete_schema,
     flags_undo_schema, removed_versions_schema;
 
-/** @return false: there is no such flag, built in or defined */
+/** @param key  may be scoped  @return false: there is no such flag, built in or defined */
 bool flag_read(struct reader reader, const char *key, struct arena *arena, struct flag *out);
 bool flag_built_in(const char *key);
+/** Such a flag can't be staged, and has one value for all environments. */
+bool flag_is_read_by_cluster(const char *key);
 /** NULL past the last, in key order. */
 const char *flag_built_in_at(size_t position);
 /** What holds now. @return false as flag_read() */
 bool flag_evaluate(struct reader reader, const char *key, struct arena *arena, struct flag_evaluation *out);
-/** What view_flag() gives, appended as a packed map. @return false: view_flag() says why not */
+/** What view_flag() gives, appended as a packed map. @return false: ask view_flag() instead */
 bool view_flag_packed(struct view *view, const char *key, struct bytes *out);
+/** view_flag() and view_flags() for one of the declared environments. */
+enum error_code view_flag_in(struct view *self, uint32_t environment, const char *key, struct json_t **out,
+                             struct error *error) MUST_USE;
+enum error_code view_flags_in(struct view *self, uint32_t environment, const struct page *page,
+                              struct json_t **out, struct error *error) MUST_USE;
 /** The same where it is known which active kill switch covers it. @param switch_name  NULL: none */
 bool flag_evaluate_under(struct reader reader, const char *key, const char *switch_name, struct arena *arena,
                          struct flag_evaluation *out);

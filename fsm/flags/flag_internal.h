@@ -32,6 +32,9 @@ const char *flag_value_describe(struct apply *apply, struct span value);
 
 /** @return false after a refusal: there is none */
 bool flag_find(struct apply *apply, const char *key, struct flag *out);
+/** The scoped name that a command means. @return false after a refusal */
+bool flag_name_in_scope(struct apply *apply, const char *key, const struct field_pair *scope,
+                        size_t scope_count, const char **name);
 /** @param expected  0: any  @return false after a refusal: the flag has another version */
 bool flag_check_version(struct apply *apply, const struct flag *flag, uint64_t expected);
 /** @return false after a refusal: it would change a safe value that a kill switch holds */

@@ -8,6 +8,7 @@
 
 #include "fsm/answers.h"
 #include "fsm/commands.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/flags/staging.h"
@@ -59,24 +60,29 @@ static void unset_flag(struct apply *apply, const void *body)
 {
     const struct flag_remove *request = body;
     struct flag flag;
-    if (!flag_find(apply, request->key, &flag) ||
-        !flag_check_version(apply, &flag, request->expected_version))
+    const char *name;
+    if (!flag_name_in_scope(apply, request->key, request->scope, request->scope_count, &name) ||
+        !flag_find(apply, name, &flag) || !flag_check_version(apply, &flag, request->expected_version))
         return;
     if (strcmp(flag.key, FLAG_DISABLE_NEW) == 0) {
         flag_refuse_reset(apply);
         return;
     }
-    if (flag.value.bytes > 0) { /* else its default holds already: nothing changes */
+    if (flag.value.bytes > 0 && !flag.follows) { /* otherwise nothing changes */
         const char *previous = flag_value_describe(apply, flag.value);
         flag.value = (struct span){0};
+        flag.follows = environment_suffix(name) != NULL;
+        flag_environment_refresh(apply_reader(apply), apply->arena, &flag);
         if (!flag_save(apply, &flag, request->reason))
             return;
         struct field_pair fields[] = {
-            {"default", flag_value_describe(apply, flag.fallback)},
+            {"default", flag_value_describe(apply, flag.value.bytes > 0 ? flag.value : flag.fallback)},
             {"previous", previous},
             {"version", apply_number(apply, flag.version)},
+            {"follows", "true"},
         };
-        flag_record(apply, EVENT_FLAGS_UNSET, "unset", &flag, fields, sizeof fields / sizeof fields[0]);
+        flag_record(apply, EVENT_FLAGS_UNSET, "unset", &flag, fields,
+                    sizeof fields / sizeof fields[0] - !flag.follows);
     }
     staging_supersede(apply, flag.key, STAGING_DIRECT); /* also if nothing was set */
     flag_answer(apply, &flag);

@@ -1,6 +1,7 @@
 #include "fsm/flags/flag_undo.h"
 
 #include "fsm/apply.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/flags/flag_internal.h"
 
 static const struct field undo_fields[] = {
@@ -24,7 +25,10 @@ static struct store_key undo_key(const char *key)
 bool flag_undo_read(struct reader reader, const char *key, struct arena *arena, struct flag_undo *out)
 {
     const struct store_key stored = undo_key(key);
-    return reader_get_record(reader, &stored, &undo_schema, arena, out);
+    if (!reader_get_record(reader, &stored, &undo_schema, arena, out))
+        return false;
+    flag_environment_refresh(reader, arena, &out->before);
+    return true;
 }
 
 static void write_step(struct apply *apply, const struct flag_undo *step)

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/schema/json_text.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/flags/staging.h"
@@ -21,22 +22,30 @@ json_t *flag_value_json(struct span value)
     return json;
 }
 
+static json_t *key_json(const struct flag *flag)
+{
+    return json_stringn(flag->key, strcspn(flag->key, "@"));
+}
+
 json_t *flag_json(const struct flag_evaluation *evaluation, uint64_t index)
 {
     const struct flag *flag = &evaluation->flag;
-    json_t *object =
-        json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:I, s:s, s:o, s:I, s:o, s:b, s:o, s:o, s:o}", "key",
-                  flag->key, "type", flag_type_names[flag->type], "value", flag_value_json(evaluation->value),
-                  "stored", flag_value_json(flag->value), "default", flag_value_json(flag->fallback), "safe",
-                  flag_value_json(flag->safe), "version", (json_int_t)flag->version, "reason",
-                  flag_reason_names[evaluation->reason], "switch", json_of_text(evaluation->switch_name),
-                  "index", (json_int_t)index, "description", json_of_text(flag->description), "built_in",
-                  flag->built_in, "changed_by", json_of_text(flag->actor), "changed_at",
-                  json_of_time(flag->updated_ms), "change_reason", json_of_text(flag->reason));
+    json_t *object = json_pack(
+        "{s:o, s:s, s:o, s:o, s:o, s:o, s:I, s:s, s:o, s:I, s:o, s:b, s:o, s:o, s:o}", "key", key_json(flag),
+        "type", flag_type_names[flag->type], "value", flag_value_json(evaluation->value), "stored",
+        flag_value_json(flag->value), "default", flag_value_json(flag->fallback), "safe",
+        flag_value_json(flag->safe), "version", (json_int_t)flag->version, "reason",
+        flag_reason_names[evaluation->reason], "switch", json_of_text(evaluation->switch_name), "index",
+        (json_int_t)index, "description", json_of_text(flag->description), "built_in", flag->built_in,
+        "changed_by", json_of_text(flag->actor), "changed_at", json_of_time(flag->updated_ms),
+        "change_reason", json_of_text(flag->reason));
     if (object != NULL && flag->definition.bytes > 0)
         json_object_set_new(object, "definition", flag_value_json(flag->definition));
     if (evaluation->staged_by != NULL)
         json_object_set_new(object, "staged_by", json_string(evaluation->staged_by));
+    if (environment_suffix(flag->key) != NULL)
+        json_object_update_new(object, json_pack("{s:s, s:b}", "environment", environment_suffix(flag->key),
+                                                 "follows", flag->follows));
     return object;
 }
 
@@ -147,7 +156,8 @@ json_t *flag_changes_json(const struct flag *flags, size_t count)
 {
     json_t *changes = json_array();
     for (size_t i = 0; i < count; i++)
-        json_array_append_new(changes, json_pack("{s:s, s:o, s:I}", "key", flags[i].key, "value",
+        json_array_append_new(changes, json_pack("{s:o, s:s*, s:o, s:I}", "key", key_json(&flags[i]),
+                                                 "environment", environment_suffix(flags[i].key), "value",
                                                  flag_value_json(flags[i].value), "version",
                                                  (json_int_t)flags[i].version));
     return json_pack("{s:o}", "changes", changes);
@@ -217,6 +227,7 @@ typedef const char *built_in_fn(size_t position); /* NULL past the last */
 
 struct name_list {
     const struct page *page;
+    uint32_t environment;
     struct arena arena;
     const char **names; /* stored ones, in order */
     uint32_t count, count_max;
@@ -263,7 +274,7 @@ static const char *next_name(const struct name_list *list, built_in_fn *built_in
     return stored;
 }
 
-typedef json_t *item_fn(struct view *view, const char *name, const char *switch_name);
+typedef json_t *item_fn(struct view *view, uint32_t environment, const char *name, const char *switch_name);
 
 /* @param covered  the names are of flags: each item is told which kill switch covers it */
 static json_t *fill_page(struct view *self, struct name_list *list, built_in_fn *built_in, const char *last,
@@ -278,7 +289,7 @@ static json_t *fill_page(struct view *self, struct name_list *list, built_in_fn 
     if (covered)
         kill_switch_cover(view_reader(self), names, count, &list->arena, switches);
     for (size_t room = 0; shown < count && shown < limit && room < VIEW_PAGE_ROOM_MAX; shown++) {
-        json_t *one = item(self, names[shown], switches[shown]);
+        json_t *one = item(self, list->environment, names[shown], switches[shown]);
         if (one == NULL)
             break; /* a latched error */
         room += json_room(one);
@@ -291,7 +302,7 @@ static json_t *fill_page(struct view *self, struct name_list *list, built_in_fn 
                      shown == count ? json_null() : json_string(hex));
 }
 
-static enum error_code list_names(struct view *self, char prefix, built_in_fn *built_in,
+static enum error_code list_names(struct view *self, uint32_t environment, char prefix, built_in_fn *built_in,
                                   const struct page *page, item_fn *item, struct json_t **out,
                                   struct error *error)
 {
@@ -301,7 +312,7 @@ static enum error_code list_names(struct view *self, char prefix, built_in_fn *b
                          PAGE_LIMIT_MAX);
     if (page->cursor != NULL && !cursor_read(page->cursor, last))
         return error_set(error, ERROR_INVALID, "cursor: not one that this list gave");
-    struct name_list list = {.page = page, .count_max = page->limit + 1};
+    struct name_list list = {.page = page, .environment = environment, .count_max = page->limit + 1};
     arena_init(&list.arena, VIEW_ARENA_BYTES);
     list.names = arena_new(&list.arena, list.count_max * sizeof *list.names);
     const struct store_key all = store_key1(prefix, span_of(NULL, 0));
@@ -331,15 +342,38 @@ static const struct flag_evaluation *add_plan(struct view *view, struct flag_eva
     return evaluation;
 }
 
-static json_t *flag_item(struct view *view, const char *key, const char *switch_name)
+/* What the other environments have of their own: a value, or a staged change. */
+static void add_environments(struct view *view, const struct environments *all, const char *key,
+                             struct arena *arena, json_t *json)
+{
+    json_t *others = json_object();
+    for (uint32_t i = PRODUCTION + 1; i < all->count; i++) {
+        struct flag_evaluation own = {0};
+        if (flag_read(view_reader(view), environment_qualify(all, i, key, arena), arena, &own.flag) &&
+            (add_plan(view, &own, arena)->staged_by != NULL || !own.flag.follows))
+            json_object_set_new(others, all->names[i],
+                                json_pack("{s:o, s:s*}", "stored",
+                                          own.flag.follows ? json_null() : flag_value_json(own.flag.value),
+                                          "staged_by", own.staged_by));
+    }
+    if (json_object_size(others) > 0)
+        json_object_set(json, "environments", others);
+    json_decref(others);
+}
+
+static json_t *flag_item(struct view *view, uint32_t environment, const char *key, const char *switch_name)
 {
     struct arena arena;
     struct flag_evaluation evaluation;
     arena_init(&arena, VIEW_ARENA_BYTES);
+    const struct environments all = environments_read(view_reader(view), &arena);
     json_t *json = NULL;
-    if (flag_evaluate_under(view_reader(view), key, switch_name, &arena, &evaluation))
+    if (flag_evaluate_under(view_reader(view), environment_qualify(&all, environment, key, &arena),
+                            switch_name, &arena, &evaluation))
         json =
             view_shown(view, flag_json(add_plan(view, &evaluation, &arena), view_index(view)), "flag", key);
+    if (json != NULL && environment == PRODUCTION)
+        add_environments(view, &all, key, &arena, json);
     arena_done(&arena);
     return json;
 }
@@ -360,15 +394,34 @@ static enum error_code answer_one(struct view *self, json_t *object, const char 
 
 enum error_code view_flag(struct view *self, const char *key, struct json_t **out, struct error *error)
 {
+    return view_flag_in(self, PRODUCTION, key, out, error);
+}
+
+enum error_code view_flag_in(struct view *self, uint32_t environment, const char *key, struct json_t **out,
+                             struct error *error)
+{
     struct arena arena;
     const char *switch_name = NULL;
     arena_init(&arena, VIEW_ARENA_BYTES);
     if (wide_name_valid(key))
         (void)kill_switch_covering(view_reader(self), key, &arena, &switch_name);
-    const enum error_code code = answer_one(
-        self, wide_name_valid(key) ? flag_item(self, key, switch_name) : NULL, "flag", key, out, error);
+    const enum error_code code =
+        answer_one(self, wide_name_valid(key) ? flag_item(self, environment, key, switch_name) : NULL, "flag",
+                   key, out, error);
     arena_done(&arena);
     return code;
+}
+
+static bool has_other_environments(struct view *view, const char *key, struct arena *arena)
+{
+    const struct environments all = environments_read(view_reader(view), arena);
+    if (all.count == 0)
+        return false;
+    json_t *json = json_object();
+    add_environments(view, &all, key, arena, json);
+    const bool has_some = json_object_size(json) > 0;
+    json_decref(json);
+    return has_some;
 }
 
 bool view_flag_packed(struct view *view, const char *key, struct bytes *out)
@@ -376,7 +429,8 @@ bool view_flag_packed(struct view *view, const char *key, struct bytes *out)
     struct arena arena;
     struct flag_evaluation evaluation;
     arena_init(&arena, VIEW_ARENA_BYTES);
-    const bool found = wide_name_valid(key) && flag_evaluate(view_reader(view), key, &arena, &evaluation) &&
+    const bool found = wide_name_valid(key) && !has_other_environments(view, key, &arena) &&
+                       flag_evaluate(view_reader(view), key, &arena, &evaluation) &&
                        view_result(view, NULL) == ERROR_OK;
     if (found)
         pack_to_show(add_plan(view, &evaluation, &arena), view_index(view), out);
@@ -387,7 +441,13 @@ bool view_flag_packed(struct view *view, const char *key, struct bytes *out)
 enum error_code view_flags(struct view *self, const struct page *page, struct json_t **out,
                            struct error *error)
 {
-    return list_names(self, 'f', flag_built_in_at, page, flag_item, out, error);
+    return view_flags_in(self, PRODUCTION, page, out, error);
+}
+
+enum error_code view_flags_in(struct view *self, uint32_t environment, const struct page *page,
+                              struct json_t **out, struct error *error)
+{
+    return list_names(self, environment, 'f', flag_built_in_at, page, flag_item, out, error);
 }
 
 enum error_code view_flags_all(struct view *self, struct json_t **out, struct error *error)
@@ -419,11 +479,11 @@ static const char *built_in_switch(size_t position)
     return position == 0 ? FLAG_DISABLE_NEW : NULL;
 }
 
-static json_t *switch_item(struct view *view, const char *name, const char *switch_name)
+static json_t *switch_item(struct view *view, uint32_t environment, const char *name, const char *switch_name)
 {
     struct arena arena;
     struct kill_switch self;
-    (void)switch_name; /* none covers it */
+    (void)environment, (void)switch_name; /* it holds everywhere, and none covers it */
     arena_init(&arena, VIEW_ARENA_BYTES);
     json_t *json = NULL;
     if (kill_switch_read(view_reader(view), name, &arena, &self))
@@ -434,12 +494,12 @@ static json_t *switch_item(struct view *view, const char *name, const char *swit
 
 enum error_code view_switch(struct view *self, const char *name, struct json_t **out, struct error *error)
 {
-    return answer_one(self, name_valid(name) ? switch_item(self, name, NULL) : NULL, "kill switch", name, out,
-                      error);
+    return answer_one(self, name_valid(name) ? switch_item(self, PRODUCTION, name, NULL) : NULL,
+                      "kill switch", name, out, error);
 }
 
 enum error_code view_switches(struct view *self, const struct page *page, struct json_t **out,
                               struct error *error)
 {
-    return list_names(self, 'k', built_in_switch, page, switch_item, out, error);
+    return list_names(self, PRODUCTION, 'k', built_in_switch, page, switch_item, out, error);
 }

@@ -1,13 +1,19 @@
 /* Every write to a flag comes through here. Since level 4 it also keeps the undo step, and ends the flag's staged change. */
 #include "fsm/apply.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/flag_undo.h"
 #include "fsm/flags/staging.h"
 
+static bool has_same_rules(const struct flag *a, const struct flag *b)
+{
+    return span_equal(a->fallback, b->fallback) && span_equal(a->safe, b->safe) &&
+           span_equal(a->definition, b->definition);
+}
+
 static bool is_same_flag(const struct flag *a, const struct flag *b)
 {
-    return span_equal(a->value, b->value) && span_equal(a->fallback, b->fallback) &&
-           span_equal(a->safe, b->safe) && span_equal(a->definition, b->definition);
+    return span_equal(a->value, b->value) && a->follows == b->follows && has_same_rules(a, b);
 }
 
 /* @param before  NULL: there is nothing to undo */
@@ -19,13 +25,19 @@ static void write_flag(struct apply *apply, const struct flag *before, struct fl
         !is_same_flag(before, flag)) /* repeating a bad change must not make it the way back */
         flag_undo_keep(apply, before);
     staging_supersede(apply, flag->key, STAGING_DIRECT);
-    if (!flag->kept && store_meta(apply->store)->flags_plus_1 != 0)
-        store_meta(apply->store)->flags_plus_1++;
-    flag->kept = true;
     flag->version++;
     flag->actor = actor;
     flag->reason = reason;
     flag->updated_ms = apply_wall_ms(apply);
+    if (environment_suffix(flag->key) != NULL) {
+        flag_environment_write(apply, flag);
+        return;
+    }
+    if (before != NULL && !has_same_rules(before, flag))
+        flag_environments_end(apply, flag->key, false);
+    if (!flag->kept && store_meta(apply->store)->flags_plus_1 != 0)
+        store_meta(apply->store)->flags_plus_1++;
+    flag->kept = true;
     store_put_record(apply->store, &key, &flag_schema, flag);
 }
 
@@ -86,6 +98,7 @@ bool flag_drop(struct apply *apply, struct flag *flag)
     const struct store_key key = store_key1('f', span_text(flag->key));
     if (flag->staged_only)
         return refuse_direct_change(apply, flag->key);
+    flag_environments_end(apply, flag->key, true);
     store_delete(apply->store, &key);
     if (store_meta(apply->store)->flags_plus_1 > 1)
         store_meta(apply->store)->flags_plus_1--;

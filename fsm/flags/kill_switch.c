@@ -137,8 +137,9 @@ bool kill_switch_has_flags(const struct kill_switch *self)
 
 static bool names_flag(const struct kill_switch *self, const char *flag_key)
 {
+    const size_t length = strcspn(flag_key, "@"); /* a switch covers every environment */
     for (size_t i = 0; i < self->flag_count; i++)
-        if (strcmp(self->flags[i], flag_key) == 0)
+        if (strncmp(self->flags[i], flag_key, length) == 0 && self->flags[i][length] == '\0')
             return true;
     return false;
 }

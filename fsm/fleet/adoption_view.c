@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/schema/shape.h"
+#include "fsm/environment.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/evidence.h"
@@ -196,9 +197,17 @@ static void add_flags(struct preview *self)
                    json_pack("{s:s, s:s, s:b}", "name", one->key, "flags", one->value, "is_ordered",
                              (int)is_ordered));
     }
+    const struct environments all = environments_read(view_reader(self->view), &self->arena);
+    const char *scope =
+        all.count == 0
+            ? NULL
+            : arena_printf(
+                  &self->arena, "%s=%s", all.label,
+                  all.names[environment_of_labels(&all, self->host->labels, self->host->label_count)]);
     for (size_t i = 0; i < memory->flag_count; i++)
         count_host(self, "flags",
-                   json_pack("{s:s, s:s}", "key", memory->flags[i].key, "on_hosts", memory->flags[i].value));
+                   json_pack("{s:s, s:s, s:s*}", "key", memory->flags[i].key, "on_hosts",
+                             memory->flags[i].value, "scope", scope));
     if (memory->difference_count > memory->switch_count + memory->lack_count + memory->flag_count)
         json_object_set_new(self->history, "is_cut", json_true());
     if (memory->flags_differ)
@@ -335,6 +344,7 @@ static const struct field switch_fields[] = {
 };
 static const struct schema switch_shape = SHAPE("adoption switch", switch_fields);
 static const struct field flag_fields[] = {
+    SHAPE_TEXT("scope", .help = "the environment of these hosts, as KEY=VALUE", OR_LEFT_OUT),
     SHAPE_TEXT("key"),
     SHAPE_TEXT("on_hosts",
                .help = "its value as JSON; else `absent`, `disabled`, `unknown`, or `other`, as for rules"),

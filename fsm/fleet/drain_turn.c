@@ -107,6 +107,23 @@ static bool is_counted_down(const struct hearing *self, const struct plan *plan)
            node.budget.slot == SLOT_DOWN;
 }
 
+/* A restart in another environment takes none of this host's peers. */
+static struct budget_restart sum_restarts(const struct hearing *self, const char *artifact)
+{
+    const struct budget_restarts found =
+        budget_read_restarts(apply_reader(self->apply), artifact, self->apply->arena);
+    const struct environments all = environments_read(apply_reader(self->apply), self->apply->arena);
+    const uint32_t own = environment_of_labels(&all, self->host->labels, self->host->label_count);
+    struct budget_restart sum = {0};
+    for (const struct budget_restart *each = found.all; each < found.all + found.count; each++)
+        if (!environment_is_named(&all, each->labels, each->label_count) ||
+            environment_of_labels(&all, each->labels, each->label_count) == own) {
+            sum.switching += each->switching;
+            sum.down += each->down;
+        }
+    return sum;
+}
+
 /* A drain lasts, so drained hosts count too, and those that went silent in any change. */
 static void count_hosts_out(const struct hearing *self, struct stake *stake)
 {
@@ -116,8 +133,7 @@ static void count_hosts_out(const struct hearing *self, struct stake *stake)
         count_drained_host(self, stake, self->out[i]);
         apply_part_end(self->apply, &part);
     }
-    const struct budget_restart restart =
-        budget_read_restart(apply_reader(self->apply), stake->name, self->apply->arena);
+    const struct budget_restart restart = sum_restarts(self, stake->name);
     stake->request.limit = find_limit(stake, self->host);
     stake->request.switching = stake->budget.switching + restart.switching;
     stake->request.down = stake->budget.down + restart.down + stake->drained;

@@ -8,6 +8,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/held_question.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/host_labels.h"
 #include "fsm/fleet/host_leave.h"
 #include "fsm/fleet/lease.h"
 #include "fsm/fleet/machine.h"
@@ -393,7 +394,10 @@ static void take_reports(struct apply *apply, const void *body)
     for (size_t i = 0; i < request->host_count && !store_failed(apply->store); i++) {
         struct apply_part part;
         apply_part_begin(apply, &part);
-        take_report(apply, &request->hosts[i], &noted);
+        struct host_report report = request->hosts[i];
+        host_labels_impose(apply_reader(apply), &report,
+                           apply->arena); /* its node may not have known them yet */
+        take_report(apply, &report, &noted);
         apply_part_end(apply, &part);
     }
     record_other_changes(apply, &noted.changes);

@@ -5,15 +5,14 @@
 #include <string.h>
 
 #include "base/output.h"
-#include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
 #include "fsm/fleet/restart_budget.h"
+#include "fsm/fleet/restart_internal.h"
 #include "fsm/rollout/gates/budget.h"
-#include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/levels.h"
@@ -21,8 +20,8 @@
 
 /* Fuzzed by: route */
 
-static void record_event(struct apply *apply, const struct restart *self, const char *event_name,
-                         const char *action, enum audit_outcome outcome, const char *reason)
+void restart_record_event(struct apply *apply, const struct restart *self, const char *event_name,
+                          const char *action, enum audit_outcome outcome, const char *reason)
 {
     struct field_pair fields[] = {{"failed", apply_number(apply, self->failed.count)},
                                   {"restart_id", self->restart_id},
@@ -34,7 +33,7 @@ static void record_event(struct apply *apply, const struct restart *self, const 
                                                .action = action,
                                                .reason = reason,
                                                .resource_type = "artifact",
-                                               .resource = self->request.artifact,
+                                               .resource = restart_scoped_name(self, apply->arena),
                                                .fields = fields,
                                                .field_count = sizeof fields / sizeof fields[0]});
 }
@@ -45,13 +44,13 @@ static bool has_turn_to_give(const struct restart *self)
     return self->phase == RESTART_RUNNING && !self->all_seen && !self->is_blocked && self->turn_count < most;
 }
 
-static void save(struct apply *apply, struct restart *self)
+void restart_save(struct apply *apply, struct restart *self)
 {
-    const struct store_key key = restart_key(self->request.artifact),
-                           due = restart_due_key(self->request.artifact);
+    const char *name = restart_scoped_name(self, apply->arena);
+    const struct store_key key = restart_key(name), due = restart_due_key(name);
     if (self->phase == RESTART_RUNNING && self->all_seen && self->turn_count == 0) {
         self->phase = RESTART_COMPLETED;
-        record_event(apply, self, EVENT_FLEET_RESTART_COMPLETED, "complete", AUDIT_SUCCESS, NULL);
+        restart_record_event(apply, self, EVENT_FLEET_RESTART_COMPLETED, "complete", AUDIT_SUCCESS, NULL);
     }
     self->updated_ms = apply->time_ms;
     store_put_record(apply->store, &key, &restart_schema, self);
@@ -63,22 +62,18 @@ static void save(struct apply *apply, struct restart *self)
 
 /* --- whom it is about --- */
 
-struct restart_request restart_with_defaults(const struct restart_request *request)
-{
-    struct restart_request whole = *request;
-    if (whole.max_parallel == 0)
-        whole.max_parallel = 1;
-    if (whole.healthy_seconds == 0)
-        whole.healthy_seconds = PLAN_HEALTHY_SECONDS_DEFAULT;
-    return whole;
-}
-
-bool restart_concerns(const struct restart_request *request, const struct host *host)
+static bool restart_has_peer(const struct restart_request *request, const struct host *host)
 {
     const struct host_artifact *row = host_artifact(host, request->artifact);
     const struct candidate who = {.labels = host->labels, .label_count = host->label_count};
     return row != NULL && host_version_on(row) != NULL &&
            candidate_has_labels(&who, request->labels, request->label_count);
+}
+
+bool restart_concerns(const struct restart_request *request, const struct host *host)
+{
+    return restart_has_peer(request, host) &&
+           (request->host_id == NULL || strcmp(request->host_id, host->host_id) == 0);
 }
 
 /* Those before 0.3.0 pass the order over, and would never answer. */
@@ -112,7 +107,7 @@ void restart_name(struct restart_hosts *hosts, const char *host_id, const char *
 
 /* --- slots --- */
 
-static void drop_name(const char **names, size_t *count, const char *name)
+void restart_drop_name(const char **names, size_t *count, const char *name)
 {
     size_t kept = 0;
     for (size_t i = 0; i < *count; i++)
@@ -163,27 +158,27 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
     struct restart self;
     const struct level_rules *rules = level_rules(apply->level);
     if (!rules->has_budget || (row->holds_restart ? waits : !waits && !is_back) ||
-        !restart_read(apply_reader(apply), row->told.name, apply->arena, &self))
+        !restart_read_turn(apply_reader(apply), row, apply->arena, &self))
         return;
     /* An old agent's order is its lease, and a worker that is up again doesn't show that it has begun. */
     if (rules->has_leases && !lease_is_known_to(host) && self.phase == RESTART_RUNNING && !waits &&
         !was_pending && !row->holds_restart)
         return;
     const bool had_slot = text_is_listed(self.out, self.out_count, host->host_id);
-    drop_name(self.out, &self.out_count, host->host_id);
+    restart_drop_name(self.out, &self.out_count, host->host_id);
     restart_budget_tell(apply, &self, &host->host_id, 1);
     row->holds_restart |= was_pending && !waits && self.phase == RESTART_RUNNING;
     if (!row->holds_restart || self.phase != RESTART_RUNNING) {
         row->holds_restart |= waits;
         /* Saving a stopped restart renews its claim on the hosts that it left down. */
         if (had_slot || self.phase == RESTART_RUNNING || !rules->has_leases)
-            save(apply, &self);
+            restart_save(apply, &self);
         return;
     }
     self.out = make_room(self.out, self.out_count, apply->arena);
     restart_budget_init(&budget, apply, &self);
     (void)claim_slot(&budget, &self, host, TURN_RESTART_SLOT);
-    save(apply, &self);
+    restart_save(apply, &self);
     restart_budget_done(&budget);
 }
 
@@ -194,10 +189,9 @@ static void judge_lease(struct apply *apply, struct host *host, struct host_arti
     struct restart self;
     if (row->lease != LEASE_ASKING || row->restart_id == NULL || row->holds_restart ||
         (host_row_has_offer(row) && !row->holds_offer) ||
-        !restart_read(apply_reader(apply), row->told.name, apply->arena, &self) ||
-        self.phase != RESTART_RUNNING)
+        !restart_read_turn(apply_reader(apply), row, apply->arena, &self) || self.phase != RESTART_RUNNING)
         return;
-    drop_name(self.out, &self.out_count, host->host_id);
+    restart_drop_name(self.out, &self.out_count, host->host_id);
     self.out = make_room(self.out, self.out_count, apply->arena);
     restart_budget_init(&budget, apply, &self);
     const struct turn turn = claim_slot(&budget, &self, host, TURN_RESTART_LEASE);
@@ -206,7 +200,7 @@ static void judge_lease(struct apply *apply, struct host *host, struct host_arti
     if (turn.verdict == TURN_GO)
         lease_grant(row, apply->time_ms);
     if (turn.verdict == TURN_GO || row->holds_restart) {
-        save(apply, &self);
+        restart_save(apply, &self);
         restart_wake(apply, row->told.name);
     }
     restart_budget_done(&budget);
@@ -214,8 +208,7 @@ static void judge_lease(struct apply *apply, struct host *host, struct host_arti
 
 /* --- the end of a turn --- */
 
-/* An order may be on its way when the restart stops, so its host keeps the slot until it has answered. */
-static void recall_orders(struct apply *apply, const struct restart *self)
+void restart_recall_orders(struct apply *apply, const struct restart *self)
 {
     const char *artifact = self->request.artifact;
     for (size_t i = 0; i < self->out_count && !plan_wrote_enough(apply); i++) {
@@ -234,9 +227,9 @@ static void stop_because(struct apply *apply, struct restart *self, const char *
     self->phase = RESTART_STOPPED;
     self->why_stopped = why;
     self->has_stopped_itself = apply->level >= LEVEL_6;
-    record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE,
-                 apply->level < LEVEL_6 ? why : output_remove(why, apply->arena));
-    recall_orders(apply, self);
+    restart_record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE,
+                         apply->level < LEVEL_6 ? why : output_remove(why, apply->arena));
+    restart_recall_orders(apply, self);
     restart_budget_tell(apply, self, self->out, self->out_count);
 }
 
@@ -251,8 +244,8 @@ static void note_failure(struct apply *apply, struct restart *self, const char *
 static void count_turn(struct apply *apply, struct restart *self, const char *host_id,
                        enum host_restart_outcome outcome, const char *detail)
 {
-    drop_name(self->turns, &self->turn_count, host_id);
-    drop_name(self->out, &self->out_count, host_id);
+    restart_drop_name(self->turns, &self->turn_count, host_id);
+    restart_drop_name(self->out, &self->out_count, host_id);
     restart_budget_tell(apply, self, &host_id, 1);
     if (outcome == HOST_RESTARTED)
         self->restarted++;
@@ -260,7 +253,7 @@ static void count_turn(struct apply *apply, struct restart *self, const char *ho
         restart_name(&self->skipped, host_id, detail, apply->arena);
     else
         note_failure(apply, self, host_id, detail);
-    save(apply, self);
+    restart_save(apply, self);
     if (level_rules(apply->level)
             ->has_witness) /* it may wait for a witness although the artifact has no plan */
         restart_wake(apply, self->request.artifact);
@@ -272,7 +265,7 @@ static void end_turn(struct apply *apply, const struct host *host, struct host_a
     struct apply_part part;
     struct restart restart;
     apply_part_begin(apply, &part);
-    if (restart_read(apply_reader(apply), row->told.name, apply->arena, &restart))
+    if (restart_read_turn(apply_reader(apply), row, apply->arena, &restart))
         count_turn(apply, &restart, host->host_id, outcome,
                    text_given(detail) ? detail : "it gave no reason");
     apply_part_end(apply, &part);
@@ -285,7 +278,7 @@ static bool fails_alone(struct apply *apply, const struct host *host, const stru
 {
     struct restart self;
     if (standing_failing_ms(host, row) == 0 ||
-        !restart_read(apply_reader(apply), row->told.name, apply->arena, &self))
+        !restart_read_turn(apply_reader(apply), row, apply->arena, &self))
         return false;
     const struct peers peers = {
         .reader = apply_reader(apply), .host_id = host->host_id, .restart = &self.request};
@@ -294,23 +287,30 @@ static bool fails_alone(struct apply *apply, const struct host *host, const stru
 }
 
 /* A restart that has stopped for lack of a witness tries again, without the override that a person's `resume` would give. */
+static void resume_with_witness(struct apply *apply, struct restart *self, const struct host *host)
+{
+    if (self->spared == NULL || !restart_has_peer(&self->request, host) ||
+        text_same(self->spared, host->host_id))
+        return;
+    self->phase = RESTART_RUNNING;
+    self->is_blocked = true;
+    self->has_stopped_itself = false;
+    self->why_stopped = self->spared = NULL;
+    self->despite_down_ms = 0;
+    restart_record_event(apply, self, EVENT_FLEET_RESTART_RESUMED, "resume", AUDIT_SUCCESS,
+                         arena_printf(apply->arena, "%s is back", host->host_id));
+    restart_save(apply, self);
+    restart_wake(apply, self->request.artifact);
+}
+
 static void note_return(struct apply *apply, const struct host *host, const struct host_artifact *row)
 {
-    struct restart self;
     if (!level_rules(apply->level)->awaits_silent || row->restart_id != NULL ||
-        standing_of(host, row) != STANDING_UP ||
-        !restart_read(apply_reader(apply), row->told.name, apply->arena, &self) || self.spared == NULL ||
-        !restart_concerns(&self.request, host) || text_same(self.spared, host->host_id))
+        standing_of(host, row) != STANDING_UP)
         return;
-    self.phase = RESTART_RUNNING;
-    self.is_blocked = true;
-    self.has_stopped_itself = false;
-    self.why_stopped = self.spared = NULL;
-    self.despite_down_ms = 0;
-    record_event(apply, &self, EVENT_FLEET_RESTART_RESUMED, "resume", AUDIT_SUCCESS,
-                 arena_printf(apply->arena, "%s is back", host->host_id));
-    save(apply, &self);
-    restart_wake(apply, row->told.name);
+    const struct restarts found = restart_read_all(apply_reader(apply), row->told.name, apply->arena);
+    for (uint32_t i = 0; i < found.count; i++)
+        resume_with_witness(apply, &found.all[i], host);
 }
 
 void restart_hear(struct apply *apply, struct host *host, const struct host_report *report,
@@ -366,7 +366,7 @@ void restart_note_removed(struct apply *apply, struct host *host)
 /* --- giving turns --- */
 
 struct first_name {
-    char name[NAME_BYTES_MAX + 1];
+    char name[SCOPED_NAME_BYTES_MAX + 1];
     bool found;
 };
 
@@ -388,13 +388,17 @@ static struct first_name first_due(struct reader reader)
     return first;
 }
 
-static struct first_name host_after(struct reader reader, const char *after)
+static struct first_name find_next_host(struct reader reader, const struct restart *self)
 {
+    const char *after = self->after;
     const struct store_key all = host_key(""), limit = store_key_after(&all);
     struct store_key from = host_key(after == NULL ? "" : after);
     struct first_name first = {0};
     store_key_append_u8(&from, 0);
-    reader_scan_range(reader, &from, &limit, take_first_name, &first);
+    if (self->request.host_id == NULL)
+        reader_scan_range(reader, &from, &limit, take_first_name, &first);
+    else if (after == NULL)
+        first.found = text_print(first.name, sizeof first.name, "%s", self->request.host_id);
     return first;
 }
 
@@ -417,6 +421,8 @@ static struct meeting meet_host(struct restart_budget *budget, struct restart *s
                           restart_concerns(&self->request, &host);
     struct host_artifact *row = is_meant ? host_artifact(&host, self->request.artifact) : NULL;
     struct meeting meeting = {.turn.verdict = TURN_GO, .obstacle = is_meant ? restart_obstacle(&host) : NULL};
+    if (is_meant && row->restart_id != NULL && !text_same(row->restart_id, self->restart_id))
+        meeting.obstacle = "it has a turn in the restart of the environment that it has left";
     if (is_meant && meeting.obstacle == NULL && !(is_early && row->evidence.asked != 0)) {
         meeting.turn = claim_slot(budget, self, &host, TURN_RESTART_SLOT);
         meeting.has_turn = meeting.turn.verdict == TURN_GO;
@@ -534,7 +540,7 @@ static void give_turns(struct apply *apply, struct restart *self, uint32_t *look
     if (self->is_blocked)
         admit_held_hosts(&budget, self);
     for (; *looks > 0 && has_turn_to_give(self) && !plan_wrote_enough(apply); --*looks) {
-        const struct first_name next = host_after(apply_reader(apply), self->after);
+        const struct first_name next = find_next_host(apply_reader(apply), self);
         self->all_seen = !next.found;
         if (!next.found)
             continue;
@@ -545,7 +551,7 @@ static void give_turns(struct apply *apply, struct restart *self, uint32_t *look
         self->after = meeting.turn.verdict == TURN_GO ? host_id : self->after;
         clear_way(&budget, self, host_id, &meeting.turn);
     }
-    save(apply, self);
+    restart_save(apply, self);
     restart_budget_done(&budget);
 }
 
@@ -572,173 +578,3 @@ bool restart_wants_tick(struct view *view)
 {
     return first_due(view_reader(view)).found;
 }
-
-/* --- commands --- */
-
-/* Whatever is written wakes the host. @param restart_id  NULL: their turns are over */
-static void write_turns(struct apply *apply, struct restart *self, const char *restart_id)
-{
-    /* While it was stopped, plans may have taken its slots. */
-    const bool yields = level_rules(apply->level)->has_budget && self->phase == RESTART_RUNNING &&
-                        plan_newest(apply_reader(apply), self->request.artifact, apply->arena) != NULL;
-    self->is_blocked |= yields;
-    restart_budget_tell(apply, self, self->turns, self->turn_count);
-    for (size_t i = 0; i < self->turn_count; i++) {
-        struct apply_part part;
-        struct host host;
-        apply_part_begin(apply, &part);
-        struct host_artifact *row = host_read(apply_reader(apply), self->turns[i], apply->arena, &host)
-                                        ? host_artifact(&host, self->request.artifact)
-                                        : NULL;
-        if (row != NULL) {
-            row->restart_id = restart_id;
-            row->holds_restart = restart_id != NULL &&
-                                 (row->holds_restart || (yields && standing_last(&host, row) == STANDING_UP));
-            if (row->holds_restart)
-                drop_name(self->out, &self->out_count, host.host_id);
-            host_write(apply, &host);
-        }
-        apply_part_end(apply, &part);
-    }
-}
-
-static void answer_with(const struct restart *self, struct bytes *answer)
-{
-    value_map(answer, 3);
-    value_text(answer, "artifact", self->request.artifact);
-    value_text(answer, "phase", restart_phase_names[self->phase]);
-    value_text(answer, "restart_id", self->restart_id);
-}
-
-static const char *labels_text(struct arena *arena, const struct restart_request *request)
-{
-    const char *text = request->label_count == 0 ? "any" : "";
-    for (size_t i = 0; i < request->label_count; i++)
-        text = arena_printf(arena, "%s%s%s=%s", text, i == 0 ? "" : ",", request->labels[i].key,
-                            request->labels[i].value);
-    return arena_text(arena, text, utf8_fit(text, REASON_BYTES_MAX));
-}
-
-static void start_restart(struct apply *apply, const void *body)
-{
-    const struct restart_request request = restart_with_defaults(body);
-    struct restart before = {.phase = RESTART_COMPLETED};
-    apply_attempt(apply, AUDIT_ROLLOUT, EVENT_FLEET_RESTART_STARTED, "restart", "artifact", request.artifact,
-                  request.reason);
-    if (!apply_named(apply, "restarting workers"))
-        return;
-    if (restart_read(apply_reader(apply), request.artifact, apply->arena, &before) &&
-        before.phase == RESTART_RUNNING) {
-        apply_refuse(apply, RESULT_RESTART_PHASE,
-                     "a restart of \"%s\" by %s is still running; wait for its end, or stop it",
-                     request.artifact, before.started_by);
-        return;
-    }
-    if (!policy_permit_restart(apply, &request))
-        return;
-    write_turns(apply, &before, NULL);
-    struct restart restart = {
-        .request = request,
-        .restart_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms),
-        .started_by = apply->principal,
-        .started_ms = apply->time_ms};
-    struct field_pair fields[] = {{"healthy_seconds", apply_number(apply, request.healthy_seconds)},
-                                  {"labels", labels_text(apply->arena, &request)},
-                                  {"max_parallel", apply_number(apply, request.max_parallel)},
-                                  {"restart_id", restart.restart_id}};
-    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
-    restart_budget_survey(apply, &restart);
-    save(apply, &restart);
-    answer_with(&restart, apply_created(apply));
-}
-
-const struct command_type fleet_restart_command = {
-    .number = 160,
-    .name = "fleet.restart",
-    .level = LEVEL_3,
-    .schema = &restart_request_schema,
-    .handler = start_restart,
-    .answer = &restart_changed_shape,
-    .permission = PERMISSION_WRITE_PLANS,
-    .touches = TOUCHES_NEW_RESTART,
-    .safety = COMMAND_TERMINAL,
-};
-
-struct restart_verb { /* fleet.restart.stop, .resume */
-    const char *artifact, *reason;
-};
-static const struct field verb_fields[] = {
-    ROW(restart_verb, artifact, FIELD_NAME, .required = true),
-    ROW(restart_verb, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
-};
-static const struct schema verb_schema = SCHEMA("fleet.restart verb", struct restart_verb, verb_fields);
-
-static void change_phase(struct apply *apply, const struct restart_verb *verb, enum restart_phase from,
-                         enum restart_phase to)
-{
-    const bool stops = to == RESTART_STOPPED;
-    const char *event_name = stops ? EVENT_FLEET_RESTART_STOPPED : EVENT_FLEET_RESTART_RESUMED,
-               *action = stops ? "stop" : "resume";
-    struct restart restart;
-    apply_attempt(apply, AUDIT_ROLLOUT, event_name, action, "artifact", verb->artifact, verb->reason);
-    if (!restart_read(apply_reader(apply), verb->artifact, apply->arena, &restart)) {
-        apply_refuse(apply, RESULT_RESTART_NOT_FOUND, "there is no restart of \"%s\"", verb->artifact);
-        return;
-    }
-    if (restart.phase != from &&
-        restart.spared == NULL) { /* one that would continue by itself can still be stopped */
-        apply_refuse(apply, RESULT_RESTART_PHASE, "the restart of \"%s\" is %s; only one that is %s can %s",
-                     verb->artifact, restart_phase_names[restart.phase], restart_phase_names[from], action);
-        return;
-    }
-    if (!stops && apply->level >= LEVEL_6 && !policy_permit_restart(apply, &restart.request))
-        return;
-    restart.phase = to;
-    restart.has_stopped_itself = restart.awaits_partner = false;
-    restart.spared = NULL;
-    restart.why_stopped =
-        stops ? arena_printf(apply->arena, "%s stopped it: %s", apply->principal, verb->reason) : NULL;
-    if (stops)
-        recall_orders(apply, &restart);
-    write_turns(apply, &restart, restart.restart_id);
-    record_event(apply, &restart, event_name, action, AUDIT_SUCCESS, verb->reason);
-    save(apply, &restart);
-    if (!stops)
-        restart_budget_survey(apply, &restart);
-    restart_wake(apply, verb->artifact);
-    answer_with(&restart, apply_answer(apply));
-}
-
-static void stop_restart(struct apply *apply, const void *body)
-{
-    change_phase(apply, body, RESTART_RUNNING, RESTART_STOPPED);
-}
-
-const struct command_type fleet_restart_stop_command = {
-    .number = 161,
-    .name = "fleet.restart.stop",
-    .level = LEVEL_3,
-    .schema = &verb_schema,
-    .handler = stop_restart,
-    .answer = &restart_changed_shape,
-    .permission = PERMISSION_WRITE_PLANS,
-    .touches = TOUCHES_RESTART,
-    .safety = COMMAND_REVERSIBLE,
-};
-
-static void resume_restart(struct apply *apply, const void *body)
-{
-    change_phase(apply, body, RESTART_STOPPED, RESTART_RUNNING);
-}
-
-const struct command_type fleet_restart_resume_command = {
-    .number = 162,
-    .name = "fleet.restart.resume",
-    .level = LEVEL_3,
-    .schema = &verb_schema,
-    .handler = resume_restart,
-    .answer = &restart_changed_shape,
-    .permission = PERMISSION_WRITE_PLANS,
-    .touches = TOUCHES_RESTART,
-    .safety = COMMAND_REVERSIBLE,
-};

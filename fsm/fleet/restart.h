@@ -5,16 +5,25 @@
  * Hosts get their turn in the order of their names, from ticks; the first one alone. A turn is the restart's id in the
  * host's record, and stands until the host says what came of it. Its agent does each id once, and watches the new worker.
  * Since level 5 a turn needs a slot in the artifact's budget (restart_budget.h), and hosts that hold one go first.
+ * Since level 7 each environment has its own restart. One that names no environment reaches all hosts, and is kept as production's.
  *
  * Invariants:
- *   (1) A host's row names a restart exactly while the newest restart of that artifact has the host in `turns`.
+ *   (1) A host's row names a restart exactly while that restart is on record, and has the host in `turns`.
  *   (2) No host up to `after` gets another turn.
  *   (3) Key 'Q' is there exactly while a tick has a turn to give. */
 #pragma once
 
 #include "fsm/fleet/restart_record.h"
 
-struct restart_request restart_with_defaults(const struct restart_request *request);
+/** With its defaults. A restart of one host gets the scope of that host's release, so that its witnesses are real peers. */
+struct restart_request restart_complete(struct reader reader, const struct restart_request *request,
+                                        struct arena *arena);
+/** The restarts that a completed request would replace. */
+struct restarts restart_find_rivals(struct reader reader, const struct restart_request *request,
+                                    struct arena *arena);
+/** For a new declaration. @return false after a refusal */
+bool restart_follow_environments(struct apply *apply, const struct environments *before,
+                                 const struct environments *after);
 /** Has the host a version of the artifact, and the labels? */
 bool restart_concerns(const struct restart_request *request, const struct host *host);
 /** @return why the host can't be restarted; NULL: it can */
@@ -38,7 +47,7 @@ bool restart_wants_tick(struct view *view);
 
 /** What the host is to do, if it has a turn in a restart that runs. @return a new reference, or NULL */
 struct json_t *restart_order_json(struct reader reader, const struct host_artifact *row, struct arena *arena);
-enum error_code view_restart(struct view *self, const char *artifact, struct json_t **out,
+enum error_code view_restart(struct view *self, const struct restart_verb *which, struct json_t **out,
                              struct error *error) MUST_USE;
 enum error_code view_restarts(struct view *self, const struct page *page, struct json_t **out,
                               struct error *error) MUST_USE;

@@ -2,6 +2,7 @@
 
 #include "fsm/apply.h"
 #include "fsm/rollout/record/plan.h"
+#include <string.h>
 
 #define WHY_BYTES_MAX                                                                                        \
     (REASON_BYTES_MAX + PRINCIPAL_BYTES_MAX + NAME_BYTES_MAX + HOST_RESTART_DETAIL_BYTES_MAX)
@@ -19,6 +20,8 @@ static const struct field request_fields[] = {
         .help = "how long each new worker has to run well; 60 by default"),
     ROW(restart_request, despite_one_per, FIELD_BOOL, .omit_empty = true, .level = LEVEL_5,
         .help = "ignores the one_per of the hosts' plans"),
+    ROW_AS(restart_request, host_id, "host", FIELD_NAME, .omit_empty = true, .level = LEVEL_7,
+           .help = "only this host"),
 };
 const struct schema restart_request_schema = SCHEMA("fleet.restart", struct restart_request, request_fields);
 
@@ -60,33 +63,79 @@ static const struct field restart_fields[] = {
     ROW(restart, has_stopped_itself, FIELD_BOOL, .level = LEVEL_6),
     ROW(restart, awaits_partner, FIELD_BOOL, .level = LEVEL_6),
     ROW(restart, spared, FIELD_NAME, .level = LEVEL_7),
+    ROW(restart, environment, FIELD_NAME, .level = LEVEL_7),
 };
 const struct schema restart_schema = SCHEMA("restart record", struct restart, restart_fields);
 
-struct store_key restart_key(const char *artifact)
+const char *restart_scoped_name(const struct restart *self, struct arena *arena)
 {
-    return store_key1('Z', span_text(artifact));
+    return self->environment == NULL
+               ? self->request.artifact
+               : arena_printf(arena, "%s@%s", self->request.artifact, self->environment);
 }
 
-struct store_key restart_due_key(const char *artifact)
+struct store_key restart_key(const char *name)
 {
-    return store_key1('Q', span_text(artifact));
+    return store_key1('Z', span_text(name));
 }
 
-bool restart_read(struct reader reader, const char *artifact, struct arena *arena, struct restart *out)
+struct store_key restart_due_key(const char *name)
 {
-    const struct store_key key = restart_key(artifact);
+    return store_key1('Q', span_text(name));
+}
+
+bool restart_read(struct reader reader, const char *name, struct arena *arena, struct restart *out)
+{
+    const struct store_key key = restart_key(name);
     return reader_get_record(reader, &key, &restart_schema, arena, out);
+}
+
+struct restarts restart_read_all(struct reader reader, const char *artifact, struct arena *arena)
+{
+    const struct environments environments = environments_read(reader, arena);
+    struct restarts found = {.all = arena_new(arena, (environments.count + 1) * sizeof *found.all)};
+    for (uint32_t i = PRODUCTION; i == PRODUCTION || i < environments.count; i++)
+        found.count += restart_read(reader, environment_qualify(&environments, i, artifact, arena), arena,
+                                    &found.all[found.count]);
+    return found;
+}
+
+bool restart_find(struct reader reader, const struct restart_verb *verb, struct arena *arena,
+                  struct restart *out)
+{
+    if (verb->scope_count > 0)
+        return restart_read(
+            reader, environment_name_in(reader, verb->artifact, verb->scope, verb->scope_count, arena), arena,
+            out);
+    const struct restarts found = restart_read_all(reader, verb->artifact, arena);
+    for (uint32_t i = 0; i < found.count; i++)
+        if (i == 0 || (out->phase == RESTART_COMPLETED && (found.all[i].phase != RESTART_COMPLETED ||
+                                                           found.all[i].started_ms > out->started_ms)))
+            *out = found.all[i];
+    return found.count > 0;
+}
+
+bool restart_read_turn(struct reader reader, const struct host_artifact *row, struct arena *arena,
+                       struct restart *out)
+{
+    const struct restarts found = restart_read_all(reader, row->told.name, arena);
+    for (uint32_t i = 0; i < found.count; i++)
+        if (text_same(found.all[i].restart_id, row->restart_id)) {
+            *out = found.all[i];
+            return true;
+        }
+    return false;
 }
 
 void restart_wake(struct apply *apply, const char *artifact)
 {
-    const struct store_key due = restart_due_key(artifact);
     struct apply_part part;
-    struct restart restart;
     apply_part_begin(apply, &part);
-    if (restart_read(apply_reader(apply), artifact, apply->arena, &restart) && restart.is_blocked &&
-        restart.phase == RESTART_RUNNING)
-        store_put(apply->store, &due, span_of(NULL, 0));
+    const struct restarts found = restart_read_all(apply_reader(apply), artifact, apply->arena);
+    for (const struct restart *each = found.all; each < found.all + found.count; each++) {
+        const struct store_key due = restart_due_key(restart_scoped_name(each, apply->arena));
+        if (each->is_blocked && each->phase == RESTART_RUNNING)
+            store_put(apply->store, &due, span_of(NULL, 0));
+    }
     apply_part_end(apply, &part);
 }

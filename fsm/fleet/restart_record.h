@@ -1,6 +1,7 @@
 /* The record of a restart (restart.h). Plans read it too, since they share their budget with it. */
 #pragma once
 
+#include "fsm/environment.h"
 #include "fsm/fleet/host.h"
 
 #define RESTART_PARALLEL_MAX        256u
@@ -15,8 +16,9 @@ struct restart_request { /* fleet.restart */
     const char *artifact, *reason;
     struct field_pair *labels; /* all must match */
     size_t label_count;
-    uint64_t max_parallel, healthy_seconds; /* 0: see restart_with_defaults() */
+    uint64_t max_parallel, healthy_seconds; /* 0: see restart_complete() */
     bool despite_one_per;                   /* since level 5 */
+    const char *host_id;                    /* the only one to restart. Since level 7 */
 };
 
 struct restart_named {
@@ -51,13 +53,35 @@ struct restart {
         despite_down_ms; /* once resumed, it passes hosts that have been down since then. Since level 6 */
     /* Why it has stopped. Since level 6: */
     bool has_stopped_itself, awaits_partner;
-    const char *spared; /* the last host that serves, while the others are silent. Since level 7 */
+    const char *spared;      /* the last host that serves, while the others are silent. Since level 7 */
+    const char *environment; /* NULL: production, or all hosts. Since level 7 */
 };
 extern const struct schema restart_schema, restart_request_schema;
 
-struct store_key restart_key(const char *artifact); /* "": the prefix of all */
-/** The newest one of the artifact. @return false: there is none */
-bool restart_read(struct reader reader, const char *artifact, struct arena *arena, struct restart *out);
-struct store_key restart_due_key(const char *artifact);
-/** Has a tick look at a restart that waits for the budget. */
+/** The newest restart of an artifact in each environment, production's first. */
+struct restarts {
+    struct restart *all;
+    uint32_t count;
+};
+
+/** Which of them a command or a view means. */
+struct restart_verb { /* fleet.restart.stop, .resume */
+    const char *artifact, *reason;
+    struct field_pair *scope; /* none: the first that isn't completed, or else the newest. Since level 7 */
+    size_t scope_count;
+};
+
+/** Its artifact, as a scoped name. Keys and audit records go by that. */
+const char *restart_scoped_name(const struct restart *self, struct arena *arena);
+struct store_key restart_key(const char *name); /* "": the prefix of all */
+struct store_key restart_due_key(const char *name);
+/* These three return false if there is none. */
+bool restart_read(struct reader reader, const char *name, struct arena *arena, struct restart *out);
+bool restart_find(struct reader reader, const struct restart_verb *verb, struct arena *arena,
+                  struct restart *out);
+/** The one in which the row has its turn. */
+bool restart_read_turn(struct reader reader, const struct host_artifact *row, struct arena *arena,
+                       struct restart *out);
+struct restarts restart_read_all(struct reader reader, const char *artifact, struct arena *arena);
+/** Has a tick look at the artifact's restarts that wait for the budget. */
 void restart_wake(struct apply *apply, const char *artifact);

@@ -17,7 +17,7 @@
 json_t *restart_order_json(struct reader reader, const struct host_artifact *row, struct arena *arena)
 {
     struct restart restart;
-    if (row->restart_id == NULL || !restart_read(reader, row->told.name, arena, &restart) ||
+    if (row->restart_id == NULL || !restart_read_turn(reader, row, arena, &restart) ||
         restart.phase != RESTART_RUNNING)
         return NULL;
     const bool awaits_rate = level_rules(reader_meta(reader)->level)->watches_rates && restart.restarted == 0;
@@ -47,8 +47,8 @@ static json_t *request_json(const struct restart_request *request)
     json_t *labels = json_object();
     for (size_t i = 0; i < request->label_count; i++)
         json_object_set_new(labels, request->labels[i].key, json_string(request->labels[i].value));
-    return json_pack("{s:s, s:o, s:I, s:I}", "artifact", request->artifact, "labels", labels, "max_parallel",
-                     (json_int_t)request->max_parallel, "healthy_seconds",
+    return json_pack("{s:s, s:s*, s:o, s:I, s:I}", "artifact", request->artifact, "host", request->host_id,
+                     "labels", labels, "max_parallel", (json_int_t)request->max_parallel, "healthy_seconds",
                      (json_int_t)request->healthy_seconds);
 }
 
@@ -64,6 +64,7 @@ static json_t *restart_json(struct view *view, const struct restart *self)
                         json_of_time(store_wall_ms(meta, self->updated_ms)), "restarted",
                         (json_int_t)self->restarted, "current", (json_int_t)self->turn_count, "failed",
                         (json_int_t)self->failed.count, "skipped", (json_int_t)self->skipped.count));
+    json_object_update_new(json, json_pack("{s:s*}", "environment", self->environment));
     return view_shown(view, json, "restart", self->request.artifact);
 }
 
@@ -81,13 +82,15 @@ static json_t *turns_json(struct reader reader, const struct restart *self)
     return list;
 }
 
-enum error_code view_restart(struct view *self, const char *artifact, json_t **out, struct error *error)
+enum error_code view_restart(struct view *self, const struct restart_verb *which, json_t **out,
+                             struct error *error)
 {
+    const char *artifact = which->artifact;
     struct restart restart;
     struct arena arena;
     json_t *json = NULL;
     arena_init(&arena, VIEW_ARENA_BYTES);
-    if (name_valid(artifact) && restart_read(view_reader(self), artifact, &arena, &restart)) {
+    if (name_valid(artifact) && restart_find(view_reader(self), which, &arena, &restart)) {
         json = restart_json(self, &restart);
         json_object_set_new(json, "current_hosts", turns_json(view_reader(self), &restart));
         json_object_set_new(json, "failed_hosts", named_json(&restart.failed));
@@ -147,12 +150,13 @@ static enum error_code try_restart(struct trial *self, json_t **out, struct erro
 {
     const struct reader reader = view_reader(self->view);
     const struct store_key hosts = host_key("");
-    struct restart before;
     if (reader_meta(reader)->level < LEVEL_3)
         return error_set(error, ERROR_CONFLICT, "restarts need level %u, the cluster is at %u", LEVEL_3,
                          reader_meta(reader)->level);
-    const bool running =
-        restart_read(reader, self->request.artifact, self->arena, &before) && before.phase == RESTART_RUNNING;
+    const struct restarts rivals = restart_find_rivals(reader, &self->request, self->arena);
+    bool running = false;
+    for (uint32_t i = 0; i < rivals.count; i++)
+        running |= rivals.all[i].phase == RESTART_RUNNING;
     view_scan(self->view, &hosts, false, try_host, self);
     if (view_result(self->view, error) != ERROR_OK)
         return error->code;
@@ -169,8 +173,9 @@ enum error_code view_restart_trial(struct view *self, const struct restart_reque
                                    struct error *error)
 {
     struct arena arena;
-    struct trial trial = {.view = self, .arena = &arena, .request = restart_with_defaults(request)};
+    struct trial trial = {.view = self, .arena = &arena};
     arena_init(&arena, VIEW_ARENA_BYTES);
+    trial.request = restart_complete(view_reader(self), request, &arena);
     const enum error_code code = try_restart(&trial, out, error);
     arena_done(&arena);
     return code;
@@ -185,10 +190,12 @@ static const struct field host_fields[] = {
 static const struct schema named_shape = SHAPE("restart host shown", host_fields);
 
 #define REQUEST_ROWS                                                                                         \
-    SHAPE_TEXT("artifact"), SHAPE_ANY("labels"), SHAPE_COUNT("max_parallel"), SHAPE_COUNT("healthy_seconds")
+    SHAPE_TEXT("artifact"), SHAPE_TEXT("host", OR_LEFT_OUT), SHAPE_ANY("labels"),                            \
+        SHAPE_COUNT("max_parallel"), SHAPE_COUNT("healthy_seconds")
 static const struct field restart_fields[] = {
     REQUEST_ROWS,
     SHAPE_TEXT("restart_id"),
+    SHAPE_TEXT("environment", .help = "absent for production, and for all hosts", OR_LEFT_OUT),
     SHAPE_WORD("phase", restart_phase_names),
     SHAPE_TEXT("why_stopped", OR_NULL),
     SHAPE_TEXT("reason"),

@@ -70,7 +70,7 @@ static void find_taker(struct inquiry *self, struct telling *telling, const stru
     for (uint32_t i = 0; i < telling->count && self->sum.answer != ANSWER_MET; i++) {
         const struct alert_target *target = &telling->targets[i];
         const bool is_newer = target->number > record->index;
-        if (!alert_wants(target, kind, record) || was_lost(&telling->losses[i], record->seq))
+        if (!alert_wants(self->reader, target, kind, record) || was_lost(&telling->losses[i], record->seq))
             continue;
         if (target->delivered < record->seq)
             telling->waiting = target->name;

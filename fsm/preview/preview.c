@@ -10,6 +10,7 @@ static tell_fn *const tellers[PREVIEWS_COUNT] = {
     [PREVIEWS_PLAN] = preview_tell_plan,
     [PREVIEWS_SWITCH] = preview_tell_switch,
     [PREVIEWS_FLAG] = preview_tell_flag,
+    [PREVIEWS_HOST_LABELS] = preview_tell_labels,
 };
 
 static void tell_plainly(struct telling *self)

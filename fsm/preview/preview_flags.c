@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "fsm/environment.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/preview/preview_internal.h"
@@ -83,7 +84,8 @@ static void tell_undo(struct telling *self, const char *key)
 
 void preview_tell_flag(struct telling *self)
 {
-    const char *key = preview_field(self->command, "key");
+    const char *key = environment_name_in_body(self->before, preview_field(self->command, "key"),
+                                               self->command->type->schema, self->command->body, self->arena);
     struct flag_evaluation before, after;
     struct preview *out = self->out;
     if (strcmp(key, FLAG_DISABLE_NEW) == 0) { /* setting it activates the switch of that name */
@@ -99,10 +101,11 @@ void preview_tell_flag(struct telling *self)
         return;
     const char *value = flag_value_say(self->arena, after.value);
     out->way_back = WAY_BACK_OPEN;
-    out->deed = arena_printf(self->arena, "%s flag %s", after.flag.value.bytes > 0 ? "Set" : "Unset", key);
-    out->title = after.flag.value.bytes > 0 ? arena_printf(self->arena, "%s to %s?", out->deed,
-                                                           flag_value_say(self->arena, after.flag.value))
-                                            : arena_printf(self->arena, "%s?", out->deed);
+    const bool is_set = after.flag.value.bytes > 0 && !after.flag.follows;
+    out->deed = arena_printf(self->arena, "%s flag %s", is_set ? "Set" : "Unset", key);
+    out->title = is_set ? arena_printf(self->arena, "%s to %s?", out->deed,
+                                       flag_value_say(self->arena, after.flag.value))
+                        : arena_printf(self->arena, "%s?", out->deed);
     if (after.switch_name != NULL)
         preview_say(self, "Kill switch %s is on, so programs get %s until it is reset.", after.switch_name,
                     value);
@@ -113,4 +116,8 @@ void preview_tell_flag(struct telling *self)
                     flag_value_say(self->arena, before.value), value);
     if (after.flag.definition.bytes > 0 && after.switch_name == NULL)
         preview_say(self, "While no value is set, its targeting rules may give some programs another one.");
+    const struct environments all = environments_read(self->before, self->arena);
+    if (all.count > 0 && environment_suffix(key) == NULL)
+        preview_say(self, "This changes %s, and the environments that have no value of their own.",
+                    all.names[PRODUCTION]);
 }

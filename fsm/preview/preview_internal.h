@@ -56,4 +56,4 @@ void preview_tell_rollback(struct telling *self, const struct plan *before, cons
 
 /* --- preview_flags.c --- */
 
-tell_fn preview_tell_switch, preview_tell_flag;
+tell_fn preview_tell_switch, preview_tell_flag, preview_tell_labels;

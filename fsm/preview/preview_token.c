@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "fsm/environment.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/preview/preview_internal.h"
@@ -158,7 +159,8 @@ static void add_switch_facts(struct facts *self)
 
 static void add_flag_facts(struct facts *self)
 {
-    const char *key = preview_field(self->command, "key");
+    const char *key = environment_name_in_body(self->reader, preview_field(self->command, "key"),
+                                               self->command->type->schema, self->command->body, self->arena);
     struct flag_evaluation found;
     if (strcmp(key, FLAG_DISABLE_NEW) == 0)
         add_switch(self, key);
@@ -179,6 +181,7 @@ static facts_fn *const facts_of[] = {
     [PREVIEWS_FLAG] = add_flag_facts,
     [PREVIEWS_FLAG_PLAINLY] = add_flag_facts,
     [PREVIEWS_MESSAGE] = NULL,
+    [PREVIEWS_HOST_LABELS] = NULL,
 };
 _Static_assert(sizeof facts_of / sizeof facts_of[0] == PREVIEWS_COUNT, "each kind has a row");
 

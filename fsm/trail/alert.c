@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "fsm/commands.h"
+#include "fsm/environment.h"
 #include "fsm/trail/audit_store.h"
 
 #define LOOKS_MAX          256u /* records that one search looks at: most of them are alerts */
@@ -33,6 +34,11 @@ const char *const alert_form_names[ALERT_FORM_COUNT] = {"cloudevents", "text", "
            .count_offset = offsetof(struct type_name, topic_count), .max = TOPICS_MAX,                       \
            .help = "what it wants to hear of; none: all but progress")
 
+#define ALERT_SCOPE(type_name)                                                                               \
+    ROW(type_name, scope, FIELD_MAP, .count_offset = offsetof(struct type_name, scope_count), .max = 32,     \
+        .omit_empty = true, .level = LEVEL_7,                                                                \
+        .help = "the label of the one environment that it hears of; all when absent")
+
 static const struct field target_fields[] = {
     NAME(alert_target),
     ROW(alert_target, url, FIELD_TEXT, .required = true, .hidden = true, .max = ALERT_URL_BYTES_MAX),
@@ -47,6 +53,7 @@ static const struct field target_fields[] = {
     ROW_AS(alert_target, changed_ms, "changed_at", FIELD_TIME),
     ROW(alert_target, changed_by, FIELD_TEXT, .max = PRINCIPAL_BYTES_MAX),
     ROW(alert_target, reason, FIELD_TEXT, .max = REASON_BYTES_MAX),
+    ALERT_SCOPE(alert_target),
 };
 const struct schema alert_target_schema = SCHEMA("alert target", struct alert_target, target_fields);
 
@@ -55,6 +62,8 @@ struct target_set {
     uint32_t form;
     const char **topics;
     size_t topic_count;
+    struct field_pair *scope;
+    size_t scope_count;
 };
 static const struct field set_fields[] = {
     NAME(target_set),
@@ -66,6 +75,7 @@ static const struct field set_fields[] = {
         .help = "signs each request (X-Autonomy-Signature), or is PagerDuty's routing key. Nobody can read "
                 "it again"),
     REASON(target_set),
+    ALERT_SCOPE(target_set),
 };
 static const struct schema set_schema = SCHEMA("alert.target.set", struct target_set, set_fields);
 
@@ -174,12 +184,27 @@ static bool wants_topic(const struct alert_target *target, const char *topic)
     return target->topic_count == 0 && strcmp(topic, ALERT_TOPIC_PROGRESS) != 0;
 }
 
-bool alert_wants(const struct alert_target *target, const struct alert_kind *kind,
+/* A target whose environment was removed hears of production, so that nothing goes silent. */
+static bool wants_environment(struct reader reader, const struct alert_target *target,
+                              const struct audit_record *record)
+{
+    struct arena arena;
+    if (target->scope_count == 0)
+        return true;
+    arena_init(&arena, RECORD_ARENA_BYTES);
+    const struct environments all = environments_read(reader, &arena);
+    const uint32_t wanted = environment_of_labels(&all, target->scope, target->scope_count);
+    arena_done(&arena);
+    return wanted == alert_environment(reader, record);
+}
+
+bool alert_wants(struct reader reader, const struct alert_target *target, const struct alert_kind *kind,
                  const struct audit_record *record)
 {
     const bool about_target = strcmp(kind->topic, ALERT_TOPIC_DELIVERY) == 0;
     return wants_topic(target, kind->topic) &&
-           !(about_target && record->resource && strcmp(record->resource, target->name) == 0);
+           !(about_target && record->resource && strcmp(record->resource, target->name) == 0) &&
+           wants_environment(reader, target, record);
 }
 
 /* Then it gets no alerts about their symptoms. */
@@ -240,8 +265,8 @@ static const struct alert_kind *look_at_record(struct reader reader, const struc
     arena_init(&one, RECORD_ARENA_BYTES);
     if (reader_get_record(reader, &key, &audit_schema, &one, &record))
         kind = alert_kind_of(&record);
-    if (kind &&
-        (!alert_wants(target, kind, &record) || is_covered(target, &record, reader_meta(reader)->level)))
+    if (kind && (!alert_wants(reader, target, kind, &record) ||
+                 is_covered(target, &record, reader_meta(reader)->level)))
         kind = NULL;
     arena_done(&one);
     return kind && reader_get_record(reader, &key, &audit_schema, arena, out) ? kind : NULL;
@@ -329,7 +354,7 @@ static void set_target(struct apply *apply, const void *data)
     apply_attempt(apply, AUDIT_SYSTEM, EVENT_ALERT_TARGET_DEFINED, "define", "alert_target", body->name,
                   body->reason);
     const bool known = find_target(apply, body->name, &before);
-    if (!check_set(apply, body, !known))
+    if (!environment_check_scope(apply, body->scope, body->scope_count) || !check_set(apply, body, !known))
         return;
     const char *shown = alert_url_shown(body->url, apply->arena);
     struct alert_target self = {.name = body->name,
@@ -338,6 +363,8 @@ static void set_target(struct apply *apply, const void *data)
                                 .form = body->form,
                                 .topics = body->topics,
                                 .topic_count = body->topic_count,
+                                .scope = body->scope,
+                                .scope_count = body->scope_count,
                                 .number = apply->index,
                                 .undelivered = before.undelivered,
                                 .changed_ms = apply_wall_ms(apply),
@@ -346,8 +373,9 @@ static void set_target(struct apply *apply, const void *data)
     struct field_pair fields[] = {{"form", alert_form_names[self.form]},
                                   {"signed", alert_is_signed(&self) ? "true" : "false"},
                                   {"topics", topics_text(apply, &self)},
-                                  {"url", shown}};
-    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
+                                  {"url", shown},
+                                  {"environment", self.scope_count > 0 ? self.scope[0].value : NULL}};
+    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0] - (self.scope_count == 0));
     self.delivered = known && !before.off ? before.delivered : store_meta(apply->store)->audit_seq;
     save_target(apply, &self);
     struct bytes *answer = known ? apply_answer(apply) : apply_created(apply);

@@ -33,6 +33,11 @@
 /** @return NULL: the record is no alert */
 const struct alert_kind *alert_kind_of(const struct audit_record *record);
 bool alert_topic_known(const char *topic, uint32_t level);
+/** That of its release, restart, outage or sick hosts. All other records are production's. */
+uint32_t alert_environment(struct reader reader, const struct audit_record *record);
+/** Nothing outside production is critical. */
+const char *alert_severity(struct reader reader, const struct alert_kind *kind,
+                           const struct audit_record *record);
 
 /* --- targets: alert.c --- */
 
@@ -51,6 +56,8 @@ struct alert_target {
     const char *off_reason;
     uint64_t changed_ms;
     const char *changed_by, *reason;
+    struct field_pair *scope; /* the one environment that it hears of; none: all. Since level 7 */
+    size_t scope_count;
 };
 extern const struct schema alert_target_schema; /* a row; `url` and `secret` are hidden */
 
@@ -75,7 +82,7 @@ const char *alert_url_fault(const char *url);
 bool alert_is_signed(const struct alert_target *target);
 /** All targets by name. @param out  room for ALERT_TARGETS_MAX @return how many */
 uint32_t alert_targets(struct reader reader, struct arena *arena, struct alert_target *out);
-bool alert_wants(const struct alert_target *target, const struct alert_kind *kind,
+bool alert_wants(struct reader reader, const struct alert_target *target, const struct alert_kind *kind,
                  const struct audit_record *record);
 
 /** Would any target get such a record? */

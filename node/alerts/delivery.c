@@ -12,6 +12,7 @@
 #include "base/renamed.h"
 #include "fsm/attention/attention.h"
 #include "fsm/drill/drill.h"
+#include "fsm/environment.h"
 #include "fsm/trail/record_text.h"
 #include "node/alerts/event.h"
 
@@ -200,11 +201,13 @@ static uint64_t find_drill(struct view *view, const struct audit_record *record,
 }
 
 /* The trail must not have it, so it comes from memory. */
-static const char *find_output(const struct delivery *self, const struct audit_record *record)
+static const char *find_output(const struct delivery *self, const struct audit_record *record,
+                               struct arena *arena)
 {
     const char *host = audit_field(record, "host");
     return host != NULL && strcmp(record->event_name, EVENT_OUTAGE_BEGAN) == 0
-               ? self->ports.find_output(self->ports.context, host, record->resource)
+               ? self->ports.find_output(self->ports.context, host,
+                                         environment_strip(record->resource, arena))
                : NULL;
 }
 
@@ -220,11 +223,11 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
     const struct event event = {.id = id,
                                 .worsening = worsening,
                                 .type = kind->type,
-                                .severity = kind->severity,
+                                .severity = alert_severity(view_reader(view), kind, record),
                                 .subject = record->resource,
                                 .text = text_of(self, record, arena),
                                 .now = attention_sentence(view, record, self->wall_ms, arena),
-                                .output = find_output(self, record),
+                                .output = find_output(self, record, arena),
                                 .link = event_link(view, record, arena),
                                 .drill = find_drill(view, record, arena),
                                 .lost_at = audit_field(record, "lost_at"),

@@ -78,7 +78,7 @@ const char *event_link(struct view *view, const struct audit_record *record, str
             screen->level > reader_meta(view_reader(view))->level)
             continue;
         const char *name = screen->has_name ? resource + head : "";
-        return arena_printf(arena, "%s/console/#/%s%.*s", label.url, screen->place, (int)strcspn(name, "/"),
+        return arena_printf(arena, "%s/console/#/%s%.*s", label.url, screen->place, (int)strcspn(name, "/@"),
                             name);
     }
     return arena_printf(arena, "%s/console/#/", label.url);

@@ -116,7 +116,7 @@ static void tell_all(struct lost *self, uint64_t now_ms)
     self->look_ms = now_ms + LOOK_MS;
     for (uint32_t i = 0; i < count; i++) {
         struct told *told = find_told(self, i, &targets[i]);
-        if (targets[i].off || !alert_wants(&targets[i], kind, &seen) || told->done ||
+        if (targets[i].off || !alert_wants(view_reader(view), &targets[i], kind, &seen) || told->done ||
             (self->is_over && targets[i].form != ALERT_PAGERDUTY))
             continue;
         self->telling = true;

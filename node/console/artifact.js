@@ -3,7 +3,7 @@ import { now, query, read } from "./api.js";
 import { box, chart, meter, scale, staircase } from "./chart.js";
 import { body, button, card, link, linkTo, mark, markOf, table, time, verdict } from "./parts.js";
 import { rollBack } from "./remedies.js";
-import { evidence, isSick, planFails, readService, remedy, serviceCause, serviceMark, serviceSentence } from "./service.js";
+import { environmentCards, environmentsOf, evidence, isSick, planFails, readService, remedy, serviceCause, serviceMark, serviceSentence } from "./service.js";
 import { sheet } from "./sheet.js";
 import { openedSteps, sentence } from "./stairs.js";
 import { siteName, size } from "./tiles.js";
@@ -15,7 +15,7 @@ const FILLS = ["f-new", "f-older", "f-grey", "f-runs"];
 
 const took = plan => (plan.ended_at ? ms(plan.ended_at) : now()) - ms(plan.start_at);
 const canRollBack = plan => plan.running > 0 && plan.actions.includes("rollback") && (plan.phase !== "rolled_back" || plan.condition === "kept");
-const rollBackButton = (plan, kind) => button(`Roll back ${plan.version}…`, () => rollBack(plan.plan_id, plan.rank && sentence(plan)), kind);
+const rollBackButton = (plan, kind) => button(`Roll back ${plan.version}${plan.scope ? ` for ${plan.scope}` : ""}…`, () => rollBack(plan.plan_id, plan.rank && sentence(plan)), kind);
 
 function goBack({ subject, go_back: plan }) {
   sheet({ path: "/v1/rollouts", draft: subject, body: plan, exposes: true, done: answer => linkTo(`rollout/${answer.plan_id}`),
@@ -27,7 +27,7 @@ function planRow(plan, most, fails) {
   const isBack = plan.phase === "rolled_back";
   return h("tr", { "data-id": plan.plan_id },
     h("th", { scope: "row" }, h("div", { class: "say" }, fails ? mark("harm") : markOf(plan),
-      h("div", null, link(`rollout/${plan.plan_id}`, plan.version), h("small", null, time(plan.start_at))))),
+      h("div", null, link(`rollout/${plan.plan_id}`, plan.version), plan.scope && h("small", null, plan.scope), h("small", null, time(plan.start_at))))),
     h("td", null, h("span", { class: plan.rank }, plan.condition === "completed" && plan.running === 0 ? "Completed; no host runs it now" : capital(plan.text)),
       h("small", null, plan.reason && `${plan.reason} · `, who(plan.created_by))),
     h("td", { class: "reach" }, count(plan.reached, "host"), meter([[plan.reached, isBack || fails ? "f-harm" : plan.ended_at ? "f-grey" : "f-new"]], most)),
@@ -38,7 +38,7 @@ function planRow(plan, most, fails) {
 function lane(plan, hosts, fails) {
   const isBack = plan.phase === "rolled_back", x = scale(ms(plan.start_at), ms(plan.start_at) + took(plan), 8, 80);
   const kinds = isBack || fails ? ["f-harm", "l-harm"] : plan.ended_at ? ["f-wash", "l-old"] : ["f-new", "l-new"];
-  return h("li", null, h("b", { class: (isBack || fails) && "harm" }, plan.version), h("small", null, plan.phase.replace("_", " ")),
+  return h("li", null, h("b", { class: (isBack || fails) && "harm" }, plan.version), h("small", null, plan.phase.replace("_", " ")), plan.scope && h("small", null, plan.scope),
     chart("h3", `Its stages reached ${count(plan.reached, "host")}`, box(0, 100, 0, 100, "f-well"), staircase(openedSteps(plan, x, scale(0, hosts, 100, 0)), isBack ? 85 : 100, 100, ...kinds)),
     h("small", null, hour(plan.start_at)));
 }
@@ -66,12 +66,13 @@ export async function artifact({ all }, name) {
   const hostsOn = version => sum(groups.map(group => group.versions[version] ?? 0)), silent = sum(groups.map(group => group.counts.silent ?? 0));
   const versions = [...new Set([...items.map(plan => plan.version), ...groups.flatMap(group => Object.keys(group.versions))])].filter(hostsOn);
   const urgent = items.find(plan => plan.rank === "harm") ?? items.find(plan => plan.rank), current = items.find(canRollBack), most = Math.max(...items.map(plan => plan.hosts));
-  const state = serviceMark(service), spread = [versions.map(version => `${version} is on ${count(hostsOn(version), "host")}. `), silent > 0 && `The version is not known on ${count(silent, "silent host")}.`];
+  const [first] = environmentsOf(service), state = serviceMark(first), spread = [versions.map(version => `${version} is on ${count(hostsOn(version), "host")}. `), silent > 0 && `The version is not known on ${count(silent, "silent host")}.`];
   return [
     h("div", { class: state === "harm" ? "card lead alarm" : "card lead", "data-id": "lead" },
-      verdict({ text: serviceSentence(service), mark: state, crumbs: [h("a", { href: "#/releases" }, "Releases"), ` / ${name}`],
-        detail: [serviceCause(service), urgent && !isSick(service) && [" ", link(`rollout/${urgent.plan_id}`, sentence(urgent)), "."]],
-        buttons: isSick(service) && remedy(service) || current && rollBackButton(current, !isSick(service) && "safer") }), evidence(service)),
+      verdict({ text: serviceSentence(first), mark: state, crumbs: [h("a", { href: "#/releases" }, "Releases"), ` / ${name}`],
+        detail: [serviceCause(first), urgent && !isSick(first) && [" ", link(`rollout/${urgent.plan_id}`, sentence(urgent)), "."]],
+        buttons: isSick(first) && remedy(first) || !first.scope && current && rollBackButton(current, !isSick(first) && "safer") }), !first.scope && evidence(first)),
+    first.scope && environmentCards(service),
     h("div", { class: "split" },
       total > 0 && card("How far each release got", { about: "The time between releases is left out." }, body(h("ol", { class: "lanes" }, items.slice(0, DRAWN).reverse().map(plan => lane(plan, most, planFails(plan, [service])))))),
       groups.length > 0 && card("What runs where", { about: spread }, body(h("ul", { class: "groups" }, groups.map(group => siteRow(group, groups, versions, name, items)))))),

@@ -12,16 +12,19 @@ import { brief, duration, who } from "./words.js";
 const EXTRAS_MS = 1500; // the kill switches wait no longer for them
 const PROVE_SECONDS = [300, 60, 1800]; // the first is the default, as on the command line
 
+const ownValues = flag => Object.entries(flag.environments ?? {});
+
 /** @param plan  the summary of its staged change, if that is known */
 function because(flag, plan) {
   const cause = flag.switch ? ["held by ", link(`switch/${flag.switch}`, `kill switch ${flag.switch}`)] : flag.reason === "STATIC" ? `set by ${who(flag.changed_by)}`
     : flag.reason === "DISABLED" ? "disabled" : flag.definition?.targeting ? "its default, unless its targeting says otherwise" : "its default";
   const staged = plan?.staged?.[flag.key], isNew = staged !== undefined && JSON.stringify(staged) !== JSON.stringify(flag.value);
-  return [cause, flag.staged_by && ["; ", link(`rollout/${flag.staged_by}`, `a change ${isNew ? `to ${brief(staged)} ` : ""}is under way`)]];
+  return [cause, flag.staged_by && ["; ", link(`rollout/${flag.staged_by}`, `a change ${isNew ? `to ${brief(staged)} ` : ""}is under way`)], ownValues(flag).map(([name, own]) =>
+    [`; in ${name}`, own.stored != null && [" it is ", h("code", null, brief(own.stored))], own.staged_by && [" ", link(`rollout/${own.staged_by}`, "a change is under way")]])];
 }
 
 const readAttention = () => optional(read("/v1/attention", {}, EXTRAS_MS));
-const findBlame = (key, attention) => attention?.items?.find(item => item.undo_flag === key);
+const findBlame = (key, attention) => attention?.items?.find(item => item.undo_flag?.split("@")[0] === key);
 
 export const flagRow = (flag, plan, blame) => row({ id: flag.key, mark: blame && "harm", action: blame && undoButton(blame), at: flag.changed_at, detail: blame?.suspects ?? flag.description,
   text: [link(`flag/${flag.key}`), " is ", h("code", null, brief(flag.value)), h("span", { class: "soft" }, ": ", because(flag, plan))] });
@@ -78,11 +81,11 @@ export async function flag(_, key) {
   const blame = findBlame(key, attention);
   return [
     verdict({ text: `${key} is ${brief(one.value)}`, mark: blame ? "harm" : one.switch ? "held" : staged && "going", crumbs: [h("a", { href: "#/flags" }, "Flags"), ` / ${key}`], detail: ["That is ", because(one, staged?.summary), "."],
-      buttons: [(staged || one.version > 1) && button("Undo the last change…", () => undoFlag(key, blame?.suspects), (staged || blame) && "safer"), button("Change…", () => change(one), "exposes")] }),
+      buttons: [(staged || one.version > 1) && button("Undo the last change…", () => undoFlag(blame?.undo_flag ?? key, blame?.suspects), (staged || blame) && "safer"), button("Change…", () => change(one), "exposes")] }),
     blame && card("Its last change is a suspect", {}, rows([attentionRow(blame)])),
     staged && card("Under way", {}, stairs({ error: staged.error, items: [staged.summary], total: 1 })),
     h("div", { class: "split", "data-id": "flag" }, history(trail, { find: key }), section("About it",
-      facts([["What for", one.description], ["Type", one.type], ["Set to", whole(one.stored)], ["Default", whole(one.default)], ["Safe value", whole(one.safe)],
+      facts([["What for", one.description], ["Type", one.type], ["Set to", whole(one.stored)], ...ownValues(one).map(([name, own]) => [`In ${name}`, whole(own.stored)]), ["Default", whole(one.default)], ["Safe value", whole(one.safe)],
         ["Needs", whole(one.definition?.needs)], ["Targeting", whole(one.definition?.targeting)]]), command(`autonomy flags get ${key.includes(" ") ? `'${key}'` : key}`))),
   ];
 }

@@ -1,9 +1,11 @@
 // The ways back that several screens offer: rolling back a release, and undoing a flag.
-import { path, read } from "./api.js";
+import { optional, path, read } from "./api.js";
 import { button } from "./parts.js";
 import { sheet } from "./sheet.js";
 import { sentence } from "./stairs.js";
 import { count, number } from "./words.js";
+
+const CLUSTER_MS = 1500; // the sheet waits no longer
 
 /** @param {string} id */
 export const readPlan = id => read(path`/v1/rollouts/${id}`, { nodes: "false" });
@@ -26,10 +28,13 @@ export const rollback = (id, why, pace, more) =>
 /** @param {string} id @param {string} why  the sentence that alarmed, so that there is nothing to type at night */
 export const rollBack = (id, why) => sheet({ ...rollback(id, why, "staged"), second: { label: "All hosts at once…", deed: rollback(id, why, "immediate") } });
 
-/** @param {string} key @param {string} why */
-export function undoFlag(key, why) {
-  const plain = { path: path`/v1/flags/${key}/undo`, why, done: "The change is undone" };
-  sheet({ ...plain, instead: { code: "needs_override", label: "Undo it anyway…", deed: { ...plain, body: { despite_safe_value: true }, exposes: true, guard: key } } });
+/** @param {string} name  a flag's key, and outside production "@" and its environment @param {string} why */
+export async function undoFlag(name, why) {
+  const [key, environment] = name.split("@"), { environments } = await optional(read("/v1/cluster", {}, CLUSTER_MS));
+  // If the label is unknown, the node refuses the guess. No scope at all would mean production.
+  const body = environments || environment ? { scope: { [environments?.label ?? "env"]: environment ?? environments.names[0] } } : {};
+  const plain = { path: path`/v1/flags/${key}/undo`, body, why, done: "The change is undone" };
+  sheet({ ...plain, instead: { code: "needs_override", label: "Undo it anyway…", deed: { ...plain, body: { ...body, despite_safe_value: true }, exposes: true, guard: key } } });
 }
 
 /** @param {string} key @param {string} why */

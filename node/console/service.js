@@ -11,7 +11,7 @@ import { capital, count, number } from "./words.js";
 /**
  * @typedef {{host_id: string, state: string, reason: string, version?: string, output?: string}} SickHost
  * @typedef {{version: string, plan_id?: string, hosts: number, serving: number, failing?: number, signals: import("./signals.js").Signal[], unmeasured?: string}} Version
- * @typedef {{artifact: string, health: string, text: string, doubt?: string, sick: SickHost[], versions: Version[], changes: {at: string, text: string}[],
+ * @typedef {{artifact: string, scope?: string, environments?: Service[], health: string, text: string, doubt?: string, sick: SickHost[], versions: Version[], changes: {at: string, text: string}[],
  *   release?: {plan_id: string, rank?: string} | null, suspect?: {text: string}, shared_cause?: boolean, output_hidden?: boolean, next?: {action: string, target: string} | null}} Service
  */
 
@@ -27,18 +27,21 @@ export async function readService(artifact, host) {
   return error ? { artifact, health: error.status === 404 ? "absent" : "unknown", text: "has no known health", doubt: error.message, sick: [], versions: [], changes: [] } : answer;
 }
 
+/** Production first. Without environments, the service itself. @param {Service} service */
+export const environmentsOf = service => service.environments?.length ? service.environments : [service];
+
 /** Those that need attention, and then the first by name. Sorted with the worst first. @param {{items: {artifact?: string}[]}} attention */
 export async function readServices(attention) {
   const page = await optional(read("/v1/artifacts", { limit: SERVICES_MAX }, ANSWER_MS)), rank = (/** @type {Service} */ service) => Object.keys(MARKS).indexOf(service.health);
   const all = [...new Set([...attention.items, ...page.items ?? []].map(item => item.artifact).filter(Boolean))];
   const items = await Promise.all(all.slice(0, SERVICES_MAX).map(name => readService(name)));
-  return { items: items.filter(service => service.health !== "absent").sort((a, b) => rank(a) - rank(b)), isCut: Boolean(page.error || page.next_cursor) || all.length > SERVICES_MAX };
+  return { items: items.flatMap(environmentsOf).filter(service => service.health !== "absent").sort((a, b) => rank(a) - rank(b)), isCut: Boolean(page.error || page.next_cursor) || all.length > SERVICES_MAX };
 }
 
 /** @param {Service} service */
 export const serviceMark = service => MARKS[service.health];
 /** @param {Service} service */
-export const serviceSentence = ({ artifact, text }) => `${artifact} ${text}`;
+export const serviceSentence = ({ artifact, scope, text }) => `${artifact}${scope ? ` for ${scope}` : ""} ${text}`;
 /** @param {Service} service */
 export const failingHosts = service => service.sick.filter(host => host.state !== "silent");
 /** @param {Version} version */
@@ -96,8 +99,12 @@ export function evidence(service) {
 
 /** @param {Service} service */
 export const serviceRow = service =>
-  row({ id: service.artifact, mark: serviceMark(service), href: linkTo(`artifact/${service.artifact}`), text: serviceSentence(service), detail: serviceCause(service), action: remedy(service) });
+  row({ id: [service.artifact, service.scope].filter(Boolean).join(" "), mark: serviceMark(service), href: linkTo(`artifact/${service.artifact}`), text: serviceSentence(service), detail: serviceCause(service), action: remedy(service) });
 
 /** For the screens to which alerts lead. @param {Service} service @param {boolean} offer  false: the screen has that button already */
 export const sickCard = (service, offer = true) => isSick(service) &&
   card(`${service.artifact} now`, { kind: "lead alarm" }, rows([serviceRow(offer ? service : { ...service, next: null })]), evidence(service));
+
+/** Side by side. @param {Service} service */
+export const environmentCards = service => h("div", { class: "environments", "data-id": "environments" },
+  environmentsOf(service).map(one => card(one.scope ?? "", { kind: serviceMark(one) === "harm" && "alarm" }, rows([serviceRow(one)]), evidence(one))));

@@ -10,6 +10,7 @@
 #include "base/evaluation/snapshot.h"
 #include "base/hash.h"
 #include "fsm/flags/flag.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/moment.h"
@@ -30,7 +31,7 @@
 
 struct evaluator {
     pthread_mutex_t lock;
-    struct flag_snapshot *set;    /* NULL: nobody has asked yet */
+    struct flag_snapshot *set;    /* production's; NULL: nobody has asked yet */
     uint64_t index, store_number; /* of the view that it was last compared with */
     uint8_t stamp[DIGEST_BYTES];
     struct local_switches *local;
@@ -38,11 +39,19 @@ struct evaluator {
     struct flag_text *killed; /* of `set` */
     struct flag_text *recent; /* by evaluator_killed_since(), for `recent_ms`; NULL: none */
     uint64_t recent_ms;
-    struct bytes message_key, message;
+    struct arena arena; /* of `environments` */
+    struct environments environments;
+    struct edition {
+        struct flag_snapshot *set; /* held; it may be production's */
+        bool is_current;           /* with production's */
+        struct bytes message_key, message;
+    } editions[ENVIRONMENTS_MAX];
 
-    pthread_mutex_t file_lock;      /* making one takes longer: evaluations don't wait for it */
-    struct flag_text *file;         /* NULL: nobody has asked yet */
-    struct flag_snapshot *file_set; /* which it was made of; held */
+    pthread_mutex_t file_lock; /* making one takes longer: evaluations don't wait for it */
+    struct kept_file {
+        struct flag_text *text;    /* NULL: nobody has asked yet */
+        struct flag_snapshot *set; /* which it was made of; held */
+    } files[ENVIRONMENTS_MAX];
     struct flag_history history;
 };
 
@@ -54,13 +63,14 @@ static json_t *json_of(struct span packed)
     return packed.bytes > 0 && value_to_json(packed, &json, NULL) == ERROR_OK ? json : NULL;
 }
 
-static void add_flag(struct flag_snapshot *snapshot, const struct flag *flag, struct span stored)
+static void add_flag(struct flag_snapshot *snapshot, const char *key, const struct flag *flag,
+                     struct span stored)
 {
     json_t *set = json_of(flag->value), *fallback = json_of(flag->fallback), *safe = json_of(flag->safe),
            *definition = json_of(flag->definition);
     if (flag->need_count > 0) /* for programs that name no host */
         host_flag_await_needs(definition);
-    const struct flag_terms terms = {.key = flag->key,
+    const struct flag_terms terms = {.key = key,
                                      .off = flag->off,
                                      .set = flag->need_count > 0 ? NULL : set,
                                      .fallback = flag->need_count > 0 ? safe : fallback,
@@ -78,6 +88,7 @@ static void add_flag(struct flag_snapshot *snapshot, const struct flag *flag, st
 struct gathering {
     struct view *view;
     struct local_switches *local;
+    const char *environment; /* NULL: production */
     const struct flag_snapshot *before;
     struct flag_snapshot *set;
     struct switch_local acts[LOCAL_ACTS_MAX]; /* that hold at this node alone */
@@ -93,19 +104,37 @@ static bool holds_here(const struct gathering *gathering, const char *switch_nam
     return local_switches_has_adopted(gathering->local, switch_name, view_index(gathering->view));
 }
 
+/* @return false: it follows production */
+static bool add_own_value(const struct gathering *gathering, const char *key)
+{
+    char name[SCOPED_NAME_BYTES_MAX + 1];
+    struct arena arena;
+    struct flag flag;
+    if (gathering->environment == NULL)
+        return false;
+    (void)text_print(name, sizeof name, "%s@%s", key, gathering->environment);
+    if (!flag_environment_has_record(view_reader(gathering->view), name))
+        return false;
+    arena_init(&arena, FLAG_ARENA_BYTES);
+    if (flag_read(view_reader(gathering->view), name, &arena, &flag))
+        add_flag(gathering->set, key, &flag, (struct span){0});
+    arena_done(&arena);
+    return true;
+}
+
 static bool take_stored(void *context, struct span key, struct span value)
 {
     struct gathering *gathering = context;
     char name[NAME_BYTES_MAX + 1] = "";
     CHECK(key.bytes > 1 && key.bytes - 1 < sizeof name, "a flag's key of %zu bytes", key.bytes);
     memcpy(name, (const char *)key.data + 1, key.bytes - 1);
-    if (flag_snapshot_share(gathering->set, gathering->before, name, value))
+    if (add_own_value(gathering, name) || flag_snapshot_share(gathering->set, gathering->before, name, value))
         return true;
     struct arena arena;
     struct flag flag = {0};
     arena_init(&arena, FLAG_ARENA_BYTES);
     if (view_unpack(gathering->view, &flag_schema, value, &arena, &flag))
-        add_flag(gathering->set, &flag, value);
+        add_flag(gathering->set, name, &flag, value);
     arena_done(&arena);
     return true;
 }
@@ -131,8 +160,9 @@ static void add_built_in(struct gathering *gathering)
         arena_init(&arena, FLAG_ARENA_BYTES);
         if (strcmp(key, FLAG_DISABLE_NEW) == 0 && holds_here(gathering, key))
             add_own_switch(gathering->set);
-        else if (flag_read(view_reader(gathering->view), key, &arena, &flag) && !flag.kept)
-            add_flag(gathering->set, &flag, (struct span){0});
+        else if (flag_read(view_reader(gathering->view), key, &arena, &flag) && !flag.kept &&
+                 !add_own_value(gathering, key))
+            add_flag(gathering->set, key, &flag, (struct span){0});
         arena_done(&arena);
     }
 }
@@ -179,11 +209,16 @@ static void cover_all(const struct gathering *gathering)
     local_switches_each_adopted(gathering->local, active.index, cover_by_definition, gathering->set);
 }
 
-static struct flag_snapshot *gather(struct view *view, const struct flag_snapshot *before,
-                                    struct local_switches *local, uint64_t since_ms)
+static struct flag_snapshot *gather(struct view *view, const char *environment,
+                                    const struct flag_snapshot *before, struct local_switches *local,
+                                    uint64_t since_ms)
 {
-    struct gathering gathering = {
-        .view = view, .local = local, .before = before, .set = flag_snapshot_new(), .since_ms = since_ms};
+    struct gathering gathering = {.view = view,
+                                  .local = local,
+                                  .environment = environment,
+                                  .before = before,
+                                  .set = flag_snapshot_new(),
+                                  .since_ms = since_ms};
     const struct store_key all = store_key1('f', span_of(NULL, 0));
     struct arena arena;
     arena_init(&arena, FLAG_ARENA_BYTES);
@@ -243,8 +278,12 @@ static enum error_code bring_up_to_date(struct evaluator *self, struct view *vie
     enum error_code code = read_stamp(view, stamp, error);
     if (code != ERROR_OK)
         return code;
-    if (self->set == NULL || !same_sources || memcmp(stamp, self->stamp, sizeof stamp) != 0) {
-        struct flag_snapshot *fresh = gather(view, self->set, self->local, 0);
+    const uint64_t declared = self->environments.index;
+    arena_clear(&self->arena);
+    self->environments = environments_read(view_reader(view), &self->arena);
+    if (self->set == NULL || !same_sources || declared != self->environments.index ||
+        memcmp(stamp, self->stamp, sizeof stamp) != 0) {
+        struct flag_snapshot *fresh = gather(view, NULL, self->set, self->local, 0);
         code = view_result(view, error);
         if (code != ERROR_OK) {
             flag_snapshot_release(fresh);
@@ -255,6 +294,8 @@ static enum error_code bring_up_to_date(struct evaluator *self, struct view *vie
         flag_text_release(self->recent);
         self->recent = NULL;
         self->set = fresh;
+        for (uint32_t i = 0; i < ENVIRONMENTS_MAX; i++)
+            self->editions[i].is_current = false;
         self->killed =
             flag_text_killed(fresh, local_switches_test(self->local), hash_acts(self->local, view));
         memcpy(self->stamp, stamp, sizeof stamp);
@@ -265,17 +306,67 @@ static enum error_code bring_up_to_date(struct evaluator *self, struct view *vie
     return ERROR_OK;
 }
 
-enum error_code evaluator_take(struct evaluator *self, struct view *view, struct flag_snapshot **out,
-                               struct error *error)
+/* Under the lock, once production's set is current. Unchanged flags are shared with that one, and not compiled again. */
+static enum error_code update_edition(struct evaluator *self, struct view *view, uint32_t environment,
+                                      struct error *error)
+{
+    struct edition *edition = &self->editions[environment];
+    const char *name = environment != PRODUCTION && environment < self->environments.count
+                           ? self->environments.names[environment]
+                           : NULL;
+    if (edition->is_current)
+        return ERROR_OK;
+    flag_snapshot_release(edition->set);
+    edition->set = self->set;
+    if (name != NULL && flag_environment_is_used(view_reader(view), name))
+        edition->set = gather(view, name, self->set, self->local, 0);
+    else
+        flag_snapshot_hold(self->set);
+    const enum error_code code = view_result(view, error);
+    edition->is_current = code == ERROR_OK;
+    return code;
+}
+
+/* @param name  gets the environment's, or "" if it has production's set */
+static enum error_code take_set(struct evaluator *self, struct view *view, uint32_t environment,
+                                char name[ENVIRONMENT_BYTES_MAX + 1], struct flag_snapshot **out,
+                                struct error *error)
 {
     pthread_mutex_lock(&self->lock);
-    const enum error_code code = bring_up_to_date(self, view, error);
+    enum error_code code = bring_up_to_date(self, view, error);
+    if (code == ERROR_OK)
+        code = update_edition(self, view, environment, error);
     if (code == ERROR_OK) {
-        flag_snapshot_hold(self->set);
-        *out = self->set;
+        *out = self->editions[environment].set;
+        flag_snapshot_hold(*out);
+        (void)text_print(name, ENVIRONMENT_BYTES_MAX + 1, "%s",
+                         *out != self->set ? self->environments.names[environment] : "");
     }
     pthread_mutex_unlock(&self->lock);
     return code;
+}
+
+enum error_code evaluator_take(struct evaluator *self, struct view *view, uint32_t environment,
+                               struct flag_snapshot **out, struct error *error)
+{
+    char name[ENVIRONMENT_BYTES_MAX + 1];
+    return take_set(self, view, environment, name, out, error);
+}
+
+uint32_t evaluator_place(struct evaluator *self, const struct field_pair *labels, size_t count)
+{
+    pthread_mutex_lock(&self->lock);
+    const uint32_t environment = environment_of_labels(&self->environments, labels, count);
+    pthread_mutex_unlock(&self->lock);
+    return environment;
+}
+
+uint64_t evaluator_declared_index(struct evaluator *self)
+{
+    pthread_mutex_lock(&self->lock);
+    const uint64_t index = self->environments.index;
+    pthread_mutex_unlock(&self->lock);
+    return index;
 }
 
 /* --- the same for hosts --- */
@@ -301,7 +392,7 @@ enum error_code evaluator_killed_since(struct evaluator *self, struct view *view
     pthread_mutex_lock(&self->lock);
     enum error_code code = bring_up_to_date(self, view, error);
     if (code == ERROR_OK && (self->recent == NULL || self->recent_ms != wall_ms)) {
-        struct flag_snapshot *set = gather(view, self->set, self->local, wall_ms);
+        struct flag_snapshot *set = gather(view, NULL, self->set, self->local, wall_ms);
         code = view_result(view, error);
         flag_text_release(self->recent);
         self->recent = code != ERROR_OK
@@ -318,27 +409,29 @@ enum error_code evaluator_killed_since(struct evaluator *self, struct view *view
     return code;
 }
 
-enum error_code evaluator_file(struct evaluator *self, struct view *view, struct flag_text **out,
-                               struct error *error)
+enum error_code evaluator_file(struct evaluator *self, struct view *view, uint32_t environment,
+                               struct flag_text **out, struct error *error)
 {
+    char name[ENVIRONMENT_BYTES_MAX + 1];
     struct flag_snapshot *set;
     json_t *flags;
-    enum error_code code = evaluator_take(self, view, &set, error);
+    enum error_code code = take_set(self, view, environment, name, &set, error);
     if (code != ERROR_OK)
         return code;
+    struct kept_file *file = &self->files[name[0] != '\0' ? environment : PRODUCTION];
     pthread_mutex_lock(&self->file_lock);
-    if (self->file_set != set && (code = flag_list_read(view, &flags, error)) == ERROR_OK) {
-        flag_text_release(self->file);
-        flag_snapshot_release(self->file_set);
-        self->file = flag_text_all(flags, set);
-        flag_history_add(&self->history, self->file);
-        self->file_set = set;
+    if (file->set != set &&
+        (code = flag_list_read(view, name[0] != '\0' ? name : NULL, &flags, error)) == ERROR_OK) {
+        flag_text_release(file->text);
+        flag_snapshot_release(file->set);
+        *file = (struct kept_file){flag_text_all(flags, set), set};
+        flag_history_add(&self->history, file->text);
         flag_snapshot_hold(set);
         json_decref(flags);
     }
     if (code == ERROR_OK) {
-        flag_text_hold(self->file);
-        *out = self->file;
+        flag_text_hold(file->text);
+        *out = file->text;
     }
     pthread_mutex_unlock(&self->file_lock);
     flag_snapshot_release(set);
@@ -368,23 +461,27 @@ struct flag_text *evaluator_shorten_file(struct evaluator *self, struct flag_tex
     return text;
 }
 
-bool evaluator_recall_message(struct evaluator *self, struct span key, struct bytes *out)
+bool evaluator_recall_message(struct evaluator *self, uint32_t environment, struct span key,
+                              struct bytes *out)
 {
+    const struct edition *edition = &self->editions[environment];
     pthread_mutex_lock(&self->lock);
-    const bool is_kept = span_equal(key, bytes_span(&self->message_key));
+    const bool is_kept = span_equal(key, bytes_span(&edition->message_key));
     if (is_kept)
-        bytes_append(out, self->message.data, self->message.length);
+        bytes_append(out, edition->message.data, edition->message.length);
     pthread_mutex_unlock(&self->lock);
     return is_kept;
 }
 
-void evaluator_keep_message(struct evaluator *self, struct span key, struct span message)
+void evaluator_keep_message(struct evaluator *self, uint32_t environment, struct span key,
+                            struct span message)
 {
+    struct edition *edition = &self->editions[environment];
     pthread_mutex_lock(&self->lock);
-    bytes_clear(&self->message_key);
-    bytes_clear(&self->message);
-    bytes_append(&self->message_key, key.data, key.bytes);
-    bytes_append(&self->message, message.data, message.bytes);
+    bytes_clear(&edition->message_key);
+    bytes_clear(&edition->message);
+    bytes_append(&edition->message_key, key.data, key.bytes);
+    bytes_append(&edition->message, message.data, message.bytes);
     pthread_mutex_unlock(&self->lock);
 }
 
@@ -394,6 +491,7 @@ struct evaluator *evaluator_new(struct local_switches *local)
 {
     struct evaluator *self = memory_zero(1, sizeof *self);
     self->local = local;
+    arena_init(&self->arena, SWITCH_ARENA_BYTES);
     pthread_mutex_init(&self->lock, NULL);
     pthread_mutex_init(&self->file_lock, NULL);
     return self;
@@ -403,13 +501,17 @@ void evaluator_free(struct evaluator *self)
 {
     if (self == NULL)
         return;
-    flag_text_release(self->file);
+    for (uint32_t i = 0; i < ENVIRONMENTS_MAX; i++) {
+        flag_text_release(self->files[i].text);
+        flag_snapshot_release(self->files[i].set);
+        flag_snapshot_release(self->editions[i].set);
+        bytes_done(&self->editions[i].message_key);
+        bytes_done(&self->editions[i].message);
+    }
     flag_text_release(self->killed);
     flag_text_release(self->recent);
-    flag_snapshot_release(self->file_set);
     flag_snapshot_release(self->set);
-    bytes_done(&self->message_key);
-    bytes_done(&self->message);
+    arena_done(&self->arena);
     flag_history_done(&self->history);
     pthread_mutex_destroy(&self->file_lock);
     pthread_mutex_destroy(&self->lock);

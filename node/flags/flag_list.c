@@ -5,6 +5,7 @@
 
 #include "base/schema/json_text.h"
 #include "fsm/flags/flag.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/view.h"
 
 /* Not fuzzed. Input: what the state has, which another target damages */
@@ -13,6 +14,7 @@
 
 struct listing {
     struct view *view;
+    const char *environment;
     struct arena arena; /* of one flag */
     json_t *flags;
     size_t next_built_in;
@@ -24,14 +26,19 @@ static json_t *unpack_value(struct span packed)
     return packed.bytes > 0 && value_to_json(packed, &json, NULL) == ERROR_OK ? json : json_null();
 }
 
-static void list_flag(struct listing *self, const struct flag *flag)
+static void list_flag(struct listing *self, struct flag *flag)
 {
+    const char *key = flag->key;
+    if (self->environment != NULL)
+        flag_environment_enter(view_reader(self->view),
+                               arena_printf(&self->arena, "%s@%s", key, self->environment), &self->arena,
+                               flag);
     json_t *json =
-        json_pack("{s:s, s:o, s:o, s:o, s:o, s:o*}", "key", flag->key, "stored", unpack_value(flag->value),
+        json_pack("{s:s, s:o, s:o, s:o, s:o, s:o*}", "key", key, "stored", unpack_value(flag->value),
                   "default", unpack_value(flag->fallback), "safe", unpack_value(flag->safe), "description",
                   json_of_text(flag->description), "definition",
                   flag->definition.bytes > 0 ? unpack_value(flag->definition) : NULL);
-    json_array_append_new(self->flags, view_shown(self->view, json, "flag", flag->key));
+    json_array_append_new(self->flags, view_shown(self->view, json, "flag", key));
 }
 
 /* The scan finds only those that were set. @param before  a key; NULL: all that are left */
@@ -60,10 +67,10 @@ static bool list_stored(void *context, struct span key, struct span value)
     return true;
 }
 
-enum error_code flag_list_read(struct view *view, json_t **out, struct error *error)
+enum error_code flag_list_read(struct view *view, const char *environment, json_t **out, struct error *error)
 {
     const struct store_key all = store_key1('f', span_of(NULL, 0));
-    struct listing self = {.view = view, .flags = json_array()};
+    struct listing self = {.view = view, .environment = environment, .flags = json_array()};
     arena_init(&self.arena, FLAG_ARENA_BYTES);
     view_scan(view, &all, false, list_stored, &self);
     list_built_in(&self, NULL);

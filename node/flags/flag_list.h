@@ -6,5 +6,7 @@
 struct json_t;
 struct view;
 
-/** @param out  [{key, stored, default, safe, description, definition?}], with the values and the order of GET /v1/flags */
-enum error_code flag_list_read(struct view *view, struct json_t **out, struct error *error) MUST_USE;
+/** @param environment  NULL: production
+ * @param out  [{key, stored, default, safe, description, definition?}], with the values and the order of GET /v1/flags */
+enum error_code flag_list_read(struct view *view, const char *environment, struct json_t **out,
+                               struct error *error) MUST_USE;

@@ -7,8 +7,10 @@
 #include "base/evaluation/flag_file.h"
 #include "base/evaluation/snapshot.h"
 #include "base/schema/json_text.h"
+#include "fsm/environment.h"
 #include "fsm/flags/staging.h"
 #include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_labels.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/record.h"
@@ -48,7 +50,7 @@ static json_t *write_definitions(struct view *view, const struct host *host, con
     }
     definitions_in_force(flags, NULL);
     for (size_t i = 0; i < staged.count; i++)
-        json_object_set(definitions, staged.flags[i].key,
+        json_object_set(definitions, environment_strip(staged.flags[i].key, arena),
                         json_object_get(json_array_get(flags, i), "definition"));
     if (old_needs_concern(host->agent_version))
         rewrite_needs(view, host->host_id, definitions);
@@ -97,7 +99,7 @@ struct json_t *host_flags_list_staged(struct view *view, const char *host_id,
         const struct host_told *told = NULL;
         for (size_t j = 0; j < had_count; j++)
             told = strcmp(had[j]->name, plan.artifact.name) == 0 ? had[j] : told;
-        if (row == NULL || row->offer_id == NULL ||
+        if (row == NULL || row->offer_id == NULL || !plan_flags_has_environment(&plan, &host) ||
             !(told != NULL || row->on != NULL || (row->version != NULL && plan_is_offering(&plan))))
             continue;
         const bool is_back = gets_stored_flags(&plan, host_id, row);
@@ -132,6 +134,7 @@ static json_t *list_versions(struct view *view, const char *host_id)
 
 struct selection {
     struct view *view;
+    uint32_t environment;
     const char *only;
     json_t *flags;
 };
@@ -142,20 +145,21 @@ static void select_flag(void *context, const char *key)
     struct error error = {0};
     json_t *flag = NULL;
     if ((self->only == NULL || strcmp(self->only, key) == 0) &&
-        view_flag(self->view, key, &flag, &error) == ERROR_OK)
+        view_flag_in(self->view, self->environment, key, &flag, &error) == ERROR_OK)
         json_array_append_new(self->flags, flag);
 }
 
 /* Those that are staged, or have needs, as the shared file has them. */
-static json_t *select_flags(struct view *view, const struct flag_snapshot *all, const char *key)
+static json_t *select_flags(struct view *view, const struct flag_snapshot *all, uint32_t environment,
+                            const char *key)
 {
-    struct selection selection = {view, key, json_array()};
+    struct selection selection = {view, environment, key, json_array()};
     struct arena arena;
     arena_init(&arena, ARENA_BYTES);
     const struct staging staging = staging_read(view_reader(view), &arena);
     for (size_t i = 0; i < staging.count; i++)
         for (size_t j = 0; j < staging.changes[i].key_count; j++)
-            select_flag(&selection, staging.changes[i].keys[j]);
+            select_flag(&selection, environment_strip(staging.changes[i].keys[j], &arena));
     arena_done(&arena);
     flag_snapshot_each_with_needs(all, select_flag, &selection);
     definitions_in_force(selection.flags, all);
@@ -165,9 +169,9 @@ static json_t *select_flags(struct view *view, const struct flag_snapshot *all, 
 }
 
 struct flag_snapshot *host_flags_compile(struct view *view, const struct flag_snapshot *all,
-                                         const char *host_id, const char *key)
+                                         uint32_t environment, const char *host_id, const char *key)
 {
-    json_t *shared = select_flags(view, all, key);
+    json_t *shared = select_flags(view, all, environment, key);
     if (shared == NULL)
         return NULL;
     const struct host_flags host = {host_flags_list_staged(view, host_id, NULL, 0),
@@ -183,10 +187,12 @@ struct flag_snapshot *host_flags_compile(struct view *view, const struct flag_sn
 
 uint64_t host_flags_stamp(struct view *view, const char *host_id)
 {
+    const struct store_key key = host_labels_key(host_id);
     json_t *both =
         json_pack("[o, o]", host_flags_list_staged(view, host_id, NULL, 0), list_versions(view, host_id));
     struct bytes text;
     bytes_init(&text, 0);
+    (void)view_get(view, &key, &text);
     const uint64_t stamp = json_text(both, JSON_COMPACT, &text) ? span_hash(bytes_span(&text)) : 0;
     bytes_done(&text);
     json_decref(both);

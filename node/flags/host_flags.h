@@ -16,6 +16,6 @@ struct json_t *host_flags_list_staged(struct view *view, const char *host_id,
 /** The flags in which the host may differ from `all`. @param key  only this one; NULL: any
  * @return NULL: there are none; else until flag_snapshot_release() */
 struct flag_snapshot *host_flags_compile(struct view *view, const struct flag_snapshot *all,
-                                         const char *host_id, const char *key);
-/** It changes with the host's staged changes and versions. */
+                                         uint32_t environment, const char *host_id, const char *key);
+/** It changes with the host's staged changes, versions and given labels. */
 uint64_t host_flags_stamp(struct view *view, const char *host_id);

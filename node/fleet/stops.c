@@ -47,6 +47,7 @@ struct host_stops {
     bool is_heard;
     /* Of the host's record, when it was last read: */
     uint64_t store_number, record_index;
+    uint32_t environment;
     bool is_on_record; /* this very agent is, and not as silent */
     bool is_at_rest;   /* its notice is empty until the record changes */
 };
@@ -187,6 +188,8 @@ static void read_notice(struct host_stops *self, struct view *view, struct stops
     struct host host;
     arena_init(&arena, ARENA_BYTES);
     const bool is_known = host_read(view_reader(view), host_id, &arena, &host);
+    self->environment =
+        evaluator_place(self->desk.evaluator, is_known ? host.labels : NULL, is_known ? host.label_count : 0);
     news->rollbacks = json_array();
     news->withdrawn = json_array();
     self->is_on_record = is_known && host.silent_ms == 0 && host.incarnation != NULL &&
@@ -230,13 +233,14 @@ static enum error_code read_news(struct host_stops *self, struct view *view, str
         return error->code;
     (void)text_print(news->switch_tag, sizeof news->switch_tag, "%" PRIx64,
                      hash + span_hash(span_text(news->killed->tag)));
+    if (!self->is_at_rest || self->store_number != view_store_number(view) ||
+        self->record_index < evaluator_declared_index(self->desk.evaluator))
+        read_notice(self, view, news);
     if (is_same_tag(self->switch_tag, news->switch_tag) &&
-        evaluator_file(self->desk.evaluator, view, &news->file, error) != ERROR_OK)
+        evaluator_file(self->desk.evaluator, view, self->environment, &news->file, error) != ERROR_OK)
         return error->code;
     if (news->file != NULL)
         self->confirmed_test = news->killed->test_switch;
-    if (!self->is_at_rest || self->store_number != view_store_number(view))
-        read_notice(self, view, news);
     const uint64_t notice = hash_texts(news->rollbacks) + hash_texts(news->withdrawn) +
                             2 * (news->asked * (STAGED_CHANGES_MAX + 1) + news->staged_count) +
                             news->is_stale;
@@ -316,7 +320,7 @@ static void write_message(const struct host_stops *self, struct view *view, cons
                                 news->is_ahead,
                                 is_remembered};
     const struct span key = span_of(sources, sizeof sources);
-    if (self->is_at_rest && evaluator_recall_message(self->desk.evaluator, key, out))
+    if (self->is_at_rest && evaluator_recall_message(self->desk.evaluator, self->environment, key, out))
         return;
     json_t *json = describe_news(self, view, node, news);
     if (is_remembered)
@@ -329,7 +333,7 @@ static void write_message(const struct host_stops *self, struct view *view, cons
         bytes_append_text(out, ",\"flags\":");
     }
     if (self->is_at_rest)
-        evaluator_keep_message(self->desk.evaluator, key, bytes_span(out));
+        evaluator_keep_message(self->desk.evaluator, self->environment, key, bytes_span(out));
 }
 
 static void note_push(struct host_stops *self, const struct stops_news *news)

@@ -12,6 +12,7 @@
 #include "base/semver.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/held_question.h"
+#include "fsm/fleet/host_labels.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/moment.h"
 #include "fsm/result.h"
@@ -250,7 +251,9 @@ static enum error_code read_flags(struct host_sync *self, struct view *view, str
     /* All flags may take a while. An agent that doesn't say what it has seen would get nothing else for ever. */
     if (code == ERROR_OK &&
         (self->flags_seen == NULL || !lacks_killed(self) || self->lineage.lost[0] != '\0'))
-        code = evaluator_file(evaluator, view, &self->file, error);
+        code = evaluator_file(evaluator, view,
+                              evaluator_place(evaluator, self->report.labels, self->report.label_count),
+                              &self->file, error);
     self->file = evaluator_adapt_file(evaluator, view, &self->report, self->file);
     if (code == ERROR_OK && self->file != NULL && (self->takes_staged || self->lineage.lost[0] != '\0')) {
         const struct host_told *had[STAGED_CHANGES_MAX];
@@ -382,6 +385,7 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     if (self->is_freed)
         self->lineage = (struct lineage){0};
     self->obstacle = NULL;
+    host_labels_impose(view_reader(view), &self->report, self->desk.arena);
     if (read_flags(self, view, error) != ERROR_OK)
         return error->code;
     complete_report(self, view);

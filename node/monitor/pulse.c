@@ -4,10 +4,12 @@
 
 #include "fsm/attention/name_table.h"
 #include "fsm/attention/serving.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 #include "node/monitor/readings.h"
 
+#define PLACE_MS    15000u /* up to twice as long, so that the hosts of a fleet aren't all read at once */
 #define FRESH_MS    90000u /* three reports of an idle agent */
 #define RATE_MS     20000u
 #define WORKERS_MAX 1000u /* of all artifacts together, beyond the first few of each */
@@ -28,6 +30,7 @@ struct collector {
     struct pulses *out;
     struct arena *arena;
     uint64_t now_ms, listed;
+    struct environments environments;
     struct name_table names;
     struct collection *all[NAME_SLOTS];
     struct bytes candidates; /* struct candidate_worker */
@@ -67,14 +70,19 @@ static struct collection *find_collection(struct collector *self, const char *ar
 static size_t add_usage(struct collector *self, struct pulse *pulse, const struct kept_reading *kept,
                         const struct usage *lately)
 {
-    size_t at = 0;
-    while (at < pulse->version_count && strcmp(pulse->versions[at].version, kept->version) != 0)
-        at++;
-    if (at == PULSE_VERSIONS_MAX)
-        return at;
+    size_t at = 0, others = 0;
+    for (; at < pulse->version_count; at++) {
+        const bool is_near = pulse->versions[at].environment == kept->place.environment;
+        if (is_near && strcmp(pulse->versions[at].version, kept->version) == 0)
+            break;
+        others += is_near;
+    }
+    if (others == PULSE_VERSIONS_EACH)
+        return PULSE_VERSIONS_MAX;
     struct pulse_version *version = &pulse->versions[at];
     if (at == pulse->version_count)
         pulse->versions[pulse->version_count++].version = arena_printf(self->arena, "%s", kept->version);
+    version->environment = kept->place.environment;
     version->counts |= kept->reading.counts;
     version->has_rate |=
         kept->past.count > 1 || kept->past.slices[0].to_ms >= kept->past.slices[0].from_ms + RATE_MS;
@@ -96,6 +104,24 @@ static bool is_outdated(const struct collector *self, const struct kept_reading 
     return self->now_ms > kept->heard_ms + FRESH_MS && kept->reading.probe_ok;
 }
 
+/* Labels seldom change, so each host is read only now and then. */
+static void place_reading(const struct collector *self, struct kept_reading *kept)
+{
+    struct arena one;
+    struct host host;
+    if (kept->place.declared == self->environments.index &&
+        (self->environments.count == 0 || self->now_ms < kept->place.until_ms))
+        return;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    const bool is_known = host_read(view_reader(self->view), kept->host, &one, &host);
+    kept->place.environment =
+        is_known ? environment_of_labels(&self->environments, host.labels, host.label_count) : PRODUCTION;
+    kept->place.declared = self->environments.index;
+    kept->place.until_ms =
+        is_known ? self->now_ms + PLACE_MS + span_hash(span_text(kept->host)) % PLACE_MS : 0;
+    arena_done(&one);
+}
+
 static bool add_reading(void *context, struct kept_reading *kept)
 {
     struct collector *self = context;
@@ -105,6 +131,7 @@ static bool add_reading(void *context, struct kept_reading *kept)
     struct collection *collection = find_collection(self, kept->artifact);
     if (collection == NULL)
         return true;
+    place_reading(self, kept);
     const struct usage lately = is_fresh ? readings_sum_lately(kept) : (struct usage){0};
     const struct candidate_worker candidate = {
         .kept = kept,
@@ -234,6 +261,7 @@ void pulse_collect(struct readings *readings, struct view *view, const struct pu
     struct collector self = {
         .view = view, .inherited = inherited, .out = out, .arena = arena, .now_ms = now_ms};
     struct candidate_worker candidate;
+    self.environments = environments_read(view_reader(view), arena);
     bytes_init(&self.candidates, 0);
     readings_each(readings, add_reading, &self);
     for (size_t at = 0; at < self.candidates.length; at += sizeof candidate)

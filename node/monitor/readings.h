@@ -37,6 +37,10 @@ struct kept_reading {
         uint64_t exits, began_ms;
         uint64_t up_ms, ran_ms; /* since when it is up, or 0; for how long it was before its last exit */
     } loop;
+    struct { /* pulse.c keeps the host's environment here */
+        uint32_t environment;
+        uint64_t declared, until_ms;
+    } place;
     bool was_measured; /* so this node would see errors begin */
     uint64_t heard_ms;
     uint64_t former_process; /* the hash of the one before */

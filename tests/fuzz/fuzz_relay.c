@@ -61,7 +61,7 @@ static void check_frames(struct span text, size_t piece)
 
 static void check_receipts(struct span text, size_t count, struct arena *arena)
 {
-    const struct receipt *receipts;
+    const struct receipt *receipts, *second;
     struct error error = {0};
     struct bytes again;
     const enum error_code code = receipts_read(text, count, arena, &receipts, &error);
@@ -70,8 +70,13 @@ static void check_receipts(struct span text, size_t count, struct arena *arena)
         return;
     }
     bytes_init(&again, 0);
-    receipts_write(receipts, count, &again);
-    CHECK(span_equal(bytes_span(&again), text), "%zu receipts are %zu bytes", count, again.length);
+    receipts_write(receipts, count, &again); /* maybe shorter: a length can be written in several ways */
+    CHECK(receipts_read(bytes_span(&again), count, arena, &second, &error) == ERROR_OK, "%s", error.message);
+    for (size_t i = 0; i < count; i++)
+        CHECK(second[i].outcome == receipts[i].outcome && span_equal(second[i].proof, receipts[i].proof) &&
+                  second[i].held == receipts[i].held &&
+                  strcmp(second[i].why ? second[i].why : "", receipts[i].why ? receipts[i].why : "") == 0,
+              "receipt %zu", i);
     bytes_done(&again);
 }
 

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/evaluation/logic.h"
 #include "base/evaluation/snapshot.h"
+#include "fsm/environment.h"
 #include "node/flags/definition.h"
 #include "node/flags/evaluator.h"
 #include "support/fsm_fixture.h"
@@ -61,7 +62,7 @@ int main(void)
     struct flag_snapshot *flags = NULL;
     struct view *view = view_open(fixture->fsm);
     const double began = processor_us();
-    CHECK(evaluator_take(evaluator, view, &flags, &error) == ERROR_OK, "%s", error.message);
+    CHECK(evaluator_take(evaluator, view, PRODUCTION, &flags, &error) == ERROR_OK, "%s", error.message);
     const double compiled = processor_us();
     view_close(view);
     struct arena arena;

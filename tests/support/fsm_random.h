@@ -304,6 +304,39 @@ FIXTURE_FN const char *random_maintenance(const struct draws *a, char *json, siz
     return "host.report";
 }
 
+/* Commands about environments. Sites stand for them, because the random hosts and plans have that label. */
+FIXTURE_FN const char *random_environment(struct fsm_random *r, char *json, size_t bytes)
+{
+    const struct draws a = random_draws(r);
+    const char *site = PICK(a.d[1], "lab", "lab", "shop", "moon");
+    switch (a.d[0] % 6) {
+    case 0:
+        snprintf(
+            json, bytes, "{\"environments\": \"%s\", \"reason\": \"r\"}",
+            PICK(a.d[2], "site=shop,lab", "site=shop,lab", "site=shop,lab,moon", "site=lab,shop", "none"));
+        return "label.set";
+    case 1:
+        snprintf(json, bytes, "{\"host_id\": \"e%u\", \"labels\": {\"site\": \"%s\"}, \"reason\": \"r\"}",
+                 a.d[2] % 12, site);
+        return "host.label";
+    case 2:
+        snprintf(json, bytes, "{\"artifact\": \"app\", \"labels\": {\"site\": \"%s\"}, \"reason\": \"r\"}",
+                 site);
+        return "fleet.restart";
+    case 3:
+        snprintf(json, bytes, "{\"key\": \"f%u\", \"scope\": {\"site\": \"%s\"}, \"reason\": \"r\"}",
+                 a.d[2] % 4, site);
+        return PICK(a.d[3], "flag.unset", "flags.undo");
+    default:
+        snprintf(json, bytes,
+                 "{\"changes\": [{\"key\": \"f%u\", \"value\": %u}], \"scope\": {\"site\": \"%s\"}, "
+                 "\"reason\": \"r\"}",
+                 a.d[2] % 4, a.d[4] % 50, site);
+        add_level_5(r, PICK(a.d[3], "", "\"guard\": {\"prove_seconds\": 1}"), json, bytes);
+        return PICK(a.d[3], "flags.set", "flags.release");
+    }
+}
+
 /* What hosts say: versions that plans roll out, offers that they may have heard of, or never. */
 FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_log *log, char *json,
                                    size_t bytes)
@@ -763,15 +796,16 @@ FIXTURE_FN void random_entry(struct fsm_random *r, struct fixture_log *log)
                by_monitor = r->level >= 2 && kind >= 35 && kind < 45,
                by_alert = r->level >= 2 && kind >= 30 && kind < 35;
     const bool by_drill = r->level >= 4 && kind >= 97;
-    const char *name = by_drill     ? random_drill(r, log, json, sizeof(json))
-                       : by_host    ? random_host(r, log, json, sizeof(json))
-                       : by_monitor ? random_monitor(r, json, sizeof(json))
-                       : by_alert   ? random_alert(r, json, sizeof(json))
-                       : kind < 60  ? random_rollout(r, json, sizeof(json))
-                       : kind < 79  ? random_flag(r, json, sizeof(json))
-                       : kind < 81  ? random_backup(r, json, sizeof(json))
-                       : kind < 83  ? random_recovery(r, log, json, sizeof(json))
-                                    : random_cluster(r, log, json, sizeof(json));
+    const char *name = by_drill                      ? random_drill(r, log, json, sizeof(json))
+                       : r->level >= 7 && kind >= 92 ? random_environment(r, json, sizeof(json))
+                       : by_host                     ? random_host(r, log, json, sizeof(json))
+                       : by_monitor                  ? random_monitor(r, json, sizeof(json))
+                       : by_alert                    ? random_alert(r, json, sizeof(json))
+                       : kind < 60                   ? random_rollout(r, json, sizeof(json))
+                       : kind < 79                   ? random_flag(r, json, sizeof(json))
+                       : kind < 81                   ? random_backup(r, json, sizeof(json))
+                       : kind < 83                   ? random_recovery(r, log, json, sizeof(json))
+                                                     : random_cluster(r, log, json, sizeof(json));
     if (random_below(r, 3))
         snprintf(id, sizeof(id), "id-%u", random_below(r, 4000));
     if (r->level >= 3 &&

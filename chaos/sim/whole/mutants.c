@@ -110,6 +110,8 @@ const struct mutant sim_mutants[] = {
          .caught_by = "staging", .seeds = 30, .faults = "handover", .scenario = "staged-flag", .nodes = 1),
     HOOK("file-lags", "the list of staged changes is newer than the file",
          .caught_by = "staging", .seeds = 30, .faults = "handover", .scenario = "staged-flag", .nodes = 1),
+    HOOK("environments-mixed", "production's hosts get staging's flag file",
+         .caught_by = "environments", .seeds = 10, .faults = "handover", .scenario = "environments", .nodes = 1),
     HOOK("host-ignored", "a node ignores the host that a program names",
          .caught_by = "staging", .seeds = 30, .faults = "handover", .scenario = "staged-flag", .nodes = 1),
     HOOK("seats-stay", "an ended flag plan keeps its seats",

@@ -58,13 +58,16 @@ WRAP(staging_begin, void, struct apply *apply, const struct staged_change *chang
         staging_complete(apply, change->plan_id, "system", NULL);
 }
 
-WRAP(evaluator_file, enum error_code, struct evaluator *self, struct view *view, struct flag_text **out,
-     struct error *error)
+WRAP(evaluator_file, enum error_code, struct evaluator *self, struct view *view, uint32_t environment,
+     struct flag_text **out, struct error *error)
 {
     static struct flag_text *last;
+    if (mutant_is("environments-mixed") && environment == PRODUCTION)
+        environment = 1;
     if (!mutant_is("file-lags"))
-        return REAL(evaluator_file)(self, view, out, error);
-    if ((last == NULL || world_chance(20)) && REAL(evaluator_file)(self, view, &last, error) != ERROR_OK)
+        return REAL(evaluator_file)(self, view, environment, out, error);
+    if ((last == NULL || world_chance(20)) &&
+        REAL(evaluator_file)(self, view, environment, &last, error) != ERROR_OK)
         return error->code;
     flag_text_hold(*out = last);
     return ERROR_OK;
@@ -88,9 +91,9 @@ WRAP(semver_meets, bool, const char *version, const char *need)
 }
 
 WRAP(host_flags_compile, struct flag_snapshot *, struct view *view, const struct flag_snapshot *all,
-     const char *host_id, const char *key)
+     uint32_t environment, const char *host_id, const char *key)
 {
-    return mutant_is("host-ignored") ? NULL : REAL(host_flags_compile)(view, all, host_id, key);
+    return mutant_is("host-ignored") ? NULL : REAL(host_flags_compile)(view, all, environment, host_id, key);
 }
 
 WRAP(plan_flags_sweep_host, void, struct apply *apply, struct plan *plan, const char *host_id)

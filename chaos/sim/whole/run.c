@@ -45,6 +45,7 @@ static const struct scenario {
     {"bad-day", play_bad_day, 0}, /* only by name */
     {"recovery", play_recovery, 0},
     {"held-flags", play_held_flags, 0},
+    {"environments", play_environments, 0},
     {"blocked-port", play_blocked_port, 0},
     {"blocked-zone-drills", play_blocked_zone_drills, 0},
     {"churn", play_churn, 0},

@@ -5,6 +5,7 @@
 #include "chaos/sim/whole/fakes.h"
 #include "chaos/sim/whole/fleet.h"
 #include "chaos/sim/whole/scenarios.h"
+#include "fsm/environment.h"
 #include "node/flags/evaluator.h"
 #include "node/flags/flag_text.h"
 
@@ -72,8 +73,8 @@ static void expect_cluster_flags(void)
     struct evaluator *evaluator = evaluator_new(NULL);
     struct flag_text *text = NULL;
     struct error error = {0};
-    REQUIRE(evaluator_file(evaluator, reference_view(), &text, &error) == ERROR_OK, "flags/equal", "%s",
-            error.message);
+    REQUIRE(evaluator_file(evaluator, reference_view(), PRODUCTION, &text, &error) == ERROR_OK, "flags/equal",
+            "%s", error.message);
     json_t *file = flags_file_parse(bytes_span(&text->plain), &error);
     EACH_HOST (host)
         AWAIT(json_equal(host->flags.file, file), 2 * MINUTE_MS, "flags/equal",

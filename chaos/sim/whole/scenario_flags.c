@@ -6,6 +6,7 @@
 #include "base/evaluation/snapshot.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
+#include "fsm/environment.h"
 #include "node/flags/evaluator.h"
 #include "node/flags/host_flags.h"
 
@@ -91,9 +92,10 @@ static void compare_with_node(const struct sim_host *host)
     struct flag_snapshot *all = NULL;
     struct error error = {0};
     struct bytes text;
-    REQUIRE(evaluator_take(evaluator, reference_view(), &all, &error) == ERROR_OK, "staging", "%s",
-            error.message);
-    struct flag_snapshot *own = host_flags_compile(reference_view(), all, host->name, FLEET_STAGED);
+    REQUIRE(evaluator_take(evaluator, reference_view(), PRODUCTION, &all, &error) == ERROR_OK, "staging",
+            "%s", error.message);
+    struct flag_snapshot *own =
+        host_flags_compile(reference_view(), all, PRODUCTION, host->name, FLEET_STAGED);
     bytes_init(&text, 0);
     (void)ofrep_answer(all, &(struct ofrep_question){.key = FLEET_STAGED, .metadata = "", .own = own}, &text);
     bytes_append(&text, "", 1);

@@ -58,6 +58,9 @@ void play_tight_spot(void);
 void play_cross_check(void);
 void play_switch_race(void);
 
+/* bad_day/environments.c */
+void play_environments(void);
+
 /* bad_day/situations.c */
 void play_situation(void);
 

@@ -5,6 +5,7 @@
 
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
+#include "fsm/environment.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/fleet/host.h"
 #include "fsm/permissions.h"
@@ -26,6 +27,7 @@ static const struct field release_fields[] = {
     ROW(flags_release, labels, FIELD_MAP, COUNT(label_count), .max = PLAN_LABELS_MAX),
     ROW(flags_release, guard, FIELD_STRUCT, .schema = &plan_guard_spec_schema, .required = true),
     ROW(flags_release, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+    SCOPE_ROW(flags_release),
 };
 static const struct schema release_schema = SCHEMA("flags.release", struct flags_release, release_fields);
 
@@ -45,7 +47,36 @@ const char *flag_release_key(const struct flags_release *request, size_t positio
                : NULL;
 }
 
+const char *flag_release_name(struct reader reader, const struct flags_release *request, size_t position,
+                              struct arena *arena)
+{
+    return environment_name_in(reader, flag_release_key(request, position), request->scope,
+                               request->scope_count, arena);
+}
+
 /* --- its flags --- */
+
+static bool check_scope(struct apply *apply, struct reader reader, const struct flags_release *request)
+{
+    const struct environments all = environments_read(reader, apply->arena);
+    const uint32_t meant = environment_of_labels(&all, request->scope, request->scope_count),
+                   first = environment_of_labels(&all, request->labels, request->label_count);
+    const char *fault = environment_find_fault(reader, request->scope, request->scope_count, apply->arena);
+    if (fault != NULL)
+        apply_refuse_with(apply, RESULT_INVALID, "path", "scope", "%s", fault);
+    else if (first != meant && environment_is_named(&all, request->labels, request->label_count))
+        apply_refuse_with(
+            apply, RESULT_INVALID, "path", "labels",
+            "labels only choose the first hosts, and this change would reach all of %s. To change %s, "
+            "give --labels %s=%s to autonomy 0.7.0 or newer, or `scope` to the API",
+            all.names[meant], all.names[first], all.label, all.names[first]);
+    else if (meant != PRODUCTION && request->flag_count > 0)
+        apply_refuse_with(
+            apply, RESULT_INVALID, "path", "scope",
+            "all environments share a flag's definition, so %s can only have its own value: KEY=VALUE",
+            all.names[meant]);
+    return !apply_refused(apply);
+}
 
 static bool find_flag(struct apply *apply, struct reader reader, const struct flags_release *request,
                       size_t position, struct flag *out)
@@ -54,12 +85,12 @@ static bool find_flag(struct apply *apply, struct reader reader, const struct fl
     bool is_repeated = false;
     for (size_t i = 0; i < position; i++)
         is_repeated |= strcmp(flag_release_key(request, i), key) == 0;
-    if (!flag_read(reader, key, apply->arena, out))
+    if (!flag_read(reader, flag_release_name(reader, request, position, apply->arena), apply->arena, out))
         apply_refuse(apply, RESULT_FLAG_NOT_FOUND,
                      "there is no flag \"%s\"; first import it with the value that programs use today", key);
     else if (is_repeated)
         apply_refuse(apply, RESULT_INVALID, "flag \"%s\" is named twice", key);
-    else if (strcmp(key, FLAG_DISABLE_NEW) == 0 || strcmp(key, FLAG_ERROR_THRESHOLD) == 0)
+    else if (flag_is_read_by_cluster(key))
         apply_refuse(apply, RESULT_FLAG_BUILT_IN,
                      "the cluster itself reads %s, so it can't be staged; use autonomy flags set", key);
     else if (kill_switch_covering(reader, key, apply->arena, &name))
@@ -109,7 +140,7 @@ static bool add_reader(struct apply *apply, struct plan_flags *self, const char 
     return true;
 }
 
-static bool describe_change(struct apply *apply, const struct flags_release *request,
+static bool describe_change(struct apply *apply, struct reader reader, const struct flags_release *request,
                             const struct staged_flags *changed, struct plan_flags *out)
 {
     *out = (struct plan_flags){
@@ -118,7 +149,8 @@ static bool describe_change(struct apply *apply, const struct flags_release *req
         .readers = arena_new(apply->arena, AGENT_READERS_MAX * sizeof *out->readers),
         .needs = arena_new(apply->arena, changed->count * AGENT_READERS_MAX * sizeof *out->needs),
         .labels = request->labels,
-        .label_count = request->label_count};
+        .label_count = request->label_count,
+        .environments = environments_read(reader, apply->arena)};
     bool fits = true;
     for (const struct flag *flag = changed->flags; flag < changed->flags + changed->count; flag++) {
         out->keys[out->key_count++] = flag->key;
@@ -149,7 +181,7 @@ static bool make_plan(struct apply *apply, struct reader reader, const struct fl
         .reason = request->reason,
         .publish = true,
         .guard = request->guard};
-    return describe_change(apply, request, &self->changed, &create.flags) &&
+    return describe_change(apply, reader, request, &self->changed, &create.flags) &&
            plan_make_over(apply, reader, &create, &self->plan);
 }
 
@@ -189,7 +221,7 @@ static bool check_hosts(struct apply *apply, struct reader reader, const struct 
     apply_refuse(apply, RESULT_INVALID,
                  "no host%s runs %s%s, with an agent of 0.4.0 or newer. Check the names with autonomy fleet "
                  "list. If no host is meant to, flags set changes it everywhere at once",
-                 plan->flags.label_count > 0 ? " with these labels" : "",
+                 plan->flags.label_count + plan->flags.environments.count > 0 ? " with these labels" : "",
                  missing != NULL ? missing : "a worker or a probe",
                  plan->flags.need_count > 0 ? ", in the versions that the flags need" : "");
     return false;
@@ -203,7 +235,7 @@ static bool check_history(struct apply *apply, struct reader reader, const struc
     for (size_t i = 0; i < request->guard.despite_count; i++)
         is_withdrawn &= strcmp(request->guard.despite[i], plan_finding_names[FINDING_WITHDRAWN]) != 0;
     for (size_t i = 0; flag_release_key(request, i) != NULL; i++)
-        has_room |= staging_find_flag(&staging, flag_release_key(request, i)) != NULL;
+        has_room |= staging_find_flag(&staging, flag_release_name(reader, request, i, apply->arena)) != NULL;
     if (is_withdrawn)
         apply_refuse_with(
             apply, RESULT_INVALID, "path", "guard.despite",
@@ -218,7 +250,8 @@ bool flag_release_prepare(struct apply *apply, struct reader reader, const struc
                           struct flag_release *out)
 {
     *out = (struct flag_release){.outcome = FLAG_RELEASE_UNCHANGED};
-    if (!gather_changed(apply, reader, request, &out->changed) || out->changed.count == 0)
+    if (!check_scope(apply, reader, request) || !gather_changed(apply, reader, request, &out->changed) ||
+        out->changed.count == 0)
         return !apply_refused(apply);
     const struct staging staging = staging_read(reader, apply->arena);
     const struct staged_change *running = staging_find_flag(&staging, out->changed.flags[0].key);
@@ -261,7 +294,7 @@ static void release_flags(struct apply *apply, const void *body)
     if (!flag_release_prepare(apply, apply_reader(apply), request, &self))
         return;
     for (size_t i = 0; self.outcome != FLAG_RELEASE_RUNS && flag_release_key(request, i) != NULL; i++)
-        staging_supersede(apply, flag_release_key(request, i),
+        staging_supersede(apply, flag_release_name(apply_reader(apply), request, i, apply->arena),
                           self.plan.plan_id != NULL ? self.plan.plan_id : STAGING_DIRECT);
     const char *superseded = flag_plans_end_marked(apply);
     if (self.outcome == FLAG_RELEASE_STARTS && !start_plan(apply, &self))

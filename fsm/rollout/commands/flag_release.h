@@ -15,6 +15,8 @@ struct flags_release {
     size_t label_count;
     struct plan_guard_spec guard;
     const char *reason;
+    struct field_pair *scope; /* since level 7 */
+    size_t scope_count;
 };
 
 enum flag_release_outcome {
@@ -33,6 +35,9 @@ struct flag_release {
 
 /** The keys of the request, from 0 on; NULL after the last. */
 const char *flag_release_key(const struct flags_release *request, size_t position);
+/** The same as a scoped name. */
+const char *flag_release_name(struct reader reader, const struct flags_release *request, size_t position,
+                              struct arena *arena);
 /** Decides, and writes nothing, so a dry run gets the same. @return false after a refusal */
 bool flag_release_prepare(struct apply *apply, struct reader reader, const struct flags_release *request,
                           struct flag_release *out);

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
+#include "fsm/environment.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/flag_undo.h"
 #include "fsm/flags/turned_off_view.h"
@@ -189,23 +190,56 @@ static const char *say_undone(struct apply *apply, const struct flag_undo *step)
     return arena_printf(apply->arena, "%s as before that change.", text);
 }
 
+/* A running change is newer than any that has ended. @return 0: there is nothing to undo */
+static uint64_t date_step(struct reader reader, const char *name, struct arena *arena)
+{
+    struct flag_undo step;
+    return !find_step(reader, name, arena, &step) ? 0 : step.index != 0 ? step.index : UINT64_MAX;
+}
+
+/* Someone who has just changed staging and forgets its label must not undo production. */
+static bool check_meant_environment(struct apply *apply, const char *key)
+{
+    const struct reader reader = apply_reader(apply);
+    const struct environments all = environments_read(reader, apply->arena);
+    uint64_t newest = all.count > 0 ? date_step(reader, key, apply->arena) : 0;
+    const char *other = NULL;
+    for (uint32_t i = PRODUCTION + 1; i < all.count; i++) {
+        const char *name = environment_qualify(&all, i, key, apply->arena);
+        const uint64_t date = date_step(reader, name, apply->arena);
+        if (date != 0 && date >= newest) {
+            newest = date;
+            other = name;
+        }
+    }
+    if (other != NULL)
+        apply_refuse_with(
+            apply, RESULT_INVALID, "path", "scope",
+            "the newest change of %s was in %s. Say which to undo: `autonomy flags undo %s --reason "
+            "REASON`, or `autonomy flags undo %s --reason REASON`",
+            key, environment_suffix(other), environment_spell(reader, other, apply->arena),
+            environment_spell(reader, key, apply->arena));
+    return other == NULL;
+}
+
 static void undo_flag(struct apply *apply, const void *body)
 {
     const struct flag_remove *request = body;
     struct flag flag;
     struct flag_undo step;
     struct plan plan;
-    if (!flag_find(apply, request->key, &flag) ||
-        !flag_check_version(apply, &flag, request->expected_version))
+    const char *name;
+    if (!flag_name_in_scope(apply, request->key, request->scope, request->scope_count, &name) ||
+        (request->scope_count == 0 && !check_meant_environment(apply, name)) ||
+        !flag_find(apply, name, &flag) || !flag_check_version(apply, &flag, request->expected_version))
         return;
     if (strcmp(flag.key, FLAG_DISABLE_NEW) == 0) {
         flag_refuse_reset(apply);
         return;
     }
-    const bool undoes = find_step(apply_reader(apply), request->key, apply->arena, &step);
-    const char *values = apply->level >= LEVEL_5
-                             ? flag_undo_foresee(apply_reader(apply), request->key, apply->arena).values
-                             : NULL;
+    const bool undoes = find_step(apply_reader(apply), name, apply->arena, &step);
+    const char *values =
+        apply->level >= LEVEL_5 ? flag_undo_foresee(apply_reader(apply), name, apply->arena).values : NULL;
     if (undoes && (step.plan_id != NULL
                        ? !plan_load(apply, step.plan_id, &plan) || !roll_back(apply, &plan, request->reason)
                        : !flag_undo_restore(apply, &step, request->reason)))

@@ -137,11 +137,14 @@ struct budget_others budget_count_others(const struct plan *plan)
     const struct budget_pool *pool = plan->pool;
     if (pool == NULL)
         return plan->budget.others;
-    struct budget_others sum = {.is_moving = pool->restart.switching > 0};
-    if (pool->restart.hosts != NULL &&
-        budget_meets_labels(plan, pool->restart.labels, pool->restart.label_count)) {
-        sum.switching = pool->restart.switching;
-        sum.down = plan->budget.excused_ms > pool->restart.updated_ms ? 0 : pool->restart.down;
+    struct budget_others sum = {0};
+    for (uint32_t i = 0; i < pool->restarts.count; i++) {
+        const struct budget_restart *restart = &pool->restarts.all[i];
+        sum.is_moving |= restart->switching > 0;
+        if (!budget_meets_labels(plan, restart->labels, restart->label_count))
+            continue;
+        sum.switching += restart->switching;
+        sum.down += plan->budget.excused_ms > restart->updated_ms ? 0 : restart->down;
     }
     for (const struct plan *other = pool->plans; other < pool->plans + pool->count; other++) {
         const uint64_t switching = budget_count_switching(other), down = other->budget.slots[SLOT_DOWN];

@@ -12,17 +12,24 @@
 
 #define BUDGET_FIRST_TRIES_MAX 3u /* hosts that are down, and try a version on which none has arrived */
 
+/** The hosts that are out because of an artifact's restarts that haven't completed. */
+struct budget_restarts {
+    struct budget_restart {
+        uint64_t switching, down, updated_ms;
+        const struct field_pair *labels;
+        size_t label_count;
+        const char **hosts; /* those that are switching, then those that are down */
+    } * all;
+    uint32_t count;
+    uint64_t down; /* of all */
+};
+
 /** The plans of one artifact, while a lineup has them in memory. */
 struct budget_pool {
     const struct plan *plans; /* the newest first */
     uint32_t count;
     uint8_t *overlaps; /* count * count answers of plans_overlap(), plus one; 0: not asked yet */
-    struct budget_restart {
-        uint64_t switching, down, updated_ms;
-        const struct field_pair *labels;
-        size_t label_count;
-        const char **hosts; /* all that are out */
-    } restart;
+    struct budget_restarts restarts;
 };
 
 /* --- budget.c: pure --- */
@@ -75,5 +82,6 @@ enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms);
 
 /* --- budget_restart.c --- */
 
-/** The hosts that are out because of the artifact's restart. */
-struct budget_restart budget_read_restart(struct reader reader, const char *artifact, struct arena *arena);
+struct budget_restarts budget_read_restarts(struct reader reader, const char *artifact, struct arena *arena);
+/** @param excused_ms  a host that was left down before then doesn't count; UINT64_MAX: only one that is switching does */
+bool budget_restarts_have(const struct budget_restarts *self, const char *host_id, uint64_t excused_ms);

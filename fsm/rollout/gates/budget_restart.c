@@ -37,21 +37,43 @@ static bool is_out(struct reader reader, const struct restart *restart, const ch
     return is;
 }
 
-struct budget_restart budget_read_restart(struct reader reader, const char *artifact, struct arena *arena)
+static struct budget_restart count_out(struct reader reader, const struct restart *restart,
+                                       struct arena *arena)
 {
-    struct restart restart;
-    if (!restart_read(reader, artifact, arena, &restart) || restart.phase == RESTART_COMPLETED)
-        return (struct budget_restart){.hosts = NULL};
     struct budget_restart sum = {
-        .updated_ms = restart.updated_ms,
-        .labels = restart.request.labels,
-        .label_count = restart.request.label_count,
-        .hosts = arena_new(arena, (restart.out_count + restart.failed.named_count + 1) * sizeof *sum.hosts)};
-    for (size_t i = 0; i < restart.out_count; i++)
-        if (restart.phase == RESTART_RUNNING || is_out(reader, &restart, restart.out[i], true))
-            sum.hosts[sum.switching++] = restart.out[i];
-    for (size_t i = 0; restart.phase == RESTART_STOPPED && i < restart.failed.named_count; i++)
-        if (is_out(reader, &restart, restart.failed.named[i].host_id, false))
-            sum.hosts[sum.switching + sum.down++] = restart.failed.named[i].host_id;
+        .updated_ms = restart->updated_ms,
+        .labels = restart->request.labels,
+        .label_count = restart->request.label_count,
+        .hosts =
+            arena_new(arena, (restart->out_count + restart->failed.named_count + 1) * sizeof *sum.hosts)};
+    for (size_t i = 0; i < restart->out_count; i++)
+        if (restart->phase == RESTART_RUNNING || is_out(reader, restart, restart->out[i], true))
+            sum.hosts[sum.switching++] = restart->out[i];
+    for (size_t i = 0; restart->phase == RESTART_STOPPED && i < restart->failed.named_count; i++)
+        if (is_out(reader, restart, restart->failed.named[i].host_id, false))
+            sum.hosts[sum.switching + sum.down++] = restart->failed.named[i].host_id;
     return sum;
+}
+
+struct budget_restarts budget_read_restarts(struct reader reader, const char *artifact, struct arena *arena)
+{
+    const struct restarts found = restart_read_all(reader, artifact, arena);
+    struct budget_restarts self = {.all = arena_new(arena, (found.count + 1) * sizeof *self.all)};
+    for (uint32_t i = 0; i < found.count; i++)
+        if (found.all[i].phase != RESTART_COMPLETED) {
+            self.all[self.count] = count_out(reader, &found.all[i], arena);
+            self.down += self.all[self.count++].down;
+        }
+    return self;
+}
+
+bool budget_restarts_have(const struct budget_restarts *self, const char *host_id, uint64_t excused_ms)
+{
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct budget_restart *each = &self->all[i];
+        if (text_is_listed(each->hosts, each->switching + (excused_ms > each->updated_ms ? 0 : each->down),
+                           host_id))
+            return true;
+    }
+    return false;
 }

@@ -114,7 +114,7 @@ struct lineup *plan_lineup_open(struct apply *apply, const char *artifact)
         roster_read_newest(&self->roster, self->roster.line_count);
     keep_plans(self);
     if (self->pool.count > 0)
-        self->pool.restart = budget_read_restart(reader, artifact, &self->roster.arena);
+        self->pool.restarts = budget_read_restarts(reader, artifact, &self->roster.arena);
     apply->lineup = self;
     return self;
 }
@@ -237,7 +237,7 @@ void plan_lineup_close(struct apply *apply, struct lineup *self)
         plan_wave_follow(apply, &self->roster.plans[i]);
         close_budget(apply, self, &self->roster.plans[i]);
     }
-    if (self->pool.restart.hosts != NULL)
+    if (self->pool.restarts.count > 0)
         restart_wake(apply, self->roster.artifact);
     for (uint32_t i = 0; i < self->plan_count && !store_failed(apply->store); i++)
         if ((settled && self->roster.lines[i].is_busy) || self->kept[i].used ||

@@ -496,12 +496,7 @@ static void give_up_slot(struct slots *self, enum slot to)
 /* The restart stops counting a host that a plan takes over, so the plan inherits it. */
 static bool is_out_for_restart(const struct slots *self, const struct plan *plan)
 {
-    const struct budget_restart *restart = &plan->pool->restart;
-    const uint64_t down = plan->budget.excused_ms > restart->updated_ms ? 0 : restart->down;
-    for (uint64_t i = 0; i < restart->switching + down; i++)
-        if (version_same(restart->hosts[i], self->seats->host.host_id))
-            return true;
-    return false;
+    return budget_restarts_have(&plan->pool->restarts, self->seats->host.host_id, plan->budget.excused_ms);
 }
 
 void slots_take(struct slots *self, struct seat *seat)

@@ -174,7 +174,7 @@ void slots_place(const struct slots *self, struct seat *seat)
     /* Hosts that are broken for reasons of their own must not fill a release's early stages. */
     const bool keeps_order =
         refusal.list == CLAIM_SERVING ||
-        (refusal.list == CLAIM_OUT && find_slot(self) != SLOT_DOWN && plan->pool->restart.down == 0 &&
+        (refusal.list == CLAIM_OUT && find_slot(self) != SLOT_DOWN && plan->pool->restarts.down == 0 &&
          plan->budget.spared == NULL && !budget_has_failed_on_down_host(plan));
     if (!is_refused || (keeps_order && is_queued))
         refusal = (struct refusal){.list = CLAIM_NONE};
@@ -213,12 +213,11 @@ static bool is_busy(const struct slots *self)
     const struct seats *seats = self->seats;
     if (standing_of(&seats->host, NULL) == STANDING_DRAINED)
         return has_version(seats);
-    const struct budget_restart *restart = &seats->all->plan->pool->restart;
-    if (!has_version(seats))
+    if (seats->row == NULL || !has_version(seats))
         return lacks_its_version(seats);
-    for (uint64_t i = 0; seats->row->restart_id != NULL && i < restart->switching; i++)
-        if (version_same(restart->hosts[i], seats->host.host_id))
-            return true;
+    if (seats->row->restart_id != NULL &&
+        budget_restarts_have(&seats->all->plan->pool->restarts, seats->host.host_id, UINT64_MAX))
+        return true;
     return is_on_its_way(self) || standing_is_shaky(seats->row, self->apply->time_ms) ||
            standing_is_down(&seats->host, seats->row) ||
            seats->row->told.facts.activity >= ACTIVITY_SWITCHING ||

@@ -25,7 +25,8 @@ static bool is_measured_reader(const struct plan *plan, const struct host *host,
 static bool has_open_restart(struct apply *apply, const char *artifact)
 {
     struct restart restart;
-    return restart_read(apply_reader(apply), artifact, apply->arena, &restart) &&
+    return restart_find(apply_reader(apply), &(struct restart_verb){.artifact = artifact}, apply->arena,
+                        &restart) &&
            restart.phase != RESTART_COMPLETED;
 }
 
@@ -68,12 +69,20 @@ static void survey_readers(struct apply *apply, const struct plan *plan, const s
 }
 
 /* A restart (fleet/restart.h) whose only turn is given already. It is held until a tick finds it a slot in the reader's budget. */
-static void order_restart(struct apply *apply, const struct plan *plan, const char *host_id,
+static void order_restart(struct apply *apply, const struct plan *plan, const struct host *host,
                           struct host_artifact *row)
 {
-    const struct store_key key = restart_key(row->told.name);
+    const struct environments all = environments_read(apply_reader(apply), apply->arena);
+    const char *name = environment_name_in(apply_reader(apply), row->told.name, host->labels,
+                                           host->label_count, apply->arena),
+               *host_id = host->host_id;
+    const struct store_key key = restart_key(name);
+    struct field_pair label = {all.label, all.count > 0 ? all.names[environment_of_name(&all, name)] : NULL};
     const struct restart restart = {
+        .environment = environment_suffix(name),
         .request = {.artifact = row->told.name,
+                    .labels = &label,
+                    .label_count = environment_is_named(&all, host->labels, host->label_count),
                     .reason = arena_printf(apply->arena, "the cross-check of plan %s on %s", plan->plan_id,
                                            host_id),
                     .max_parallel = 1,
@@ -96,7 +105,7 @@ static void restart_readers(struct apply *apply, const struct plan *plan, struct
 {
     for (size_t i = 0; i < host->artifact_count; i++)
         if (is_measured_reader(plan, host, &host->artifacts[i]))
-            order_restart(apply, plan, host->host_id, &host->artifacts[i]);
+            order_restart(apply, plan, host, &host->artifacts[i]);
     host_write(apply, host);
 }
 

@@ -31,6 +31,7 @@ static const struct field flags_fields[] = {
     ROW(plan_flags, was_read, FIELD_BOOL),
     ROW(plan_flags, was_killed, FIELD_BOOL),
     ROW(plan_flags, unserved, FIELD_U64, .level = LEVEL_5),
+    ROW(plan_flags, environments, FIELD_STRUCT, .schema = &environments_schema, .level = LEVEL_7),
 };
 const struct schema plan_flags_schema = SCHEMA("plan flags", struct plan_flags, flags_fields);
 

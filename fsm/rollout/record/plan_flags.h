@@ -5,6 +5,7 @@
 #pragma once
 
 #include "base/schema/schema.h"
+#include "fsm/environment.h"
 
 struct host;
 struct plan;
@@ -31,6 +32,7 @@ struct plan_flags {
     bool was_killed; /* a kill switch has ended it, which says nothing against the change */
     uint64_t
         unserved; /* hosts that have dropped the change, and whose readers have yet to recover. Since level 5 */
+    struct environments environments; /* only hosts in that of its keys take part. Since level 7 */
 };
 extern const struct schema plan_flags_schema;
 
@@ -39,7 +41,8 @@ bool plan_stages_flags(const struct plan *plan);
 bool plan_flags_is_reader(const struct plan *plan, const struct host *host, size_t row);
 /** A reader that doesn't serve, and wasn't failing before the host got the change. NULL: none */
 const char *plan_flags_find_harmed(const struct plan *plan, const struct host *host);
-/** Its agent is new enough, it meets the needs, and it runs a reader. */
+bool plan_flags_has_environment(const struct plan *plan, const struct host *host);
+/** It is in that environment, its agent is new enough, it meets the needs, and it runs a reader. */
 bool plan_flags_can_show(const struct plan *plan, const struct host *host);
 /** May it join the open stage? */
 bool plan_flags_admits(const struct plan *plan, const struct host *host);

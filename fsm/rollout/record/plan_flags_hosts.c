@@ -33,6 +33,13 @@ static bool meets_need(const struct plan *plan, const struct host *host, const s
     return row != NULL && semver_meets_level_4(host_version_on(row), need->need);
 }
 
+bool plan_flags_has_environment(const struct plan *plan, const struct host *host)
+{
+    const struct environments *all = &plan->flags.environments;
+    return environment_of_labels(all, host->labels, host->label_count) ==
+           environment_of_name(all, plan->flags.keys[0]);
+}
+
 bool plan_flags_can_show(const struct plan *plan, const struct host *host)
 {
     bool can_show = false;
@@ -40,7 +47,7 @@ bool plan_flags_can_show(const struct plan *plan, const struct host *host)
         can_show |= plan_flags_is_reader(plan, host, i);
     for (size_t i = 0; i < plan->flags.need_count; i++)
         can_show &= meets_need(plan, host, &plan->flags.needs[i]);
-    return can_show && host_composes_flags(host);
+    return can_show && host_composes_flags(host) && plan_flags_has_environment(plan, host);
 }
 
 bool plan_flags_admits(const struct plan *plan, const struct host *host)
@@ -81,4 +88,39 @@ bool plan_has_host(const struct plan *plan, const struct host *host)
 {
     const struct candidate who = candidate_host(plan, host);
     return plan_stage_of(plan, &who) != PLAN_STAGE_NONE;
+}
+
+static bool is_in_all_stages(const struct plan *plan, const struct field_pair *label)
+{
+    for (size_t i = 0; i < plan->stage_count; i++) {
+        const struct plan_target *target = &plan->stages[i].spec.target;
+        const struct candidate stage = {.labels = target->labels, .label_count = target->label_count};
+        if (!candidate_has_labels(&stage, label, 1))
+            return false;
+    }
+    return plan->stage_count > 0;
+}
+
+size_t plan_find_scope(const struct plan *plan, struct arena *arena, struct field_pair **labels)
+{
+    const struct environments *all = &plan->flags.environments;
+    const struct plan_target *first = &plan->stages[0].spec.target;
+    size_t count = 0;
+    *labels = arena_new(arena, (first->label_count + 1) * sizeof **labels);
+    if (all->count > 0)
+        (*labels)[count++] = (struct field_pair){all->label, all->names[plan_environment(all, plan)]};
+    for (size_t i = 0; i < first->label_count; i++)
+        if (is_in_all_stages(plan, &first->labels[i]))
+            (*labels)[count++] = first->labels[i];
+    return count;
+}
+
+uint32_t plan_environment(const struct environments *all, const struct plan *plan)
+{
+    if (plan_stages_flags(plan) && environment_of_name(all, plan->flags.keys[0]) < all->count)
+        return environment_of_name(all, plan->flags.keys[0]);
+    for (uint32_t i = PRODUCTION + 1; i < all->count; i++)
+        if (is_in_all_stages(plan, &(struct field_pair){all->label, all->names[i]}))
+            return i;
+    return PRODUCTION;
 }

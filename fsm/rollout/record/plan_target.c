@@ -142,6 +142,15 @@ bool plan_labels_split(const char *text, struct arena *arena, struct field_pair 
     return true;
 }
 
+const char *plan_labels_join(const struct field_pair *labels, size_t count, struct arena *arena)
+{
+    const char *text = NULL;
+    for (size_t i = 0; i < count; i++)
+        text = arena_printf(arena, "%s%s%s=%s", i == 0 ? "" : text, i == 0 ? "" : ",", labels[i].key,
+                            labels[i].value);
+    return text;
+}
+
 /* --- two plans --- */
 
 static bool reaches(const struct plan *plan, const struct candidate *who)

@@ -11,6 +11,7 @@
 
 #include "base/schema/schema.h"
 
+struct environments;
 struct host;
 struct plan;
 struct plan_stage;
@@ -55,3 +56,9 @@ bool plan_target_contradicts(const struct plan_target *target, const struct fiel
 bool candidate_has_labels(const struct candidate *who, const struct field_pair *labels, size_t label_count);
 /** @return false: the text isn't KEY=VALUE,... */
 bool plan_labels_split(const char *text, struct arena *arena, struct field_pair **labels, size_t *count);
+/** The labels that all its stages ask for, or the environment of its flags. @return how many */
+size_t plan_find_scope(const struct plan *plan, struct arena *arena, struct field_pair **labels);
+/** "env=prod,region=eu"; NULL: there are none. */
+const char *plan_labels_join(const struct field_pair *labels, size_t count, struct arena *arena);
+/** Production, unless all its stages are in one other environment. */
+uint32_t plan_environment(const struct environments *all, const struct plan *plan);

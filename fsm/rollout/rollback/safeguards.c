@@ -2,6 +2,7 @@
 
 #include "base/shell.h"
 #include "fsm/access/roles.h"
+#include "fsm/environment.h"
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/policy/enforce.h"
@@ -99,7 +100,8 @@ static struct safeguard_verdict check_approval(struct reader reader, struct aren
 static struct safeguard_verdict check_safe_value(struct reader reader, struct arena *arena,
                                                  const struct flag_remove *body)
 {
-    const char *danger = body->despite_safe_value ? NULL : flag_undo_foresee(reader, body->key, arena).danger;
+    const char *name = environment_name_in(reader, body->key, body->scope, body->scope_count, arena),
+               *danger = body->despite_safe_value ? NULL : flag_undo_foresee(reader, name, arena).danger;
     if (danger == NULL)
         return (struct safeguard_verdict){.is_fragile = true};
     return ask_for_override(arena_printf(arena, "%s. To undo it anyway, add --despite safe_value", danger));

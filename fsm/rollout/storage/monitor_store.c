@@ -3,6 +3,7 @@
 
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -86,6 +87,9 @@ const char *monitor_switch(struct reader reader, const struct monitor_settings *
 const char *plan_switch(struct reader reader, const struct plan *plan,
                         const struct monitor_settings *settings, struct arena *arena)
 {
+    const struct environments all = environments_read(reader, arena);
+    if (plan_environment(&all, plan) != PRODUCTION) /* a switch would cover production too */
+        return NULL;
     const char *name = monitor_switch(reader, settings, plan->artifact.name, arena);
     if (name == NULL || !plan_is_guarded(plan))
         return name;

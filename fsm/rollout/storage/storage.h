@@ -83,7 +83,8 @@ void monitor_file(struct apply *apply, const struct plan *plan);
 /** The kill switch that a rollback would activate; NULL: none */
 const char *monitor_switch(struct reader reader, const struct monitor_settings *settings,
                            const char *artifact, struct arena *arena);
-/** The same for a plan. A guarded one activates only the switch that it names, also if that was deleted since. */
+/** The same for a plan. A guarded one activates only the switch that it names, also if that was deleted since. One outside
+ * production activates none. */
 const char *plan_switch(struct reader reader, const struct plan *plan,
                         const struct monitor_settings *settings, struct arena *arena);
 /** The kill switch that freezes it; NULL: none. @param start_ms  one that ends by then doesn't count */

@@ -86,8 +86,11 @@ static const char *find_down_host(struct reader reader, const struct plan *plan,
     }
     if (found != NULL)
         return found;
-    const struct budget_restart restart = budget_read_restart(reader, plan->artifact.name, arena);
-    return restart.down > 0 ? restart.hosts[restart.switching] : NULL;
+    const struct budget_restarts restarts = budget_read_restarts(reader, plan->artifact.name, arena);
+    for (const struct budget_restart *each = restarts.all; each < restarts.all + restarts.count; each++)
+        if (each->down > 0 && budget_meets_labels(plan, each->labels, each->label_count))
+            return each->hosts[each->switching];
+    return NULL;
 }
 
 struct budget_wait budget_find_wait(struct reader reader, const struct plan *plan, enum stall stall,

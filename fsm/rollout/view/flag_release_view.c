@@ -10,6 +10,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/plan_view.h"
@@ -24,6 +25,8 @@ struct census {
     json_t *readers;   /* by name: has it a canary? */
     uint64_t hosts, old_agents, unmet, taking_part, canaries;
     const char *names; /* of the first that don't meet the needs */
+    uint64_t later;    /* hosts without the labels of the early stages, */
+    const char *later_names;
 };
 
 static bool meets_needs(const struct census *self, const struct host *host)
@@ -49,6 +52,15 @@ static void count_readers(struct census *self, const struct host *host)
     }
 }
 
+static void count_later_host(struct census *self, const struct host *host)
+{
+    const struct candidate who = {.labels = host->labels, .label_count = host->label_count};
+    if (!candidate_has_labels(&who, self->plan->flags.labels, self->plan->flags.label_count) &&
+        self->later++ < NAMED_MAX)
+        self->later_names = arena_printf(self->arena, "%s%s%s", self->later_names,
+                                         self->later > 1 ? ", " : "", host->host_id);
+}
+
 static bool count_host(void *context, struct span key, struct span value)
 {
     struct census *self = context;
@@ -56,8 +68,11 @@ static bool count_host(void *context, struct span key, struct span value)
     struct arena one;
     (void)key;
     arena_init(&one, APPLY_PART_BYTES);
-    if (view_unpack(self->view, &host_schema, value, &one, &host)) {
+    if (view_unpack(self->view, &host_schema, value, &one, &host) &&
+        (self->plan == NULL || plan_flags_has_environment(self->plan, &host))) {
         self->hosts++;
+        if (self->plan != NULL)
+            count_later_host(self, &host);
         self->old_agents += !host_composes_flags(&host);
         if (!meets_needs(self, &host) && self->unmet++ < NAMED_MAX)
             self->names =
@@ -73,7 +88,7 @@ static bool count_host(void *context, struct span key, struct span value)
 static json_t *count_hosts(struct census *self)
 {
     const struct store_key all = host_key("");
-    self->names = "";
+    self->names = self->later_names = "";
     view_scan(self->view, &all, false, count_host, self);
     return self->unmet == 0 ? NULL
                             : json_sprintf("The safe value stays on %" PRIu64 " of %" PRIu64
@@ -127,6 +142,29 @@ static void note_readers(const struct census *census, json_t *notes)
         json_string("Programs that ask a node without naming their host get it all at once, at the end."));
 }
 
+static void note_scope(const struct census *census, json_t *notes)
+{
+    const struct plan_flags *flags = &census->plan->flags;
+    const struct environments *all = &flags->environments;
+    const uint32_t environment = environment_of_name(all, flags->keys[0]);
+    if (all->count > 0)
+        json_array_append_new(
+            notes, json_sprintf("It changes %s%s.", all->names[environment],
+                                environment != PRODUCTION
+                                    ? " only"
+                                    : ", and in the end the environments that have no value of their own"));
+    if (census->later > 0)
+        json_array_append_new(
+            notes,
+            json_sprintf(
+                "%she labels only choose the first hosts. In the end, %" PRIu64 " more get it too: %s%s.%s",
+                all->count > 0 ? "T" : "warning: t", census->later, census->later_names,
+                census->later > NAMED_MAX ? " and others" : "",
+                all->count > 0 ? ""
+                               : " If you mean that, write --first. To keep a flag to some hosts, declare "
+                                 "environments: autonomy cluster set --environments env=prod,staging"));
+}
+
 /* What happens to one flag of the request, and what a person might not expect. */
 static void note_flag(struct apply *apply, struct view *view, const struct flags_release *request,
                       const struct flag_release *release, const char *key, json_t *notes)
@@ -166,9 +204,11 @@ static json_t *trial_json(struct apply *apply, struct view *view, const struct f
                             .readers = json_object()};
     json_t *stages = json_array(), *notes = json_array();
     for (size_t i = 0; release->outcome != FLAG_RELEASE_RUNS && flag_release_key(request, i) != NULL; i++)
-        note_flag(apply, view, request, release, flag_release_key(request, i), notes);
+        note_flag(apply, view, request, release, flag_release_name(view_reader(view), request, i, arena),
+                  notes);
     if (release->outcome == FLAG_RELEASE_STARTS) {
         json_array_append_new(notes, count_hosts(&census));
+        note_scope(&census, notes);
         note_readers(&census, notes);
         release->plan.stages[0].counts.state[NODE_OFFERED] = census.canaries;
         for (size_t i = 0; i < GUARD_STAGES; i++)

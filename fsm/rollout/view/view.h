@@ -143,3 +143,10 @@ bool plan_is_final(struct reader reader, const struct host *host, const char *ar
 /** What a host should run of an artifact, and why, in words. Since level 3. @return false: there is no such host */
 bool plan_wanted(struct reader reader, const char *host_id, const char *artifact, struct arena *arena,
                  struct plan_wish *out);
+
+/* --- leftover_view.c --- */
+
+/** Has the artifact releases, of which none covers the host?
+ * @param labels  gets labels of the host that no host in those releases has, or NULL if there are none; may be NULL */
+bool plan_leaves_host(struct reader reader, const struct host *host, const char *artifact,
+                      const char **labels, struct arena *arena);

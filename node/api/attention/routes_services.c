@@ -1,6 +1,6 @@
 /* A service's present health, from a scan of its hosts. */
-#include "fsm/access/audience.h"
 #include "fsm/attention/service.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "node/api/attention/routes_attention.h"
 #include "node/api/routes.h"
 #include "node/flags/local_switches.h"
@@ -20,13 +20,17 @@ static enum error_code service_get(struct request *request, struct view *view, j
     struct arena arena;
     arena_init(&arena, ARENA_BYTES);
     const struct attention_cluster cluster = attention_see_node(request, view, &arena);
-    struct service_question question = {
-        .artifact = request_parameter(request, "artifact"),
-        .host_id = request_query(request, "host"),
-        .now_ms = service_wall_ms(request->service),
-        .cluster = &cluster,
-        .shows_output = audience_sees_output(view, request_parameter(request, "artifact"))};
-    const enum error_code code = view_service(view, &question, out, error);
+    struct service_question question = {.artifact = request_parameter(request, "artifact"),
+                                        .host_id = request_query(request, "host"),
+                                        .now_ms = service_wall_ms(request->service),
+                                        .cluster = &cluster};
+    const char *text = request_query(request, "labels");
+    struct field_pair *labels = NULL;
+    const bool is_read = text == NULL || plan_labels_split(text, &arena, &labels, &question.label_count);
+    question.labels = labels;
+    const enum error_code code =
+        is_read ? view_service(view, &question, out, error)
+                : error_set(error, ERROR_INVALID, "labels: write them as KEY=VALUE,..., such as env=prod");
     arena_done(&arena);
     return code;
 }
@@ -37,7 +41,7 @@ const struct route services_routes[] = {
      .kind = ROUTE_SCAN,
      .prepare = check_artifact,
      .view = service_get,
-     .query = "host",
+     .query = "host labels",
      .not_found = "not_found",
      .id = "get_service",
      .about = "Whether an artifact works now: serving hosts, signals, sick hosts, recent changes and the "

@@ -3,7 +3,9 @@
 #include <string.h>
 
 #include "fsm/answers.h"
+#include "fsm/environment.h"
 #include "fsm/flags/flag.h"
+#include "node/api/flags/flag_scope.h"
 #include "node/api/routes.h"
 #include "node/flags/local_switches.h"
 #include "node/flags/local_view.h"
@@ -20,7 +22,10 @@ enum error_code add_view_index(struct view *view, enum error_code code, json_t *
 static enum error_code flag_list(struct request *request, struct view *view, json_t **out,
                                  struct error *error)
 {
-    const enum error_code code = view_flags(view, request->parsed, out, error);
+    uint32_t environment;
+    if (flag_scope_find(request, view, NULL, &environment, error) != ERROR_OK)
+        return error->code;
+    const enum error_code code = view_flags_in(view, environment, request->parsed, out, error);
     if (code == ERROR_OK)
         local_view_flags(server_local_switches(request->server), view, *out);
     return code;
@@ -48,9 +53,12 @@ static bool answer_plain_flag(struct request *request, struct view *view)
 
 static enum error_code flag_get(struct request *request, struct view *view, json_t **out, struct error *error)
 {
-    if (answer_plain_flag(request, view))
+    uint32_t environment;
+    if (flag_scope_find(request, view, NULL, &environment, error) != ERROR_OK)
+        return error->code;
+    if (environment == PRODUCTION && answer_plain_flag(request, view))
         return ERROR_OK;
-    enum error_code code = view_flag(view, request_parameter(request, "key"), out, error);
+    enum error_code code = view_flag_in(view, environment, request_parameter(request, "key"), out, error);
     if (code == ERROR_OK)
         local_view_flags(server_local_switches(request->server), view, *out);
     return add_view_index(view, code, *out);
@@ -72,14 +80,14 @@ enum error_code flag_remove_check(struct request *request, struct error *error)
 }
 
 const struct route flags_routes[] = {
-    LIST("/v1/flags", flag_list, "limit cursor find", .id = "list_flags",
+    LIST("/v1/flags", flag_list, "limit cursor find scope", .id = "list_flags",
          .about = "Flags and their current values, ordered by key.", ANSWERS(&flag_page_shape)),
     CHANGE("POST", "/v1/flags", &flags_set_command, .id = "set_flags",
            .about = "Sets several flags: all or nothing.",
            EXAMPLE("{\"changes\": [{\"key\": \"RESEARCH_LAYER\", \"value\": false}, {\"key\": "
                    "\"PROMPT_MODE\", \"value\": \"full\", \"expected_version\": 3}], \"reason\": \"incident "
                    "17\"}")),
-    READ("/v1/flags/{key}", flag_get, "flag_not_found", .id = "get_flag",
+    READ("/v1/flags/{key}", flag_get, "flag_not_found", .query = "scope", .id = "get_flag",
          .about = "One flag, and the reason for its current value.", ANSWERS(&flag_shape)),
     CHANGE("PUT", "/v1/flags/{key}", &flag_set_command, .id = "set_flag", .about = "Sets one flag.",
            EXAMPLE("{\"value\": false, \"expected_version\": 3, \"reason\": \"incident 17\"}")),

@@ -10,6 +10,8 @@
 #include "base/schema/schema.h"
 #include "base/schema/shape.h"
 #include "fsm/access/roles.h"
+#include "fsm/environment.h"
+#include "node/api/flags/flag_scope.h"
 #include "node/api/routes.h"
 #include "node/flags/evaluator.h"
 #include "node/flags/host_flags.h"
@@ -67,25 +69,37 @@ static const struct field news_fields[] = {
 };
 static const struct schema ofrep_news_shape = SHAPE("flag news", news_fields);
 
-static bool sees_flag(const void *limits, const char *key)
+struct viewer {
+    struct limits limits;
+    struct field_pair environment; /* whose values it gets; without a key if none are declared */
+};
+
+static bool sees_flag(const void *context, const char *key)
 {
-    return limits_cover_flag(limits, key);
+    const struct viewer *viewer = context;
+    return limits_cover_value(&viewer->limits, key,
+                              viewer->environment.key != NULL ? &viewer->environment : NULL);
 }
 
 /** Limits narrow what a client evaluates, and nothing that other roles read. A token or role that has gone since it was
  * checked is an error: an empty list would send the client to the defaults in its code. */
 static enum error_code narrow(struct request *request, struct view *view, struct ofrep_question *question,
-                              struct error *error)
+                              uint32_t *environment, struct error *error)
 {
-    struct limits *limits = arena_new(&request->arena, sizeof *limits);
+    struct viewer *viewer = arena_new(&request->arena, sizeof *viewer);
     struct rights rights;
     (void)rights_read(view_reader(view), &request->arena, request->principal, request->credential, &rights);
     if (!roles_have(rights.roles | rights.limited, PERMISSION_READ_FLAGS))
         return error_set(error, ERROR_DENIED, "your token or role was taken back a moment ago");
-    if (!roles_have(rights.limited, PERMISSION_READ) &&
-        rights_limit(&request->arena, &rights, PERMISSION_READ_FLAGS, limits)) {
+    const bool has_limits = rights_limit(&request->arena, &rights, PERMISSION_READ_FLAGS, &viewer->limits);
+    if (flag_scope_find(request, view, has_limits ? &viewer->limits : NULL, environment, error) != ERROR_OK)
+        return error->code;
+    const struct environments all = environments_read(view_reader(view), &request->arena);
+    if (all.count > 0)
+        viewer->environment = (struct field_pair){all.label, all.names[*environment]};
+    if (has_limits && !roles_have(rights.limited, PERMISSION_READ)) {
         question->sees = sees_flag;
-        question->viewer = limits;
+        question->viewer = viewer;
     }
     return view_result(view, error);
 }
@@ -99,28 +113,23 @@ static void refuse(struct request *request, const char *key, const char *why)
     bytes_done(&text);
 }
 
-/* A browser's stream can't have headers. @return NULL: the program names none */
-static const char *find_host(struct request *request)
-{
-    const char *header = request_header(request, "Autonomy-Host"),
-               *host = header != NULL ? header : request_query(request, "host");
-    return name_valid(host) ? host : NULL;
-}
-
 /* @return false: answered */
 static bool take_flags(struct request *request, struct ofrep_question *question, struct flag_snapshot **out,
                        struct flag_snapshot **own)
 {
     struct error error = {0};
     struct view *view = NULL;
+    uint32_t environment = PRODUCTION;
     if (!service_caught_up(request->service)) /* clients keep what they know, or ask another node */
         (void)error_set(&error, ERROR_UNAVAILABLE, "this node has started and is still catching up");
     else if (service_view(request->service, &view, &error) == ERROR_OK) {
         request->answer.index = view_index(view);
-        if (!request->limited || narrow(request, view, question, &error) == ERROR_OK)
-            (void)!evaluator_take(server_evaluator(request->server), view, out, &error);
-        if (error.code == ERROR_OK && find_host(request) != NULL)
-            question->own = *own = host_flags_compile(view, *out, find_host(request), question->key);
+        if ((request->limited ? narrow(request, view, question, &environment, &error)
+                              : flag_scope_find(request, view, NULL, &environment, &error)) == ERROR_OK)
+            (void)!evaluator_take(server_evaluator(request->server), view, environment, out, &error);
+        if (error.code == ERROR_OK && flag_scope_find_host(request) != NULL)
+            question->own = *own =
+                host_flags_compile(view, *out, environment, flag_scope_find_host(request), question->key);
         service_view_close(request->service, view);
     }
     if (error.code != ERROR_OK)
@@ -214,9 +223,9 @@ static void append_streams(struct request *request, struct bytes *out)
         bytes_append_text(out, "?ticket=");
         append_escaped(out, ticket);
     }
-    if (find_host(request) != NULL)
+    if (flag_scope_find_host(request) != NULL)
         bytes_printf(out, "%chost=%s", server_authority(request->server) != NULL ? '&' : '?',
-                     find_host(request));
+                     flag_scope_find_host(request));
     bytes_printf(out, "\"%s,\"inactivityDelaySec\":%d}]", base != NULL ? "" : "}", QUIET_S);
 }
 
@@ -300,8 +309,8 @@ static void ofrep_stream(struct request *request)
 {
     struct error error = {0};
     struct stream_filter filter = {.categories = 1u << AUDIT_FLAGS, .refetch = true};
-    if (find_host(request) != NULL)
-        (void)text_print(filter.host, sizeof filter.host, "%s", find_host(request));
+    if (flag_scope_find_host(request) != NULL)
+        (void)text_print(filter.host, sizeof filter.host, "%s", flag_scope_find_host(request));
     if (stream_open(server_streams(request->server), request, &filter, UINT64_MAX, &error) != ERROR_OK)
         problem_error(request, &error);
 }
@@ -313,6 +322,7 @@ const struct route ofrep_routes[] = {
      .path = "/ofrep/v1/evaluate/flags/{key}",
      .kind = ROUTE_LOCAL,
      .serve = ofrep_evaluate,
+     .query = "scope",
      .permission = PERMISSION_READ_FLAGS,
      .id = "evaluate_flag",
      .body = &ofrep_context_schema,

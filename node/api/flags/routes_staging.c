@@ -17,6 +17,7 @@ static const struct field release_fields[] = {
      .type = FIELD_VALUE,
      .help = "names of the artifacts that judge it; all with a worker or a probe when absent"},
     {.name = "labels", .type = FIELD_VALUE, .help = "of the hosts for the early stages"},
+    {.name = "scope", .type = FIELD_VALUE, .help = "the label of one environment; production when absent"},
     {.name = "guard", .type = FIELD_STRUCT, .schema = &plan_guard_spec_schema, .required = true},
     {.name = "reason", .type = FIELD_TEXT, .max = REASON_BYTES_MAX, .required = true},
 };

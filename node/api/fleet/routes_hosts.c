@@ -12,6 +12,7 @@
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/result.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "node/api/fleet/stop_stream.h"
 #include "node/api/routes.h"
 #include "node/flags/flag_text.h"
@@ -343,7 +344,13 @@ static enum error_code restart_list(struct request *request, struct view *view, 
 static enum error_code restart_get(struct request *request, struct view *view, json_t **out,
                                    struct error *error)
 {
-    return view_restart(view, request_parameter(request, "artifact"), out, error);
+    struct restart_verb which = {.artifact = request_parameter(request, "artifact")};
+    const char *text = request_query(request, "scope"),
+               *fault = "scope: write it as KEY=VALUE, such as env=staging";
+    if (text == NULL || plan_labels_split(text, &request->arena, &which.scope, &which.scope_count))
+        fault = environment_find_fault(view_reader(view), which.scope, which.scope_count, &request->arena);
+    return fault != NULL ? error_set(error, ERROR_INVALID, "%s", fault)
+                         : view_restart(view, &which, out, error);
 }
 
 const struct route hosts_routes[] = {
@@ -362,6 +369,10 @@ const struct route hosts_routes[] = {
            REASON_EXAMPLE),
     CHANGE("POST", "/v1/hosts/{host_id}/undrain", &host_undrain_command, .id = "undrain_host",
            .about = "Ends its maintenance.", REASON_EXAMPLE),
+    CHANGE("PUT", "/v1/hosts/{host_id}/labels", &host_label_command, .id = "label_host",
+           .about =
+               "Overrides some of a host's labels. It gets the versions and flags of its new place at once.",
+           EXAMPLE("{\"labels\": {\"env\": \"staging\"}, \"reason\": \"production no longer needs it\"}")),
     CHANGE("PUT", "/v1/hosts/{host_id}/pins/{artifact}", &host_pin_command, .id = "pin_host",
            .about = "Keeps a host out of an artifact's plans and gates, but not out of rollbacks.",
            REASON_EXAMPLE),
@@ -386,7 +397,7 @@ const struct route hosts_routes[] = {
                    "fire\"}")),
     LIST("/v1/restarts", restart_list, "limit cursor", .id = "list_restarts",
          .about = "The newest restart of each artifact.", ANSWERS(&restart_page_shape)),
-    READ("/v1/restarts/{artifact}", restart_get, "restart_not_found", .id = "get_restart",
+    READ("/v1/restarts/{artifact}", restart_get, "restart_not_found", .query = "scope", .id = "get_restart",
          .about = "The newest restart of one artifact, with the hosts whose turn it is.",
          ANSWERS(&restart_shape)),
     CHANGE("POST", "/v1/restarts/{artifact}", &fleet_restart_command, .query = "dry_run",

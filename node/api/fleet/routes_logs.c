@@ -23,10 +23,11 @@ enum log_state {
     LOGS_NO_ANSWER,
     LOGS_OLD_AGENT,
     LOGS_UNKNOWN_HOST,
+    LOGS_FORBIDDEN,
     LOGS_STATES
 };
-static const char *const state_names[LOGS_STATES] = {"answered", "no_worker", "no_answer", "old_agent",
-                                                     "unknown_host"};
+static const char *const state_names[LOGS_STATES] = {"answered",  "no_worker",    "no_answer",
+                                                     "old_agent", "unknown_host", "forbidden"};
 
 struct inquiry {
     struct log_question logs;
@@ -84,14 +85,18 @@ static enum error_code read_inquiry(struct request *request, struct inquiry *out
                : query_bool(request, "previous", &out->logs.previous, error);
 }
 
-static enum log_state judge_host(struct view *view, const char *host_id)
+static enum log_state judge_host(struct view *view, const char *artifact, const char *host_id)
 {
     struct host host;
     struct arena one;
-    enum log_state state = LOGS_UNKNOWN_HOST;
     arena_init(&one, HOST_ARENA_BYTES);
-    if (host_read(view_reader(view), host_id, &one, &host))
-        state = semver_meets(host.agent_version, ">=0.6.0") ? LOGS_NO_ANSWER : LOGS_OLD_AGENT;
+    const bool is_known = host_read(view_reader(view), host_id, &one, &host);
+    const enum log_state state =
+        !audience_sees_scope(view, artifact, is_known ? host.labels : NULL, is_known ? host.label_count : 0)
+            ? LOGS_FORBIDDEN
+        : !is_known                                   ? LOGS_UNKNOWN_HOST
+        : semver_meets(host.agent_version, ">=0.6.0") ? LOGS_NO_ANSWER
+                                                      : LOGS_OLD_AGENT;
     arena_done(&one);
     return state;
 }
@@ -104,9 +109,10 @@ static enum error_code read_records(struct request *request, struct inquiry *inq
     if (service_view(request->service, &view, error) != ERROR_OK)
         return error->code;
     audience_attach(&audience, view);
-    *may_see = audience_sees_output(view, inquiry->logs.artifact);
-    for (size_t i = 0; i < inquiry->count && *may_see; i++)
-        inquiry->states[i] = judge_host(view, inquiry->hosts[i]);
+    for (size_t i = 0; i < inquiry->count; i++) {
+        inquiry->states[i] = judge_host(view, inquiry->logs.artifact, inquiry->hosts[i]);
+        *may_see |= inquiry->states[i] != LOGS_FORBIDDEN;
+    }
     const enum error_code code = view_result(view, error);
     service_view_close(request->service, view);
     return code;
@@ -146,9 +152,10 @@ static void get_logs(struct request *request)
         return;
     }
     if (!may_see) {
-        problem_answer(request, 403, "forbidden",
-                       "the output of %s is only for those who may release it on all hosts",
-                       inquiry->logs.artifact);
+        problem_answer(
+            request, 403, "forbidden",
+            "the output of %s is only for those who may release it on these hosts; --labels chooses others",
+            inquiry->logs.artifact);
         access_record_denial(request, PERMISSION_WRITE_PLANS);
         return;
     }
@@ -163,7 +170,8 @@ static void get_logs(struct request *request)
 static const struct field item_fields[] = {
     SHAPE_TEXT("host_id"),
     SHAPE_WORD("state", state_names,
-               .help = "no_answer: ask again for this host; old_agent: it is older than 0.6.0"),
+               .help = "no_answer: ask again for this host; old_agent: it is older than 0.6.0; forbidden: "
+                       "your role doesn't cover it"),
     SHAPE_TEXT("version", OR_NULL),
     SHAPE_TEXT("output", .help = "masked, with the host's time before each line; at most 16 KiB", OR_NULL),
 };
@@ -176,8 +184,7 @@ static const struct schema answered_shape = SHAPE("logs at a node", answered_fie
 
 const struct route logs_routes[] = {
     ACT("GET", "/v1/artifacts/{artifact}/logs", get_logs, .query = "hosts question lines previous",
-        .id = "get_logs",
-        .about = "Asks hosts for their last lines; needs the right to release it everywhere.",
+        .id = "get_logs", .about = "Asks hosts for their last lines; needs the right to release it there.",
         ANSWERS(&logs_shape)),
     ACT("POST", "/v1/internal/logs", ask_for_other_node, .by_node = true, .id = "ask_for_logs",
         .about = "Between nodes: asks hosts for their last lines.", .body = &inquiry_schema,

@@ -85,14 +85,15 @@ static void store_chunk(struct request *request)
                                      : (struct file_job){0});
 }
 
+static const struct command_type releasing = {.permission = PERMISSION_WRITE_PLANS,
+                                              .touches = TOUCHES_ARTIFACT};
+
 static void upload_chunk(struct request *request)
 {
-    static const struct command_type upload = {.permission = PERMISSION_WRITE_PLANS,
-                                               .touches = TOUCHES_ARTIFACT};
     const struct question *question = request->parsed;
     if (question->total_bytes == 0)
         problem_answer(request, 422, "invalid_field", "bytes: give the size of the whole file");
-    else if (access_covers(request, &upload, question->id.artifact))
+    else if (access_covers(request, &releasing, question->id.artifact))
         request_lane(request, LANE_UPLOADS, store_chunk);
 }
 
@@ -199,6 +200,13 @@ static void download_chunk(struct request *request)
         request_lane(request, request->is_agent ? LANE_DOWNLOADS : LANE_FILES, send_stored_chunk);
 }
 
+static void download_for_promotion(struct request *request)
+{
+    const struct question *question = request->parsed;
+    if (access_covers(request, &releasing, question->id.artifact))
+        request_lane(request, LANE_FILES, send_stored_chunk);
+}
+
 const struct route files_routes[] = {
     /* Not fuzzed as "PUT /v1/artifacts/{artifact}/files/{sha256}": needs a file store; see test_uploads.py */
     ACT("PUT", "/v1/artifacts/{artifact}/files/{sha256}", upload_chunk, .prepare = read_question,
@@ -210,6 +218,10 @@ const struct route files_routes[] = {
     ACT("GET", "/v1/artifacts/{artifact}/files/{sha256}", download_chunk, .prepare = read_question,
         .permission = PERMISSION_REPORT, .query = "offset", .content = BYTES_TYPE, .id = "download_file",
         .about = "One chunk of an uploaded archive; empty at its end."),
+    /* Not fuzzed as "GET /v1/artifacts/{artifact}/archives/{sha256}": needs a file store; see test_environments.py */
+    ACT("GET", "/v1/artifacts/{artifact}/archives/{sha256}", download_for_promotion, .prepare = read_question,
+        .permission = PERMISSION_WRITE_PLANS, .query = "offset", .content = BYTES_TYPE,
+        .id = "download_archive", .about = "The same for those who may release the artifact."),
     /* Not fuzzed as "POST /v1/internal/files/{artifact}/{sha256}": needs a file store; see test_uploads.py */
     ACT("POST", "/v1/internal/files/{artifact}/{sha256}", find_copy, .prepare = read_question,
         .query = "bytes", .id = "find_file",

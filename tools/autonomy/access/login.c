@@ -21,6 +21,7 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/progress.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/logins.h"
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/commands.h"
 
@@ -309,14 +310,31 @@ static const struct job_login *describe_job(struct cli *cli, const json_t *who)
     return time_parse(member_text(cli, who, "expires_at"), &job->ends_ms) == 0 ? job : NULL;
 }
 
+/* Some roles may not read it, and a login needs no name. */
+static const char *ask_cluster_name(struct cli *cli)
+{
+    struct cluster_answer answer;
+    cluster_client_send(cli->client, "GET", "/v1/cluster?consistency=stale", NULL, &answer);
+    const char *name = answer.exit == CLI_DONE
+                           ? arena_printf(&cli->arena, "%s", member_text(cli, answer.json, "name"))
+                           : NULL;
+    cluster_answer_done(&answer);
+    return name_valid(name) ? name : NULL;
+}
+
 static enum cli_exit save(struct cli *cli, const char *url, const char *owner, const char *token,
                           const struct job_login *job, struct span authority)
 {
+    const char *cluster = job == NULL ? ask_cluster_name(cli) : NULL, *old_url = NULL, *kept = NULL;
     struct error error = {0};
-    if (user_identity_keep_authority(&cli->arena, authority, &error) != ERROR_OK ||
-        user_identity_save(&cli->arena, owner, token, job, &error) != ERROR_OK ||
+    if (config_url(&cli->arena, &old_url, &error) != ERROR_OK ||
+        logins_keep_default(&cli->arena, old_url, url, authority, &kept, &error) != ERROR_OK ||
+        user_identity_keep_authority(&cli->arena, authority, &error) != ERROR_OK ||
+        user_identity_save(&cli->arena, cluster, owner, token, job, &error) != ERROR_OK ||
         config_url_save(&cli->arena, url, &error) != ERROR_OK)
         return cli_fail(cli, CLI_FAILED, "%s", error.message);
+    if (kept != NULL)
+        fprintf(cli->err, "Your login at %s is kept; use it with --cluster %s.\n", old_url, kept);
     return CLI_DONE;
 }
 
@@ -460,6 +478,11 @@ static const struct flag with_login[] = {
      .type = FLAG_PATH,
      .value = "FILE",
      .help = "a file with the token; when absent, AUTONOMY_TOKEN, then a prompt or a pipe"},
+    {.name = "cluster",
+     .type = FLAG_WORD,
+     .value = "NAME",
+     .env = "AUTONOMY_CLUSTER",
+     .help = "keep this login under a name, beside your default one"},
     FOR_ROW("90d", "with an admin's token: how long your own token is valid"),
     OPERATOR_ROW,
     TIMEOUT_ROW("10s"),

@@ -230,6 +230,10 @@ static enum cli_exit run_attention(struct cli *cli)
     const char *path = artifact == NULL ? ATTENTION_PATH
                                         : arena_printf(&cli->arena, "/v1/services/%s?consistency=stale",
                                                        cli_escape(cli, artifact));
+    if (artifact == NULL && cli_value(cli, "labels") != NULL)
+        return cli_fail(cli, CLI_USAGE,
+                        "--labels goes with an artifact: autonomy status ARTIFACT --labels env=prod");
+    path = cli_query(cli, path, "labels", cli_value(cli, "labels"));
     const enum cli_exit exit = cli_call(cli, "GET", path, NULL, &answer);
     if (exit != CLI_DONE)
         return exit;
@@ -249,6 +253,11 @@ static const struct flag with_artifact[] = {
      .value = "ARTIFACT",
      .help = "show whether this service works: serving hosts, signals, sick hosts, recent changes and the "
              "next command"},
+    {.name = "labels",
+     .letter = 'l',
+     .type = FLAG_WORD,
+     .value = "KEY=VALUE,...",
+     .help = "only the artifact's hosts and releases with these"},
     {0}};
 
 static const struct command attention_row = {

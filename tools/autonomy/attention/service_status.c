@@ -117,7 +117,7 @@ static void print_changes(struct cli *cli, const json_t *service)
         voice_print(cli, INDENT, voice_fill(cli, "{at} {text}", json_array_get(changes, i)));
 }
 
-void service_status_print(struct cli *cli, const json_t *service)
+static void print_service(struct cli *cli, const json_t *service)
 {
     const json_t *versions = json_object_get(service, "versions"),
                  *release = json_object_get(service, "release");
@@ -127,7 +127,7 @@ void service_status_print(struct cli *cli, const json_t *service)
                   is_harmed                                      ? MARK_HARM
                   : member_is(cli, service, "health", "healthy") ? MARK_GOOD
                                                                  : MARK_UNKNOWN,
-                  voice_fill(cli, "{artifact} {text}.", service));
+                  voice_fill(cli, "{artifact}[ for {scope}] {text}.", service));
     voice_print(cli, INDENT, member_text(cli, service, "doubt"));
     voice_print(cli, INDENT, voice_fill(cli, "[{suspect.text}]", service));
     if (member_is(cli, service, "shared_cause", "true"))
@@ -148,6 +148,17 @@ void service_status_print(struct cli *cli, const json_t *service)
     if (json_is_object(json_object_get(service, "next")))
         hint_say(cli, "%s", printable(cli, voice_fill(cli, "{next.purpose}: {next.command}", service)));
     hint_list(cli, json_object_get(service, "remedies"));
+}
+
+void service_status_print(struct cli *cli, const json_t *service)
+{
+    const json_t *environments = json_object_get(service, "environments");
+    if (json_array_size(environments) == 0)
+        print_service(cli, service);
+    for (size_t i = 0; i < json_array_size(environments); i++) {
+        fputs(i > 0 ? "\n" : "", cli->out);
+        print_service(cli, json_array_get(environments, i));
+    }
 }
 
 void service_status_print_host(struct cli *cli, const json_t *host)

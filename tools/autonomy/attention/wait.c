@@ -12,6 +12,7 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/scope.h"
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/cli/watch.h"
@@ -372,10 +373,10 @@ static enum cli_exit look_at_goal(struct cli *cli)
 {
     const struct goal_rule *rule = &rules[cli->wait->current->goal];
     json_t *answer = NULL;
-    enum cli_exit exit = ask_cluster(cli,
-                                     arena_printf(&cli->arena, "%s%s%s%s", rule->path, name_resource(cli),
-                                                  rule->query ? rule->query : "", spell_question(cli)),
-                                     &answer);
+    const char *path = arena_printf(&cli->arena, "%s%s%s%s", rule->path, name_resource(cli),
+                                    rule->query ? rule->query : "", spell_question(cli));
+    enum cli_exit exit =
+        ask_cluster(cli, cli->wait->current->goal == WAIT_RESTART ? scope_query(cli, path) : path, &answer);
     if (exit == CLI_DONE)
         exit = rule->judge(cli, answer);
     json_decref(cli->wait->remedies);

@@ -15,6 +15,7 @@
 #include "base/shell.h"
 #include "tools/autonomy/cli/guesses.h"
 #include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/client/logins.h"
 #include "tools/autonomy/client/user_identity.h"
 
 /* Fuzzed by: cli */
@@ -153,7 +154,7 @@ const char *command_flag_also(const struct command *command, const struct flag *
 
 const char *cli_from_environment(const char *variable)
 {
-    const char *value = getenv(variable);
+    const char *value = logins_override(variable) ? NULL : getenv(variable);
     return value && *value ? value : NULL;
 }
 
@@ -173,8 +174,15 @@ const char *cli_value(const struct cli *cli, const char *name)
         return typed;
     if (!flag)
         return NULL;
-    const char *environment = flag->env ? getenv(flag->env) : NULL;
+    const char *environment = flag->env && !logins_override(flag->env) ? getenv(flag->env) : NULL;
     return environment && *environment ? environment : flag->fallback;
+}
+
+void cli_give(struct cli *cli, const char *name, const char *value)
+{
+    const struct flag *flag = command_flag(cli->command, name, 0);
+    if (flag != NULL && cli->given_count < CLI_ARGUMENTS_MAX)
+        cli->given[cli->given_count++] = (struct given){flag, value};
 }
 
 bool cli_on(const struct cli *cli, const char *name)

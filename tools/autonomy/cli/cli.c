@@ -13,6 +13,7 @@
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/cli/watch.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/logins.h"
 #include "tools/autonomy/client/user_identity.h"
 #include "tools/autonomy/rollout/plan_name.h"
 
@@ -25,6 +26,21 @@ static void prepare_output(struct cli *cli)
     cli->json = has_formats && !cli->for_people && strcmp(cli_value(cli, "output"), "json") == 0;
     cli->columns = screen_columns(cli->out);
     cli->colour = screen_able(cli->out) && !(no_colour && *no_colour);
+}
+
+/* Parsing needs to know who asks, so this flag is read before it. */
+static enum error_code choose_login(struct cli *cli, struct error *error)
+{
+    const char *name = cli_from_environment("AUTONOMY_CLUSTER"), *words = "";
+    for (uint32_t i = 0; i < cli->argument_count && strcmp(cli->arguments[i], "--") != 0; i++)
+        if (strncmp(cli->arguments[i], "--cluster=", strlen("--cluster=")) == 0)
+            name = cli->arguments[i] + strlen("--cluster=");
+        else if (strcmp(cli->arguments[i], "--cluster") == 0 && i + 1 < cli->argument_count)
+            name = cli->arguments[++i];
+    (void)args_find_command(cli, &words);
+    cli->command = NULL;
+    return logins_choose(&cli->arena, name, strcmp(words, "login") == 0 || strcmp(words, "config set") == 0,
+                         error);
 }
 
 static enum cli_exit run(struct cli *cli)
@@ -64,7 +80,8 @@ static enum cli_exit run(struct cli *cli)
     struct error error = {0};
     const bool asks_help =
         cli->argument_count > 0 && strcmp(cli->arguments[cli->argument_count - 1], "--help") == 0;
-    const bool is_known = user_identity_load(&cli->arena, &error) == ERROR_OK;
+    const bool is_known =
+        choose_login(cli, &error) == ERROR_OK && user_identity_load(&cli->arena, &error) == ERROR_OK;
     if (!is_known && !asks_help) /* the hint for this failure is --help */
         return cli_fail(cli, CLI_USAGE, "%s", error.message);
     if (cli->argument_count == 0 && attention_greet(cli)) {

@@ -216,6 +216,8 @@ const char *cli_from_environment(const char *variable);
 /** Only what was typed. */
 const char *cli_typed(const struct cli *cli, const char *name);
 bool cli_on(const struct cli *cli, const char *name);
+/** As if it had been typed last. */
+void cli_give(struct cli *cli, const char *name, const char *value);
 uint64_t cli_number(const struct cli *cli,
                     const char *name); /* NUMBER, checked while parsing; 0 when absent */
 uint64_t cli_duration_ms(const struct cli *cli, const char *name); /* DURATION, likewise */

@@ -1,4 +1,5 @@
 #include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/scope.h"
 
 #include <stddef.h>
 
@@ -62,4 +63,5 @@ const struct flag with_plan_only[] = {PLAN_ROW, {0}};
 
 const struct flag with_reason[] = {REASON_ROW(false), {0}};
 const struct flag with_reason_must[] = {REASON_ROW(true), {0}};
-const struct flag with_restart_only[] = {RESTART_ROW, {0}};
+const struct flag with_restart_only[] = {
+    RESTART_ROW, ENVIRONMENT_ROW("its environment, if several have a restart"), {0}};

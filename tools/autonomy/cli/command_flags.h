@@ -23,11 +23,19 @@ extern const struct flag with_restart_only[];
         .name = "output", .type = FLAG_CHOICE, .letter = 'o', .value = "FORMAT", .choices = "text|json",     \
         .fallback = (fallback_value), .help = "print for scripts, even on a terminal"                        \
     }
-#define URL_ROW                                                                                              \
+#define CLUSTER_ROW                                                                                          \
     {                                                                                                        \
-        .name = "orchestrator-url", .also = "server", .type = FLAG_WORD, .value = "URL",                     \
-        .env = "AUTONOMY_ORCHESTRATOR_URL", .help = "the node to ask, or several separated by commas"        \
+        .name = "cluster", .type = FLAG_WORD, .value = "NAME", .env = "AUTONOMY_CLUSTER",                    \
+        .help = "which of your logins to use"                                                                \
     }
+#define URL_ROW                                                                                              \
+    {.name = "orchestrator-url",                                                                             \
+     .also = "server",                                                                                       \
+     .type = FLAG_WORD,                                                                                      \
+     .value = "URL",                                                                                         \
+     .env = "AUTONOMY_ORCHESTRATOR_URL",                                                                     \
+     .help = "the node to ask, or several separated by commas"},                                             \
+        CLUSTER_ROW
 #define OPERATOR_ROW                                                                                         \
     {                                                                                                        \
         .name = "operator", .type = FLAG_WORD, .value = "ID", .env = "AUTONOMY_OPERATOR",                    \

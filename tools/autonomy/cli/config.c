@@ -12,14 +12,14 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/logins.h"
 #include "tools/autonomy/commands.h"
 
 #define KEY "orchestrator.url" /* the one setting there is; what else the file has stays in it */
 
 static const char *file_path(struct arena *arena)
 {
-    const char *folder = user_folder(arena, "XDG_CONFIG_HOME", ".config");
-    return folder ? arena_printf(arena, "%s/config.yaml", folder) : NULL;
+    return logins_path(arena, "config.yaml");
 }
 
 /* @param out  a new reference; an empty object when there is no file */
@@ -101,10 +101,13 @@ static enum cli_exit run_config_get(struct cli *cli)
     return CLI_DONE;
 }
 
+static const struct flag with_cluster[] = {CLUSTER_ROW, {0}};
+
 static const struct command config_get_row = {
     .path = "config get",
     .summary = "Show your own settings",
     .run = run_config_get,
+    .sets = {with_cluster},
     .positional = "[KEY]",
     .positional_max = 1,
     .example = "autonomy config get orchestrator.url",
@@ -182,6 +185,7 @@ static const struct command config_set_row = {
     .path = "config set",
     .summary = "Save one of your own settings",
     .run = run_config_set,
+    .sets = {with_cluster},
     .positional = "KEY VALUE",
     .positional_min = 2,
     .positional_max = 2,

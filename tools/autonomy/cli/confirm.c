@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/client/logins.h"
 
 #define ANSWER_BYTES_MAX 512u
 
@@ -42,18 +43,24 @@ static const char *read_answer(struct cli *cli, FILE *terminal)
     return read ? arena_text(&cli->arena, answer, strcspn(answer, "\r\n")) : NULL;
 }
 
+static const char *say_cluster(struct cli *cli)
+{
+    const char *where = cli_typed(cli, "orchestrator-url") != NULL ? "" : logins_say_cluster(&cli->arena);
+    return *where ? arena_printf(&cli->arena, "You are working%s.\n", where) : "";
+}
+
 const char *confirm_ask(struct cli *cli, const char *question)
 {
     FILE *terminal = assumed(cli) ? NULL : open_terminal();
     if (terminal == NULL)
         return NULL;
-    fputs(question, terminal);
+    fprintf(terminal, "%s%s", say_cluster(cli), question);
     return read_answer(cli, terminal);
 }
 
 static enum cli_exit ask(struct cli *cli, FILE *terminal, const char *effect, const char *word)
 {
-    fprintf(terminal, "This %s.\nType %s to continue: ", effect, word);
+    fprintf(terminal, "%sThis %s.\nType %s to continue: ", say_cluster(cli), effect, word);
     const char *answer = read_answer(cli, terminal);
     if (answer == NULL)
         return refused(cli, word, "not confirmed; nothing was changed");

@@ -250,7 +250,7 @@ static const char *switch_activated(const struct cli *cli)
 
 static const char *hint_activate_locally(struct cli *cli)
 {
-    static const char *const kept[] = {"reason", "orchestrator-url", "operator"};
+    static const char *const kept[] = {"reason", "orchestrator-url", "cluster", "operator"};
     const char *words[4 + 2 * sizeof kept / sizeof kept[0]] = {"kill-switch", "activate",
                                                                switch_activated(cli), "--local"};
     if (words[2] == NULL)
@@ -366,6 +366,8 @@ static void print_command(struct cli *cli, const struct command *command, const 
         return;
     if (url && lacks_flag(cli, command, line, "orchestrator-url"))
         fprintf(cli->err, " --orchestrator-url %s", cli_quoted(cli, url));
+    if (cli_typed(cli, "cluster") && lacks_flag(cli, command, line, "cluster"))
+        fprintf(cli->err, " --cluster %s", cli_quoted(cli, cli_typed(cli, "cluster")));
     if (!who && command->needs_operator && !cli_from_environment("AUTONOMY_OPERATOR"))
         who = "ID";
     if (who && !user_identity_is_proven(NULL) && lacks_flag(cli, command, line, "operator"))

@@ -167,7 +167,7 @@ void cluster_answer_explain(struct cli *cli, const struct cluster_answer *answer
 static enum error_code add_urls(struct cli *cli, struct cluster_client *client, struct error *error)
 {
     const char *list = cli->url ? cli->url : cli_value(cli, "orchestrator-url");
-    const char *fallback = getenv("AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
+    const char *fallback = cli_from_environment("AUTONOMY_ORCHESTRATOR_FALLBACK_URLS");
     if (!list)
         list = user_identity_url();
     if (!list) {

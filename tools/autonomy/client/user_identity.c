@@ -18,6 +18,7 @@
 #include "base/hash.h"
 #include "base/schema/schema.h"
 #include "tools/autonomy/client/cluster_client.h"
+#include "tools/autonomy/client/logins.h"
 
 /* Not fuzzed. Input: what `autonomy login` has written */
 
@@ -33,15 +34,9 @@ static struct {
     char renewed[SESSION_BYTES_MAX]; /* the token, then: each look of a wait has a new arena */
 } own;
 
-static const char *path_of(struct arena *arena, const char *name)
-{
-    const char *folder = user_folder(arena, "XDG_CONFIG_HOME", ".config");
-    return folder ? arena_printf(arena, "%s/%s", folder, name) : NULL;
-}
-
 const char *user_identity_authority_path(struct arena *arena)
 {
-    return path_of(arena, "authority.pem");
+    return logins_path(arena, "authority.pem");
 }
 
 static enum error_code check_file(const char *variable, const char *path, struct error *error)
@@ -61,7 +56,7 @@ static void load_job(struct arena *arena, const char *name, const json_t *job)
 
 static enum error_code load_login(struct arena *arena, struct error *error)
 {
-    const char *path = path_of(arena, "credentials"), *authority = user_identity_authority_path(arena);
+    const char *path = logins_path(arena, "credentials"), *authority = user_identity_authority_path(arena);
     struct bytes text;
     json_t *json = NULL;
     bytes_init(&text, 0);
@@ -98,6 +93,7 @@ enum error_code user_identity_load(struct arena *arena, struct error *error)
 {
     take_token(arena, cli_from_environment("AUTONOMY_TOKEN"));
     own.kept = NULL;
+    own.follows = false;
     own.authority = cli_from_environment("AUTONOMY_CA_FILE");
     own.certificate = cli_from_environment("AUTONOMY_CERTIFICATE_FILE");
     if (check_file("AUTONOMY_CA_FILE", own.authority, error) != ERROR_OK ||
@@ -298,14 +294,14 @@ enum error_code user_identity_keep_authority(struct arena *arena, struct span au
     return ERROR_OK;
 }
 
-enum error_code user_identity_save(struct arena *arena, const char *owner, const char *token,
-                                   const struct job_login *job, struct error *error)
+enum error_code user_identity_save(struct arena *arena, const char *cluster, const char *owner,
+                                   const char *token, const struct job_login *job, struct error *error)
 {
-    const char *path = path_of(arena, "credentials");
+    const char *path = logins_path(arena, "credentials");
     if (!path)
         return error_set(error, ERROR_NOT_FOUND, "no home folder: set HOME or XDG_CONFIG_HOME");
     folder_make(arena, path);
-    json_t *json = json_pack("{s:s, s:s}", "operator", owner, "token", token);
+    json_t *json = json_pack("{s:s*, s:s, s:s}", "cluster", cluster, "operator", owner, "token", token);
     if (job)
         json_object_set_new(
             json, "job",
@@ -321,7 +317,7 @@ enum error_code user_identity_save(struct arena *arena, const char *owner, const
 
 bool user_identity_forget(struct arena *arena)
 {
-    const char *path = path_of(arena, "credentials");
+    const char *path = logins_path(arena, "credentials");
     if (!path || unlink(path) != 0)
         return false;
     (void)unlink(user_identity_authority_path(arena));

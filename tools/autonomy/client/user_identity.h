@@ -63,9 +63,10 @@ enum error_code user_identity_take_kept(struct arena *arena, struct error *error
 /** Keeps whom `login` believes from now on. @param authority  PEM; empty: those whom this system believes */
 enum error_code user_identity_keep_authority(struct arena *arena, struct span authority,
                                              struct error *error) MUST_USE;
-/** Keeps who has logged in. @param job  NULL: no job has */
-enum error_code user_identity_save(struct arena *arena, const char *owner, const char *token,
-                                   const struct job_login *job, struct error *error) MUST_USE;
+/** Keeps who has logged in. @param cluster  its own name; NULL: unknown  @param job  NULL: no job has */
+enum error_code user_identity_save(struct arena *arena, const char *cluster, const char *owner,
+                                   const char *token, const struct job_login *job,
+                                   struct error *error) MUST_USE;
 /** @return false: nobody has logged in */
 bool user_identity_forget(struct arena *arena);
 /** Where the authority is kept; NULL: there is no home. */

@@ -8,6 +8,7 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/scope.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
 
@@ -196,7 +197,7 @@ static enum cli_exit run_flags_evaluate(struct cli *cli)
     const char *path =
         arena_printf(&cli->arena, "/ofrep/v1/evaluate/flags/%s", cli_escape(cli, cli->positional[0]));
     if (exit == CLI_DONE)
-        exit = cli_call(cli, "POST", path, body, &answer);
+        exit = cli_call(cli, "POST", scope_query(cli, path), body, &answer);
     const char *reason = json_string_value(json_object_get(answer, "reason"));
     if (reason != NULL && strcmp(reason, "UNKNOWN") == 0) /* OFREP lacks the more helpful word */
         json_object_set_new(answer, "reason", json_string("DEFAULT"));
@@ -221,6 +222,7 @@ static const struct flag with_flags_evaluate[] = {
      .type = FLAG_PATH,
      .value = "FILE",
      .help = "a file with all the attributes, as an object"},
+    FLAG_ENVIRONMENT_ROW,
     {0}};
 
 const struct command flags_evaluate_row = {

@@ -8,22 +8,43 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/preview_token.h"
+#include "tools/autonomy/cli/scope.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/flags/flags.h"
-#include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/release.h"
+
+/* The declared label is the scope. Any other chooses the first hosts, as it did before there were environments. */
+static enum cli_exit read_labels(struct cli *cli, json_t *body)
+{
+    json_t *environments = NULL, *given = json_object();
+    enum cli_exit exit = scope_put_labels(cli, "labels", given, "labels");
+    if (exit == CLI_DONE)
+        exit = scope_put_labels(cli, "first", given, "first");
+    if (exit == CLI_DONE && cli_value(cli, "labels") != NULL)
+        exit = scope_read_environments(cli, &environments);
+    json_t *labels = json_object();
+    json_object_update(labels, json_object_get(given, "labels"));
+    const char *key = json_string_value(json_object_get(environments, "label"));
+    if (key != NULL && json_object_get(labels, key) != NULL) {
+        json_object_set_new(body, "scope", json_pack("{s:O}", key, json_object_get(labels, key)));
+        json_object_del(labels, key);
+    }
+    json_object_update(labels, json_object_get(given, "first"));
+    if (json_object_size(labels) > 0)
+        json_object_set(body, "labels", labels);
+    json_decref(labels);
+    json_decref(given);
+    json_decref(environments);
+    return exit;
+}
 
 static enum cli_exit read_change(struct cli *cli, json_t *body)
 {
-    const char *path = cli_value(cli, "file"), *labels = cli_value(cli, "labels"), *why = NULL;
+    const char *path = cli_value(cli, "file");
     struct document file;
     if ((path != NULL) == (cli->positional_count > 0))
         return cli_fail(cli, CLI_USAGE, "give either KEY=VALUE, or -f FILE with definitions");
-    if (labels != NULL)
-        json_object_set_new(body, "labels", plan_labels_parse(cli, labels, &why));
-    if (why != NULL)
-        return cli_fail(cli, CLI_USAGE, "--labels takes KEY=VALUE,...; \"%s\" %s", labels, why);
     if (path == NULL) {
         flag_join_words(cli);
         json_object_set_new(body, "changes", json_array());
@@ -81,6 +102,8 @@ static enum cli_exit run_flags_release(struct cli *cli)
                              split_if_given(cli, "despite"));
     enum cli_exit exit = read_change(cli, body);
     if (exit == CLI_DONE)
+        exit = read_labels(cli, body);
+    if (exit == CLI_DONE)
         exit = cli_call(cli, "POST", "/v1/flag-releases?dry_run=true", body, &trial);
     if (cli_on(cli, "dry-run") && json_array_size(json_object_get(trial, "stages")) > 0)
         json_object_set_new(trial, "signals", release_list_signals(&(struct artifact){0}, NULL));
@@ -117,7 +140,11 @@ static const struct flag with_flags_release[] = {
      .letter = 'l',
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
-     .help = "where the early stages take their hosts from; in the end, all hosts get it"},
+     .help = "the environment, such as env=staging; any other label works like --first"},
+    {.name = "first",
+     .type = FLAG_WORD,
+     .value = "KEY=VALUE,...",
+     .help = "where the early stages take their hosts from; in the end, the whole environment gets it"},
     RELEASE_TIME_ROWS,
     {.name = "despite",
      .type = FLAG_WORD,
@@ -173,7 +200,9 @@ static enum cli_exit run_flags_undo(struct cli *cli)
     json_t *answer = NULL, *body = json_pack("{s:s}", "reason", reason ? reason : "a dry run");
     if (cli_typed(cli, "despite"))
         json_object_set_new(body, "despite_safe_value", json_true());
-    enum cli_exit exit = is_dry || cli_typed(cli, "preview-token") ? preview_undo(cli, path, body) : CLI_DONE;
+    enum cli_exit exit = scope_put(cli, body);
+    if (exit == CLI_DONE && (is_dry || cli_typed(cli, "preview-token")))
+        exit = preview_undo(cli, path, body);
     if (exit == CLI_DONE && !is_dry)
         exit = cli_call(cli, "POST", path, body, &answer);
     json_decref(body);
@@ -193,6 +222,7 @@ static const struct flag with_undo[] = {REASON_OF_CHANGE_ROW,
                                          .value = "CHECK",
                                          .choices = "safe_value",
                                          .help = "undo even a change that has set a flag to its safe value"},
+                                        FLAG_ENVIRONMENT_ROW,
                                         DRY_RUN_ROW,
                                         PREVIEW_TOKEN_ROW,
                                         {0}};

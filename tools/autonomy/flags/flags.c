@@ -2,12 +2,14 @@
 #include <jansson.h>
 #include <string.h>
 #include <strings.h>
+#include <unistd.h>
 
 #include "base/bytes.h"
 #include "base/schema/schema.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/scope.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
@@ -89,6 +91,8 @@ static const char *say_source(struct cli *cli, const json_t *flag)
         return voice_fill(cli, "held by kill switch {switch}", flag);
     if (member_is(cli, flag, "key", "DISABLE_NEW"))
         return "the kill switch for all flags";
+    if (member_is(cli, flag, "follows", "true"))
+        return "as in production";
     if (is_set(flag))
         return voice_fill(cli, "set[ by {changed_by}][ at {changed_at}]", flag);
     if (json_object_size(json_object_get(json_object_get(flag, "definition"), "targeting")) > 0)
@@ -96,15 +100,34 @@ static const char *say_source(struct cli *cli, const json_t *flag)
     return member_is(cli, flag, "reason", "DISABLED") ? "disabled" : "its default";
 }
 
+/* The values that other environments have of their own, each between `lead` and `end`. */
+static const char *say_environments(struct cli *cli, const json_t *flag, const char *lead, const char *end)
+{
+    const char *text = "", *name;
+    json_t *own;
+    json_object_foreach(json_object_get(flag, "environments"), name, own)
+    {
+        text = arena_printf(
+            &cli->arena, "%s%s%s%s%s%s", text, lead, printable(cli, name),
+            is_set(own) ? arena_printf(&cli->arena, " it is set to %s", show_value(cli, own, "stored")) : "",
+            voice_fill(cli,
+                       is_set(own) ? "[, and {staged_by} is changing it]" : "[, {staged_by} is changing it]",
+                       own),
+            end);
+    }
+    return text;
+}
+
 static const char *say_flag(struct cli *cli, const json_t *flag)
 {
     return arena_printf(
-        &cli->arena, "Flag %s is %s (%s).%s%s", member_text(cli, flag, "key"), show_value(cli, flag, "value"),
-        say_source(cli, flag),
+        &cli->arena, "Flag %s is %s%s (%s).%s%s%s", member_text(cli, flag, "key"),
+        show_value(cli, flag, "value"), voice_fill(cli, "[ in {environment}]", flag), say_source(cli, flag),
         is_held(cli, flag) && is_set(flag)
             ? arena_printf(&cli->arena, " After the reset it will be %s.", show_value(cli, flag, "stored"))
             : "",
-        voice_fill(cli, "[ Release {staged_by} is changing it.]", flag));
+        voice_fill(cli, "[ Release {staged_by} is changing it.]", flag),
+        say_environments(cli, flag, " In ", "."));
 }
 
 static bool is_runbook_flag(struct cli *cli, const json_t *flag)
@@ -140,15 +163,16 @@ static void print_flags(struct cli *cli, const json_t *flags)
     for (size_t i = 0; i < json_array_size(flags); i++) {
         const json_t *flag = json_array_get(flags, i);
         if (!shows_all && is_runbook_flag(cli, flag) && member_is(cli, flag, "version", "1") &&
-            !*member_text(cli, flag, "staged_by")) {
+            !*member_text(cli, flag, "staged_by") && json_object_get(flag, "environments") == NULL) {
             hidden++;
             continue;
         }
         held += is_held(cli, flag);
         table_cell(&table, member_text(cli, flag, "key"));
         table_cell(&table, show_value(cli, flag, "value"));
-        table_cell(&table, arena_printf(&cli->arena, "%s%s", say_source(cli, flag),
-                                        voice_fill(cli, "[; {staged_by} is changing it]", flag)));
+        table_cell(&table, arena_printf(&cli->arena, "%s%s%s", say_source(cli, flag),
+                                        voice_fill(cli, "[; {staged_by} is changing it]", flag),
+                                        say_environments(cli, flag, "; in ", "")));
     }
     fprintf(cli->out, "%s, %zu held by a kill switch.\n\n",
             voice_count(cli, json_array_size(flags) - hidden, "flag"), held);
@@ -167,7 +191,7 @@ static enum cli_exit run_flags_list(struct cli *cli)
     static const char *const members[] = {"key",     "type",   "value",  "stored",
                                           "version", "reason", "switch", NULL};
     json_t *flags = NULL;
-    enum cli_exit exit = cli_list(cli, cli_read_path(cli, "/v1/flags"), 0, &flags);
+    enum cli_exit exit = cli_list(cli, scope_query(cli, cli_read_path(cli, "/v1/flags")), 0, &flags);
     if (exit == CLI_DONE && cli->json)
         json_print(cli, flags);
     else if (exit == CLI_DONE && cli->for_people)
@@ -182,6 +206,7 @@ static const struct flag with_flags_list[] = {
     {.name = "all",
      .type = FLAG_SWITCH,
      .help = "on a terminal, also show built-in flags that were never changed"},
+    FLAG_ENVIRONMENT_ROW,
     {0}};
 
 const struct command flags_list_row = {
@@ -198,8 +223,8 @@ const struct command flags_list_row = {
 static enum cli_exit run_flags_get(struct cli *cli)
 {
     json_t *flag = NULL;
-    enum cli_exit exit =
-        cli_call(cli, "GET", cli_read_path(cli, key_path(cli, cli->positional[0], "")), NULL, &flag);
+    enum cli_exit exit = cli_call(
+        cli, "GET", scope_query(cli, cli_read_path(cli, key_path(cli, cli->positional[0], ""))), NULL, &flag);
     note_needs(cli, flag);
     if (exit != CLI_DONE || !cli->for_people)
         return answer_print(cli, exit, flag);
@@ -208,11 +233,13 @@ static enum cli_exit run_flags_get(struct cli *cli)
     return exit;
 }
 
+static const struct flag with_environment[] = {FLAG_ENVIRONMENT_ROW, {0}};
+
 const struct command flags_get_row = {
     .path = "flags get",
     .summary = "One flag",
     .run = run_flags_get,
-    .sets = {with_server_read, with_watched, with_output_text},
+    .sets = {with_environment, with_server_read, with_watched, with_output_text},
     .positional = "KEY",
     .names = NAMES_FLAGS,
     .positional_min = 1,
@@ -330,17 +357,49 @@ static enum cli_exit send_changes(struct cli *cli, json_t *changes, json_t **ans
     if (cli_typed(cli, "expected-version"))
         json_object_set_new(first, "expected_version",
                             json_integer((json_int_t)cli_number(cli, "expected-version")));
-    enum cli_exit exit;
-    if (json_array_size(changes) == 1) {
-        const char *path = key_path(cli, json_string_value(json_object_get(first, "key")), "");
-        json_object_del(first, "key");
-        json_object_set_new(first, "reason", reason);
-        exit = cli_call(cli, "PUT", path, first, answer);
-    } else {
-        json_t *body = json_pack("{s:O, s:o}", "changes", changes, "reason", reason);
-        exit = cli_call(cli, "POST", "/v1/flags", body, answer);
-        json_decref(body);
-    }
+    const bool is_one = json_array_size(changes) == 1;
+    const char *path =
+        is_one ? key_path(cli, json_string_value(json_object_get(first, "key")), "") : "/v1/flags";
+    json_t *body = is_one ? json_incref(first) : json_pack("{s:O}", "changes", changes);
+    json_object_del(body, "key");
+    json_object_set_new(body, "reason", reason);
+    enum cli_exit exit = scope_put(cli, body);
+    if (exit == CLI_DONE)
+        exit = cli_call(cli, is_one ? "PUT" : "POST", path, body, answer);
+    json_decref(body);
+    return exit;
+}
+
+static bool is_safe_change(struct cli *cli, const json_t *change)
+{
+    const char *key = member_text(cli, change, "key"), *digit = member_text(cli, change, "value");
+    json_t *flag = flag_read_aside(cli, key_path(cli, key, ""), "its safe value");
+    const json_t *safe = json_object_get(flag, "safe");
+    const bool is_safe = strcmp(key, "DISABLE_NEW") == 0 ||
+                         json_equal(safe, json_object_get(change, "value")) ||
+                         (json_is_boolean(safe) && strcmp(digit, json_is_true(safe) ? "1" : "0") == 0);
+    json_decref(flag);
+    return is_safe;
+}
+
+/* A forgotten --labels means production. Scripts aren't asked, and neither is someone who turns a flag off in a hurry. */
+static enum cli_exit confirm_production(struct cli *cli, const json_t *changes)
+{
+    json_t *environments = NULL;
+    bool is_safe = true;
+    if (cli_value(cli, "labels") != NULL || !isatty(STDIN_FILENO))
+        return CLI_DONE;
+    enum cli_exit exit = scope_read_environments(cli, &environments);
+    const char *name = json_string_value(json_array_get(json_object_get(environments, "names"), 0));
+    for (size_t i = 0; name != NULL && is_safe && i < json_array_size(changes); i++)
+        is_safe = is_safe_change(cli, json_array_get(changes, i));
+    if (!is_safe)
+        exit = confirm(
+            cli,
+            arena_printf(&cli->arena, "changes %s at once; --labels %s=NAME chooses another environment",
+                         printable(cli, name), printable(cli, member_text(cli, environments, "label"))),
+            name);
+    json_decref(environments);
     return exit;
 }
 
@@ -386,6 +445,8 @@ static enum cli_exit run_flags_set(struct cli *cli)
     }
     enum cli_exit exit = flag_read_changes(cli, changes);
     if (exit == CLI_DONE)
+        exit = confirm_production(cli, changes);
+    if (exit == CLI_DONE)
         exit = send_changes(cli, changes, &answer);
     if (exit == CLI_DONE && cli->json)
         json_print(cli, answer);
@@ -404,6 +465,7 @@ static const struct flag with_flags_set[] = {
      .type = FLAG_NUMBER,
      .value = "N",
      .help = "refuse if the flag is no longer at this version (one flag only)"},
+    FLAG_ENVIRONMENT_ROW,
     {0}};
 
 const struct command flags_set_row = {
@@ -411,7 +473,7 @@ const struct command flags_set_row = {
     .summary = "Set one flag, or several at once",
     .run = run_flags_set,
     .say = say_flag,
-    .sets = {with_flags_set, with_server_write, with_output_text},
+    .sets = {with_flags_set, with_server_write, with_confirmed, with_output_text},
     .positional = "KEY=VALUE...",
     .names = NAMES_CHANGES,
     .positional_min = 1,
@@ -496,7 +558,9 @@ static json_t *removal(struct cli *cli)
 static enum cli_exit remove_at(struct cli *cli, const char *rest)
 {
     json_t *body = removal(cli), *answer = NULL;
-    enum cli_exit exit = cli_call(cli, "DELETE", key_path(cli, cli->positional[0], rest), body, &answer);
+    enum cli_exit exit = *rest != '\0' ? scope_put(cli, body) : CLI_DONE;
+    if (exit == CLI_DONE)
+        exit = cli_call(cli, "DELETE", key_path(cli, cli->positional[0], rest), body, &answer);
     json_decref(body);
     return answer_print(cli, exit, answer);
 }
@@ -515,10 +579,10 @@ static const struct flag with_flags_remove[] = {REASON_ROW(true),
 
 const struct command flags_unset_row = {
     .path = "flags unset",
-    .summary = "Return a flag to its default value",
+    .summary = "Return a flag to its default, or an environment to production's value",
     .run = run_flags_unset,
     .say = say_flag,
-    .sets = {with_flags_remove, with_server_write, with_output_text},
+    .sets = {with_flags_remove, with_environment, with_server_write, with_output_text},
     .positional = "KEY",
     .names = NAMES_FLAGS,
     .positional_min = 1,
@@ -530,8 +594,10 @@ const struct command flags_unset_row = {
 static enum cli_exit run_flags_delete(struct cli *cli)
 {
     const char *key = cli->positional[0];
-    enum cli_exit exit =
-        confirm(cli, arena_printf(&cli->arena, "deletes flag \"%s\" for good, with what is set", key), key);
+    enum cli_exit exit = confirm(
+        cli,
+        arena_printf(&cli->arena, "deletes flag \"%s\" for good, with its values in all environments", key),
+        key);
     return exit == CLI_DONE ? remove_at(cli, "") : exit;
 }
 

@@ -186,17 +186,24 @@ static void print_flag(const struct printer *self, const json_t *row)
         say(self, "    The file flags.json in the agent's folder has its definition.", row);
         return;
     }
-    say_difference(self, "Flag {key} is {on_hosts} on {hosts#host}, but not in the cluster", row);
+    say_difference(self, "Flag {key} is {on_hosts} on {hosts#host}[ with {scope}], but not in the cluster",
+                   row);
     const char *typed = json_is_string(value) ? json_string_value(value) : member_text(cli, row, "on_hosts");
-    if (is_flag_lost(cli, member_text(cli, row, "key")))
-        say_command(self, "To define it again, with the safe value from a host's flags.json",
+    const bool is_lost = is_flag_lost(cli, member_text(cli, row, "key")),
+               has_scope = json_object_get(row, "scope") != NULL;
+    if (is_lost) /* all environments share its default, so these hosts' value must not become that */
+        say_command(self,
+                    has_scope ? "To define it again, with the default and the safe value that production had"
+                              : "To define it again, with the safe value from a host's flags.json",
                     arena_printf(&cli->arena, "flags define %s --type %s --default %s --safe VALUE" WHY,
-                                 quote(self, row, "key"), name_type(value), cli_quoted(cli, typed)));
-    else
+                                 quote(self, row, "key"), name_type(value),
+                                 has_scope ? "VALUE" : cli_quoted(cli, typed)));
+    if (!is_lost || has_scope)
         say_command(self, "To keep that value",
-                    arena_printf(&cli->arena, "flags set %s" WHY,
+                    arena_printf(&cli->arena, "flags set %s%s" WHY,
                                  cli_quoted(cli, arena_printf(&cli->arena, "%s=%s",
-                                                              member_text(cli, row, "key"), typed))));
+                                                              member_text(cli, row, "key"), typed)),
+                                 voice_fill(cli, "[ --labels {scope}]", row)));
     json_decref(value);
 }
 

@@ -36,8 +36,10 @@ static enum cli_exit choose_hosts(struct cli *cli, struct logs *self)
     }
     const enum cli_exit exit =
         cli_call(cli, "GET",
-                 arena_printf(&cli->arena, "/v1/fleet?consistency=stale&artifact=%s&limit=%u", self->artifact,
-                              LOG_HOSTS_MAX),
+                 cli_query(cli,
+                           arena_printf(&cli->arena, "/v1/fleet?consistency=stale&artifact=%s&limit=%u",
+                                        self->artifact, LOG_HOSTS_MAX),
+                           "label", cli_value(cli, "labels")),
                  NULL, &fleet);
     const json_t *items = json_object_get(fleet, "items");
     for (size_t i = 0; i < json_array_size(items); i++)
@@ -47,8 +49,8 @@ static enum cli_exit choose_hosts(struct cli *cli, struct logs *self)
     json_decref(fleet);
     if (exit != CLI_DONE || json_object_size(self->hosts) > 0)
         return exit;
-    (void)cli_fail(cli, CLI_FAILED, "no host has %s; for one that had it, add --host HOST --previous",
-                   self->artifact);
+    (void)cli_fail(cli, CLI_FAILED, "no host%s has %s; for one that had it, add --host HOST --previous",
+                   cli_value(cli, "labels") != NULL ? " with these labels" : "", self->artifact);
     hint_say(cli, "see what the hosts have: autonomy fleet status");
     return CLI_FAILED;
 }
@@ -146,6 +148,9 @@ static enum cli_exit explain_gaps(struct cli *cli, const struct logs *self)
     if (*idle)
         fprintf(cli->err, "%s has no %sworker on %s.\n", self->artifact,
                 cli_on(cli, "previous") ? "previous " : "", idle);
+    const char *hidden = printable(cli, list_hosts(cli, self, "forbidden", ", "));
+    if (*hidden)
+        fprintf(cli->err, "Your role doesn't cover %s.\n", hidden);
     if (self->unasked > 0)
         fprintf(cli->err, "This leaves out %s; choose one with --host.\n",
                 voice_count(cli, (uint64_t)self->unasked, "host"));
@@ -186,6 +191,11 @@ static const struct flag with_logs[] = {
      .names = NAMES_HOSTS,
      .value = "HOST",
      .help = "only this host; otherwise up to 32, the worst first"},
+    {.name = "labels",
+     .letter = 'l',
+     .type = FLAG_WORD,
+     .value = "KEY=VALUE,...",
+     .help = "only hosts with these labels"},
     {.name = "lines",
      .type = FLAG_NUMBER,
      .letter = 'n',
@@ -208,7 +218,7 @@ static const struct command logs_row = {
     .positional = "ARTIFACT",
     .positional_min = 1,
     .positional_max = 1,
-    .detail = "Needs the right to release it on all hosts, but no quorum. Exits with 9 if an agent is too "
+    .detail = "Needs the right to release it on those hosts, but no quorum. Exits with 9 if an agent is too "
               "old or doesn't answer.",
     .example = "autonomy logs checkout --host web-1 --previous",
     .mcp = {.kind = MCP_LEFT_OUT,

@@ -6,6 +6,7 @@
 #include "tools/autonomy/attention/wait.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/scope.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/commands.h"
@@ -100,7 +101,10 @@ static enum cli_exit refuse_nobody(struct cli *cli, const json_t *trial)
                         cli_value(cli, "artifact"), member_text(cli, skipped, "host_id"),
                         member_text(cli, skipped, "detail"));
     return cli_fail(cli, CLI_FAILED, "no host%s has \"%s\"; see what they have: autonomy fleet status",
-                    cli_value(cli, "labels") ? " with these labels" : "", cli_value(cli, "artifact"));
+                    cli_value(cli, "host")     ? " of that name"
+                    : cli_value(cli, "labels") ? " with these labels"
+                                               : "",
+                    cli_value(cli, "artifact"));
 }
 
 static enum cli_exit show_trial(struct cli *cli, const json_t *trial)
@@ -126,13 +130,15 @@ static enum cli_exit start_restart(struct cli *cli, const json_t *body, const js
     enum cli_exit exit = confirm(cli, effect_of(cli, trial), cli_value(cli, "artifact"));
     if (exit == CLI_DONE)
         exit = cli_call(cli, "POST", restart_path(cli, ""), body, &answer);
+    cli_give(cli, "labels",
+             printable(cli, member_text(cli, answer, "scope"))); /* by which the wait finds it */
     wait_add(cli, WAIT_RESTART, member_text(cli, answer, "restart_id"));
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, answer);
     fprintf(cli->out, "The cluster %s.\n", effect_of(cli, trial));
     if (!cli->wait)
-        fprintf(cli->out, "Follow it: autonomy fleet restarts describe --artifact %s --watch\n",
-                member_text(cli, answer, "artifact"));
+        fprintf(cli->out, "Follow it: autonomy fleet restarts describe --artifact %s%s --watch\n",
+                member_text(cli, answer, "artifact"), voice_fill(cli, "[ --labels {scope}]", answer));
     json_decref(answer);
     return exit;
 }
@@ -144,6 +150,7 @@ static enum cli_exit run_fleet_restart(struct cli *cli)
     json_t *body = json_pack("{s:s, s:I, s:I}", "reason", reason ? reason : "a dry run", "max_parallel",
                              (json_int_t)cli_number(cli, "max-parallel"), "healthy_seconds",
                              (json_int_t)((cli_duration_ms(cli, "healthy-for") + 999) / 1000));
+    json_object_update_new(body, json_pack("{s:s*}", "host", cli_value(cli, "host")));
     if (cli_typed(cli, "despite"))
         json_object_set_new(body, "despite_one_per", json_true());
     enum cli_exit exit = put_labels(cli, body)
@@ -168,6 +175,7 @@ static const struct flag with_restart[] = {
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
      .help = "only hosts that have all of these"},
+    {.name = "host", .type = FLAG_WORD, .names = NAMES_HOSTS, .value = "HOST", .help = "only this host"},
     {.name = "max-parallel",
      .type = FLAG_NUMBER,
      .value = "N",
@@ -213,6 +221,10 @@ static enum cli_exit run_restarts_list(struct cli *cli)
     const enum cli_exit exit = cli_list(cli, cli_read_path(cli, "/v1/restarts"), 0, &restarts);
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, restarts);
+    for (size_t i = 0; i < json_array_size(restarts); i++) {
+        json_t *row = json_array_get(restarts, i);
+        json_object_set_new(row, "artifact", json_string(voice_fill(cli, "{artifact}[@{environment}]", row)));
+    }
     rows_print(cli, restarts, names, members, "there has been no restart");
     json_decref(restarts);
     return exit;
@@ -246,7 +258,8 @@ static enum cli_exit run_restarts_describe(struct cli *cli)
                                              {"failed", "failed_hosts", "failed"},
                                              {"skipped", "skipped_hosts", "skipped"}};
     json_t *answer = NULL;
-    const enum cli_exit exit = cli_call(cli, "GET", cli_read_path(cli, restart_path(cli, "")), NULL, &answer);
+    const enum cli_exit exit =
+        cli_call(cli, "GET", scope_query(cli, cli_read_path(cli, restart_path(cli, ""))), NULL, &answer);
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, answer);
     if (json_object_size(json_object_get(answer, "labels")) == 0)
@@ -263,8 +276,8 @@ static const struct command fleet_restarts_describe_row = {
     .path = "fleet restarts describe",
     .summary = "A restart's progress, with waiting and failed hosts",
     .run = run_restarts_describe,
-    .says =
-        "The restart of {artifact} is {phase}: {restarted} restarted, {failed} failed, {skipped} skipped.",
+    .says = "The restart of {artifact}[ in {environment}] is {phase}: {restarted} restarted, {failed} "
+            "failed, {skipped} skipped.",
     .sets = {with_restart_only, with_server_read, with_watched, with_output_text},
     .example = "autonomy fleet restarts describe --artifact checkout --watch",
     .mcp = {.kind = MCP_READS},
@@ -274,7 +287,9 @@ static enum cli_exit run_restarts_verb(struct cli *cli)
 {
     const char *verb = arena_printf(&cli->arena, "/%s", strrchr(cli->command->path, ' ') + 1);
     json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
-    const enum cli_exit exit = cli_call(cli, "POST", restart_path(cli, verb), body, &answer);
+    enum cli_exit exit = scope_put(cli, body);
+    if (exit == CLI_DONE)
+        exit = cli_call(cli, "POST", restart_path(cli, verb), body, &answer);
     json_decref(body);
     return answer_print(cli, exit, answer);
 }
@@ -283,7 +298,7 @@ static const struct command fleet_restarts_stop_row = {
     .path = "fleet restarts stop",
     .summary = "Keep further hosts from restarting",
     .run = run_restarts_verb,
-    .says = "The restart of {artifact} is {phase}.",
+    .says = "The restart of {artifact}[ for {scope}] is {phase}.",
     .sets = {with_restart_only, with_reason_must, with_server_write, with_output_text},
     .needs_operator = true,
     .detail = "Hosts that have already begun will finish. You can resume it later, or start another restart "
@@ -296,7 +311,7 @@ static const struct command fleet_restarts_resume_row = {
     .path = "fleet restarts resume",
     .summary = "Continue a restart that has stopped",
     .run = run_restarts_verb,
-    .says = "The restart of {artifact} is {phase}.",
+    .says = "The restart of {artifact}[ for {scope}] is {phase}.",
     .sets = {with_restart_only, with_reason_must, with_server_write, with_output_text},
     .needs_operator = true,
     .detail = "Hosts that have had their turn get no second one, including those that failed.",

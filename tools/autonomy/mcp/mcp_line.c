@@ -221,7 +221,7 @@ const char *mcp_line_text(const struct mcp_line *self, struct arena *arena)
 
 void mcp_line_own(struct mcp_line *self, const struct cli *cli)
 {
-    static const char *const names[] = {"orchestrator-url", "operator", "timeout"};
+    static const char *const names[] = {"orchestrator-url", "cluster", "operator", "timeout"};
     const struct flag *output = command_flag(self->command, "output", 0);
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         const char *value = cli_typed(cli, names[i]);

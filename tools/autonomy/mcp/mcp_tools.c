@@ -84,9 +84,9 @@ bool mcp_tool_is_short(const struct mcp_tool *tool)
 
 bool mcp_flag_is_open(const struct command *command, const struct flag *flag)
 {
-    static const char *const always[] = {
-        "orchestrator-url", "operator", "timeout", "request-id", "output", "watch", "yes",
-        "preview-token",    NULL};
+    static const char *const always[] = {"orchestrator-url", "cluster", "operator", "timeout",
+                                         "request-id",       "output",  "watch",    "yes",
+                                         "preview-token",    NULL};
     static const char *const of_changes[] = {"reason", "dry-run", /* what the pair is for */
                                              "wait", NULL};
     const bool changes = command->mcp.kind == MCP_CHANGES;

@@ -20,6 +20,7 @@
 #include "tools/autonomy/rollout/archive_check.h"
 #include "tools/autonomy/rollout/plan_file.h"
 #include "tools/autonomy/rollout/plan_text.h"
+#include "tools/autonomy/rollout/promotion.h"
 #include "tools/autonomy/rollout/release.h"
 #include "tools/autonomy/rollout/release_compare.h"
 #include "tools/autonomy/rollout/upload.h"
@@ -528,13 +529,17 @@ static enum cli_exit find_or_create_plan(struct cli *cli, struct release *self)
 static enum cli_exit run_release(struct cli *cli)
 {
     struct release self = {0};
-    enum cli_exit exit = cli_on(cli, "remove") ? read_removal(cli, &self) : read_archive(cli, &self);
+    struct promotion promotion = {0};
+    enum cli_exit exit = promotion_fetch(cli, &promotion);
+    if (exit == CLI_DONE)
+        exit = cli_on(cli, "remove") ? read_removal(cli, &self) : read_archive(cli, &self);
     if (exit == CLI_DONE)
         exit = read_overrides(cli, &self);
     if (exit == CLI_DONE)
         exit = find_scope(cli, &self);
     if (exit == CLI_DONE)
         exit = find_or_create_plan(cli, &self);
+    promotion_done(cli, &promotion);
     document_done(&self.file);
     json_decref(self.artifact);
     json_decref(self.scope);
@@ -556,6 +561,14 @@ static const struct flag with_release[] = {
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
      .help = "only hosts that have all of these; when absent, the hosts of earlier releases, or all"},
+    {.name = "version",
+     .type = FLAG_WORD,
+     .value = "VERSION",
+     .help = "promote an earlier release of the artifact that is named in place of FILE"},
+    {.name = "from",
+     .type = FLAG_WORD,
+     .value = "NAME",
+     .help = "with --version: the login of the cluster that has released it"},
     {.name = "all-hosts", .type = FLAG_SWITCH, .help = "all hosts, whatever earlier releases had"},
     {.name = "canary",
      .type = FLAG_WORD,

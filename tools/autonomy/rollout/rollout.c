@@ -6,6 +6,7 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/scope.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/cli/watch.h"
@@ -162,14 +163,18 @@ static enum cli_exit run_plan_list(struct cli *cli)
     return exit;
 }
 
-static const struct flag with_plan_list[] = {
-    {.name = "phase",
-     .type = FLAG_CHOICE,
-     .value = "PHASE",
-     .choices = "draft|published|active|paused|completed|cancelled|rolled_back",
-     .help = "only releases in this phase"},
-    {.name = "limit", .type = FLAG_NUMBER, .value = "N", .fallback = "0", .help = "show at most N (0 = all)"},
-    {0}};
+#define PLAN_LIST_ROWS                                                                                       \
+    {.name = "phase",                                                                                        \
+     .type = FLAG_CHOICE,                                                                                    \
+     .value = "PHASE",                                                                                       \
+     .choices = "draft|published|active|paused|completed|cancelled|rolled_back",                             \
+     .help = "only releases in this phase"},                                                                 \
+    {                                                                                                        \
+        .name = "limit", .type = FLAG_NUMBER, .value = "N", .fallback = "0",                                 \
+        .help = "show at most N (0 = all)"                                                                   \
+    }
+
+static const struct flag with_plan_list[] = {PLAN_LIST_ROWS, {0}};
 
 static const struct command rollout_plan_list_row = {
     .path = "rollout plan list",
@@ -647,7 +652,7 @@ static void print_history(struct cli *cli, const json_t *releases)
     json_array_foreach(releases, i, row)
     {
         table_cell(&table, member_text(cli, row, "plan_id"));
-        table_cell(&table, member_text(cli, row, "version"));
+        table_cell(&table, voice_fill(cli, cli->for_people ? "{version}[ for {scope}]" : "{version}", row));
         table_cell(&table, json_object_get(row, "superseded_by") != NULL ? "superseded"
                                                                          : member_text(cli, row, "phase"));
         table_cell(&table, member_text(cli, row, "start_at"));
@@ -668,13 +673,21 @@ static enum cli_exit run_history(struct cli *cli)
     json_t *all = NULL, *row;
     size_t i;
     if (cli->positional_count == 0)
-        return run_plan_list(cli);
+        return cli_value(cli, "labels") == NULL
+                   ? run_plan_list(cli)
+                   : cli_fail(cli, CLI_USAGE, "--labels goes with an artifact's name");
+    json_t *checked = json_object();
+    const enum cli_exit usage = scope_put(cli, checked);
+    json_decref(checked);
+    if (usage != CLI_DONE)
+        return usage;
     const enum cli_exit exit = cli_list(
         cli, cli_query(cli, cli_read_path(cli, "/v1/releases"), "artifact", cli->positional[0]), 0, &all);
     json_t *releases = json_array();
     json_array_foreach(all, i, row)
     {
         if ((phase == NULL || member_is(cli, row, "phase", phase)) &&
+            scope_meets_labels(cli, member_text(cli, row, "scope")) &&
             (limit == 0 || json_array_size(releases) < limit))
             json_array_append(releases, row);
     }
@@ -685,11 +698,19 @@ static enum cli_exit run_history(struct cli *cli)
     return exit;
 }
 
+static const struct flag with_history[] = {PLAN_LIST_ROWS,
+                                           {.name = "labels",
+                                            .letter = 'l',
+                                            .type = FLAG_WORD,
+                                            .value = "KEY=VALUE,...",
+                                            .help = "only releases that may have hosts with these"},
+                                           {0}};
+
 static const struct command rollout_history_row = {
     .path = "rollout history",
     .summary = "Who released what, when and why, and how it went",
     .run = run_history,
-    .sets = {with_plan_list, with_find, with_server_read, with_watched, with_output_text},
+    .sets = {with_history, with_find, with_server_read, with_watched, with_output_text},
     .positional = "[ARTIFACT]",
     .positional_max = 1,
     .detail = "The newest come first, with up to 64 ended ones. Without an artifact, this is `rollout list`, "

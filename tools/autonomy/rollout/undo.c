@@ -313,6 +313,16 @@ static enum cli_exit carry_out(struct cli *cli, json_t *undo, const json_t *plan
     return CLI_DONE;
 }
 
+static const char *say_scopes(struct cli *cli, const json_t *undo)
+{
+    const json_t *scopes = json_object_get(undo, "scopes");
+    const char *text = "";
+    for (size_t i = 0; i < json_array_size(scopes); i++)
+        text = arena_printf(&cli->arena, "%s%s%s", text, i == 0 ? " on " : " and ",
+                            printable(cli, json_string_value(json_array_get(scopes, i))));
+    return strcmp(text, " on all hosts") == 0 ? "" : text;
+}
+
 static enum cli_exit undo_version(struct cli *cli, const char *artifact, json_t *undo)
 {
     const json_t *plans = json_object_get(undo, "plans");
@@ -324,8 +334,8 @@ static enum cli_exit undo_version(struct cli *cli, const char *artifact, json_t 
             ? arena_printf(&cli->arena, "%s back to %s", artifact, cli_value(cli, "to"))
             : arena_printf(&cli->arena, "back %s %s", artifact, member_text(cli, undo, "version"));
     return carry_out(cli, undo, plans, json_string_value(json_object_get(undo, "pace")),
-                     arena_printf(&cli->arena, "takes %s (%s): %s", deed, name_plans(cli, plans),
-                                  member_text(cli, undo, "effect")));
+                     arena_printf(&cli->arena, "takes %s%s (%s): %s", deed, say_scopes(cli, undo),
+                                  name_plans(cli, plans), member_text(cli, undo, "effect")));
 }
 
 static bool asks_for_immediate(const struct cli *cli)

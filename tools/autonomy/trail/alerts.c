@@ -8,6 +8,7 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/scope.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/commands.h"
 
@@ -53,6 +54,8 @@ static enum cli_exit run_alert_target_add(struct cli *cli)
         json_object_set_new(body, "topics", cli_split(topics));
     enum cli_exit exit = put_secret(cli, body);
     if (exit == CLI_DONE)
+        exit = scope_put(cli, body);
+    if (exit == CLI_DONE)
         exit = cli_call(cli, "PUT", path_of(cli, "targets", ""), body, &answer);
     json_decref(body);
     if (exit == CLI_DONE && !cli->json)
@@ -73,6 +76,7 @@ static const struct flag with_alert_target[] = {
      .value = "TOPIC,TOPIC",
      .help = "only these: rollback, escalation, kill-switch, quorum, split-brain, break-glass, token, host, "
              "delivery, incident, outage, policy, problem, waiting, progress; when absent, all but progress"},
+    ENVIRONMENT_ROW("only alerts of this environment; those about the cluster itself are production's"),
     {.name = "secret-file",
      .type = FLAG_PATH,
      .value = "FILE",

@@ -95,7 +95,7 @@ static const char *shown(struct fixture *fixture, const char *path)
     struct error error = {0};
     json_t *json = NULL;
     struct view *view = view_open(fixture->fsm);
-    assert_int_equal(view_restart(view, "web", &json, &error), ERROR_OK);
+    assert_int_equal(view_restart(view, &(struct restart_verb){.artifact = "web"}, &json, &error), ERROR_OK);
     view_close(view);
     return text_at(fixture, json, path);
 }

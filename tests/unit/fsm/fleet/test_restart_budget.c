@@ -7,7 +7,8 @@ static const char *read_restart(const char *path)
 {
     json_t *json = NULL;
     struct view *view = view_open(fixture->fsm);
-    assert_int_equal(view_restart(view, "web", &json, &(struct error){0}), ERROR_OK);
+    assert_int_equal(view_restart(view, &(struct restart_verb){.artifact = "web"}, &json, &(struct error){0}),
+                     ERROR_OK);
     return take_path(view, json, path);
 }
 

@@ -94,9 +94,9 @@ static void artifact_that_was_never_restarted_has_no_hosts_out(void **state)
 {
     (void)state;
     struct view *view = view_open(fixture->fsm);
-    const struct budget_restart found = budget_read_restart(view_reader(view), "web", &fixture->arena);
+    const struct budget_restarts found = budget_read_restarts(view_reader(view), "web", &fixture->arena);
     view_close(view);
-    assert_null(found.hosts);
+    assert_int_equal(found.count, 0);
 }
 
 int main(void)

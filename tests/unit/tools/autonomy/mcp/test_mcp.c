@@ -207,7 +207,7 @@ static void wrong_arguments_are_named(void **state)
         {"flags_get", "{\"key\":\"\"}", "key is empty"},
         {"flags_get", "{\"key\":7}", "key takes a text"},
         {"flags_get", "{\"key\":\"A\",\"operator\":\"boss\"}",
-         "no argument \"operator\"; the tool takes key, consistency"},
+         "no argument \"operator\"; the tool takes key, labels, consistency"},
         {"rollout_plan_list", "{\"phase\":\"odd\"}", "--phase takes one of"},
         {"rollout_plan_list", "{\"limit\":-1}", "limit takes a whole number"},
         {"rollout_plan_list", "{\"limit\":\"1\"}", "limit takes a whole number"},

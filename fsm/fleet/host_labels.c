@@ -1,0 +1,164 @@
+#include "fsm/fleet/host_labels.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/schema/shape.h"
+#include "fsm/apply.h"
+#include "fsm/environment.h"
+#include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/record/plan_target.h"
+
+#define GIVEN_MAX 8u
+
+static const struct field record_fields[] = {
+    ROW(host_labels, given, FIELD_MAP, .count_offset = offsetof(struct host_labels, given_count),
+        .max = GIVEN_MAX),
+    ROW(host_labels, own, FIELD_MAP, .count_offset = offsetof(struct host_labels, own_count),
+        .max = PLAN_LABELS_MAX),
+};
+static const struct schema record_schema = SCHEMA("host labels", struct host_labels, record_fields);
+
+static const struct field request_fields[] = {
+    ROW(host_relabel, host_id, FIELD_NAME, .required = true),
+    ROW(host_relabel, labels, FIELD_MAP, .count_offset = offsetof(struct host_relabel, label_count),
+        .max = GIVEN_MAX, .help = "they override the host's own labels with these keys"),
+    ROW(host_relabel, reset, FIELD_BOOL, .omit_empty = true,
+        .help = "first drops the labels that were given earlier"),
+    ROW(host_relabel, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+};
+static const struct schema request_schema = SCHEMA("host.label", struct host_relabel, request_fields);
+
+static const struct field answer_fields[] = {SHAPE_TEXT("host_id"), SHAPE_TEXT("message")};
+static const struct schema answer_shape = SHAPE("host labelled", answer_fields);
+
+struct store_key host_labels_key(const char *host_id)
+{
+    return store_key_named("labels/", host_id);
+}
+
+struct host_labels host_labels_read(struct reader reader, const char *host_id, struct arena *arena)
+{
+    const struct store_key key = host_labels_key(host_id);
+    struct host_labels self;
+    return reader_meta(reader)->level >= LEVEL_7 &&
+                   reader_get_record(reader, &key, &record_schema, arena, &self)
+               ? self
+               : (struct host_labels){0};
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    return strcmp(((const struct field_pair *)a)->key, ((const struct field_pair *)b)->key);
+}
+
+/* Both lists are sorted by key, and so is the result. At the limit, labels of `*labels` give way. */
+static void overlay(struct field_pair **labels, size_t *count, const struct field_pair *over,
+                    size_t over_count, struct arena *arena)
+{
+    if (over_count == 0)
+        return;
+    struct field_pair *all =
+        memcpy(arena_new(arena, (*count + over_count) * sizeof *all), over, over_count * sizeof *all);
+    size_t total = over_count;
+    for (size_t i = 0; i < *count && total < PLAN_LABELS_MAX; i++)
+        if (bsearch(&(*labels)[i], over, over_count, sizeof *over, compare_keys) == NULL)
+            all[total++] = (*labels)[i];
+    qsort(all, total, sizeof *all, compare_keys);
+    *labels = all;
+    *count = total;
+}
+
+void host_labels_impose(struct reader reader, struct host_report *report, struct arena *arena)
+{
+    const struct host_labels self = host_labels_read(reader, report->host_id, arena);
+    overlay(&report->labels, &report->label_count, self.given, self.given_count, arena);
+}
+
+/* --- the command --- */
+
+/* A typo would move the host into production. */
+static bool check_labels(struct apply *apply, const struct host_relabel *request, size_t total)
+{
+    const struct environments all = environments_read(apply_reader(apply), apply->arena);
+    if (request->label_count == 0 && !request->reset)
+        return apply_refuse_field(apply, "labels", "give at least one, such as env=staging, or reset them");
+    if (total > GIVEN_MAX)
+        return apply_refuse_field(apply, "labels",
+                                  arena_printf(apply->arena, "a host can be given at most %u", GIVEN_MAX));
+    for (size_t i = 0; i < request->label_count; i++) {
+        const struct field_pair *label = &request->labels[i];
+        if (label->key[0] == '\0' || strlen(label->key) > NAME_BYTES_MAX ||
+            strlen(label->value) > NAME_BYTES_MAX)
+            return apply_refuse_field(apply, "labels",
+                                      "a label needs a key, and its key and value have at most 128 bytes");
+        if (text_same(label->key, all.label) && !environment_check_scope(apply, label, 1))
+            return false;
+    }
+    return true;
+}
+
+static void move_host(struct apply *apply, struct host *host, const struct host_labels *labels)
+{
+    struct plan_errands *errands = plan_errands_open(apply);
+    plan_host_leaves(apply, host->host_id);
+    overlay(&host->labels, &host->label_count, labels->given, labels->given_count, apply->arena);
+    host_write(apply, host);
+    plan_host_settle_all(apply, host->host_id);
+    plan_errands_close(apply, errands);
+}
+
+/* After a reset, only the host knows its labels. So it keeps its place until its next report, which the write asks for. */
+static void label_host(struct apply *apply, const void *body)
+{
+    const struct host_relabel *request = body;
+    const struct store_key key = host_labels_key(request->host_id);
+    struct host_labels self = host_labels_read(apply_reader(apply), request->host_id, apply->arena);
+    struct host host;
+    apply_attempt(apply, AUDIT_ROLLOUT, EVENT_HOST_LABELLED, "label", "host", request->host_id,
+                  request->reason);
+    if (!host_read(apply_reader(apply), request->host_id, apply->arena, &host)) {
+        apply_refuse(apply, RESULT_HOST_NOT_FOUND, "there is no host \"%s\"", request->host_id);
+        return;
+    }
+    if (self.given_count == 0)
+        self = (struct host_labels){.own = host.labels, .own_count = host.label_count};
+    self.given_count = request->reset ? 0 : self.given_count;
+    overlay(&self.given, &self.given_count, request->labels, request->label_count, apply->arena);
+    if (!check_labels(apply, request, self.given_count) || !apply_named(apply, "labelling a host"))
+        return;
+    const char *previous = plan_labels_join(host.labels, host.label_count, apply->arena),
+               *given = plan_labels_join(self.given, self.given_count, apply->arena);
+    if (given != NULL)
+        store_put_record(apply->store, &key, &record_schema, &self);
+    else
+        store_delete(apply->store, &key);
+    struct field_pair fields[] = {
+        {"labels", given != NULL ? audit_value_text(apply->arena, span_text(given)) : "none"},
+        {"previous", previous != NULL ? audit_value_text(apply->arena, span_text(previous)) : "none"}};
+    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
+    move_host(apply, &host, &self);
+    struct bytes *answer = apply_answer(apply);
+    value_map(answer, 2);
+    value_text(answer, "host_id", request->host_id);
+    value_text(
+        answer, "message",
+        given != NULL
+            ? arena_printf(apply->arena, "%s has %s, whatever its agent reports", request->host_id, given)
+            : arena_printf(apply->arena, "%s has its own labels again from its next report on",
+                           request->host_id));
+}
+
+const struct command_type host_label_command = {
+    .number = 159,
+    .name = "host.label",
+    .level = LEVEL_7,
+    .schema = &request_schema,
+    .handler = label_host,
+    .answer = &answer_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_CLUSTER,
+    .previews = PREVIEWS_HOST_LABELS,
+    .safety = COMMAND_REVERSIBLE,
+};

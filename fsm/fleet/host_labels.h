@@ -1,0 +1,28 @@
+/* Labels that an operator has given a host. They override those keys in each of its reports, and leave the others. Since level 7.
+ *
+ * They have a record of their own, so that a node can choose a host's flags without reading the host. It outlives a removal: a
+ * machine that comes back under that name must not slip into the environment that it was taken out of.
+ *
+ *   'm' "labels/" host_id    struct host_labels */
+#pragma once
+
+#include "fsm/fleet/host.h"
+
+struct host_labels {
+    struct field_pair *given;
+    size_t given_count;
+    struct field_pair *own; /* what the host had before the first of them, for the preview of a reset */
+    size_t own_count;
+};
+
+struct host_relabel { /* host.label */
+    const char *host_id, *reason;
+    struct field_pair *labels;
+    size_t label_count;
+    bool reset;
+};
+
+struct store_key host_labels_key(const char *host_id); /* "": the prefix of all */
+struct host_labels host_labels_read(struct reader reader, const char *host_id, struct arena *arena);
+/** Lays the given labels over the report's. Harmless twice. */
+void host_labels_impose(struct reader reader, struct host_report *report, struct arena *arena);

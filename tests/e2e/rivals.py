@@ -30,6 +30,7 @@ def ask(port, method, path, body=None, timeout_s=10):
 
 class Autonomy:
     workload = "flag-set"
+    environments = 1
 
     def __init__(self, stack, linked=False, api="", program="autonomyd", secure=False, election_ms=300):
         self.cluster, self.links = Cluster(3, f"election_timeout_ms: {election_ms}\n", secure=secure), []

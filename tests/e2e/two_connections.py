@@ -14,7 +14,7 @@ from typing import Any
 
 from harness import PATIENCE_S, Node, wait_for
 from real_faults import stopped
-from watchers import Hosts, NodeWatchers, Watchers, activate_switch, ask, count_requests, define_switch
+from watchers import Hosts, NodeWatchers, Watchers, activate_switch, ask, count_requests, define_switch, used_cpu_s
 
 
 def note_arrivals(clients: Watchers, marker: bytes, times: MutableSequence[float], is_over: Callable[[], bool],
@@ -97,12 +97,14 @@ class Agents(NodeWatchers):
         self.system.cluster.wait_equal()
         self.syncs.send(name)
         self.syncs.recv()
-        first = ask(self.node, "POST", "/v1/hosts/none/stops", {})
-        tags = {key: value for key, value in ask(self.node, "POST", "/v1/hosts/none/stops", {"switch_tag": first["switch_tag"]}).items()
-                if key.endswith("_tag")}
+        tags = []
+        for path in (f"/v1/hosts/h{3 * place}/stops" for place in range(self.system.environments)):
+            first = ask(self.node, "POST", path, {})
+            second = ask(self.node, "POST", path, {"switch_tag": first["switch_tag"]})
+            tags.append({key: value for key, value in second.items() if key.endswith("_tag")})
         seen = {key: first[key] for key in ("cluster_id", "generation", "index", "history")}
         for number, client in enumerate(self.sockets.values()):
-            client.sendall(self.greet(number, f"{5000 + len(self.sockets) // 2}ms", stream=True, seen=seen, **tags))
+            client.sendall(self.greet(number, f"{5000 + len(self.sockets) // 2}ms", stream=True, seen=seen, **tags[self.place(number)]))
         wait_for("all hosts to wait", lambda: sum(map(count_requests, self.system.cluster.nodes)) >= 2 * len(self.sockets))
 
     def time_switch_ms(self, name: str, frozen: Node | None = None) -> tuple[float, float]:
@@ -123,12 +125,13 @@ class Agents(NodeWatchers):
         self.prepare(name)
         time.sleep(1)  # each side starts from rest
         with stopped(frozen) if frozen else contextlib.nullcontext(), ThreadPoolExecutor() as pool:
-            began = time.monotonic()
+            began, self.cpu_s = time.monotonic(), -used_cpu_s(self.system)
             activation = pool.submit(activate)
             note_arrivals(self, name.encode(), self.times, has_arrived)
             acknowledged = activation.result()
         if not frozen:
             self.end_turn()
+        self.cpu_s += used_cpu_s(self.system)
         return (max(self.times) - began) * 1000, max(max(self.times) - acknowledged, 0) * 1000
 
     def end_turn(self) -> None:

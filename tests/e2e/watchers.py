@@ -4,6 +4,8 @@ All kinds are read by the same loop, which only looks for a marker, so that the 
 import contextlib
 import hashlib
 import json
+import os
+import pathlib
 import resource
 import select
 import socket
@@ -25,6 +27,7 @@ class Watchers:
     def __init__(self, stack, system, count):
         resource.setrlimit(resource.RLIMIT_NOFILE, 2 * resource.getrlimit(resource.RLIMIT_NOFILE)[1:])
         self.system, self.ports, self.sockets = system, list(system.pids), {}
+        self.cpu_s = 0.0  # that the servers used for the last change
         self.poller = stack.enter_context(select.epoll())
         pool = stack.enter_context(ThreadPoolExecutor(16))  # for TLS handshakes
         refreshed = time.monotonic()
@@ -66,9 +69,15 @@ class Watchers:
         time.sleep(1)  # each side starts from rest
         for fd, _ in self.poller.poll(0, len(self.sockets)):
             self.sockets[fd].recv(65536)
-        waiting, began = set(self.sockets), time.monotonic()
+        waiting, began, self.cpu_s = set(self.sockets), time.monotonic(), -used_cpu_s(self.system)
         self.read_until(self.make(name), waiting)
+        self.cpu_s += used_cpu_s(self.system)
         return (time.monotonic() - began) * 1000
+
+
+def used_cpu_s(system):
+    ticks = [pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:13] for pid in system.pids.values()]
+    return sum(int(user) + int(kernel) for user, kernel in ticks) / os.sysconf("SC_CLK_TCK")
 
 
 def resident_kb(system):
@@ -105,6 +114,10 @@ class NodeWatchers(Watchers):
         client = super().connect(port)
         return self.tls.wrap_socket(client, server_hostname="127.0.0.1") if self.tls else client
 
+    def place(self, number):
+        """The host's environment. Each of the three nodes serves all of them."""
+        return number // 3 % self.system.environments
+
 
 class Hosts(NodeWatchers):
     welcome = b"sync_after_ms"
@@ -122,8 +135,11 @@ class Hosts(NodeWatchers):
     def describe(**more):
         return {"agent_version": "0.4.0", "labels": {"region": "eu"}, "artifacts": [{"name": "web", "version": "1"}], **more}
 
+    def report(self, number, **tags):
+        return self.describe(**tags, **({"labels": {"env": f"e{self.place(number)}"}} if self.system.environments > 1 else {}))
+
     def greet(self, number, wait="0s", **tags):
-        body = json.dumps(self.describe(**tags))
+        body = json.dumps(self.report(number, **tags))
         return (f"POST /v1/hosts/h{number}/sync?wait={wait} HTTP/1.1\r\n{self.headers}User-Agent: edged/0.4.0\r\n"
                 f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}").encode()
 
@@ -139,15 +155,22 @@ class Hosts(NodeWatchers):
         self.begin_waits()
 
     def begin_waits(self):
-        tags = {"flags": "", "flags_seen": ""}
-        while "flags" in (answer := ask(self.node, "POST", "/v1/hosts/h0/sync", self.describe(**tags))):
-            tags["flags_seen" if answer["flags_killed_only"] else "flags"] = hashlib.sha256(answer["flags"].encode()).hexdigest()
+        tags = [{"flags": "", "flags_seen": ""} for _ in range(self.system.environments)]
+        for place, known in enumerate(tags):
+            while "flags" in (answer := ask(self.node, "POST", f"/v1/hosts/h{3 * place}/sync", self.report(3 * place, **known))):
+                known["flags_seen" if answer["flags_killed_only"] else "flags"] = hashlib.sha256(answer["flags"].encode()).hexdigest()
         for number, client in enumerate(self.sockets.values()):
-            client.sendall(self.greet(number, "30s", **tags))
+            client.sendall(self.greet(number, "30s", **tags[self.place(number)]))
         wait_for("all hosts to wait", lambda: sum(map(count_requests, self.system.cluster.nodes)) >= len(self.sockets))
 
     def make(self, name):
         activate_switch(self.node, name)
+        return name.encode()
+
+
+class FlagChanges(Hosts):
+    def make(self, name):
+        ask(self.node, "PUT", f"/v1/flags/{name}", {"value": False, "reason": "a race"})
         return name.encode()
 
 

@@ -57,6 +57,7 @@ FIXED = {
     "whole_situations": "sim-whole --scenario situations --seeds 1..48",  # each row three times
     "whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1",
     "whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2",
+    "whole_environments": "sim-whole --scenario environments --seeds 1..60",
 }
 # So many seeds, from one that the run's seed gives.
 DRAWN = {

@@ -13,7 +13,7 @@ from released import last_released
 from rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
 from rollout.test_downloads import MIB, download, downloading_fleet, upload
 from two_connections import Agents
-from watchers import Hosts, Streams, Watches, activate_switch, define_switch, resident_kb
+from watchers import FlagChanges, Hosts, Streams, Watches, activate_switch, ask, define_switch, resident_kb
 
 TURNS = int(os.environ.get("RACE_TURNS", "5"))
 WATCHERS = int(os.environ.get("RACE_WATCHERS", "10000"))
@@ -111,6 +111,28 @@ def test_frozen():
             frozen = {"no node": None, "follower": system.cluster.nodes[leader.number % 3], "leader": leader}[role]
             sent_ms, acknowledged_ms = agents.time_switch_ms(f"stop{next(NUMBERS):03}", frozen)
             print(f"# {role} frozen, {WATCHERS} hosts: {sent_ms:.0f} ms from the request, {acknowledged_ms:.0f} ms from its acknowledgement")
+
+
+def test_environments():
+    """The nodes' CPU time for a change that reaches all hosts, in one environment and in three with different flags."""
+    def measure_cpu_s(kind, count):
+        with contextlib.ExitStack() as stack:
+            system = Autonomy(stack, api=ROOMY, election_ms=PATIENT_MS)
+            system.environments, node = count, system.cluster.nodes[0]
+            ask(node, "PUT", "/v1/flags/own/definition", {"type": "integer", "default": 0, "safe": 0, "reason": "a race"})
+            if count > 1:
+                ask(node, "PUT", "/v1/cluster", {"environments": "env=" + ",".join(f"e{i}" for i in range(count)), "reason": "a race"})
+            for i in range(1, count):
+                ask(node, "PUT", "/v1/flags/own", {"value": i, "scope": {"env": f"e{i}"}, "reason": "a race"})
+            hosts = kind(stack, system, WATCHERS)
+            times_ms, used_s = zip(*((hosts.time_change_ms(f"stop{next(NUMBERS):03}"), hosts.cpu_s) for _ in range(TURNS)))
+            print(f"# {kind.__name__} in {count}: {statistics.median(used_s):.2f} s of CPU time; the slowest took {max(times_ms):.0f} ms")
+            return statistics.median(used_s)
+
+    for kind in FlagChanges, Agents:
+        ratio = measure_cpu_s(kind, 3) / measure_cpu_s(kind, 1)
+        print(f"# ratio: {ratio:.2f}")
+        assert ratio < 1.2
 
 
 def test_archive():

@@ -316,15 +316,23 @@ void agent_want(struct agent *self, const struct offer *offers, uint32_t count, 
     pthread_mutex_unlock(&self->changing);
 }
 
-void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count)
+void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count,
+                          const struct revision *revisions, size_t revision_count)
 {
+    struct error ignored = {0}; /* agent_want() reports it */
     pthread_mutex_lock(&self->changing);
+    for (size_t i = 0; i < revision_count; i++)
+        (void)unit_of(self, revisions[i].artifact, &ignored); /* a first offer follows */
     for (uint32_t i = 0; i < self->unit_count; i++) {
         const struct restart_order *order = NULL;
+        const struct revision *revision = NULL;
         for (uint32_t j = 0; j < count; j++)
             if (strcmp(restarts[j].name, self->names[i]) == 0)
                 order = &restarts[j].order;
-        unit_order_restart(self->units[i], order);
+        for (size_t j = 0; j < revision_count; j++)
+            if (strcmp(revisions[j].artifact, self->names[i]) == 0)
+                revision = &revisions[j];
+        unit_order_restart(self->units[i], order, revision);
     }
     pthread_mutex_unlock(&self->changing);
 }

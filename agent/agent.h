@@ -89,7 +89,8 @@ struct agent_restart {
     struct restart_order order;
 };
 /** In place of those before; agent_want() follows with the rest of the same answer. */
-void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count);
+void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count,
+                          const struct revision *revisions, size_t revision_count);
 /** The artifacts of which this host is still the canary. */
 void agent_note_canaries(struct agent *self, const char *const *names, size_t count);
 /** The artifacts whose previous version must never start again. */

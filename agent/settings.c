@@ -86,6 +86,9 @@ static const struct field fields[] = {
         .help = "folders to which links within artifacts may lead"),
     ROW(edge_settings, trusted_keys, FIELD_TEXTS, COUNT_OF(trusted_key_count), .max = EDGE_KEYS_MAX,
         .help = "who signs artifacts; with one, nothing unsigned runs"),
+    ROW(edge_settings, settings_names, FIELD_TEXTS, COUNT_OF(settings_name_count), .max = 256,
+        .help =
+            "with trusted_keys: the names, or patterns such as SHOP_*, that the cluster's settings may have"),
     ROW(edge_settings, confine, FIELD_BOOL, .help = "workers, hooks and probes don't get the agent's access"),
     ROW(edge_settings, writable, FIELD_TEXTS, COUNT_OF(writable_count), .max = 64,
         .help = "folders that all confined workers may change"),

@@ -38,6 +38,7 @@ enum command_touches {
     TOUCHES_ARTIFACT,        /* for any of its hosts; the body is its name */
     TOUCHES_HOST_ARTIFACT,   /* `artifact` on the host `host_id` */
     TOUCHES_NEW_RESTART,     /* the hosts of a struct restart_request */
+    TOUCHES_SETTINGS,        /* the scope of a struct settings_request */
     TOUCHES_ATTACHMENTS,     /* everything attached to the incident in `incident_id` */
     TOUCHES_COUNT
 };

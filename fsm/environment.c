@@ -5,8 +5,6 @@
 #include "base/shell.h"
 #include "fsm/commands.h"
 
-/* Fuzzed by: command */
-
 static struct store_key environments_key(void)
 {
     return store_key_named("environments", "");

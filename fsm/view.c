@@ -15,6 +15,7 @@
 #include "fsm/moment.h"
 #include "fsm/view_filter.h"
 #include "fsm/view_pulses.h"
+#include "fsm/view_unsealer.h"
 
 /* Fuzzed by: state */
 
@@ -26,6 +27,7 @@ struct view {
     struct error error;     /* latched */
     const struct pulses *pulses;
     struct view_filter *filter;
+    struct unsealer unsealer;
 };
 
 struct view *view_open(struct fsm *fsm)
@@ -36,6 +38,7 @@ struct view *view_open(struct fsm *fsm)
     self->error = self->moment->error;
     self->pulses = NULL;
     self->filter = NULL;
+    self->unsealer = (struct unsealer){0};
     return self;
 }
 
@@ -76,6 +79,16 @@ void view_pass_time(struct view *self, uint64_t time_ms)
 void view_set_pulses(struct view *self, const struct pulses *pulses)
 {
     self->pulses = pulses;
+}
+
+void view_set_unsealer(struct view *self, struct unsealer unsealer)
+{
+    self->unsealer = unsealer;
+}
+
+struct unsealer view_unsealer(const struct view *self)
+{
+    return self->unsealer;
 }
 
 const struct pulses *view_pulses(const struct view *self)

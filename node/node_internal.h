@@ -89,6 +89,7 @@ struct node {
     char mounted_pin[AUTHORITY_PIN_BYTES]; /* of tls.authority_key, when it was first read or last our own */
     uint32_t authority_turn;
     uint64_t authority_at_ms, authority_told_ms, led_ms;
+    uint64_t current_authority_ms; /* when it last had the one that the state names, or else began to look */
     struct http_server *http;
     struct supervisor supervisor;
 

@@ -6,11 +6,13 @@
 
 #include "base/check.h"
 #include "base/crypto/authority_folder.h"
+#include "base/crypto/sealing.h"
 #include "base/disk/disk.h"
 #include "base/disk/path.h"
 #include "base/logger.h"
 #include "base/schema/schema.h"
 #include "fsm/access/credential.h"
+#include "fsm/fleet/settings/settings.h"
 #include "node/client/canvass.h"
 #include "node/client/client.h"
 #include "node/node_internal.h"
@@ -26,6 +28,7 @@
 #define ALONE_MS     5000u  /* without a leader for so long: the others may have another authority */
 #define TELL_MS      60000u /* between two lines about an authority that nobody has */
 #define RECORD_ARENA (1u << 20)
+#define FETCH_MS     30000u /* enough to ask every member for it */
 #define PATH         "/v1/internal/authority"
 
 /* --- authorities as JSON --- */
@@ -57,6 +60,15 @@ static bool has_pin(const struct authority *authority, const uint8_t wanted[DIGE
     authority_pin(authority, pin);
     hex_encode(wanted, DIGEST_BYTES, hex);
     return strcmp(pin + strlen("sha256:"), hex) == 0;
+}
+
+static bool has_current(const struct node *self)
+{
+    static const uint8_t first[DIGEST_BYTES]; /* the state doesn't name that one */
+    struct fsm_state state;
+    state_describe(self->service.state, &state);
+    return memcmp(state.authority, first, DIGEST_BYTES) == 0 ||
+           has_pin(identity_authority(self->identity), state.authority);
 }
 
 /* --- the leader makes one --- */
@@ -166,17 +178,33 @@ static void decide(struct renewal *self)
     operation_move(operation, COMMITTING);
 }
 
+/* The secrets among services' settings stay readable. */
+static struct span hand_over_keys(const struct node *node, struct arena *arena)
+{
+    struct view *view = state_view(node->service.state);
+    const bool may_have_secrets = reader_meta(view_reader(view))->level >= LEVEL_7;
+    const struct span older_keys = settings_read_older_keys(view_reader(view), arena);
+    state_view_close(node->service.state, view);
+    return may_have_secrets && node->offered != NULL
+               ? sealing_hand_over(identity_authority(node->identity), older_keys, node->offered, arena)
+               : (struct span){0};
+}
+
 static void commit_pin(struct operation *operation)
 {
     const struct renewal *self = operation->own;
     const char *reason = json_string_value(json_object_get(operation->body, "reason"));
     uint8_t pin[DIGEST_BYTES];
     CHECK(hex_decode(self->pin + strlen("sha256:"), pin, sizeof pin), "%s is no pin", self->pin);
-    const struct authority_renew body = {.pin = span_of(pin, sizeof pin), .reason = reason};
+    struct arena arena;
+    arena_init(&arena, RECORD_ARENA);
+    const struct authority_renew body = {span_of(pin, sizeof pin), reason,
+                                         hand_over_keys(operation_room(operation), &arena)};
     const struct command_origin origin = operation_origin(operation);
     operation_hold(operation);
     change_as_leader(operation->service, OWN_COMMAND(authority_renew_command, body), &origin, on_committed,
                      operation);
+    arena_done(&arena);
 }
 
 static void note_obstacle(struct renewal *self, const struct asked *asked, const json_t *json)
@@ -260,6 +288,17 @@ enum error_code renewal_open(struct node *self, struct error *error)
     return code;
 }
 
+/* A renewal hands the keys of secrets over from the authority that holds. So the leader first gets some time to fetch that one. */
+static bool would_lose_secrets(const struct node *self)
+{
+    const struct store_key scopes = settings_scope_key("", "");
+    struct view *view = state_view(self->service.state);
+    const bool has_settings = reader_has_prefix(view_reader(view), &scopes);
+    state_view_close(self->service.state, view);
+    return has_settings && !has_current(self) &&
+           clock_now_ms(&self->service.clock) < self->current_authority_ms + FETCH_MS;
+}
+
 static void offer_authority(struct operation *operation)
 {
     struct node *node = operation_room(operation);
@@ -272,7 +311,7 @@ static void offer_authority(struct operation *operation)
     }
     if (!is_new(operation))
         return;
-    if (node->renewing && node->renewing != operation) {
+    if ((node->renewing && node->renewing != operation) || would_lose_secrets(node)) {
         operation_refuse(operation, 503, "unavailable", "another renewal is under way");
         return;
     }
@@ -426,12 +465,6 @@ static void ask(struct node *self)
     (void)!client_send(service->client, &request, &self->authority_call, &error);
 }
 
-static bool is_zero(const uint8_t digest[DIGEST_BYTES])
-{
-    static const uint8_t nothing[DIGEST_BYTES];
-    return memcmp(digest, nothing, DIGEST_BYTES) == 0;
-}
-
 /** No member gives the authority to a node that isn't one. So that takes the mounted one, if it has taken over from
  * its own or was put there while the node waits to be let in. Any other may be retired: a key names only its last predecessor. */
 static void follow_mounted(struct node *self, uint64_t now_ms)
@@ -482,8 +515,9 @@ void renewal_turn(struct node *self)
     if (service->now.leader_id != 0)
         self->led_ms = now_ms;
     state_describe(service->state, &state);
-    const bool holds =
-        is_zero(state.authority) || has_pin(identity_authority(self->identity), state.authority);
+    const bool holds = has_current(self);
+    if (holds || self->current_authority_ms == 0)
+        self->current_authority_ms = now_ms;
     if (now_ms < self->authority_at_ms)
         return;
     if (!holds && self->offered && has_pin(self->offered, state.authority)) {

@@ -217,13 +217,15 @@ static enum error_code log_start(struct node *self, struct error *error)
     uint64_t seed = 0;
     random_bytes(&seed, sizeof seed);
     snprintf(folder, sizeof folder, "%s/log", config->data_dir);
-    struct state_options state = {.data_dir = config->data_dir,
-                                  .clock = service->clock,
-                                  .on_applied = machine_applied,
-                                  .fetch = machine_fetch,
-                                  .take = machine_take,
-                                  .retire = machine_retire,
-                                  .context = self};
+    struct state_options state = {
+        .data_dir = config->data_dir,
+        .clock = service->clock,
+        .on_applied = machine_applied,
+        .fetch = machine_fetch,
+        .take = machine_take,
+        .retire = machine_retire,
+        .unsealer = {self->identity != NULL ? identity_unseal : NULL, identity_office(self->identity)},
+        .context = self};
     service->state = state_new(&state);
     struct consensus_options options = {.loop = &self->loop,
                                         .clock = service->clock,

@@ -10,6 +10,7 @@ const char *const unit_action_names[UNIT_ACTION_COUNT] = {"rest",
                                                           "look",
                                                           "write the journal",
                                                           "write the restart",
+                                                          "write the settings",
                                                           "sweep",
                                                           "fetch",
                                                           "check",
@@ -31,7 +32,8 @@ const char *const unit_interrupt_names[UNIT_INTERRUPT_COUNT] = {"stop", "unwante
 #define TO_TURN    (TO(ASKING_LEASE) | TO(INSPECTING))
 #define TO_CONFIRM (TO_ASIDE | TO(CONFIRMING) | TO(ASKING_HOLD) | TO_TURN)
 #define TO_FAIL    (TO(BEGINNING_BACK) | TO(READING_LINK) | TO(EXITED))
-#define TO_FINISH  (TO_WATCH | TO(RESTART_ENDING) | TO(EXITED))
+#define TO_FINISH  (TO_WATCH | TO(RESTART_ENDING) | TO(RESTART_RETURNING) | TO(EXITED))
+#define TO_RESTART (TO(RESTART_PREPARING) | TO(RESTART_BEGINNING))
 
 #define IF_STOP      INTERRUPT_STOP
 #define IF_UNWANTED  (IF_STOP | INTERRUPT_UNWANTED)
@@ -43,11 +45,11 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_RESTING] = {"resting", after_resting, ACTION_REST, STEP_COUNT, 0,
         TO_WATCH | TO(SWEEPING) | TO(NOTING) | TO(CLEARING) | TO(FETCHING) |
         TO(CONFIRMING) | TO(ASKING_HOLD) | TO_TURN | TO(BEGINNING) | TO_FAIL |
-        TO(LOADING_BACK) | TO(RESTART_ASKING) | TO(RESTART_BEGINNING) | TO(RESTART_LOADING) | TO(RESTART_ENDING) |
-        TO(LEAVE_LOADING)},
+        TO(LOADING_BACK) | TO(RESTART_ASKING) | TO_RESTART | TO(RESTART_LOADING) | TO(RESTART_ENDING) |
+        TO(LEAVE_LOADING) | TO(TAKING_SETTINGS)},
     [STATE_WATCHING] = {"watching", after_watching, ACTION_LOOK, STEP_RESTING, 0,
         TO(RESTING) | TO(NOTING) | TO(RECORDING) | TO(LOADING_PREVIOUS) | TO(BEGINNING_BACK) |
-        TO(LOADING_DRAINER) | TO(RESTART_LOADING) | TO(RESTART_ENDING)},
+        TO(LOADING_DRAINER) | TO(RESTART_LOADING) | TO(RESTART_RETURNING) | TO(RESTART_ENDING)},
     [STATE_NOTING] = {"noting", watch_begin, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
         TO_WATCH},
     [STATE_RECORDING] = {"recording", watch_sweep, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
@@ -64,6 +66,8 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
         TO(NOTING) | TO(WATCHING)},
     [STATE_LOADING_PREVIOUS] = {"loading previous", after_loading_previous, ACTION_LOAD, STEP_RESTING, 0,
         TO(BEGINNING_BACK) | TO(RECORDING)},
+    [STATE_TAKING_SETTINGS] = {"taking settings", after_taking_settings, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
+        TO(RESTING) | TO(AWAY)},
 
     [STATE_CLEARING] = {"clearing", offer_fetch, ACTION_SWEEP, STEP_RESTING, 0,
         TO(FETCHING) | TO_CONFIRM},
@@ -76,7 +80,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_ASKING_HOLD] = {"asking hold", after_asking_hold, ACTION_HOLD, STEP_RESTING, IF_UNWANTED,
         TO_TURN | TO_ASIDE},
     [STATE_ASKING_LEASE] = {"asking lease", after_asking_lease, ACTION_PAUSE, STEP_RESTING, IF_UNWANTED,
-        TO_TURN | TO(RESTART_BEGINNING) | TO_WATCH},
+        TO_TURN | TO_RESTART | TO_WATCH},
     [STATE_YIELDING] = {"yielding", watch_begin, ACTION_PAUSE, STEP_RESTING, 0,
         TO_WATCH},
     [STATE_INSPECTING] = {"inspecting", after_inspecting, ACTION_LOAD, STEP_RESTING, 0,
@@ -131,7 +135,9 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
         TO(REFUSING) | TO(EXITED)},
 
     [STATE_RESTART_ASKING] = {"restart asking", after_restart_asking, ACTION_HOLD, STEP_RESTING, IF_UNWANTED,
-        TO_WATCH | TO(ASKING_LEASE) | TO(RESTART_BEGINNING)},
+        TO_WATCH | TO(ASKING_LEASE) | TO_RESTART},
+    [STATE_RESTART_PREPARING] = {"restart preparing", after_restart_preparing, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
+        TO(RESTART_BEGINNING) | TO(RESTART_ENDING)},
     [STATE_RESTART_BEGINNING] = {"restart beginning", after_restart_beginning, ACTION_WRITE_RESTART, STEP_RESTING, 0,
         TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_RESTART_LOADING] = {"restart loading", after_restart_loading, ACTION_LOAD, STEP_RESTING, 0,
@@ -141,9 +147,13 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_RESTART_DRAINING] = {"restart draining", after_restart_draining, ACTION_HOOK, STEP_RESTING, IF_OVERRULED,
         TO(RESTART_STOPPING) | TO_FINISH},
     [STATE_RESTART_STOPPING] = {"restart stopping", after_restart_stopping, ACTION_STOP, STEP_RESTING, 0,
-        TO(RESTART_STARTING) | TO_FINISH},
+        TO(RESTART_SWAPPING) | TO(RESTART_STARTING) | TO_FINISH},
+    [STATE_RESTART_SWAPPING] = {"restart swapping", after_restart_swapping, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
+        TO(RESTART_STARTING)},
     [STATE_RESTART_STARTING] = {"restart starting", after_restart_starting, ACTION_START, STEP_RESTING, IF_OVERRULED,
         TO(RESTART_STARTING) | TO_FINISH},
+    [STATE_RESTART_RETURNING] = {"restart returning", after_restart_returning, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
+        TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_RESTART_ENDING] = {"restart ending", after_restart_ending, ACTION_WRITE_RESTART, STEP_RESTING, 0,
         TO_WATCH},
 
@@ -158,7 +168,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_LEAVE_STOPPING] = {"leave stopping", after_leave_stopping, ACTION_STOP, STEP_RESTING, 0,
         TO(AWAY)},
     [STATE_AWAY] = {"away", after_away, ACTION_REST, STEP_RESTING, 0,
-        TO(AWAY) | TO(LEAVE_LOADING) | TO(REJOINING) | TO(RESTING) | TO(EXITED)},
+        TO(AWAY) | TO(LEAVE_LOADING) | TO(REJOINING) | TO(RESTING) | TO(TAKING_SETTINGS) | TO(EXITED)},
     [STATE_REJOINING] = {"rejoining", after_rejoining, ACTION_LOOK, STEP_RESTING, 0,
         TO_WATCH | TO(REJOINING)},
 
@@ -255,7 +265,7 @@ bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishe
     const struct offer *first = wishes_first(wishes);
     if (wishes->leave != LEAVE_NONE || self->state == STATE_AWAY)
         return wishes->is_stopping || self->report.absence == ABSENCE_NONE;
-    return wishes->is_stopping ||
+    return wishes->is_stopping || revision_is_wished(self, wishes) ||
            (first && !report_is_waiting(&self->report, first) && !core_awaits_next_answer(self, wishes));
 }
 
@@ -343,6 +353,7 @@ void unit_core_start(struct unit_core *self, const char *name)
 {
     SET_TEXT(self->report.name, "%s", name);
     self->report.restart = self->restart.record;
+    revision_note_report(self);
     self->needs_sweep = true; /* the last agent may have been killed */
     unit_note_journal(self, UNIT_RESTING);
 }
@@ -354,6 +365,8 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
     CHECK(before != STATE_EXITED, "a step after the last one");
     if (from->action == ACTION_WRITE_JOURNAL)
         self->is_recorded = !has_failed(event);
+    if (from->action == ACTION_WRITE_SETTINGS && has_failed(event))
+        self->revisions = event->revisions;
     if (from->action == ACTION_LOAD || from->action == ACTION_CLAIM) {
         self->loaded = event->loaded;
         self->other = event->other;
@@ -366,6 +379,8 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
     self->journal.was_serving &= !event->wishes->offer.is_final; /* also if that comes during the switch */
     self->state = from->take_result(self, event);
     self->interrupts = 0;
+    if (unit_states[self->state].action != ACTION_WRITE_SETTINGS) /* else they are yet to be written */
+        revision_note_report(self);
     if (self->state != before) {
         self->start_began_ms = 0;
         self->answered = 0;

@@ -34,6 +34,7 @@ enum unit_state {
     STATE_LOADING_DRAINER,
     STATE_UNDRAINING,
     STATE_LOADING_PREVIOUS,
+    STATE_TAKING_SETTINGS,
     /* An offer, up to its switch: */
     STATE_CLEARING,
     STATE_FETCHING,
@@ -70,12 +71,15 @@ enum unit_state {
     STATE_STALLED_REFUSING,
     /* A restart of the worker: */
     STATE_RESTART_ASKING,
+    STATE_RESTART_PREPARING,
     STATE_RESTART_BEGINNING,
     STATE_RESTART_LOADING,
     STATE_RESTART_NOTING_DRAIN,
     STATE_RESTART_DRAINING,
     STATE_RESTART_STOPPING,
+    STATE_RESTART_SWAPPING,
     STATE_RESTART_STARTING,
+    STATE_RESTART_RETURNING,
     STATE_RESTART_ENDING,
     /* Maintenance, or the machine's shutdown: */
     STATE_LEAVE_LOADING,
@@ -96,7 +100,8 @@ enum unit_action_kind {
     ACTION_LOOK, /* at the version in use; starts its keeper if that is gone, unless the journal owes an `apply` -> look, loaded */
     ACTION_WRITE_JOURNAL, /* -> may_be_switching */
     ACTION_WRITE_RESTART,
-    ACTION_SWEEP, /* removes versions that the journal doesn't name, and downloads */
+    ACTION_WRITE_SETTINGS, /* the core's `revisions`, and the values of one that a node has given -> revisions */
+    ACTION_SWEEP,          /* removes versions that the journal doesn't name, and downloads */
     ACTION_FETCH, /* verifies, downloads and unpacks `release`, unless it is on disk -> release, failure */
     ACTION_CHECK, /* its links, its `check`, and a canary's `compare`; ERROR_CONFLICT: `check` didn't pass -> output */
     ACTION_HOLD, /* runs `command`; ERROR_BUSY: it says so, and why */
@@ -170,7 +175,8 @@ struct unit_event {
     struct version_traits loaded, other;
     struct unit_look look;
     struct probe_result probe;
-    bool has_keeper;       /* of any version */
+    struct revisions revisions; /* after a failed write: as they are on disk */
+    bool has_keeper;            /* of any version */
     bool may_have_backup;  /* one of the two versions, or one that is kept, may back up or can't be read */
     bool may_be_switching; /* after a failed write: the journal on disk says so, or can't be read */
 };
@@ -181,6 +187,7 @@ struct unit_core {
     struct journal journal;
     bool is_recorded; /* the journal is on disk as it is here */
     struct restart restart;
+    struct revisions revisions;
 
     struct unit_report report;
     bool has_news; /* the control plane should hear the report; the driver clears this */
@@ -197,15 +204,16 @@ struct unit_core {
     struct stuck_reader stuck_reader;
     struct version_traits loaded, other;
     struct error_watch errors;
-    uint64_t cluster_level;  /* as in the wishes */
-    bool may_have_backup;    /* as of the last load */
-    bool has_no_way_back;    /* a node has said so during this trial */
-    bool was_applied;        /* the failed switch got as far as the worker */
-    pid_t answered;          /* the starting worker that has passed its probe */
-    uint64_t start_began_ms; /* 0: the keeper is yet to be started */
-    uint64_t up_ms;          /* when the version in use came up; 0: before the agent's start */
-    uint64_t apply_at_ms;    /* when an owed `apply` may run again */
-    uint64_t undrain_at_ms;  /* likewise */
+    uint64_t cluster_level;   /* as in the wishes */
+    uint64_t revision_answer; /* of the last wish for a revision that was tried */
+    bool may_have_backup;     /* as of the last load */
+    bool has_no_way_back;     /* a node has said so during this trial */
+    bool was_applied;         /* the failed switch got as far as the worker */
+    pid_t answered;           /* the starting worker that has passed its probe */
+    uint64_t start_began_ms;  /* 0: the keeper is yet to be started */
+    uint64_t up_ms;           /* when the version in use came up; 0: before the agent's start */
+    uint64_t apply_at_ms;     /* when an owed `apply` may run again */
+    uint64_t undrain_at_ms;   /* likewise */
     bool undrain_has_failed;
     bool drain_must_pass;          /* of the restart, or of leaving */
     uint64_t absence_ms;           /* when the report's `absence` was last set */

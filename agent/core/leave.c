@@ -138,6 +138,8 @@ enum unit_state after_away(struct unit_core *self, const struct unit_event *even
     const bool is_out = self->report.absence == ABSENCE_OUT;
     if (wishes->is_stopping)
         return STATE_EXITED;
+    if (is_out && revision_take_wish(self, wishes))
+        return STATE_TAKING_SETTINGS;
     if (wishes->leave != LEAVE_NONE && is_out)
         self->absence_ms = event->now_ms;
     if (wishes->leave != LEAVE_NONE) { /* after a failure, the cluster ends the maintenance */

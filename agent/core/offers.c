@@ -228,6 +228,10 @@ enum unit_state after_inspecting(struct unit_core *self, const struct unit_event
                  self->journal.now.version, event->error.message);
         return refuse_offer(self, FAILURE_VERIFICATION, reason, "");
     }
+    if (!self->journal.now.version[0] && self->report.revision_fault[0] && !self->offer.remove) {
+        SET_TEXT(reason, "it would start without its settings: %s", self->report.revision_fault);
+        return refuse_offer(self, FAILURE_VERIFICATION, reason, "");
+    }
     if (self->offer.remove && is_rollback(self) && self->journal.kept[1].version[0]) {
         SET_TEXT(reason, "a rollback doesn't uninstall it, because this host ran %s before",
                  self->journal.kept[1].version);

@@ -76,6 +76,9 @@ struct unit_report {
     struct hold_report hold;
     char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
     struct restart_record restart;                        /* the newest that the control plane has ordered */
+    char revision[REVISION_ID_BYTES];          /* of the settings that the next worker gets; "": none */
+    char revision_fault[REVISION_FAULT_BYTES]; /* why it couldn't take the one that a node gives */
+    bool is_behind;                            /* its worker has started with another one */
     struct release kept[JOURNAL_KEPT_MAX];
     struct answer_diff comparison; /* of `now`, while the host is its canary; the driver fills it */
     /* The version that the last stop went back from, and its last lines; the driver fills them, too. */

@@ -28,7 +28,45 @@ static enum unit_state end_order(struct unit_core *self, enum restart_step step,
     struct restart_record *record = &self->restart.record;
     record->step = step;
     SET_TEXT(record->detail, "%s", detail);
+    utf8_mend(record->detail);
     return STATE_RESTART_ENDING;
+}
+
+/** New settings are first taken back. */
+static enum unit_state fail_turn(struct unit_core *self, const char *detail)
+{
+    return revision_return(self, detail) ? STATE_RESTART_RETURNING : end_order(self, RESTART_FAILED, detail);
+}
+
+static bool is_returning(const struct unit_core *self)
+{
+    return revision_is_on_trial(self) && self->revisions.failure[0];
+}
+
+/** @param trouble  of the return; NULL: none */
+static enum unit_state end_return(struct unit_core *self, const char *trouble)
+{
+    char detail[DETAIL_BYTES + RESTART_DETAIL_BYTES];
+    SET_TEXT(detail, "%s%s",
+             trouble != NULL ? "it doesn't run with its earlier settings either. With the new ones, " : "",
+             self->revisions.failure);
+    if (trouble != NULL)
+        log_error("unit", "the return has failed too", "artifact=%s why=\"%s\"", self->report.name, trouble);
+    return end_order(self, RESTART_FAILED, detail);
+}
+
+/** A worker of another version that serves isn't stopped without a lease. It gets the earlier settings at its next start. */
+enum unit_state after_restart_returning(struct unit_core *self, const struct unit_event *event)
+{
+    char detail[ERROR_MESSAGE_BYTES + 64];
+    SET_TEXT(detail, "it has failed with the new settings, and can't take them back: %s",
+             event->error.message);
+    if (!is_returning(self))
+        return end_order(self, RESTART_FAILED, detail);
+    const bool has_other_version = strcmp(self->restart.record.sha256, self->journal.now.sha256) != 0;
+    return has_other_version && self->report.well && self->report.failing == FAILS_FEW
+               ? end_return(self, NULL)
+               : restart_begin(self, event);
 }
 
 /** An end that the disk doesn't take is found again after a crash: the worker is watched once more. */
@@ -66,8 +104,9 @@ static enum unit_state follow_hold(struct unit_core *self, const struct unit_eve
 
 enum unit_state restart_take_turn(struct unit_core *self)
 {
+    const bool has_settings = revision_plan_turn(self);
     take_order(self);
-    return STATE_RESTART_BEGINNING;
+    return has_settings ? STATE_RESTART_PREPARING : STATE_RESTART_BEGINNING;
 }
 
 enum unit_state restart_follow(struct unit_core *self, const struct unit_event *event)
@@ -79,6 +118,8 @@ enum unit_state restart_follow(struct unit_core *self, const struct unit_event *
         take_order(self);
         return end_order(self, RESTART_SKIPPED, "it has no worker");
     }
+    if (self->restart.asked.is_urgent)
+        return follow_hold(self, event, HOLD_IS_OVER);
     if (!self->journal.on_trial)
         return follow_hold(self, event, hold_judge(self, event));
     (void)hold_wait(self, HOLD_TRIAL, "its version is new, and has yet to run for limits.crash_seconds",
@@ -91,13 +132,22 @@ enum unit_state after_restart_asking(struct unit_core *self, const struct unit_e
     return follow_hold(self, event, hold_take_answer(self, event));
 }
 
-enum unit_state after_restart_beginning(struct unit_core *self, const struct unit_event *event)
+static enum unit_state fail_untouched(struct unit_core *self, const struct unit_event *event)
 {
     char reason[RESTART_DETAIL_BYTES];
-    if (has_failed(event)) {
-        SET_TEXT(reason, "nothing was touched: %s", event->error.message);
-        return end_order(self, RESTART_FAILED, reason);
-    }
+    SET_TEXT(reason, "nothing was touched: %s", event->error.message);
+    return end_order(self, RESTART_FAILED, reason);
+}
+
+enum unit_state after_restart_preparing(struct unit_core *self, const struct unit_event *event)
+{
+    return has_failed(event) ? fail_untouched(self, event) : STATE_RESTART_BEGINNING;
+}
+
+enum unit_state after_restart_beginning(struct unit_core *self, const struct unit_event *event)
+{
+    if (has_failed(event))
+        return fail_untouched(self, event);
     log_info("unit", "a restart begins", "artifact=%s restart=%s", self->report.name,
              self->restart.record.order.id);
     self->report.restart = self->restart.record;
@@ -128,7 +178,12 @@ static enum unit_state finish_restart(struct unit_core *self, const struct unit_
     if (!restart_is_open(&self->restart.record)) /* it was a stuck reader, whose health tells the result */
         return watch_begin(self, event);
     self->restart.watched_ms = event->now_ms;
-    return reason ? end_order(self, RESTART_FAILED, detail) : watch_begin(self, event);
+    if (is_returning(self))
+        return end_return(self, reason);
+    if (reason == NULL && revision_is_on_trial(self) && self->revisions.is_pending)
+        return end_order(self, RESTART_FAILED,
+                         "the new settings can't be written, so it has kept the old ones");
+    return reason ? fail_turn(self, detail) : watch_begin(self, event);
 }
 
 /** A worker that couldn't be started again isn't stopped. */
@@ -140,7 +195,7 @@ enum unit_state after_restart_loading(struct unit_core *self, const struct unit_
         SET_TEXT(reason, "%s %s has no worker", report->name, self->journal.now.version);
         return finish_restart(self, event, has_failed(event) ? event->error.message : reason);
     }
-    self->drain_must_pass = report->well && !self->is_offer_dealt;
+    self->drain_must_pass = report->well && !self->is_offer_dealt && !is_returning(self);
     undrain_forget_failures(self);
     report->well = false;
     report->worker = (struct keeper_status){0};
@@ -171,6 +226,15 @@ enum unit_state after_restart_stopping(struct unit_core *self, const struct unit
         return finish_restart(self, event, event->error.message);
     log_info("unit", "the worker is restarted", "artifact=%s version=%s", self->report.name,
              self->journal.now.version);
+    return revision_swap(self) ? STATE_RESTART_SWAPPING : STATE_RESTART_STARTING;
+}
+
+/** The worker starts with what is on disk. */
+enum unit_state after_restart_swapping(struct unit_core *self, const struct unit_event *event)
+{
+    if (has_failed(event))
+        log_error("unit", "settings can't be written", "artifact=%s why=\"%s\"", self->report.name,
+                  event->error.message);
     return STATE_RESTART_STARTING;
 }
 
@@ -195,7 +259,15 @@ static enum unit_state fail_order(struct unit_core *self, const struct unit_even
              self->restart.record.order.healthy_seconds, has_exited ? "it ended with " : "",
              has_exited ? report->worker.last : report->why);
     report_describe(detail, reason, event->output);
-    return end_order(self, RESTART_FAILED, detail);
+    return fail_turn(self, detail);
+}
+
+static enum unit_state fail_for_errors(struct unit_core *self)
+{
+    char detail[RESTART_DETAIL_BYTES];
+    SET_TEXT(detail, "its new worker failed %" PRIu64 " of %" PRIu64 " requests",
+             self->report.sample.counted.errors, self->report.sample.counted.requests);
+    return fail_turn(self, detail);
 }
 
 static enum unit_state watch_reader(struct unit_core *self, const struct unit_event *event)
@@ -216,9 +288,15 @@ enum unit_state restart_watch(struct unit_core *self, const struct unit_event *e
         return STATE_RESTING;
     if (!restart_is_open(record))
         return watch_reader(self, event);
+    if (is_returning(self)) /* the last agent didn't finish that, or the cluster has withdrawn the change */
+        return report->worker.started_ms != 0 &&
+                       !revisions_are_same(report->worker.revision, self->revisions.current)
+                   ? restart_begin(self, event)
+                   : end_return(self, NULL);
     if (strcmp(record->sha256, self->journal.now.sha256) != 0)
-        return end_order(self, RESTART_FAILED,
-                         "it got another version before its worker had run well for long enough");
+        return fail_turn(self, "it got another version before its worker had run well for long enough");
+    if (revision_is_on_trial(self) && self->revisions.is_pending)
+        return restart_begin(self, event);
     if (restart->watched_ms == 0 && record->worker_ms != 0 && record->worker_ms == report->worker.started_ms)
         return restart_begin(self, event); /* the last agent didn't get that far */
     if (restart->watched_ms == 0)
@@ -229,6 +307,8 @@ enum unit_state restart_watch(struct unit_core *self, const struct unit_event *e
         restart->well_ms != 0 || event->now_ms > restart->watched_ms + self->loaded.start_ms;
     if (report->worker.exits > 0 || (must_be_well && !report->well))
         return fail_order(self, event);
+    if (revision_causes_errors(self))
+        return fail_for_errors(self);
     const bool awaits_rate = record->order.awaits_rate && event->now_ms < restart->well_ms + RATE_MAX_MS &&
                              report->sample.counted.requests < ERROR_WATCH_REQUESTS_MIN;
     if (restart->well_ms != 0 && report->lease == 0 && !awaits_rate &&

@@ -11,6 +11,7 @@
 
 #include "agent/core/lease.h"
 #include "agent/install/journal.h"
+#include "base/revision.h"
 
 #define RESTART_DETAIL_BYTES 401u
 
@@ -23,6 +24,9 @@ struct restart_order {
     /* Never on disk: */
     struct lease_terms lease;
     bool awaits_rate; /* a worker that had requests is watched until the new one has an error rate */
+    char revision
+        [REVISION_ID_BYTES]; /* of the settings that the new worker gets (revisions.h); "": those that it has */
+    bool is_urgent;          /* it takes settings back, and waits for nothing but its lease */
 };
 
 /** The newest one that was begun, as it is on disk. */

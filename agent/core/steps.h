@@ -127,10 +127,27 @@ bool return_settle_debt(struct unit_core *self, const struct unit_event *event);
 
 step_fn restart_follow, restart_begin, restart_watch, after_restart_asking, after_restart_beginning,
     after_restart_loading, after_restart_noting_drain, after_restart_draining, after_restart_stopping,
-    after_restart_starting, after_restart_ending;
+    after_restart_starting, after_restart_ending, after_restart_preparing, after_restart_swapping,
+    after_restart_returning;
 enum unit_state restart_take_turn(struct unit_core *self);
 bool restart_is_ordered(const struct unit_core *self, const struct unit_wishes *wishes);
 bool restart_is_open(const struct restart_record *record);
+
+/* --- revisions.c --- */
+
+step_fn after_taking_settings;
+bool revision_is_wished(const struct unit_core *self, const struct unit_wishes *wishes);
+/** Does the open restart carry settings? */
+bool revision_is_on_trial(const struct unit_core *self);
+/** Does the worker on trial fail too many requests? */
+bool revision_causes_errors(const struct unit_core *self);
+void revision_note_report(struct unit_core *self);
+/* These four return whether they have changed `revisions`, which the caller then writes. */
+bool revision_take_wish(struct unit_core *self, const struct unit_wishes *wishes);
+/** For the order in `asked`, before it replaces the record. */
+bool revision_plan_turn(struct unit_core *self);
+bool revision_swap(struct unit_core *self);
+bool revision_return(struct unit_core *self, const char *failure);
 
 /* --- leave.c --- */
 

@@ -13,6 +13,8 @@ enum unit_state after_resting(struct unit_core *self, const struct unit_event *e
         return STATE_EXITED;
     if (self->journal.step != STEP_RESTING) /* as the last agent has left it */
         return self->journal.step == STEP_SWITCHING ? switch_resume(self, event) : return_resume(self, event);
+    if (revision_take_wish(self, wishes))
+        return STATE_TAKING_SETTINGS;
     if (wishes->leave != LEAVE_NONE || self->report.absence == ABSENCE_OUT)
         return leave_follow(self, event);
     if (!self->report.was_looked_at || core_awaits_next_answer(self, wishes))

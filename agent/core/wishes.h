@@ -2,6 +2,7 @@
 #pragma once
 
 #include "agent/core/restart.h"
+#include "agent/core/revisions.h"
 #include "agent/install/journal.h"
 #include "base/disk/path.h"
 #include "base/maintenance.h"
@@ -51,6 +52,7 @@ struct unit_wishes {
     struct offer command; /* from this host; it comes first */
     struct offer offer;   /* from the control plane */
     struct restart_order restart;
+    struct revision_wish revision;
     enum leave_wish leave;                        /* it comes before all of these */
     char aborted[ARTIFACT_VERSION_BYTES_MAX + 1]; /* see offer.aborts; "": none */
     bool is_held;                                 /* the node can't confirm that the offer still stands */

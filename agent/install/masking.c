@@ -5,6 +5,7 @@
 
 #include "agent/install/unit_internal.h"
 #include "agent/worker/mask.h"
+#include "agent/worker/revision_files.h"
 #include "base/output.h"
 
 #define MASKING_MEMORY (128u * ARTIFACT_MEMORY) /* for two files of the shortest possible lines */
@@ -15,12 +16,31 @@ struct secrets {
     struct arena arena;
     struct variable *variables;
     const char *gap; /* why they aren't all known; NULL: they are */
+    bool lacks_settings;
 };
+
+static void add_revision(struct secrets *self, const char *id)
+{
+    struct revision revision;
+    struct error error = {0};
+    if (revision_files_read(self->folder, id, &self->arena, &revision, &error) != ERROR_OK)
+        self->lacks_settings = true;
+    for (const struct setting *one = revision.values; one < revision.values + revision.count; one++) {
+        struct variable *variable = arena_new(&self->arena, sizeof *variable);
+        *variable = (struct variable){one->name, one->value, self->variables};
+        self->variables = one->is_secret ? variable : self->variables;
+    }
+}
 
 static void secrets_init(struct secrets *self, const char *folder)
 {
+    struct revisions state;
+    struct error error = {0};
     *self = (struct secrets){.folder = folder};
     arena_init(&self->arena, MASKING_MEMORY);
+    self->lacks_settings = revision_files_read_state(folder, &state, &error) != ERROR_OK;
+    add_revision(self, state.current);
+    add_revision(self, state.previous);
 }
 
 static void add_file(struct secrets *self, const char *path)
@@ -65,7 +85,9 @@ static const char *add_version(struct secrets *self, const char *sha256)
 /** Frees the secrets. */
 static void mask_or_withhold(struct secrets *self, char *text, size_t bytes)
 {
-    if (self->gap == NULL) {
+    if (self->lacks_settings) {
+        (void)text_print(text, bytes, "(withheld: its settings can't be read, so secrets can't be masked)");
+    } else if (self->gap == NULL) {
         mask_secrets(text, bytes, self->variables);
     } else {
         (void)text_print(text, bytes,

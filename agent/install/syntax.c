@@ -2,7 +2,7 @@
 #include <sys/stat.h>
 
 #include "agent/install/unit_internal.h"
-#include "agent/worker/environment_file.h"
+#include "base/archive/environment_file.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
 

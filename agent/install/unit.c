@@ -180,6 +180,7 @@ static action_fn *const actions[UNIT_ACTION_COUNT] = {
     [ACTION_LOOK] = look_at_version,
     [ACTION_WRITE_JOURNAL] = write_journal,
     [ACTION_WRITE_RESTART] = restart_file_write,
+    [ACTION_WRITE_SETTINGS] = revision_write,
     [ACTION_SWEEP] = prepare_sweep,
     [ACTION_FETCH] = prepare_fetch,
     [ACTION_CHECK] = check_version,
@@ -354,6 +355,8 @@ enum error_code unit_open(const struct unit_owner *owner, const char *name, stru
     pthread_cond_init(&self->wake, NULL);
     self->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     restart_file_read(self);
+    bytes_init(&self->given, 0);
+    revision_recall(self);
     unit_core_start(&self->core, name);
     unit_publish(self);
     const int failed = pthread_create(&self->thread, NULL, run, self);
@@ -382,6 +385,7 @@ void unit_free(struct unit *self)
     pthread_cond_destroy(&self->wake);
     pthread_mutex_destroy(&self->lock);
     compare_forget(self);
+    bytes_forget(&self->given);
     arena_done(&self->arena);
     free(self);
 }
@@ -430,9 +434,10 @@ void unit_want(struct unit *self, const struct offer *offer, bool held, uint64_t
     pthread_mutex_unlock(&self->lock);
 }
 
-void unit_order_restart(struct unit *self, const struct restart_order *order)
+void unit_order_restart(struct unit *self, const struct restart_order *order, const struct revision *revision)
 {
     pthread_mutex_lock(&self->lock);
+    revision_keep_given(self, revision);
     self->wishes.restart = order ? *order : (struct restart_order){0};
     pthread_mutex_unlock(&self->lock);
 }

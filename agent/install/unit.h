@@ -9,7 +9,7 @@
  *   worker/, check/   see keeper.h           journal  see journal.h
  *   SHA256.part       a download             data/    the worker's own; never touched
  *   archives/SHA256   what it came from      seals/SHA256  what its files were
- *   restart           see restart.h
+ *   restart           see restart.h          settings/  see revision_files.h
  *
  * Threads: the functions here may be called from any; they wait for no disk and no worker, but for unit_open(),
  * unit_join(), unit_is_unused(), unit_forget() and unit_take_room(). */
@@ -63,8 +63,10 @@ void unit_forget(struct unit *self);
 /** What the control plane wants from now on; NULL: nothing new. The same offer again changes nothing.
  * @param held  nothing new may be activated now: without an offer, what is on its way is prepared and waits */
 void unit_want(struct unit *self, const struct offer *offer, bool held, uint64_t cluster_level);
-/** The restart that the control plane wants, with the answer that unit_want() gets next; NULL: none. An offer comes first. */
-void unit_order_restart(struct unit *self, const struct restart_order *order);
+/** The restart that the control plane wants, with the answer that unit_want() gets next; NULL: none. An offer comes first.
+ * @param revision  the settings that it gives, for that restart or for the next start; NULL: none */
+void unit_order_restart(struct unit *self, const struct restart_order *order,
+                        const struct revision *revision);
 /** Whether this host is the canary of a release, by the answer that unit_want() gets next. */
 void unit_note_canary(struct unit *self, bool is_canary);
 void unit_bar_way_back(struct unit *self, bool is_barred);

@@ -29,6 +29,7 @@ struct unit {
     pthread_mutex_t lock; /* of these: */
     pthread_cond_t wake;
     struct unit_wishes wishes;
+    struct bytes given;        /* the last revision from a node, packed */
     struct unit_report report; /* a copy of the core's */
     uint32_t repairs_asked, repairs_done;
     enum room room_asked;   /* by unit_ask_room(); unit_take_room() waits until it is ROOM_NONE again */
@@ -110,6 +111,10 @@ action_fn look_at_start, look_at_version;
 
 /* --- the others --- */
 
+action_fn revision_write;
+void revision_recall(struct unit *self);
+/** The lock is held. @param revision  NULL: the node has none to give */
+void revision_keep_given(struct unit *self, const struct revision *revision);
 action_fn restart_file_write;
 void restart_file_read(struct unit *self);
 /** Rebuilds the journal from what is there: what runs, or else what `current` leads to, and all versions on disk. What

@@ -99,6 +99,16 @@ static void add_waits_and_restart(json_t *artifact, const struct unit_report *re
                            restart_step_names[restart->step], "detail", restart->detail));
 }
 
+static void add_settings(json_t *artifact, const struct unit_report *report)
+{
+    if (report->revision[0])
+        json_put(artifact, "revision", json_string(report->revision));
+    if (report->is_behind)
+        json_put(artifact, "is_behind", json_true());
+    if (report->revision_fault[0])
+        json_put(artifact, "revision_fault", json_string(report->revision_fault));
+}
+
 static void add_names(json_t *artifact, const char *member, const struct unit_report *report)
 {
     json_t *names = json_array();
@@ -188,6 +198,8 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
     if (node_level >= LEVEL_3)
         add_waits_and_restart(artifact, report);
     add_neighbours(artifact, report, node_level);
+    if (node_level >= LEVEL_7)
+        add_settings(artifact, report);
     if (node_level >= LEVEL_5 && report->files && report->well && report->sample.is_reversible)
         json_put(artifact, "is_reversible", json_true());
     if (node_level >= LEVEL_5)

@@ -14,7 +14,7 @@
 /* Fuzzed by: edge */
 
 #define AFTER_MS_MAX      3600000u
-#define ELEMENT_BYTES_MAX (64u * 1024u) /* an offer or an order */
+#define ELEMENT_BYTES_MAX (256u * 1024u) /* an offer, an order or a revision */
 
 /* --- the answer --- */
 
@@ -27,9 +27,9 @@ struct offer_record {
     struct lease_terms lease;
 };
 struct restart_order_record {
-    const char *restart_id, *name;
+    const char *restart_id, *name, *revision;
     uint64_t healthy_seconds;
-    bool awaits_rate;
+    bool awaits_rate, at_once;
     struct lease_terms lease;
 };
 struct relay_order_record {
@@ -48,6 +48,8 @@ struct answer_record {
     size_t offer_count;
     struct restart_order_record *restarts;
     size_t restart_count;
+    struct revision *settings;
+    size_t settings_count;
     uint64_t node_level, level;
     struct relay_order_record *relay_orders;
     size_t relay_order_count;
@@ -97,6 +99,8 @@ static const struct field restart_fields[] = {
     ROW(restart_order_record, name, FIELD_NAME, .required = true),
     ROW(restart_order_record, healthy_seconds, FIELD_U64, .max = UINT32_MAX),
     ROW(restart_order_record, awaits_rate, FIELD_BOOL),
+    ROW(restart_order_record, revision, FIELD_NAME, .max = REVISION_ID_BYTES - 1),
+    ROW(restart_order_record, at_once, FIELD_BOOL),
     ROW_AS(restart_order_record, lease.is_needed, "needs_lease", FIELD_BOOL),
     ROW_AS(restart_order_record, lease.granted, "lease", FIELD_U64),
 };
@@ -136,6 +140,8 @@ static const struct field answer_fields[] = {
     ROW(answer_record, flags_killed_only, FIELD_BOOL),
     ROW(answer_record, restarts, FIELD_LIST, .schema = &restart_schema,
         .count_offset = offsetof(struct answer_record, restart_count), .max = OFFERS_MAX),
+    ROW(answer_record, settings, FIELD_LIST, .schema = &revision_schema,
+        .count_offset = offsetof(struct answer_record, settings_count), .max = OFFERS_MAX),
     ROW(answer_record, node_level, FIELD_U64),
     ROW(answer_record, level, FIELD_U64),
     ROW(answer_record, stale, FIELD_BOOL),
@@ -178,6 +184,7 @@ static void leave_readable(json_t *list, const struct field *field, struct error
         struct offer_record offer;
         struct restart_order_record restart;
         struct relay_order_record order;
+        struct revision revision;
     } record;
     for (size_t i = json_array_size(list); i-- > 0;) {
         json_t *element = json_array_get(list, i);
@@ -209,7 +216,8 @@ static void leave_known(json_t *json, const struct schema *schema, struct error 
         const struct field *field = schema_field(schema, key);
         if (!field)
             (void)json_object_del(json, key);
-        else if (field->type == FIELD_LIST)
+        else if (field->type == FIELD_LIST &&
+                 field->schema != &setting_schema) /* a revision is whole, or left out */
             leave_readable(value, field, unread);
         else if (field->type == FIELD_STRUCT)
             leave_known(value, field->schema, unread);
@@ -252,6 +260,8 @@ static void offer_of(const struct offer_record *record, struct offer *out)
 
 static void take_restarts(const struct answer_record *record, struct sync_answer *out)
 {
+    out->revisions = record->settings;
+    out->revision_count = record->hold ? 0 : record->settings_count;
     out->restart_count = record->hold ? 0 : (uint32_t)record->restart_count;
     for (uint32_t i = 0; i < out->restart_count; i++) {
         COPY(out->restarts[i].name, record->restarts[i].name);
@@ -259,6 +269,8 @@ static void take_restarts(const struct answer_record *record, struct sync_answer
         out->restarts[i].order.healthy_seconds = record->restarts[i].healthy_seconds;
         out->restarts[i].order.awaits_rate = record->restarts[i].awaits_rate;
         out->restarts[i].order.lease = record->restarts[i].lease;
+        out->restarts[i].order.is_urgent = record->restarts[i].at_once;
+        COPY(out->restarts[i].order.revision, record->restarts[i].revision);
     }
 }
 

@@ -39,6 +39,8 @@ struct sync_answer {
     uint32_t offer_count;
     struct agent_restart restarts[OFFERS_MAX];
     uint32_t restart_count;
+    const struct revision *revisions; /* of settings */
+    size_t revision_count;
     enum maintenance_order maintenance;
     const char **canary_of, **no_way_back; /* names of artifacts */
     size_t canary_count, no_way_back_count;

@@ -17,15 +17,16 @@
 
 #include "agent/confine/confine.h"
 #include "agent/worker/after_stop.h"
-#include "agent/worker/environment_file.h"
 #include "agent/worker/group_limits.h"
 #include "agent/worker/keeper_answers.h"
 #include "agent/worker/keeper_log.h"
 #include "agent/worker/keeper_probe.h"
 #include "agent/worker/processes.h"
+#include "agent/worker/revision_files.h"
 #include "agent/worker/sockets.h"
 #include "agent/worker/temporary.h"
 #include "base/archive/artifact.h"
+#include "base/archive/environment_file.h"
 #include "base/archive/programs.h"
 #include "base/arena.h"
 #include "base/backoff.h"
@@ -52,6 +53,9 @@ struct keeper {
     char folder[PATH_TEXT_BYTES], run[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES], temporary[PATH_TEXT_BYTES];
     const char *variables[VARIABLES_MAX + 1]; /* as exec takes them; made for each start, after the fork */
     size_t variable_count;
+    struct arena settings_arena;
+    struct revision settings; /* read once for each start, so a worker and its probe have the same */
+    struct error settings_fault;
     struct sockets sockets; /* of the worker */
     struct error deaf;      /* why one of them can't be had */
     struct group group;
@@ -94,13 +98,13 @@ static void hold_status(struct keeper *self, char text[KEEPER_STATUS_BYTES])
     memset(text, 0, KEEPER_STATUS_BYTES);
     const int length = snprintf(
         text, KEEPER_STATUS_BYTES,
-        "%s %d %" PRIu32 " %" PRIu64 " %" PRIu64 " %s\n" /* earlier releases read one line */
+        "%s %d %" PRIu32 " %" PRIu64 " %" PRIu64 " %.125s\n" /* earlier releases read one line */
         "%" PRIu64 " %" PRIu32 " %" PRIu64 "\n"
-        "%" PRIu64 " %d %" PRIu32 " %s\n%d %d\n",
+        "%" PRIu64 " %d %" PRIu32 " %s\n%d %d %s\n",
         status->sha256, (int)status->worker, status->exits, status->started_ms, status->third_exit_ms,
         status->last, status->began_ms, status->restarts, status->restarts_since_ms, status->memory_bytes,
         status->probe.passed, status->probe.failures, status->probe.why, status->has_recycled,
-        status->probe.is_unanswered);
+        status->probe.is_unanswered, status->revision);
     CHECK(length > 0 && (size_t)length < KEEPER_STATUS_BYTES, "a status of %d bytes", length);
     const int word = memfd_create("edged-status", MFD_CLOEXEC);
     if (word >= 0 && write(word, text, KEEPER_STATUS_BYTES) == KEEPER_STATUS_BYTES)
@@ -224,7 +228,13 @@ static enum error_code make_environment(struct keeper *self, struct error *error
                      arena_printf(&self->arena, "%" PRIu64, worker->probe.watchdog_ms * 1000));
     for (size_t i = 0; i < worker->environment_count; i++)
         set_variable(self, worker->environment[i].key, worker->environment[i].value);
-    return worker->environment_file ? read_variables(self, worker->environment_file, error) : ERROR_OK;
+    if (worker->environment_file && read_variables(self, worker->environment_file, error) != ERROR_OK)
+        return error_prefix(error, "worker.environment_file");
+    for (size_t i = 0; i < self->settings.count; i++)
+        set_variable(self, self->settings.values[i].name, self->settings.values[i].value);
+    return self->settings_fault.code == ERROR_OK
+               ? ERROR_OK
+               : error_set(error, ERROR_IO, "its settings: %s", self->settings_fault.message);
 }
 
 /** In a child, between fork and exec. */
@@ -254,7 +264,7 @@ _Noreturn static void execute_command(struct keeper *self, const char *const *wo
         _exit(127);
     }
     if (make_environment(self, &error) != ERROR_OK) {
-        dprintf(STDERR_FILENO, "edged: worker.environment_file: %s\n", error.message);
+        dprintf(STDERR_FILENO, "edged: %s\n", error.message);
         _exit(127);
     }
     char *const *arguments = (char *const *)(uintptr_t)command, *const *variables =
@@ -337,6 +347,15 @@ static void owe_after_stop(struct keeper *self)
     after_stop_write(self->run, &self->after_stop);
 }
 
+static void load_settings(struct keeper *self)
+{
+    arena_clear(&self->settings_arena);
+    self->settings_fault = (struct error){0};
+    (void)!revision_files_read_current(self->folder, &self->settings_arena, &self->settings,
+                                       &self->settings_fault);
+    (void)text_print(self->status.revision, sizeof self->status.revision, "%s", self->settings.id);
+}
+
 static void start_worker(struct keeper *self)
 {
     const bool alone = kill_processes(self); /* one of them may have had an address that it listens on */
@@ -344,6 +363,7 @@ static void start_worker(struct keeper *self)
     if (alone)
         temporary_reset(self->temporary);
     group_make(&self->group);
+    load_settings(self);
     if (!self->once)
         equip_worker(self);
     if (!self->once && alone)
@@ -744,14 +764,17 @@ int keeper_main(int argc, char **argv)
     sockets_inherit(&self.sockets);
     (void)prctl(PR_SET_NAME, PROCESSES_KEEPER);
     arena_init(&self.arena, KEEPER_MEMORY);
+    arena_init(&self.settings_arena, REVISION_MEMORY);
     snprintf(self.folder, sizeof self.folder, "%s", argv[1]);
     path_join(self.run, self.folder, self.once ? "check" : "worker");
     path_join(self.temporary, self.run, TEMPORARY_FOLDER);
     memcpy(self.status.sha256, argv[3], SHA256_TEXT_BYTES);
 
+    load_settings(&self); /* for an `after_stop` that is owed */
     const int result = keep(&self, argc > 4 ? argv[4] : NULL, &error);
     if (error.code != ERROR_OK)
         log_warn("keeper", "it can't start", "why=\"%s\"", error.message);
+    arena_done(&self.settings_arena);
     arena_done(&self.arena);
     return result;
 }

@@ -35,6 +35,7 @@
 
 #include "agent/install/journal.h"
 #include "base/disk/path.h"
+#include "base/revision.h"
 
 #define KEEPER_LINES        50u /* of a worker's last words */
 #define KEEPER_REASON_BYTES 160u
@@ -68,10 +69,11 @@ struct keeper_status {
     char last[KEEPER_REASON_BYTES]; /* how it ended last: "exit code 1"; "": it didn't */
     uint64_t began_ms; /* as started_ms, by the steady clock; 0: its keeper is of an earlier release */
     uint32_t restarts; /* exits since it last ran for an hour; 0: fewer than KEEPER_RESTARTS_MIN */
-    uint64_t restarts_since_ms; /* the first of them, since 1970 */
-    uint64_t memory_bytes;      /* see group_memory_look(); 0: it isn't counted */
-    struct probe_result probe;  /* of those that the keeper runs: keeper_probe.h */
-    bool has_recycled;          /* its last exit had code 0, and came after it had run for a while */
+    uint64_t restarts_since_ms;       /* the first of them, since 1970 */
+    uint64_t memory_bytes;            /* see group_memory_look(); 0: it isn't counted */
+    struct probe_result probe;        /* of those that the keeper runs: keeper_probe.h */
+    bool has_recycled;                /* its last exit had code 0, and came after it had run for a while */
+    char revision[REVISION_ID_BYTES]; /* of the settings that it has started with; "": none */
 };
 
 /** `edged keep ...`. @return the exit code; of a check 0: it passed */

@@ -98,6 +98,9 @@ bool keeper_status_read(const char *run, struct keeper_status *out)
     next_text(&at, out->probe.why);
     out->has_recycled = next_number(&at) != 0;
     out->probe.is_unanswered = next_number(&at) != 0;
+    char revision[KEEPER_REASON_BYTES] = "";
+    next_text(&at, revision);
+    (void)text_print(out->revision, sizeof out->revision, "%s", revision);
     if (out->restarts < KEEPER_RESTARTS_MIN ||
         (out->worker > 0 && clock_monotonic_ms() > out->began_ms + KEEPER_QUIET_MS))
         out->restarts = 0;

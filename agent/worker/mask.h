@@ -1,7 +1,7 @@
 /* Replaces what may be a secret in a worker's output with stars. */
 #pragma once
 
-#include "agent/worker/environment_file.h"
+#include "base/archive/environment_file.h"
 
 #define MASK_BYTES_MIN 6u /* a shorter value, such as a port or "true", would match harmless words */
 

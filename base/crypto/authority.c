@@ -239,6 +239,16 @@ bool authority_name_in(gnutls_x509_crt_t certificate, char out[NAME_BYTES_MAX + 
     return true;
 }
 
+void authority_derive(const struct authority *self, const char *purpose, uint8_t out[AUTHORITY_DERIVED_BYTES])
+{
+    struct bytes key;
+    bytes_init(&key, 0);
+    key_write(self->key, &key);
+    tls_must(gnutls_hmac_fast(GNUTLS_MAC_SHA512, key.data, key.length, purpose, strlen(purpose), out),
+             "an HMAC");
+    bytes_forget(&key);
+}
+
 /* --- permits: "PURPOSE-SECONDS-HOLDER-HMAC", where the HMAC's key is made of the authority's --- */
 
 #define MAC_DIGITS (2 * DIGEST_BYTES)

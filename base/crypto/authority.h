@@ -65,6 +65,11 @@ enum error_code authority_issue(const struct authority *self, const struct node_
 /** The node's name in such a certificate. @return false: it has none */
 bool authority_name_in(struct gnutls_x509_crt_int *certificate, char out[NAME_BYTES_MAX + 1]);
 
+#define AUTHORITY_DERIVED_BYTES 64u
+/** A secret for another purpose, which all nodes share and which says nothing about the key. */
+void authority_derive(const struct authority *self, const char *purpose,
+                      uint8_t out[AUTHORITY_DERIVED_BYTES]);
+
 /* Permits: whoever shows one may do something, until its time. Any node can tell, without the others. */
 #define PERMIT_JOIN   "join"   /* become a node */
 #define PERMIT_ADMIN  "admin"  /* everything */

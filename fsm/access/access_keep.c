@@ -10,6 +10,7 @@
 #include "fsm/access/roles.h"
 #include "fsm/cluster/leadership.h"
 #include "fsm/commands.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/fsm_internal.h"
 #include "fsm/rollout/policy/policy.h"
 #include "fsm/view.h"
@@ -144,6 +145,8 @@ static void replace_access(struct keeping *self)
     const struct store_key policies = policy_key("");
     view_scan(self->restored, &policies, false, remove_visit, self);
     view_scan(self->today, &policies, false, policy_visit, self);
+    const struct store_key older_keys = settings_older_keys_key(); /* they go with the authority */
+    view_scan(self->today, &older_keys, false, copy_visit, self);
     const struct store_key members = store_key1('b', span_of(NULL, 0));
     view_scan(self->today, &members, false, member_visit, self);
     if (self->meta->level < LEVEL_3 && credentials_are_indexed(view_reader(self->today)))

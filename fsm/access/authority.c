@@ -5,11 +5,14 @@
 #include "fsm/access/invitation_hosts.h"
 #include "fsm/access/roles.h"
 #include "fsm/commands.h"
+#include "fsm/fleet/settings/settings.h"
 
 static const struct field renew_fields[] = {
     ROW(authority_renew, pin, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES,
         .help = "SHA-256 of its public key"),
     ROW(authority_renew, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
+    ROW(authority_renew, older_keys, FIELD_BLOB, .omit_empty = true, .level = LEVEL_7,
+        .help = "that decrypt earlier secrets, encrypted for the new authority"),
 };
 static const struct schema renew_schema = SCHEMA("authority.renew", struct authority_renew, renew_fields);
 
@@ -23,6 +26,9 @@ static void renew_authority(struct apply *apply, const void *data)
         return;
     memcpy(store_meta(apply->store)->authority, body->pin.data, DIGEST_BYTES);
     host_invitations_end(apply); /* they pin the old one */
+    const struct store_key older_keys = settings_older_keys_key();
+    if (body->older_keys.bytes > 0)
+        store_put(apply->store, &older_keys, body->older_keys);
     apply_record_attempt(apply, NULL, 0);
     value_map(apply_answer(apply), 0);
 }

@@ -119,4 +119,5 @@ bool view_proves(struct view *self, const uint8_t digest[DIGEST_BYTES], struct p
 struct authority_renew { /* authority.renew */
     struct span pin;
     const char *reason;
+    struct span older_keys; /* see base/crypto/sealing.h. Since level 7 */
 };

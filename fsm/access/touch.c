@@ -12,6 +12,7 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/host.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/incident/incident.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/flag_release.h"
@@ -344,16 +345,32 @@ static const char *host_and_artifact(const struct touch *self)
                : arena_printf(self->arena, "this is for %s on %s", artifact, host_id);
 }
 
-static const char *new_restart(const struct touch *self)
+static const char *start_beyond(const struct touch *self, const struct restart_request *body)
 {
-    const struct restart_request *body = self->body;
     const char *beyond = restart_beyond(self, body);
     const struct restart_request request = restart_complete(self->reader, body, self->arena);
     const struct restarts before = restart_find_rivals(self->reader, &request, self->arena);
     for (uint32_t i = 0; i < before.count && beyond == NULL; i++)
-        if (before.all[i].phase == RESTART_STOPPED && restart_beyond(self, &before.all[i].request) != NULL)
-            return "this would replace a stopped restart of other hosts";
+        if ((before.all[i].phase == RESTART_STOPPED ||
+             (body->is_undo && before.all[i].phase == RESTART_RUNNING)) &&
+            !before.all[i].is_rolled_back && restart_beyond(self, &before.all[i].request) != NULL)
+            return arena_printf(self->arena, "this would replace a %s restart of other hosts",
+                                restart_phase_names[before.all[i].phase]);
     return beyond;
+}
+
+static const char *new_restart(const struct touch *self)
+{
+    return start_beyond(self, self->body);
+}
+
+static const char *changed_settings(const struct touch *self)
+{
+    const struct settings_request *body = self->body;
+    return start_beyond(self, &(struct restart_request){.artifact = body->artifact,
+                                                        .labels = body->labels,
+                                                        .label_count = body->label_count,
+                                                        .is_undo = self->type == &settings_undo_command});
 }
 
 /* --- incidents: anyone with the role may write down what they see, but closes only what is theirs --- */
@@ -426,6 +443,7 @@ static beyond_fn *const checks[] = {
     [TOUCHES_ARTIFACT] = one_artifact,
     [TOUCHES_HOST_ARTIFACT] = host_and_artifact,
     [TOUCHES_NEW_RESTART] = new_restart,
+    [TOUCHES_SETTINGS] = changed_settings,
     [TOUCHES_ATTACHMENTS] = closed_incident,
 };
 _Static_assert(sizeof checks / sizeof checks[0] == TOUCHES_COUNT, "each kind has a check");

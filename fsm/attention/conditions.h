@@ -88,6 +88,10 @@ enum condition {
     RELEASE_APPROVAL,
     RELEASE_STUCK,
     RESTART_IS_STOPPED,
+    SETTINGS_UNFINISHED,
+    SETTINGS_ARE_LOST,
+    HOSTS_LACK_SETTINGS,
+    HOSTS_BEHIND,
 
     DRILL_HAS_FAILED,
     DRILL_IS_DUE,
@@ -298,6 +302,13 @@ const char *fleet_name_suspects(struct view *view, struct attention_time *time, 
 #define RESTART_STOP_PURPOSE "keep further hosts from restarting"
 /** @param artifact  a scoped name, or NULL  @return the command that stops its restart; NULL: none is running */
 const char *restart_spell_stop(struct view *view, const char *artifact, struct arena *arena);
+struct restart;
+/** With its purpose. */
+const char *restart_spell_resume(struct reader reader, const struct restart *restart, struct arena *arena);
+#define SETTINGS_UNDO_PURPOSE "take the settings back"
+/** @param name  the scoped name of a restart; may be NULL  @return NULL: that has brought no new settings */
+const char *settings_spell_undo(struct view *view, const char *name, struct arena *arena);
+void settings_find(struct view *view, finding_fn *found, void *context);
 void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 
 /* --- node_warnings.c --- */

@@ -13,7 +13,9 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_labels.h"
 #include "fsm/fleet/maintenance.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/view/view.h"
 
@@ -82,7 +84,7 @@ struct fleet_survey {
     finding_fn *found;
     void *context;
     struct arena arena; /* a few names and one reason for each trouble */
-    struct trouble silent, changed, foreign, relay, twins, pinned, too_old, leftover;
+    struct trouble silent, changed, foreign, relay, twins, pinned, too_old, leftover, lack_settings, behind;
     struct trouble one_node, flags_unwritten, ahead, adopted, maintenance;
     struct environments environments;
     struct sick_workers {
@@ -102,7 +104,7 @@ struct fleet_survey {
     uint32_t vain_lookups;     /* in plans, for hosts that rightly have no version */
     uint32_t adopted_lookups;  /* likewise, for adopted hosts */
     uint32_t leftover_lookups; /* and for hosts that were given labels */
-    bool has_given_labels;
+    bool has_given_labels, has_settings;
 };
 
 /* A host counts once. @return whether it is the first with this trouble */
@@ -327,6 +329,48 @@ static void survey_leftovers(struct fleet_survey *self, const struct host *host,
     }
 }
 
+static const char *advise_on_settings(const struct settings_need *need, const struct host *host,
+                                      struct arena *arena)
+{
+    const char *labels = plan_labels_join(need->scope.labels, need->scope.label_count, arena);
+    if (need->obstacle == SETTINGS_UNFIXED && labels != NULL)
+        return arena_printf(arena, "if it belongs there: autonomy fleet label %s %s --reason REASON",
+                            host->host_id, shell_word(labels, arena));
+    return need->obstacle == SETTINGS_AHEAD && need->scope.id != NULL
+               ? arena_printf(arena,
+                              "set what was lost again: autonomy settings set %s KEY=VALUE --despite adopted "
+                              "--reason REASON",
+                              settings_spell(&need->scope, arena))
+               : NULL;
+}
+
+static void survey_settings(struct fleet_survey *self, const struct host *host,
+                            const struct host_artifact *row, struct arena *arena)
+{
+    if ((!self->has_settings && row->told.revision == NULL) || row->restart_id != NULL ||
+        text_same(host_version_on(row), HOST_NO_VERSION))
+        return;
+    const struct settings_need need =
+        settings_find_need(self->reader, host, row->told.name, row->told.revision, arena);
+    const char *fault = need.obstacle != SETTINGS_UNHINDERED ? settings_obstacle_texts[need.obstacle]
+                                                             : row->told.revision_fault;
+    struct trouble *trouble = fault != NULL ? &self->lack_settings : &self->behind;
+    if ((fault == NULL && (!row->told.is_behind || need.scope.pending != NULL || need.scope.is_unsettled)) ||
+        !count_host(self, trouble, host, 0))
+        return;
+    trouble->finding.why =
+        quote_row(self, host, row, fault != NULL ? fault : "it gets the current ones at its next start");
+    const char *remedy =
+        fault != NULL ? advise_on_settings(&need, host, &self->arena)
+        : need.scope.completed != NULL
+            ? arena_printf(&self->arena, "restart those workers: autonomy settings apply %s --reason REASON",
+                           settings_spell(&need.scope, arena))
+            : arena_printf(&self->arena, "restart it: autonomy fleet restart %s --host %s --reason REASON",
+                           row->told.name, host->host_id);
+    if (remedy != NULL)
+        trouble->finding.remedies[trouble->finding.remedy_count++] = remedy;
+}
+
 static void survey_maintenance(struct fleet_survey *self, const struct host *host, struct arena *arena)
 {
     const struct host_maintenance *own = &host->maintenance;
@@ -381,6 +425,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
         survey_artifact(self, host, &host->artifacts[i], arena);
     survey_relay(self, host);
     survey_leftovers(self, host, arena);
+    for (size_t i = 0; i < host->artifact_count; i++)
+        survey_settings(self, host, &host->artifacts[i], arena);
     if (!host_composes_flags(host))
         (void)count_host(self, &self->too_old, host, 0);
     if (host->lacks_second)
@@ -406,8 +452,12 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
 static void add_remedies(struct fleet_survey *self, struct trouble *trouble)
 {
     struct finding *finding = &trouble->finding;
-    const char *stop = restart_spell_stop(self->view, finding->suspicion.restart, &self->arena);
-    if (stop != NULL)
+    const char *stop = restart_spell_stop(self->view, finding->suspicion.restart, &self->arena),
+               *old_settings = settings_spell_undo(self->view, finding->suspicion.restart, &self->arena);
+    if (old_settings != NULL)
+        finding->remedies[finding->remedy_count++] =
+            arena_printf(&self->arena, SETTINGS_UNDO_PURPOSE ": %s", old_settings);
+    else if (stop != NULL)
         finding->remedies[finding->remedy_count++] =
             arena_printf(&self->arena, RESTART_STOP_PURPOSE ": %s", stop);
     if (trouble->remedies.release != NULL)
@@ -462,12 +512,14 @@ static void report_sick_workers(struct fleet_survey *self, uint32_t environment)
 
 static void survey_fleet(struct fleet_survey *self, struct view *view, uint64_t hosts_max)
 {
-    const struct store_key drained = maintenance_key(""), labelled = host_labels_key("");
+    const struct store_key drained = maintenance_key(""), labelled = host_labels_key(""),
+                           scopes = settings_scope_key("", "");
     self->counts_services = reader_meta(self->reader)->tally[TALLY_HOSTS_CHANGING] > 0 ||
                             reader_has_prefix(self->reader, &drained);
     arena_init(&self->arena, HOST_ARENA_BYTES);
     self->environments = environments_read(self->reader, &self->arena);
     self->has_given_labels = reader_has_prefix(self->reader, &labelled);
+    self->has_settings = reader_has_prefix(self->reader, &scopes);
     for (uint32_t i = PRODUCTION; i == PRODUCTION || i < self->environments.count; i++) {
         struct sick_workers *sick = self->sick[i] = arena_new(&self->arena, sizeof *sick);
         sick->crashing.suspects = suspects_new(view, &self->arena);
@@ -523,6 +575,8 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
                    self.maintenance.finding.by != NULL ? HOSTS_ALL_OUT : HOSTS_MAINTENANCE);
     report_trouble(&self, &self.pinned, HOSTS_PINNED);
     report_trouble(&self, &self.leftover, HOSTS_LEFTOVER);
+    report_trouble(&self, &self.lack_settings, HOSTS_LACK_SETTINGS);
+    report_trouble(&self, &self.behind, HOSTS_BEHIND);
     arena_done(&self.arena);
     return (struct fleet_counts){.total = self.total,
                                  .silent = self.silent.finding.count,

@@ -57,6 +57,13 @@ static const char *say_purpose(struct reader reader, const struct restart *resta
                : "continue, once the cause is fixed, though another host stops";
 }
 
+const char *restart_spell_resume(struct reader reader, const struct restart *restart, struct arena *arena)
+{
+    return arena_printf(arena, "%s: autonomy fleet restarts resume %s --reason REASON",
+                        say_purpose(reader, restart),
+                        environment_spell(reader, restart_scoped_name(restart, arena), arena));
+}
+
 static void report_restart(const struct restart_walk *walk, const struct restart *restart,
                            struct arena *arena)
 {
@@ -64,9 +71,6 @@ static void report_restart(const struct restart_walk *walk, const struct restart
     const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(walk->view)), restart->updated_ms);
     if (!restart->has_stopped_itself && !time_is_before(walk->time, since_ms + STOP_STAYS_MS))
         return;
-    const char *purpose = say_purpose(view_reader(walk->view), restart);
-    const char *remedy = arena_printf(arena, "%s: autonomy fleet restarts resume %s --reason REASON", purpose,
-                                      environment_spell(view_reader(walk->view), name, arena));
     walk->found(walk->context,
                 &(struct finding){.condition = RESTART_IS_STOPPED,
                                   .id = arena_printf(arena, "restart/%s", name),
@@ -75,7 +79,7 @@ static void report_restart(const struct restart_walk *walk, const struct restart
                                   .since_ms = since_ms,
                                   .count = restart->restarted + restart->failed.count,
                                   .why = words_line(arena_printf(arena, "The reason: %s", why), arena),
-                                  .remedies = {remedy},
+                                  .remedies = {restart_spell_resume(view_reader(walk->view), restart, arena)},
                                   .remedy_count = 1});
 }
 
@@ -88,7 +92,7 @@ static bool visit_restart(void *context, struct span key, struct span value)
     arena_init(&arena, PLAN_LINEUP_BYTES);
     const bool is_read = view_unpack(walk->view, &restart_schema, value, &arena, &restart);
     if (is_read && restart.phase == RESTART_STOPPED && restart.why_stopped != NULL &&
-        !is_overtaken(view_reader(walk->view), &restart, &arena))
+        restart.request.revision == NULL && !is_overtaken(view_reader(walk->view), &restart, &arena))
         report_restart(walk, &restart, &arena);
     arena_done(&arena);
     return is_read;

@@ -81,6 +81,7 @@ enum advice_action {
     ADVICE_SEE_HOST,
     ADVICE_STOP_RESTART,
     ADVICE_UNPIN,
+    ADVICE_UNDO_SETTINGS,
     ADVICE_COUNT
 };
 

@@ -13,7 +13,7 @@ enum service_health { SERVICE_HEALTHY, SERVICE_DEGRADED, SERVICE_DOWN, SERVICE_U
 static const char *const health_names[] = {"healthy", "degraded", "down", "unknown", "absent"};
 static const char *const action_names[ADVICE_COUNT] = {"kill_switch",  "undo_flag",   "undo_release",
                                                        "see_cluster",  "see_release", "see_host",
-                                                       "stop_restart", "unpin"};
+                                                       "stop_restart", "unpin",       "undo_settings"};
 
 /* --- the verdict --- */
 

@@ -17,8 +17,8 @@
 #include "fsm/trail/audit.h"
 
 #define HOSTS_MAX_SEEN  1000u
-#define RECORDS_MAX     64u /* of flags, and of restarts */
-#define SUSPECTS_MAX    (3 * RECORDS_MAX)
+#define RECORDS_MAX     64u /* of flags, of restarts, and of settings */
+#define SUSPECTS_MAX    (5 * RECORDS_MAX)
 #define LATER_PLANS_MAX 8u
 #define NAMED_MAX       3u
 #define RECENT_MS       (24u * 3600u * 1000u)
@@ -66,7 +66,9 @@ static const struct {
              {EVENT_FLAGS_DELETED, "deleted"},
              {EVENT_KILLSWITCH_ACTIVATED, "activated kill switch"},
              {EVENT_KILLSWITCH_RESET, "reset kill switch"},
-             {EVENT_FLEET_RESTART_STARTED, "began to restart"}};
+             {EVENT_FLEET_RESTART_STARTED, "began to restart"},
+             {EVENT_SETTINGS_CHANGED, "changed the settings of"},
+             {EVENT_SETTINGS_ROLLED_BACK, "rolled back the settings of"}};
 
 /* --- changes --- */
 
@@ -133,8 +135,10 @@ static bool add_record(void *context, const struct audit_record *record)
     struct suspects *self = context;
     const bool defines_switch =
         strcmp(record->event_name, EVENT_FLAGS_DEFINED) == 0 && !version_same(record->resource_type, "flag");
-    for (size_t i = 0; i < sizeof deeds / sizeof deeds[0] && record->outcome == AUDIT_SUCCESS &&
-                       record->resource != NULL && !defines_switch;
+    const bool has_happened =
+        record->outcome == AUDIT_SUCCESS || strcmp(record->event_name, EVENT_SETTINGS_ROLLED_BACK) == 0;
+    for (size_t i = 0;
+         i < sizeof deeds / sizeof deeds[0] && has_happened && record->resource != NULL && !defines_switch;
          i++) {
         if (strcmp(deeds[i].event_name, record->event_name) != 0)
             continue;
@@ -144,7 +148,10 @@ static bool add_record(void *context, const struct audit_record *record)
         const char *resource = arena_printf(self->arena, "%s", record->resource);
         self->all[self->count++] = (struct suspect){
             .deed = arena_printf(self->arena, "%s %s %s", record->actor,
-                                 version_same(record->action, "undo") ? "undid" : deeds[i].verb, resource),
+                                 version_same(record->action, "undo") && record->category == AUDIT_FLAGS
+                                     ? "undid"
+                                     : deeds[i].verb,
+                                 resource),
             .flag = step.index == record->index && !step.is_undone ? resource : NULL,
             .artifact = record->category != AUDIT_FLAGS ? environment_strip(resource, self->arena) : NULL,
             .restart = record->category != AUDIT_FLAGS ? resource : NULL,
@@ -243,6 +250,8 @@ static void read_changes(struct suspects *self)
     self->has_records = true;
     read_records(self, (struct audit_filter){.category = "flags"}, add_record);
     read_records(self, (struct audit_filter){.event_type = EVENT_FLEET_RESTART_STARTED}, add_record);
+    read_records(self, (struct audit_filter){.event_type = EVENT_SETTINGS_CHANGED}, add_record);
+    read_records(self, (struct audit_filter){.event_type = EVENT_SETTINGS_ROLLED_BACK}, add_record);
     read_records(self, (struct audit_filter){.event_type = EVENT_ROLLOUT_FLAG_STAGED}, add_plan);
     read_records(self, (struct audit_filter){.event_type = EVENT_MONITOR_CROSS_CHECK}, add_plan);
 }

@@ -7,6 +7,7 @@
 
 #include "base/host_facts.h"
 #include "base/maintenance.h"
+#include "base/revision.h"
 #include "base/semver.h"
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/evidence.h"
@@ -120,6 +121,12 @@ static const struct field told_fields[] = {
     ROW(host_told, start_after, FIELD_TEXTS, .count_offset = offsetof(struct host_told, start_after_count),
         .max = AGENT_READERS_MAX, .omit_empty = true, .level = LEVEL_7,
         .help = "the first artifacts that its worker's `start_after` names"),
+    ROW(host_told, revision, FIELD_NAME, .max = REVISION_ID_BYTES - 1, .omit_empty = true, .level = LEVEL_7,
+        .help = "of the settings that its next worker gets"),
+    ROW(host_told, is_behind, FIELD_BOOL, .omit_empty = true, .level = LEVEL_7,
+        .help = "its worker has started with other settings"),
+    ROW(host_told, revision_fault, FIELD_TEXT, .max = HOST_WAITS_BYTES_MAX, .omit_empty = true,
+        .level = LEVEL_7, .help = "why the host can't take the revision that it was given"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -151,6 +158,7 @@ static const struct field memory_fields[] = {
 };
 const struct schema host_memory_schema = SCHEMA("host memory", struct host_memory, memory_fields);
 
+static const char *const proof_names[HOST_PROOF_COUNT] = {"none", "name", "invited"};
 static const struct field report_fields[] = {
     ROW(host_report, host_id, FIELD_NAME, .required = true),
     ARTIFACT_TEXT(host_report, agent_version, .max = HOST_AGENT_BYTES - 1),
@@ -172,6 +180,8 @@ static const struct field report_fields[] = {
     ROW(host_report, seq, FIELD_U64, .omit_empty = true, .level = LEVEL_5),
     ROW(host_report, drain, FIELD_ENUM, .names = drain_progress_names, .names_count = DRAIN_PROGRESS_COUNT,
         .omit_empty = true, .level = LEVEL_6),
+    ROW(host_report, proof, FIELD_ENUM, .names = proof_names, .names_count = HOST_PROOF_COUNT, .hidden = true,
+        .level = LEVEL_7),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -258,6 +268,7 @@ static const struct field host_fields[] = {
     ROW(host, seen, FIELD_U64, .level = LEVEL_5),
     ROW(host, maintenance, FIELD_STRUCT, .schema = &maintenance_schema, .level = LEVEL_6),
     ROW(host, is_overdue, FIELD_BOOL, .level = LEVEL_7),
+    ROW(host, proof, FIELD_ENUM, .names = proof_names, .names_count = HOST_PROOF_COUNT, .level = LEVEL_7),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 
@@ -275,7 +286,8 @@ bool host_row_is_empty(const struct host_artifact *row)
 void host_told_limit(struct host_told *told, uint32_t level)
 {
     if (level < LEVEL_7) {
-        told->drain_failure = NULL;
+        told->drain_failure = told->revision = told->revision_fault = NULL;
+        told->is_behind = false;
         told->facts.failing = FAILS_FEW;
         told->start_after = NULL;
         told->start_after_count = 0;

@@ -101,12 +101,15 @@ struct host_told {
     struct host_facts facts;   /* since level 5 */
     struct answer_comparison comparison;
     bool is_reversible; /* of files, as in a sample */
+    bool is_behind;     /* its worker has started with another revision than `revision`. Since level 7 */
     uint64_t lease;     /* names the request for a lease that it makes or holds; 0: none. Since level 6 */
     /* A version that it has gone back from, and that worker's last lines. They are stored only with other news. Since level 6 */
     const char *left_version, *left_output;
     const char *drain_failure; /* why its last drain failed, with the hook's last lines. Since level 7 */
     const char **start_after;  /* as in its manifest; it causes no report. Since level 7 */
     size_t start_after_count;
+    /* Of its settings (settings/settings.h). Since level 7 */
+    const char *revision, *revision_fault; /* that its next worker gets; why it can't take another */
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {
@@ -166,6 +169,14 @@ struct host_memory {
     bool is_complete; /* the agent has said all that it can */
 };
 
+/** What a host's token says about it. */
+enum host_proof {
+    HOST_PROOF_NONE,
+    HOST_PROOF_NAME,
+    HOST_PROOF_INVITED, /* its labels too */
+    HOST_PROOF_COUNT
+};
+
 struct host_report {
     const char *host_id, *agent_version;
     const char *incarnation; /* of the agent: new at each of its starts. In the log since level 4 */
@@ -183,6 +194,7 @@ struct host_report {
     struct host_memory memory;
     uint64_t seq;   /* counts the requests of this incarnation. In the log since level 5 */
     uint32_t drain; /* enum drain_progress. Since level 6 */
+    uint32_t proof; /* enum host_proof; set by the node. Since level 7 */
 };
 struct host_silent { /* host.silent */
     const char **hosts;
@@ -329,6 +341,7 @@ struct host {
     uint64_t seq, seen; /* as in its report, but `seen` is before that report's entry. Since level 5 */
     struct host_maintenance maintenance; /* since level 6 */
     bool is_overdue; /* views show it as silent, but `silent_ms` isn't set yet. Since level 7 */
+    uint32_t proof;  /* as in its report. Since level 7 */
 
     bool there; /* its record is stored, with this health. No part of it, filled by loading */
     struct host_summary stored;
@@ -446,11 +459,14 @@ struct host_orders {
     struct json_t *restarts;     /* [{restart_id, name, healthy_seconds}]: likewise */
     struct json_t *canary_of;    /* names of artifacts: likewise */
     struct json_t *no_way_back;  /* likewise */
-    uint32_t waiting;            /* offers and restarts among them that the host has, and waits with */
-    bool withdrawn;              /* it waits with one that isn't among them */
-    bool is_twin;                /* it gets nothing; `differs` then says whether to put that on record */
-    bool is_asked;               /* for a fresh report, and doesn't know that yet */
-    uint32_t maintenance;        /* enum maintenance_order */
+    struct json_t *settings;     /* revisions, decrypted: likewise */
+    size_t settings_bytes;
+    bool has_new_settings;
+    uint32_t waiting;     /* offers and restarts among them that the host has, and waits with */
+    bool withdrawn;       /* it waits with one that isn't among them */
+    bool is_twin;         /* it gets nothing; `differs` then says whether to put that on record */
+    bool is_asked;        /* for a fresh report, and doesn't know that yet */
+    uint32_t maintenance; /* enum maintenance_order */
 };
 /** Is there nothing to tell the host or to commit, apart from `sample_ms`? */
 bool host_orders_are_empty(const struct host_orders *self);

@@ -6,6 +6,7 @@
 #include "base/schema/shape.h"
 #include "fsm/apply.h"
 #include "fsm/environment.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -128,6 +129,13 @@ static void label_host(struct apply *apply, const void *body)
     overlay(&self.given, &self.given_count, request->labels, request->label_count, apply->arena);
     if (!check_labels(apply, request, self.given_count) || !apply_named(apply, "labelling a host"))
         return;
+    struct field_pair *future = request->reset ? self.own : host.labels;
+    size_t future_count = request->reset ? self.own_count : host.label_count;
+    overlay(&future, &future_count, self.given, self.given_count, apply->arena);
+    if (!settings_permit_move(apply, &host, future, future_count))
+        return;
+    const char *secrets =
+        settings_name_left_secrets(apply_reader(apply), &host, future, future_count, apply->arena);
     const char *previous = plan_labels_join(host.labels, host.label_count, apply->arena),
                *given = plan_labels_join(self.given, self.given_count, apply->arena);
     if (given != NULL)
@@ -142,12 +150,12 @@ static void label_host(struct apply *apply, const void *body)
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 2);
     value_text(answer, "host_id", request->host_id);
-    value_text(
-        answer, "message",
-        given != NULL
-            ? arena_printf(apply->arena, "%s has %s, whatever its agent reports", request->host_id, given)
-            : arena_printf(apply->arena, "%s has its own labels again from its next report on",
-                           request->host_id));
+    value_text(answer, "message",
+               given != NULL
+                   ? arena_printf(apply->arena, "%s has %s, whatever its agent reports%s", request->host_id,
+                                  given, secrets)
+                   : arena_printf(apply->arena, "%s has its own labels again from its next report on%s",
+                                  request->host_id, secrets));
 }
 
 const struct command_type host_label_command = {

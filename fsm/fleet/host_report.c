@@ -89,6 +89,9 @@ static void take_waits(struct host_artifact *row, const struct host_told *told)
     row->told.drain_failure = told == NULL ? NULL : told->drain_failure;
     row->told.start_after = told == NULL ? NULL : told->start_after;
     row->told.start_after_count = told == NULL ? 0 : told->start_after_count;
+    row->told.revision = told == NULL ? NULL : told->revision;
+    row->told.revision_fault = told == NULL ? NULL : told->revision_fault;
+    row->told.is_behind = told != NULL && told->is_behind;
     row->told.restart = (struct host_restart_end){0};
 }
 
@@ -289,6 +292,7 @@ static void take_description(struct host *host, const struct host_report *report
 {
     host->agent_version = report->agent_version;
     host->lacks_second = report->lacks_second;
+    host->proof = report->proof;
     host->flags_unwritten = report->flags_unwritten;
     host->labels = report->labels;
     host->label_count = report->label_count;

@@ -16,6 +16,7 @@
 #include "fsm/fleet/machine.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/fleet/unheard.h"
 #include "fsm/rollout/older/older.h"
 #include "fsm/rollout/record/plan.h"
@@ -35,7 +36,9 @@ static bool row_differs(const struct host_artifact *row, const struct host_told 
     return !host_told_same(&row->told, now) || !host_facts_same(&row->told.facts, &now->facts) ||
            row->told.lease != now->lease || row->told.comparison.verdict != now->comparison.verdict ||
            !text_same(row->told.waiting_id, now->waiting_id) || !text_same(row->told.waits, now->waits) ||
-           !text_same(row->told.drain_failure, now->drain_failure) || host_restart_has_ended(row, now);
+           !text_same(row->told.drain_failure, now->drain_failure) ||
+           !text_same(row->told.revision, now->revision) || row->told.is_behind != now->is_behind ||
+           !text_same(row->told.revision_fault, now->revision_fault) || host_restart_has_ended(row, now);
 }
 
 static bool differs_from(const struct host *host, const struct host_report *report, uint32_t level)
@@ -49,7 +52,7 @@ static bool differs_from(const struct host *host, const struct host_report *repo
         host_relay_has_ended(host, &report->relay) ||
         (level >= LEVEL_5 &&
          (host->lacks_second != report->lacks_second || host->flags_unwritten != report->flags_unwritten)) ||
-        !adoption_is_recorded(host, report, level))
+        (level >= LEVEL_7 && host->proof != report->proof) || !adoption_is_recorded(host, report, level))
         return true;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_told *now = host_told_of(report, host->artifacts[i].told.name);
@@ -274,6 +277,44 @@ static void add_order(struct reader reader, const struct host *host, const struc
     out->news = out->news || (id != NULL && offer != OFFER_ROLLBACK);
 }
 
+static bool has_nothing_installed(const struct host_told *now)
+{
+    return now == NULL || (host_has_facts(now) && now->facts.installed == NULL && now->facts.next == NULL);
+}
+
+/* A first installation or a turn is held back unless its settings can go with it. */
+static void add_order_with_settings(struct reader reader, const struct host *host,
+                                    const struct host_report *report, const struct host_artifact *row,
+                                    struct arena *arena, struct host_orders *out)
+{
+    const struct host_told *now = host_told_of(report, row->told.name);
+    const struct host_orders before = *out;
+    const size_t offers = json_array_size(out->offers), restarts = json_array_size(out->restarts);
+    const bool has_labels = host_labels_same(host, report); /* else plans must see its new labels first */
+    struct restart turn;
+    if (standing_of(host, NULL) != STANDING_DRAINED && (row->action == HOST_REVERT || has_labels))
+        add_order(reader, host, row, now, arena, out);
+    const bool has_offer = json_array_size(out->offers) > offers,
+               has_restart = json_array_size(out->restarts) > restarts;
+    const char *ordered = row->restart_id != NULL && restart_read_turn(reader, row, arena, &turn)
+                              ? turn.request.revision
+                              : NULL;
+    if (reader_meta(reader)->level < LEVEL_7 || (ordered != NULL && !has_restart))
+        return;
+    const struct host asker = {.host_id = host->host_id,
+                               .agent_version = report->agent_version,
+                               .labels = report->labels,
+                               .label_count = report->label_count,
+                               .proof = report->proof};
+    if (settings_deliver(reader.view, &asker, row->told.name, now, ordered, has_offer, arena, out) ||
+        (ordered == NULL && !(has_offer && has_nothing_installed(now))))
+        return;
+    (void)json_array_remove(out->offers, offers);
+    (void)json_array_remove(out->restarts, restarts);
+    out->news = before.news;
+    out->waiting = before.waiting;
+}
+
 static void add_watching(struct reader reader, const struct host *host, const struct host_artifact *row,
                          const struct host_told *now, struct arena *arena, struct host_orders *out)
 {
@@ -311,7 +352,7 @@ bool host_orders_are_empty(const struct host_orders *self)
 {
     return !self->differs && !self->news && !self->withdrawn && !self->is_twin && !self->is_asked &&
            self->maintenance == ORDER_NOTHING && self->restarts == NULL && self->canary_of == NULL &&
-           self->no_way_back == NULL &&
+           self->no_way_back == NULL && self->settings == NULL &&
            json_array_size(self->offers) + json_array_size(self->relay_orders) == 0;
 }
 
@@ -322,6 +363,7 @@ void host_orders_done(const struct host_orders *self)
     json_decref(self->restarts);
     json_decref(self->canary_of);
     json_decref(self->no_way_back);
+    json_decref(self->settings);
 }
 
 enum error_code view_host_orders(struct view *self, const struct host_report *report, struct host_orders *out,
@@ -348,10 +390,8 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     for (size_t i = 0; known && !orders.is_twin && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
         const struct host_told *now = host_told_of(report, row->told.name);
-        if (!host_name_is_staged(row->told.name) && standing_of(&host, NULL) != STANDING_DRAINED &&
-            (row->action == HOST_REVERT ||
-             host_labels_same(&host, report))) /* else plans must see its new labels first */
-            add_order(reader, &host, row, now, &one, &orders);
+        if (!host_name_is_staged(row->told.name))
+            add_order_with_settings(reader, &host, report, row, &one, &orders);
         orders.differs = orders.differs || plan_host_astray(reader, host.host_id, row, &one);
         orders.differs |= row->evidence.asked != 0 && report->seen >= row->evidence.asked;
         orders.is_asked |= report->seen < row->evidence.asked && (host.answers || report->seen != 0);
@@ -581,6 +621,8 @@ static const struct field restart_order_fields[] = {
     SHAPE_YES_NO("awaits_rate",
                  .help = "if the old worker had requests, also wait for the new one's error rate",
                  OR_LEFT_OUT),
+    SHAPE_TEXT("revision", .help = "of the settings that the new worker gets, or none", OR_LEFT_OUT),
+    SHAPE_YES_NO("at_once", .help = "an undo: neither the window nor a hold applies", OR_LEFT_OUT),
     LEASE_SHAPES,
 };
 static const struct schema restart_order_shape = SHAPE("host restart order", restart_order_fields);
@@ -596,6 +638,7 @@ static const struct field orders_fields[] = {
     SHAPE_LIST("offers", offer_shape),
     SHAPE_LIST("relay_orders", relay_order_shape, .help = "for its relay; each is to be done once"),
     SHAPE_LIST("restarts", restart_order_shape, .help = "of workers; each is to be done once", OR_LEFT_OUT),
+    SHAPE_LIST("settings", revision_schema, .help = "the revisions that the host lacks", OR_LEFT_OUT),
     SHAPE_STRUCT("log_question", log_question_schema, .help = "the next request answers it in `logs`",
                  OR_LEFT_OUT),
     SHAPE_WORD("maintenance", maintenance_order_names, .help = "absent: the host stays in or out",

@@ -12,6 +12,7 @@
 #include "fsm/fleet/lease.h"
 #include "fsm/fleet/restart_budget.h"
 #include "fsm/fleet/restart_internal.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
@@ -23,7 +24,9 @@
 void restart_record_event(struct apply *apply, const struct restart *self, const char *event_name,
                           const char *action, enum audit_outcome outcome, const char *reason)
 {
-    struct field_pair fields[] = {{"failed", apply_number(apply, self->failed.count)},
+    const bool is_plain = self->request.revision == NULL;
+    struct field_pair fields[] = {{"carries", "settings"},
+                                  {"failed", apply_number(apply, self->failed.count)},
                                   {"restart_id", self->restart_id},
                                   {"restarted", apply_number(apply, self->restarted)},
                                   {"skipped", apply_number(apply, self->skipped.count)}};
@@ -34,8 +37,8 @@ void restart_record_event(struct apply *apply, const struct restart *self, const
                                                .reason = reason,
                                                .resource_type = "artifact",
                                                .resource = restart_scoped_name(self, apply->arena),
-                                               .fields = fields,
-                                               .field_count = sizeof fields / sizeof fields[0]});
+                                               .fields = fields + is_plain,
+                                               .field_count = sizeof fields / sizeof fields[0] - is_plain});
 }
 
 static bool has_turn_to_give(const struct restart *self)
@@ -44,14 +47,24 @@ static bool has_turn_to_give(const struct restart *self)
     return self->phase == RESTART_RUNNING && !self->all_seen && !self->is_blocked && self->turn_count < most;
 }
 
+static void conclude(struct apply *apply, struct restart *self)
+{
+    if (settings_conclude(apply, self)) {
+        self->phase = RESTART_COMPLETED;
+        restart_record_event(apply, self, EVENT_FLEET_RESTART_COMPLETED, "complete", AUDIT_SUCCESS, NULL);
+        return;
+    }
+    self->phase = RESTART_STOPPED;
+    self->why_stopped = "no host could prove it";
+    restart_record_event(apply, self, EVENT_SETTINGS_ROLLED_BACK, "stop", AUDIT_FAILURE, self->why_stopped);
+}
+
 void restart_save(struct apply *apply, struct restart *self)
 {
     const char *name = restart_scoped_name(self, apply->arena);
     const struct store_key key = restart_key(name), due = restart_due_key(name);
-    if (self->phase == RESTART_RUNNING && self->all_seen && self->turn_count == 0) {
-        self->phase = RESTART_COMPLETED;
-        restart_record_event(apply, self, EVENT_FLEET_RESTART_COMPLETED, "complete", AUDIT_SUCCESS, NULL);
-    }
+    if (self->phase == RESTART_RUNNING && self->all_seen && self->turn_count == 0)
+        conclude(apply, self);
     self->updated_ms = apply->time_ms;
     store_put_record(apply->store, &key, &restart_schema, self);
     if (has_turn_to_give(self))
@@ -70,10 +83,18 @@ static bool restart_has_peer(const struct restart_request *request, const struct
            candidate_has_labels(&who, request->labels, request->label_count);
 }
 
+bool restart_row_lacks(const struct host_artifact *row, const char *revision)
+{
+    return (row->told.is_behind || !revisions_are_same(row->told.revision, revision)) &&
+           !text_same(host_version_on(row), HOST_NO_VERSION);
+}
+
 bool restart_concerns(const struct restart_request *request, const struct host *host)
 {
     return restart_has_peer(request, host) &&
-           (request->host_id == NULL || strcmp(request->host_id, host->host_id) == 0);
+           (request->host_id == NULL || strcmp(request->host_id, host->host_id) == 0) &&
+           (request->revision == NULL ||
+            restart_row_lacks(host_artifact(host, request->artifact), request->revision));
 }
 
 /* Those before 0.3.0 pass the order over, and would never answer. */
@@ -89,7 +110,7 @@ const char *restart_obstacle(const struct host *host)
 {
     return !agent_restarts(host->agent_version) ? "its agent is older than 0.3.0, and can't restart a worker"
            : standing_of(host, NULL) == STANDING_DRAINED ? "it is in maintenance"
-           : host->silent_ms != 0                        ? "it is silent"
+           : host->silent_ms != 0 || host->is_overdue    ? "it is silent"
                                                          : NULL;
 }
 
@@ -227,8 +248,9 @@ static void stop_because(struct apply *apply, struct restart *self, const char *
     self->phase = RESTART_STOPPED;
     self->why_stopped = why;
     self->has_stopped_itself = apply->level >= LEVEL_6;
-    restart_record_event(apply, self, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE,
-                         apply->level < LEVEL_6 ? why : output_remove(why, apply->arena));
+    restart_record_event(
+        apply, self, self->is_rolled_back ? EVENT_SETTINGS_ROLLED_BACK : EVENT_FLEET_RESTART_FAILED, "stop",
+        AUDIT_FAILURE, apply->level < LEVEL_6 ? why : output_remove(why, apply->arena));
     restart_recall_orders(apply, self);
     restart_budget_tell(apply, self, self->out, self->out_count);
 }
@@ -265,9 +287,16 @@ static void end_turn(struct apply *apply, const struct host *host, struct host_a
     struct apply_part part;
     struct restart restart;
     apply_part_begin(apply, &part);
-    if (restart_read_turn(apply_reader(apply), row, apply->arena, &restart))
+    if (restart_read_turn(apply_reader(apply), row, apply->arena, &restart)) {
+        const bool has_missed = outcome == HOST_RESTARTED && restart.request.revision != NULL &&
+                                restart_row_lacks(row, restart.request.revision);
+        outcome = has_missed ? HOST_RESTART_FAILED : outcome;
+        settings_note_turn(apply, &restart, row, outcome == HOST_RESTART_FAILED && host->silent_ms == 0);
         count_turn(apply, &restart, host->host_id, outcome,
-                   text_given(detail) ? detail : "it gave no reason");
+                   has_missed           ? "it has restarted without those settings"
+                   : text_given(detail) ? detail
+                                        : "it gave no reason");
+    }
     apply_part_end(apply, &part);
     row->restart_id = NULL;
     row->holds_restart = false;
@@ -313,6 +342,16 @@ static void note_return(struct apply *apply, const struct host *host, const stru
         resume_with_witness(apply, &found.all[i], host);
 }
 
+static const char *find_turn_obstacle(struct apply *apply, const struct host *host,
+                                      const struct host_artifact *row)
+{
+    struct restart self;
+    const char *obstacle = restart_obstacle(host);
+    return obstacle == NULL && restart_read_turn(apply_reader(apply), row, apply->arena, &self)
+               ? settings_hinder_turn(apply_reader(apply), &self.request, host, apply->arena)
+               : obstacle;
+}
+
 void restart_hear(struct apply *apply, struct host *host, const struct host_report *report,
                   const bool *was_pending)
 {
@@ -322,6 +361,7 @@ void restart_hear(struct apply *apply, struct host *host, const struct host_repo
         if (row->restart_id == NULL)
             continue;
         const struct host_told *told = host_told_of(report, row->told.name);
+        const char *obstacle = find_turn_obstacle(apply, host, row);
         if (told == NULL)
             end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it no longer has the artifact");
         else if (host_restart_has_ended(row, told) && told->restart.outcome == HOST_RESTARTED &&
@@ -334,8 +374,8 @@ void restart_hear(struct apply *apply, struct host *host, const struct host_repo
                      "its new worker passes its probe, but fails over 20 % of its requests");
         else if (host_restart_has_ended(row, told))
             end_turn(apply, host, row, told->restart.outcome, told->restart.detail);
-        else if (restart_obstacle(host) != NULL)
-            end_turn(apply, host, row, HOST_RESTART_SKIPPED, restart_obstacle(host));
+        else if (obstacle != NULL)
+            end_turn(apply, host, row, HOST_RESTART_SKIPPED, obstacle);
         else
             follow_turn(apply, host, row, was_pending[i]);
         judge_lease(apply, host, row);
@@ -421,6 +461,8 @@ static struct meeting meet_host(struct restart_budget *budget, struct restart *s
                           restart_concerns(&self->request, &host);
     struct host_artifact *row = is_meant ? host_artifact(&host, self->request.artifact) : NULL;
     struct meeting meeting = {.turn.verdict = TURN_GO, .obstacle = is_meant ? restart_obstacle(&host) : NULL};
+    if (is_meant && meeting.obstacle == NULL)
+        meeting.obstacle = settings_hinder_turn(apply_reader(apply), &self->request, &host, apply->arena);
     if (is_meant && row->restart_id != NULL && !text_same(row->restart_id, self->restart_id))
         meeting.obstacle = "it has a turn in the restart of the environment that it has left";
     if (is_meant && meeting.obstacle == NULL && !(is_early && row->evidence.asked != 0)) {

@@ -6,6 +6,7 @@
  * host's record, and stands until the host says what came of it. Its agent does each id once, and watches the new worker.
  * Since level 5 a turn needs a slot in the artifact's budget (restart_budget.h), and hosts that hold one go first.
  * Since level 7 each environment has its own restart. One that names no environment reaches all hosts, and is kept as production's.
+ * A restart may also carry a revision of the service's settings (settings/settings.h).
  *
  * Invariants:
  *   (1) A host's row names a restart exactly while that restart is on record, and has the host in `turns`.
@@ -24,7 +25,9 @@ struct restarts restart_find_rivals(struct reader reader, const struct restart_r
 /** For a new declaration. @return false after a refusal */
 bool restart_follow_environments(struct apply *apply, const struct environments *before,
                                  const struct environments *after);
-/** Has the host a version of the artifact, and the labels? */
+/** Has its host another revision, or its worker? */
+bool restart_row_lacks(const struct host_artifact *row, const char *revision);
+/** Has the host a version of the artifact and the labels, and does it lack the restart's revision? */
 bool restart_concerns(const struct restart_request *request, const struct host *host);
 /** @return why the host can't be restarted; NULL: it can */
 const char *restart_obstacle(const struct host *host);

@@ -12,8 +12,6 @@
 #include "fsm/rollout/turns/levels.h"
 #include "fsm/rollout/turns/standing.h"
 
-/* Fuzzed by: route */
-
 /* --- its scope --- */
 
 /* The labels of the host's release that it still has, and that of its environment. */
@@ -138,7 +136,7 @@ static bool check_start(struct apply *apply, const struct restart_request *reque
     if (!apply_named(apply, "restarting workers"))
         return false;
     for (uint32_t i = 0; i < rivals->count; i++)
-        if (rivals->all[i].phase == RESTART_RUNNING) {
+        if (rivals->all[i].phase == RESTART_RUNNING && !request->is_undo) {
             apply_refuse(apply, RESULT_RESTART_PHASE,
                          "a restart of \"%s\" by %s is still running; wait for its end, or stop it",
                          restart_scoped_name(&rivals->all[i], apply->arena), rivals->all[i].started_by);
@@ -153,36 +151,52 @@ static bool check_start(struct apply *apply, const struct restart_request *reque
     return policy_permit_restart(apply, request);
 }
 
+bool restart_prepare(struct apply *apply, const struct restart_request *request, struct restart *out)
+{
+    const struct reader reader = apply_reader(apply);
+    const char *environment = environment_suffix(
+        environment_name_in(reader, request->artifact, request->labels, request->label_count, apply->arena));
+    const struct restarts rivals = restart_find_rivals(reader, request, apply->arena);
+    if (!check_start(apply, request, &rivals))
+        return false;
+    for (struct restart *before = rivals.all; before < rivals.all + rivals.count; before++)
+        if (text_same(before->environment, environment))
+            write_turns(apply, before, NULL);
+        else
+            drop_restart(apply, before);
+    *out = (struct restart){
+        .request = *request,
+        .restart_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms),
+        .started_by = apply->principal,
+        .environment = environment,
+        .started_ms = apply->time_ms};
+    return true;
+}
+
+void restart_launch(struct apply *apply, struct restart *self)
+{
+    restart_budget_survey(apply, self);
+    restart_save(apply, self);
+}
+
 static void start_restart(struct apply *apply, const void *body)
 {
     const struct reader reader = apply_reader(apply);
     const struct restart_request request = restart_complete(reader, body, apply->arena);
-    const char *name =
-        environment_name_in(reader, request.artifact, request.labels, request.label_count, apply->arena);
-    const struct restarts rivals = restart_find_rivals(reader, &request, apply->arena);
-    apply_attempt(apply, AUDIT_ROLLOUT, EVENT_FLEET_RESTART_STARTED, "restart", "artifact", name,
-                  request.reason);
-    if (!check_start(apply, &request, &rivals))
+    struct restart restart;
+    apply_attempt(
+        apply, AUDIT_ROLLOUT, EVENT_FLEET_RESTART_STARTED, "restart", "artifact",
+        environment_name_in(reader, request.artifact, request.labels, request.label_count, apply->arena),
+        request.reason);
+    if (!restart_prepare(apply, &request, &restart))
         return;
-    for (struct restart *before = rivals.all; before < rivals.all + rivals.count; before++)
-        if (text_same(before->environment, environment_suffix(name)))
-            write_turns(apply, before, NULL);
-        else
-            drop_restart(apply, before);
-    struct restart restart = {
-        .request = request,
-        .restart_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms),
-        .started_by = apply->principal,
-        .environment = environment_suffix(name),
-        .started_ms = apply->time_ms};
     struct field_pair fields[] = {{"healthy_seconds", apply_number(apply, request.healthy_seconds)},
                                   {"labels", labels_text(apply->arena, &request)},
                                   {"max_parallel", apply_number(apply, request.max_parallel)},
                                   {"restart_id", restart.restart_id},
                                   {"host", request.host_id}};
     apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0] - (request.host_id == NULL));
-    restart_budget_survey(apply, &restart);
-    restart_save(apply, &restart);
+    restart_launch(apply, &restart);
     answer_with(apply, &restart, apply_created(apply));
 }
 
@@ -223,6 +237,12 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, e
         restart.spared == NULL) { /* one that would continue by itself can still be stopped */
         apply_refuse(apply, RESULT_RESTART_PHASE, "the restart of \"%s\" is %s; only one that is %s can %s",
                      verb->artifact, restart_phase_names[restart.phase], restart_phase_names[from], action);
+        return;
+    }
+    if (restart.is_rolled_back) {
+        apply_refuse(
+            apply, RESULT_RESTART_PHASE,
+            "that change of settings was rolled back; to try it again, repeat autonomy settings set");
         return;
     }
     if (!stops && apply->level >= LEVEL_6 && !policy_permit_restart(apply, &restart.request))

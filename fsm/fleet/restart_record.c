@@ -22,6 +22,9 @@ static const struct field request_fields[] = {
         .help = "ignores the one_per of the hosts' plans"),
     ROW_AS(restart_request, host_id, "host", FIELD_NAME, .omit_empty = true, .level = LEVEL_7,
            .help = "only this host"),
+    ROW(restart_request, revision, FIELD_NAME, .hidden = true, .level = LEVEL_7),
+    ROW(restart_request, is_undo, FIELD_BOOL, .hidden = true, .level = LEVEL_7),
+    ROW(restart_request, despite_adopted, FIELD_BOOL, .hidden = true, .level = LEVEL_7),
 };
 const struct schema restart_request_schema = SCHEMA("fleet.restart", struct restart_request, request_fields);
 
@@ -64,6 +67,7 @@ static const struct field restart_fields[] = {
     ROW(restart, awaits_partner, FIELD_BOOL, .level = LEVEL_6),
     ROW(restart, spared, FIELD_NAME, .level = LEVEL_7),
     ROW(restart, environment, FIELD_NAME, .level = LEVEL_7),
+    ROW(restart, is_rolled_back, FIELD_BOOL, .level = LEVEL_7),
 };
 const struct schema restart_schema = SCHEMA("restart record", struct restart, restart_fields);
 

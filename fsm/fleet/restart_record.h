@@ -19,6 +19,9 @@ struct restart_request { /* fleet.restart */
     uint64_t max_parallel, healthy_seconds; /* 0: see restart_complete() */
     bool despite_one_per;                   /* since level 5 */
     const char *host_id;                    /* the only one to restart. Since level 7 */
+    /* Of a change of settings (settings/settings.h). Since level 7 */
+    const char *revision; /* that its hosts get, or REVISION_NONE; NULL: it is a plain restart */
+    bool is_undo, despite_adopted;
 };
 
 struct restart_named {
@@ -55,6 +58,7 @@ struct restart {
     bool has_stopped_itself, awaits_partner;
     const char *spared;      /* the last host that serves, while the others are silent. Since level 7 */
     const char *environment; /* NULL: production, or all hosts. Since level 7 */
+    bool is_rolled_back;     /* it has stopped, and its revision is given up. Since level 7 */
 };
 extern const struct schema restart_schema, restart_request_schema;
 

@@ -8,6 +8,7 @@
 #include "fsm/answers.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/turns/levels.h"
@@ -21,9 +22,14 @@ json_t *restart_order_json(struct reader reader, const struct host_artifact *row
         restart.phase != RESTART_RUNNING)
         return NULL;
     const bool awaits_rate = level_rules(reader_meta(reader)->level)->watches_rates && restart.restarted == 0;
-    return json_pack("{s:s, s:s, s:I, s:o*}", "restart_id", row->restart_id, "name", row->told.name,
-                     "healthy_seconds", (json_int_t)restart.request.healthy_seconds, "awaits_rate",
-                     awaits_rate ? json_true() : NULL);
+    const struct restart_request *request = &restart.request;
+    const bool is_later = request->revision != NULL && restart.restarted > 0 &&
+                          request->healthy_seconds > SETTINGS_LATER_SECONDS;
+    return json_pack("{s:s, s:s, s:I, s:o*, s:s*, s:o*}", "restart_id", row->restart_id, "name",
+                     row->told.name, "healthy_seconds",
+                     (json_int_t)(is_later ? SETTINGS_LATER_SECONDS : request->healthy_seconds),
+                     "awaits_rate", awaits_rate && !request->is_undo ? json_true() : NULL, "revision",
+                     request->revision, "at_once", request->is_undo ? json_true() : NULL);
 }
 
 /* --- for people --- */
@@ -64,7 +70,11 @@ static json_t *restart_json(struct view *view, const struct restart *self)
                         json_of_time(store_wall_ms(meta, self->updated_ms)), "restarted",
                         (json_int_t)self->restarted, "current", (json_int_t)self->turn_count, "failed",
                         (json_int_t)self->failed.count, "skipped", (json_int_t)self->skipped.count));
-    json_object_update_new(json, json_pack("{s:s*}", "environment", self->environment));
+    json_object_update_new(json, json_pack("{s:s*, s:s*}", "environment", self->environment, "settings",
+                                           self->request.revision == NULL ? NULL
+                                           : self->is_rolled_back         ? "rolled_back"
+                                           : self->request.is_undo        ? "undo"
+                                                                          : "change"));
     return view_shown(view, json, "restart", self->request.artifact);
 }
 
@@ -196,6 +206,7 @@ static const struct field restart_fields[] = {
     REQUEST_ROWS,
     SHAPE_TEXT("restart_id"),
     SHAPE_TEXT("environment", .help = "absent for production, and for all hosts", OR_LEFT_OUT),
+    SHAPE_TEXT("settings", .help = "if it carries settings: change, undo, or rolled_back", OR_LEFT_OUT),
     SHAPE_WORD("phase", restart_phase_names),
     SHAPE_TEXT("why_stopped", OR_NULL),
     SHAPE_TEXT("reason"),

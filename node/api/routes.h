@@ -60,6 +60,7 @@
     X(settled_routes) \
     X(monitor_routes) \
     X(hosts_routes) \
+    X(settings_routes) \
     X(pulses_routes) \
     X(logs_routes) \
     X(preview_routes) \

@@ -107,4 +107,4 @@ export const sickCard = (service, offer = true) => isSick(service) &&
 
 /** Side by side. @param {Service} service */
 export const environmentCards = service => h("div", { class: "environments", "data-id": "environments" },
-  environmentsOf(service).map(one => card(one.scope ?? "", { kind: serviceMark(one) === "harm" && "alarm" }, rows([serviceRow(one)]), evidence(one))));
+  environmentsOf(service).map(one => card(one.scope ?? "", { kind: serviceMark(one) === "harm" ? "alarm" : "" }, rows([serviceRow(one)]), evidence(one))));

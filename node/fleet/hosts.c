@@ -396,6 +396,7 @@ static void keep_lasting(struct host_report *report, uint32_t level)
         report->memory = (struct host_memory){0};
     }
     report->drain = level < LEVEL_6 ? 0 : report->drain;
+    report->proof = level < LEVEL_7 ? HOST_PROOF_NONE : report->proof;
     if (level < LEVEL_3)
         report->followed = NULL;
     host_relay_limit(&report->relay, level);

@@ -14,6 +14,7 @@
 #include "fsm/fleet/held_question.h"
 #include "fsm/fleet/host_labels.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/moment.h"
 #include "fsm/result.h"
 #include "fsm/rollout/record/plan.h"
@@ -139,6 +140,7 @@ enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_d
     if (twice != NULL)
         return error_set(error, ERROR_INVALID, "artifacts: \"%s\" is there twice", twice);
     self->desk = *desk;
+    self->report.proof = desk->proof;
     self->memory = self->report.memory;
     self->began_ms = service_now_ms(desk->service);
     self->until_ms = self->began_ms + wait_ms;
@@ -386,6 +388,8 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
         self->lineage = (struct lineage){0};
     self->obstacle = NULL;
     host_labels_impose(view_reader(view), &self->report, self->desk.arena);
+    if (!self->takes_staged && self->level >= LEVEL_7 && semver_meets(self->report.agent_version, ">=0.7.0"))
+        settings_recall(view_reader(view), &self->report, self->desk.arena);
     if (read_flags(self, view, error) != ERROR_OK)
         return error->code;
     complete_report(self, view);
@@ -487,9 +491,9 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
         .is_asked = self->is_asked,
         .is_confirmed = self->unconfirmed == NULL,
         .is_left_behind = sends_host_away(self),
-        .has_orders = has_work(orders) || orders->withdrawn || orders->is_asked ||
+        .has_orders = has_work(orders) || orders->has_new_settings || orders->withdrawn || orders->is_asked ||
                       json_array_size(orders->relay_orders) > 0,
-        .has_news = orders->news,
+        .has_news = orders->news || orders->settings != NULL,
         .differs = orders->differs,
         .time_is_up = service_now_ms(service) >= wait_ends_ms(self),
         .is_pausing = service_now_ms(service) < self->pause_ends_ms,
@@ -614,6 +618,9 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
     if (orders->maintenance != ORDER_NOTHING && hold == NULL)
         json_object_set_new(out->json, "maintenance",
                             json_string(maintenance_order_names[orders->maintenance]));
+    if (next->orders == SYNC_ORDERS_ALL && hold == NULL)
+        json_object_set(out->json, "settings", orders->settings);
+    json_decref(orders->settings);
     if (orders->canary_of != NULL)
         json_object_set_new(out->json, "canary_of", orders->canary_of);
     if (orders->no_way_back != NULL)

@@ -49,7 +49,7 @@ extern const uint16_t metrics_codes[METRICS_CODES - 2];
 /** @param status  0: aborted */
 uint32_t metrics_code(uint32_t status);
 
-#define METRICS_ROUTES_MAX 224u
+#define METRICS_ROUTES_MAX 256u
 
 struct metrics_http {
     struct {

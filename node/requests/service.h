@@ -114,6 +114,7 @@ struct host_sync_desk {
     struct bytes *packed;    /* the host's report */
     struct host_rest *rest;  /* of that report; looks keep it up to date */
     size_t remembered_bytes; /* of the whole request, packed; 0: the node doesn't remember it */
+    uint32_t proof;          /* enum host_proof */
 };
 /** @param pause_ms  for this long, only a kill switch is answered */
 enum error_code host_sync_begin(struct host_sync *self, const struct host_sync_desk *desk, uint64_t wait_ms,

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/crypto/authority_folder.h"
 #include "base/crypto/certificate.h"
+#include "base/crypto/sealing.h"
 #include "base/crypto/tls.h"
 #include "base/disk/file.h"
 #include "base/disk/path.h"
@@ -342,6 +343,12 @@ struct tls *identity_tls(const struct identity *self)
 const struct authority *identity_authority(const struct identity *self)
 {
     return self ? atomic_load(&self->office.now) : NULL;
+}
+
+const char *identity_unseal(const void *office, struct span older_keys, const char *binding,
+                            struct span sealed, struct arena *arena)
+{
+    return sealing_open(((const struct authority_office *)office)->now, older_keys, binding, sealed, arena);
 }
 
 const struct authority_office *identity_office(const struct identity *self)

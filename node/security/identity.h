@@ -8,6 +8,8 @@
  * Threads: the loop thread. What it gives out may be used by any. It may call base/ only. */
 #pragma once
 
+#include "base/arena.h"
+#include "base/bytes.h"
 #include "base/error.h"
 #include "base/limits.h"
 
@@ -32,6 +34,9 @@ struct tls *identity_own_tls(const struct identity *self);
 const struct authority *identity_authority(const struct identity *self);
 /** For other threads: see authority.h. */
 const struct authority_office *identity_office(const struct identity *self);
+/** sealing_open() with the authority that holds. Any thread. @param office  identity_office() */
+const char *identity_unseal(const void *office, struct span older_keys, const char *binding,
+                            struct span sealed, struct arena *arena);
 /** Keeps another authority, and shows a certificate of that one from now on.
  * @param fresh  taken over, but for an error @return ERROR_IO, ERROR_NO_SPACE: the old one holds */
 enum error_code identity_succeed(struct identity *self, struct authority *fresh,

@@ -157,6 +157,7 @@ struct view *state_view(struct state *self)
     entry->hold = state_hold(self);
     entry->view = view_open(entry->hold->fsm);
     struct view *view = entry->view;
+    view_set_unsealer(view, self->options.unsealer);
     pthread_mutex_lock(&self->lock);
     entry->next = self->views;
     self->views = entry;

@@ -22,6 +22,7 @@
 #include "base/histogram.h"
 #include "consensus/machine.h"
 #include "fsm/fsm.h"
+#include "fsm/view_unsealer.h"
 
 /** What a node ends with whose cluster has moved on without its build. */
 #define STATE_NEEDS_NEWER_BUILD                                                                              \
@@ -34,6 +35,7 @@ struct state_hold;
 struct state_options {
     const char *data_dir;
     struct clock clock;
+    struct unsealer unsealer; /* for its views */
     /** After a group was applied, on the loop thread. @param records  that it left; NULL after a transfer */
     void (*on_applied)(void *context, uint64_t index, uint64_t audit_seq, const struct fsm_records *records);
     /** See struct machine. */

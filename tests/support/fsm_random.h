@@ -304,11 +304,20 @@ FIXTURE_FN const char *random_maintenance(const struct draws *a, char *json, siz
     return "host.report";
 }
 
-/* Commands about environments. Sites stand for them, because the random hosts and plans have that label. */
+/* Commands about environments and settings. Sites stand for them, because the random hosts and plans have that label. */
 FIXTURE_FN const char *random_environment(struct fsm_random *r, char *json, size_t bytes)
 {
     const struct draws a = random_draws(r);
     const char *site = PICK(a.d[1], "lab", "lab", "shop", "moon");
+    if (a.d[5] % 3 == 0) {
+        snprintf(json, bytes, "{\"artifact\": \"app\", \"labels\": {\"site\": \"%s\"}, \"reason\": \"r\"}",
+                 site);
+        if (a.d[3] % 4 < 2)
+            add_level_5(
+                r, PICK(a.d[4], "\"values\": [{\"name\": \"A\", \"value\": \"1\"}]", "\"unset\": [\"A\"]"),
+                json, bytes);
+        return PICK(a.d[3], "settings.set", "settings.set", "settings.undo", "settings.apply");
+    }
     switch (a.d[0] % 6) {
     case 0:
         snprintf(

@@ -62,7 +62,8 @@ MAY_INCLUDE = {
     "fsm/cluster/": [],
     "fsm/drill/": ["fsm/flags/", "fsm/fleet/host.h", "fsm/rollout/", "fsm/incident/incident.h"],
     "fsm/flags/": ["fsm/rollout/health/", "fsm/rollout/monitor/monitor.h", "fsm/rollout/policy/enforce.h"],  # these can keep a switch on
-    "fsm/fleet/": ["fsm/rollout/", "fsm/access/credential.h", "fsm/flags/kill_switch.h", "fsm/trail/audit.h", "fsm/trail/audit_attempt.h"],
+    "fsm/fleet/": ["fsm/rollout/", "fsm/access/credential.h", "fsm/flags/kill_switch.h", "fsm/flags/freeze.h", "fsm/trail/audit.h",
+                   "fsm/trail/audit_attempt.h"],
     "fsm/incident/": ["fsm/cluster/", "fsm/flags/", "fsm/rollout/", "fsm/fleet/", "fsm/trail/", "fsm/attention/serving.h"],
     "fsm/preview/": ["fsm/flags/", "fsm/rollout/", "fsm/fleet/"],
     "fsm/rollout/": ["fsm/cluster/", "fsm/flags/", "fsm/fleet/", "fsm/trail/events.h", "fsm/access/roles.h", "fsm/access/limit.h"],

@@ -23,6 +23,7 @@
     X(invitation_rows) \
     X(drain_rows) \
     X(restarts_rows) \
+    X(settings_rows) \
     X(relay_rows) \
     X(flags_rows) \
     X(kill_switch_rows) \

@@ -56,6 +56,7 @@ static const struct scenario {
     {"situations", play_situation, 0},
     {"rules", play_rules, 0},
     {"explore", play_explore, 0},
+    {"explore-settings", play_explore_settings, 0},
     {"cross-check", play_cross_check, 0},
     {"stops", play_stops, 0},
     {"ended-canary", play_ended_canary, 0},

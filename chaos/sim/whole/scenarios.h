@@ -69,6 +69,7 @@ void play_rules(void);
 
 /* bad_day/explore.c */
 void play_explore(void);
+void play_explore_settings(void);
 
 /* bad_day/churn.c */
 void play_churn(void);

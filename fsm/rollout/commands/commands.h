@@ -72,6 +72,7 @@ enum plan_finding {
     FINDING_WITHDRAWN, /* this version or digest reached a host, was rolled back, and hasn't been released since */
     FINDING_NEWER,    /* a plan that was created later has started meanwhile, or has replaced this version */
     FINDING_FAILURES, /* the last three releases were all rolled back automatically */
+    FINDING_SETTINGS, /* a change of settings is running on its hosts. Since level 7 */
     FINDING_COUNT
 };
 struct plan_findings {

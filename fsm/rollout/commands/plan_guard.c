@@ -21,7 +21,7 @@ static bool take_override(struct reader reader, struct plan *plan, const char *n
 {
     struct kill_switch freeze;
     for (size_t i = 0; i < FINDING_COUNT; i++)
-        if (strcmp(name, plan_finding_names[i]) == 0)
+        if (strcmp(name, plan_finding_names[i]) == 0 && i != FINDING_SETTINGS)
             return i != FINDING_BYTES;
     const bool is_switch = name_valid(name) && kill_switch_read(reader, name, plan->arena, &freeze);
     bool *on_hosts = strcmp(name, "drain") == 0    ? &plan->budget.despite_drain
@@ -33,7 +33,9 @@ static bool take_override(struct reader reader, struct plan *plan, const char *n
         return true;
     }
     if (!is_switch)
-        return plan->level >= LEVEL_5 && !plan_stages_flags(plan) && strcmp(name, POLICY_DESPITE) == 0;
+        return !plan_stages_flags(plan) &&
+               ((plan->level >= LEVEL_5 && strcmp(name, POLICY_DESPITE) == 0) ||
+                (plan->level >= LEVEL_7 && strcmp(name, plan_finding_names[FINDING_SETTINGS]) == 0));
     plan->despite_ms = freeze.activated_ms > plan->despite_ms ? freeze.activated_ms : plan->despite_ms;
     return true;
 }

@@ -1,7 +1,9 @@
 /* Checks a plan that hasn't started against the other plans of its artifact. Only for plans created since level 4. */
 #include <string.h>
 
+#include "fsm/fleet/restart_record.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
@@ -9,7 +11,7 @@
 
 #define FAILURES_MAX 3u
 
-const char *const plan_finding_names[FINDING_COUNT] = {"bytes", "withdrawn", "newer", "failures"};
+const char *const plan_finding_names[FINDING_COUNT] = {"bytes", "withdrawn", "newer", "failures", "settings"};
 
 /* What the plans that were read so far, the newest first, have shown. */
 struct history {
@@ -94,6 +96,19 @@ static bool has_same_scope(const struct plan *plan, const struct plan *other)
            last->label_count == plan->stages[0].spec.target.label_count;
 }
 
+static const char *find_settings_change(struct reader reader, const struct plan *plan)
+{
+    const struct restarts found = restart_read_all(reader, plan->artifact.name, plan->arena);
+    for (const struct restart *one = found.all; one < found.all + found.count; one++)
+        if (one->request.revision != NULL && one->phase == RESTART_RUNNING &&
+            budget_meets_labels(plan, one->request.labels, one->request.label_count))
+            return arena_printf(
+                plan->arena,
+                "%s is changing the settings of these hosts, and a failure couldn't be told from that one's",
+                one->started_by);
+    return NULL;
+}
+
 struct plan_findings plan_findings(struct reader reader, const struct plan *plan)
 {
     struct history history = {.plan = plan};
@@ -113,6 +128,7 @@ struct plan_findings plan_findings(struct reader reader, const struct plan *plan
         arena_clear(&one);
     }
     arena_done(&one);
+    history.found.texts[FINDING_SETTINGS] = find_settings_change(reader, plan);
     return history.found;
 }
 

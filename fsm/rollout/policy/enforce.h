@@ -53,6 +53,9 @@ bool policy_permit_pin(struct apply *apply, const struct host *host, const struc
 bool policy_permit_removal(struct apply *apply, const struct host *host, const char *reason);
 /** For a restart that ignores one_per, or since level 6 exceeds max_parallel. */
 bool policy_permit_restart(struct apply *apply, const struct restart_request *request);
+/** For a change of settings. Unless the first host's time was given, it is raised to the required proof time. */
+bool policy_permit_settings(struct apply *apply, const char *const *despite, size_t despite_count,
+                            bool has_time, struct restart_request *request);
 /** For ending another person's freeze, since level 6. The right of the asker or of the sender is enough. */
 bool policy_permit_reset(struct apply *apply, const struct kill_switch *freeze, const char *asker,
                          const char *reason);

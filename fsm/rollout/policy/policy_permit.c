@@ -354,7 +354,7 @@ static struct override describe_restart(struct reader reader, const struct resta
     const uint64_t pace = rules.required != NULL && reader_meta(reader)->level >= LEVEL_6
                               ? find_restart_pace(reader, &rules, request)
                               : UINT64_MAX;
-    if (request->max_parallel > pace)
+    if (request->max_parallel > pace && !request->is_undo)
         what = arena_printf(arena, "%smax_parallel %" PRIu64, what != NULL ? "one_per and " : "", pace);
     const char *policy = take_required(&rules, arena);
     return (struct override){what != NULL ? policy : NULL, what, "artifact", request->artifact,
@@ -372,6 +372,47 @@ const char *policy_foresee_restart(struct reader reader, const struct restart_re
 {
     const struct override self = describe_restart(reader, request, arena);
     return self.policy != NULL ? arena_printf(arena, "%s of policy %s", self.what, self.policy) : NULL;
+}
+
+/* @return what a restart can't do; NULL: the rules ask for nothing of that */
+static const char *find_beyond_restarts(const struct policy_rules *rules)
+{
+    for (enum policy_setting approval = POLICY_APPROVAL; approval < POLICY_ONE_PER; approval++)
+        if (rules->minimums[approval] != NULL)
+            return "an approval";
+    for (const struct policy *one = rules->first; one != NULL; one = one->next)
+        if (one->required && one->after_count > 0)
+            return "a proof in another scope";
+    return rules->minimums[POLICY_PROMETHEUS] != NULL ? "a check by Prometheus" : NULL;
+}
+
+bool policy_permit_settings(struct apply *apply, const char *const *despite, size_t despite_count,
+                            bool has_time, struct restart_request *request)
+{
+    struct policy_rules rules;
+    policy_rules_init_scope(
+        &rules, apply_reader(apply), request->artifact,
+        &(struct plan_target){.labels = request->labels, .label_count = request->label_count});
+    const struct policy *proof = rules.required != NULL ? rules.minimums[POLICY_PROVE] : NULL;
+    const uint64_t seconds = proof != NULL ? proof->settings.guard.prove_seconds : 0;
+    if (!has_time && seconds > request->healthy_seconds)
+        request->healthy_seconds =
+            seconds < RESTART_HEALTHY_SECONDS_MAX ? seconds : RESTART_HEALTHY_SECONDS_MAX;
+    const char *lack = request->healthy_seconds < seconds
+                           ? arena_printf(apply->arena, "a proof of %" PRIu64 " s", seconds)
+                           : find_beyond_restarts(&rules);
+    struct override self = {take_required(&rules, apply->arena), NULL, "artifact", request->artifact,
+                            request->reason};
+    if (self.policy != NULL && lack != NULL && !text_is_listed(despite, despite_count, POLICY_DESPITE)) {
+        apply_refuse(apply, RESULT_NEEDS_OVERRIDE,
+                     "policy %s requires %s, which this change of settings doesn't get. To make it anyway, "
+                     "add --despite " POLICY_DESPITE,
+                     self.policy, lack);
+        return false;
+    }
+    for (size_t i = 0; i < despite_count; i++)
+        self.what = i == 0 ? despite[i] : arena_printf(apply->arena, "%s,%s", self.what, despite[i]);
+    return self.what == NULL || permit_override(apply, &self);
 }
 
 /* --- freezes --- */

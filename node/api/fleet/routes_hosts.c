@@ -198,6 +198,9 @@ static struct host_sync_desk make_desk(struct request *request, struct host_requ
                                    .arena = &request->arena,
                                    .packed = &request->command,
                                    .rest = &taken->trace.rest,
+                                   .proof = !principal_is_host(request->prover) ? HOST_PROOF_NONE
+                                            : request->terms != NULL            ? HOST_PROOF_INVITED
+                                                                                : HOST_PROOF_NAME,
                                    .remembered_bytes = taken->is_remembered ? taken->trace.bytes : 0};
 }
 

@@ -17,6 +17,7 @@
 #include "tools/autonomy/access/login_sso.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/config.h"
+#include "tools/autonomy/cli/hidden_line.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/progress.h"
@@ -242,7 +243,6 @@ static enum cli_exit choose_nodes(struct cli *cli, struct look *look)
 static enum cli_exit read_token(struct cli *cli, char out[TOKEN_BYTES_MAX])
 {
     const char *path = cli_value(cli, "token-file"), *given = cli_from_environment("AUTONOMY_TOKEN");
-    struct termios before, silent;
     FILE *file = path ? fopen(path, "re") : stdin;
     if (!path && given) {
         snprintf(out, TOKEN_BYTES_MAX, "%s", given);
@@ -251,24 +251,11 @@ static enum cli_exit read_token(struct cli *cli, char out[TOKEN_BYTES_MAX])
     if (!file)
         return cli_fail(cli, CLI_USAGE, "%s can't be read", path);
     user_identity_warn(path, cli->err);
-    const bool typed = !path && isatty(STDIN_FILENO) && tcgetattr(STDIN_FILENO, &before) == 0;
-    if (typed) {
-        interrupt_catch(); /* the terminal has to show again what is typed */
-        fputs("token: ", cli->err);
-        silent = before;
-        silent.c_lflag &= ~(tcflag_t)ECHO;
-        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
-    }
-    const bool read = fgets(out, TOKEN_BYTES_MAX, file) != NULL;
-    if (typed) {
-        (void)tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
-        fputc('\n', cli->err);
-        if (interrupt_release())
-            return CLI_INTERRUPTED;
-    }
+    const enum cli_exit exit = hidden_line_read(cli, file, "token", out, TOKEN_BYTES_MAX);
     if (path)
         (void)fclose(file);
-    out[read ? strcspn(out, "\r\n") : 0] = '\0';
+    if (exit != CLI_DONE)
+        return exit;
     return out[0] ? CLI_DONE
                   : cli_fail(cli, CLI_USAGE, "no token was given: paste the one that was issued for you");
 }

@@ -313,7 +313,9 @@ static enum cli_exit run_rbac_renew_authority(struct cli *cli)
     if (json_array_size(json_object_get(answer, "without")) > 0)
         fprintf(cli->out, "Members that get it when they are back: %s\n",
                 member_text(cli, answer, "without"));
-    fputs("Put a copy of its authority.key in the safe: it is on each node, in DATA_DIR/security.\n",
+    fputs("Put a copy of its authority.key in the safe: it is on each node, in DATA_DIR/security.\n"
+          "If services have secrets, download a new backup: after a total loss, the new key doesn't open "
+          "those of older backups.\n",
           cli->out);
     json_decref(answer);
     return exit;

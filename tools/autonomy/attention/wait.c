@@ -51,6 +51,7 @@ struct awaited {
 };
 
 struct wait {
+    const char *artifact, *scope; /* of its restart; NULL: the flags name them */
     struct awaited *first;
     const struct awaited *current;
     uint64_t deadline_ms;
@@ -280,9 +281,12 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
     const char *restart_id = cli->wait->current->name; /* "": the latest */
     if (restart_id[0] != '\0' && !member_is(cli, restart, "restart_id", restart_id))
         return note_state(cli, CLI_SUPERSEDED, "The restart was superseded by a newer one.");
+    const bool has_settings = json_object_get(restart, "settings") != NULL,
+               is_rolled_back = member_is(cli, restart, "settings", "rolled_back");
     const char *text =
-        arena_printf(&cli->arena, "The restart of %s is %s: %s restarted, %s failed, %s skipped.",
-                     member_text(cli, restart, "artifact"), member_text(cli, restart, "phase"),
+        arena_printf(&cli->arena, "The %s of %s is %s: %s restarted, %s failed, %s skipped.",
+                     has_settings ? "change of settings" : "restart", member_text(cli, restart, "artifact"),
+                     is_rolled_back ? "rolled back" : member_text(cli, restart, "phase"),
                      member_text(cli, restart, "restarted"), member_text(cli, restart, "failed"),
                      member_text(cli, restart, "skipped"));
     const json_t *failed = json_array_get(json_object_get(restart, "failed_hosts"), 0);
@@ -300,11 +304,17 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                             lists[i][1], *detail ? ": " : "", detail);
         is_complete = false;
     }
+    if (is_rolled_back)
+        return note_state(cli, CLI_ROLLED_BACK, text);
     if (member_is(cli, restart, "phase", "stopped"))
-        text = arena_printf(
-            &cli->arena,
-            "%s To continue, once the cause is fixed: autonomy fleet restarts resume %s --reason REASON",
-            text, member_text(cli, restart, "artifact"));
+        text = arena_printf(&cli->arena, "%s %s", text,
+                            has_settings ? "`autonomy status` says how to take it back or continue."
+                                         : voice_fill(cli,
+                                                      "To continue, once the cause is fixed: autonomy fleet "
+                                                      "restarts resume {artifact} --reason REASON",
+                                                      restart));
+    is_complete |= has_settings && member_is(cli, restart, "phase", "completed") &&
+                   member_is(cli, restart, "failed", "0"); /* absent hosts get them later */
     const char *outage = is_complete ? say_outage(cli, member_text(cli, restart, "artifact")) : NULL;
     if (outage != NULL)
         return note_state(cli, CLI_HOSTS_FAILED, arena_printf(&cli->arena, "%s %s", text, outage));
@@ -335,7 +345,9 @@ static const char *name_resource(struct cli *cli)
     const struct awaited *current = cli->wait->current;
     return rules[current->goal].query == NULL
                ? ""
-               : cli_escape(cli, current->goal == WAIT_RESTART ? cli_value(cli, "artifact") : current->name);
+               : cli_escape(cli, current->goal != WAIT_RESTART ? current->name
+                                 : cli->wait->artifact != NULL ? cli->wait->artifact
+                                                               : cli_value(cli, "artifact"));
 }
 
 /* --- waiting --- */
@@ -375,8 +387,11 @@ static enum cli_exit look_at_goal(struct cli *cli)
     json_t *answer = NULL;
     const char *path = arena_printf(&cli->arena, "%s%s%s%s", rule->path, name_resource(cli),
                                     rule->query ? rule->query : "", spell_question(cli));
-    enum cli_exit exit =
-        ask_cluster(cli, cli->wait->current->goal == WAIT_RESTART ? scope_query(cli, path) : path, &answer);
+    if (cli->wait->current->goal == WAIT_RESTART)
+        path = cli->wait->scope == NULL
+                   ? scope_query(cli, path)
+                   : cli_query(cli, path, "scope", cli->wait->scope[0] ? cli->wait->scope : NULL);
+    enum cli_exit exit = ask_cluster(cli, path, &answer);
     if (exit == CLI_DONE)
         exit = rule->judge(cli, answer);
     json_decref(cli->wait->remedies);
@@ -573,6 +588,21 @@ enum cli_exit wait_for_release(struct cli *cli, const char *plan_id, json_t *cau
         await_goals(cli, cli_on(cli, "wait") ? cli_duration_ms(cli, "wait") : UNHEARD_MS, &outcome);
     json_object_set_new(outcome, "plan_id", json_string(plan_id));
     json_object_update_new(outcome, cli->wait->findings);
+    if (cli->json && outcome != NULL)
+        json_print(cli, outcome);
+    json_decref(outcome);
+    return exit;
+}
+
+enum cli_exit wait_for_restart(struct cli *cli, const json_t *started)
+{
+    json_t *outcome = NULL;
+    cli->wait = arena_new(&cli->arena, sizeof *cli->wait);
+    cli->wait->artifact = member_text(cli, started, "artifact");
+    cli->wait->scope = member_text(cli, started, "scope");
+    wait_add(cli, WAIT_RESTART, member_text(cli, started, "restart_id"));
+    const enum cli_exit exit = await_goals(cli, cli_duration_ms(cli, "wait"), &outcome);
+    json_object_set(outcome, "change", json_object_get(started, "message"));
     if (cli->json && outcome != NULL)
         json_print(cli, outcome);
     json_decref(outcome);

@@ -27,4 +27,7 @@ void wait_add(struct cli *cli, enum wait_goal goal, const char *name);
  * @param cautions  borrowed, for its JSON; may be NULL */
 enum cli_exit wait_for_release(struct cli *cli, const char *plan_id, struct json_t *cautions);
 
+/** Follows a change of settings to its end. @param started  the answer to it */
+enum cli_exit wait_for_restart(struct cli *cli, const struct json_t *started);
+
 extern const struct flag with_wait[];

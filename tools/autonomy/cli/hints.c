@@ -69,6 +69,8 @@ static const struct {
     {"break_glass_not_found", "see which uses await review: autonomy cluster status"},
     {"host_not_found", "list the hosts: autonomy fleet list"},
     {"issuer_not_found", "list them: autonomy access issuer list"},
+    {"settings_not_found", "see what there is: autonomy settings show {artifact}"},
+    {"settings_unchanged", "see what was changed: autonomy settings history {artifact}"},
     {"restart_not_found", "list them: autonomy fleet restarts list"},
     {"restart_phase", "see how far it is: autonomy fleet restarts describe --artifact {artifact}"},
     {"drill_not_found", "list them: autonomy cluster drill --list"},

@@ -641,6 +641,37 @@ static const struct command rollout_retry_row = {
     .mcp = {.kind = MCP_LEFT_OUT, .why = "`rollout recover` is the tool for it"},
 };
 
+/* As rows of a release, so that they sort among those. A node before 0.7.0 has none. */
+static void add_settings_changes(struct cli *cli, json_t *releases)
+{
+    json_t *settings = voice_read(
+               cli, arena_printf(&cli->arena, "/v1/settings/%s", cli_escape(cli, cli->positional[0]))),
+           *scope, *note;
+    size_t i, j;
+    json_array_foreach(json_object_get(settings, "scopes"), i, scope)
+    {
+        if (!scope_meets_labels(cli, member_text(cli, scope, "scope")))
+            continue;
+        json_array_foreach(json_object_get(scope, "history"), j, note)
+        {
+            size_t place = 0;
+            while (place < json_array_size(releases) &&
+                   strcmp(member_text(cli, json_array_get(releases, place), "start_at"),
+                          member_text(cli, note, "made_at")) > 0)
+                place++;
+            json_array_insert_new(
+                releases, place,
+                json_pack("{s:s, s:s, s:O, s:O, s:O, s:O, s:O, s:O}", "plan_id", "settings", "version",
+                          voice_fill(cli, "r{revision}", note), "scope", json_object_get(scope, "scope"),
+                          "phase", json_object_get(note, "outcome"), "start_at",
+                          json_object_get(note, "made_at"), "created_by", json_object_get(note, "made_by"),
+                          "reason", json_object_get(note, "reason"), "text",
+                          json_object_get(note, "changes")));
+        }
+    }
+    json_decref(settings);
+}
+
 static void print_history(struct cli *cli, const json_t *releases)
 {
     static const char *const names[] = {"RELEASE", "VERSION", "OUTCOME", "STARTED",
@@ -684,6 +715,8 @@ static enum cli_exit run_history(struct cli *cli)
     const enum cli_exit exit = cli_list(
         cli, cli_query(cli, cli_read_path(cli, "/v1/releases"), "artifact", cli->positional[0]), 0, &all);
     json_t *releases = json_array();
+    if (exit == CLI_DONE && !cli->json)
+        add_settings_changes(cli, all);
     json_array_foreach(all, i, row)
     {
         if ((phase == NULL || member_is(cli, row, "phase", phase)) &&

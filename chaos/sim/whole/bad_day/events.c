@@ -1,5 +1,7 @@
 #include "chaos/sim/whole/bad_day/events.h"
 
+#include <inttypes.h>
+
 #include "base/amount.h"
 #include "chaos/sim/whole/releases.h"
 
@@ -66,6 +68,44 @@ static void restart_workers(struct sim_host *host)
 {
     (void)host;
     people_restart();
+}
+
+static void set_setting(const char *value)
+{
+    (void)people_send("/v1/settings/web",
+                      text_of("{'values': [{'name': 'A', 'value': '%s'}], 'prove_seconds': 20, "
+                              "'max_parallel': %u, 'despite': ['release'], 'reason': 'r'}",
+                              value, day.max_parallel));
+}
+
+static void set_good_setting(struct sim_host *host)
+{
+    (void)host;
+    set_setting(text_of("%" PRIu64, world.now_ms));
+}
+
+static void set_fatal_setting(struct sim_host *host)
+{
+    (void)host;
+    set_setting(SETTING_NO_START);
+}
+
+static void set_failing_setting(struct sim_host *host)
+{
+    (void)host;
+    set_setting(SETTING_ERRORS);
+}
+
+static void undo_settings(struct sim_host *host)
+{
+    (void)host;
+    (void)people_send("/v1/settings/web/undo",
+                      text_of("{'max_parallel': %u, 'reason': 'r'}", day.max_parallel));
+}
+
+static void crash_agent(struct sim_host *host)
+{
+    agent_crash(host, 2 * SECOND_MS);
 }
 
 /* --- trouble everywhere --- */
@@ -164,4 +204,19 @@ const struct day_event day_events[DAY_EVENTS] = {
     {"reboot", trouble_reboot_machine, true},
     {"cut off", cut_host_off, true},
     {"new workers fail requests", poison_workers, false},
+};
+
+const struct day_event settings_events[SETTINGS_EVENTS] = {
+    {"good settings", set_good_setting, false},
+    {"settings that don't start", set_fatal_setting, false},
+    {"settings with errors", set_failing_setting, false},
+    {"release", release_good, false},
+    {"undo", undo_release, false},
+    {"undo of settings", undo_settings, false},
+    {"restart", restart_workers, false},
+    {"drain", drains_take_host, true},
+    {"the agent crashes", crash_agent, true},
+    {"reboot", trouble_reboot_machine, true},
+    {"cut off", cut_host_off, true},
+    {"short outage", begin_short_outage, false},
 };

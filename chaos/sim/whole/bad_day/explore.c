@@ -50,7 +50,9 @@ static uint64_t hash_host(const struct sim_host *host)
                               host->broken_below,
                               host->is_offline,
                               host->failing_ms != 0,
-                              host->leave};
+                              host->leave,
+                              span_hash(span_text(worker_setting(web))),
+                              web->revisions.is_pending};
     uint64_t hash = 1;
     for (size_t i = 0; i < sizeof facts / sizeof facts[0]; i++)
         hash = mix(hash, facts[i]);
@@ -202,20 +204,20 @@ static void open_fleet(uint32_t hosts, bool is_drawn)
         pass_tick();
 }
 
-void play_explore(void)
+static void explore(const struct day_event *events, uint64_t change_count, uint32_t event_count)
 {
-    const uint64_t pairs = DAY_CHANGES * DAY_EVENTS, pair = (world.options.seed - 1) % pairs,
+    const uint64_t pairs = change_count * event_count, pair = (world.options.seed - 1) % pairs,
                    round = (world.options.seed - 1) / pairs;
     const bool is_drawn = round >= 2;
     open_fleet(is_drawn ? world_draw(2, 4) : 3 - (uint32_t)round, is_drawn);
     search.began_ms = world.now_ms;
-    play_event(&day_events[pair / DAY_EVENTS], fleet.hosts);
+    play_event(&events[pair / event_count], fleet.hosts);
     if (is_drawn) {
         for (uint32_t ticks = world_draw(0, world_chance(70) ? 80 : 320); ticks > 0; ticks--)
             pass_tick();
-        play_event(&day_events[world_draw(0, DAY_EVENTS - 1)], &fleet.hosts[world_draw(0, fleet.count - 1)]);
+        play_event(&events[world_draw(0, event_count - 1)], &fleet.hosts[world_draw(0, fleet.count - 1)]);
     }
-    search.event = &day_events[pair % DAY_EVENTS];
+    search.event = &events[pair % event_count];
     play_until_rest();
     REQUIRE(search.copies > 0, "progress", "the event has met no situation");
     const bool needs_person = !is_all_well();
@@ -225,4 +227,20 @@ void play_explore(void)
     waits_stop();
     if (needs_person)
         way_out_check();
+}
+
+void play_explore(void)
+{
+    explore(day_events, DAY_CHANGES, DAY_EVENTS);
+}
+
+/* Whatever has happened, a bad value stays on no host. */
+void play_explore_settings(void)
+{
+    explore(settings_events, SETTINGS_CHANGES, SETTINGS_EVENTS);
+    EACH_HOST (host) {
+        const char *value = worker_setting(&host->programs[PROGRAM_WEB]);
+        REQUIRE(strcmp(value, SETTING_ERRORS) != 0 && strcmp(value, SETTING_NO_START) != 0,
+                "settings/returns", "%s keeps the value %s", host->name, value);
+    }
 }

@@ -37,7 +37,8 @@ static bool repeat_command(void)
         fprintf(stderr, "operator: %s %s %s: %u\n", last.method, last.path, last.json, reply.status);
     note_overrides();
     if (reply.status / 100 == 2 &&
-        strstr(last.path, "/restarts/") != NULL) { /* it replaces one that has stopped */
+        (strstr(last.path, "/restarts/") != NULL ||
+         strstr(last.path, "/settings/") != NULL)) { /* it replaces one that has stopped */
         up_excuse_hosts(MOVE_RESTART);
         day.restarted_ms = world.now_ms;
     }

@@ -83,6 +83,17 @@ static void write_journal(struct sim_program *self, struct unit_event *result)
                                stored.step == STEP_SWITCHING;
 }
 
+static void write_settings(struct sim_program *self, struct unit_event *result)
+{
+    const struct revisions *wanted = &self->core.revisions;
+    const char *coming = wanted->is_pending ? wanted->next : wanted->current;
+    const bool is_missing = coming[0] != '\0' && json_object_get(self->given, coming) == NULL;
+    fail_if(self->host->is_disk_full || is_missing, ERROR_IO, "it can't be written", result);
+    if (!is_missing && (!self->host->is_disk_full || world_chance(10)))
+        self->revisions = *wanted;
+    result->revisions = self->revisions;
+}
+
 static void write_restart(struct sim_program *self, struct unit_event *result)
 {
     fail_if(self->host->is_disk_full, ERROR_NO_SPACE, "the disk is full", result);
@@ -220,6 +231,7 @@ uint64_t actions_begin(struct sim_program *self)
         return self->host->has_stuck_worker ? 10 * SECOND_MS : worker_stop(self);
     case ACTION_WRITE_JOURNAL:
     case ACTION_WRITE_RESTART:
+    case ACTION_WRITE_SETTINGS:
         return world_draw(1, 10);
     default:
         return 0;
@@ -232,6 +244,7 @@ void actions_finish(struct sim_program *self, struct unit_event *result)
         [ACTION_LOOK] = actions_look,
         [ACTION_WRITE_JOURNAL] = write_journal,
         [ACTION_WRITE_RESTART] = write_restart,
+        [ACTION_WRITE_SETTINGS] = write_settings,
         [ACTION_FETCH] = fetch_version,
         [ACTION_CHECK] = run_check,
         [ACTION_HOLD] = ask_hold,

@@ -41,8 +41,24 @@ static void take_offer(struct sim_program *program, const struct sync_answer *an
         fleet_check_offer(program->host, answer->seen.index);
 }
 
+static void take_revision(struct sim_program *program, const struct sync_answer *answer)
+{
+    struct revision_wish *wish = &program->wishes.revision;
+    *wish = (struct revision_wish){.answer = wish->answer + 1};
+    for (const struct revision *one = answer->revisions; one < answer->revisions + answer->revision_count;
+         one++) {
+        if (strcmp(one->artifact, program->name) != 0)
+            continue;
+        program->given = program->given != NULL ? program->given : json_object();
+        json_object_set_new(program->given, one->id, json_string(one->count > 0 ? one->values[0].value : ""));
+        if (!one->is_ordered)
+            (void)text_print(wish->id, sizeof wish->id, "%s", one->id);
+    }
+}
+
 static void take_restart(struct sim_program *program, const struct sync_answer *answer)
 {
+    take_revision(program, answer);
     program->wishes.restart = (struct restart_order){0};
     for (uint32_t i = 0; i < answer->restart_count; i++)
         if (strcmp(answer->restarts[i].name, program->name) == 0)

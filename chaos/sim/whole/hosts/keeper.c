@@ -31,6 +31,12 @@ struct sim_version program_version(const struct sim_program *self, const char *v
                : (struct sim_version){.flaw = flaws[number % 10], .start_within_ms = 2 * SLOW_START_MS};
 }
 
+const char *worker_setting(const struct sim_program *self)
+{
+    const char *revision = self->keeper.status.revision;
+    return revision[0] != '\0' ? json_string_value(json_object_get(self->given, revision)) : "";
+}
+
 /* --- a worker's life --- */
 
 static void start_worker(void *context);
@@ -60,8 +66,8 @@ static void end_startup(void *context)
     struct sim_program *self = context;
     struct sim_keeper *keeper = &self->keeper;
     const struct sim_version version = program_version(self, keeper->version);
-    if (version.flaw == FLAW_NO_START || version.is_outdated ||
-        (is_web(self) && fleet_number(keeper->version) < self->host->broken_below) ||
+    if (version.flaw == FLAW_NO_START || strcmp(worker_setting(self), SETTING_NO_START) == 0 ||
+        version.is_outdated || (is_web(self) && fleet_number(keeper->version) < self->host->broken_below) ||
         fleet.outage == OUTAGE_NO_START || fleet.outage == OUTAGE_EXITS) {
         exit_worker(self);
         return;
@@ -82,7 +88,12 @@ static void start_worker(void *context)
     const struct sim_version version = program_version(self, keeper->version);
     keeper->failed_ms = 0;
     keeper->is_poisoned = fleet.poisons_workers;
-    keeper->has_errors = version.flaw == FLAW_ERRORS || keeper->is_poisoned;
+    memcpy(keeper->status.revision, self->revisions.current, sizeof keeper->status.revision);
+    REQUIRE(worker_setting(self) != NULL, "settings/given",
+            "%s starts with revision %s, which it was never given", self->host->name,
+            keeper->status.revision);
+    keeper->has_errors = version.flaw == FLAW_ERRORS || strcmp(worker_setting(self), SETTING_ERRORS) == 0 ||
+                         keeper->is_poisoned;
     keeper->status.worker = ++last_pid;
     keeper->status.began_ms = world.now_ms;
     keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
@@ -186,8 +197,8 @@ struct worker_sample worker_sample(const struct sim_program *self)
     const bool counts = self->keeper.status.worker != 0 && !self->host->gets_no_requests;
     const uint64_t requests = counts ? (world.now_ms - self->keeper.status.began_ms) / REQUEST_MS : 0;
     const uint64_t failed = counts ? sum_failed_ms(self) / REQUEST_MS : 0;
-    const bool is_sick =
-        program_version(self, self->keeper.version).flaw == FLAW_ERRORS || self->keeper.is_poisoned;
+    const bool is_sick = program_version(self, self->keeper.version).flaw == FLAW_ERRORS ||
+                         self->keeper.is_poisoned || text_same(worker_setting(self), SETTING_ERRORS);
     struct worker_sample sample = {
         .counts = program_has_worker(self),
         .counted = {.requests = requests, .errors = failed + (is_sick ? (requests - failed) * 2 / 5 : 0)}};

@@ -143,8 +143,10 @@ void program_open(struct sim_program *self)
         return;
     self->is_open = true;
     self->wishes.leave = self->host->leave;
-    self->core =
-        (struct unit_core){.settings = &settings, .is_recorded = true, .restart.record = self->restart};
+    self->core = (struct unit_core){.settings = &settings,
+                                    .is_recorded = true,
+                                    .restart.record = self->restart,
+                                    .revisions = self->revisions};
     REQUIRE(self->journal.length == 0 ||
                 journal_unpack(bytes_span(&self->journal), &self->core.journal, &error) == ERROR_OK,
             "journal", "%s can't read what it has written: %s", self->host->name, error.message);
@@ -177,6 +179,7 @@ void program_erase(struct sim_program *self)
 {
     worker_kill(self);
     bytes_done(&self->journal);
+    json_decref(self->given);
     *self = (struct sim_program){.host = self->host, .name = self->name};
     bytes_init(&self->journal, 0);
 }

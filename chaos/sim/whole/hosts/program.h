@@ -58,6 +58,7 @@ struct sim_program {
     struct sim_keeper keeper;
     struct bytes journal; /* empty: there is none */
     struct restart_record restart;
+    struct revisions revisions;
     struct release link;
     bool is_drained;      /* a `drain` has begun, and no `undrain` has succeeded since */
     bool is_unhealthy;    /* until the next keeper */
@@ -73,6 +74,7 @@ struct sim_program {
     bool must_look;                 /* something has changed since the last rest */
 
     /* For checks. */
+    json_t *given; /* the revisions that nodes have given it: by id, the value of their one setting */
     char version[SIM_VERSION_BYTES]; /* where the link led when the last switch was over */
     bool activated;                  /* an offer brought it, and not as a rollback */
     uint32_t offered;                /* the number of the version that it worked on last */
@@ -126,3 +128,8 @@ void worker_fail_requests(struct sim_program *self, bool fails);
 bool worker_serves(const struct sim_program *self);
 struct keeper_status worker_status(const struct sim_program *self);
 struct worker_sample worker_sample(const struct sim_program *self);
+
+#define SETTING_ERRORS   "errors" /* values that break the worker */
+#define SETTING_NO_START "no-start"
+/** The value of the one setting that its worker has started with; "": none. */
+const char *worker_setting(const struct sim_program *self);

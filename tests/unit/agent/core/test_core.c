@@ -27,9 +27,10 @@ struct walk {
     struct unit_core core;
     struct unit_action action;
     struct unit_wishes wishes;
-    struct journal journal; /* on disk, like these two: */
+    struct journal journal; /* on disk, like these three: */
     struct restart_record restart;
     struct release linked;
+    struct revisions revisions;
     uint64_t visited;
 };
 
@@ -48,6 +49,7 @@ static void start_agent(struct walk *self)
     self->core = (struct unit_core){.settings = &settings,
                                     .journal = self->journal,
                                     .is_recorded = true,
+                                    .revisions = self->revisions,
                                     .restart.record = self->restart};
     self->wishes = (struct unit_wishes){0};
     self->action = (struct unit_action){.kind = ACTION_REST};
@@ -69,6 +71,13 @@ static struct offer draw_offer(struct walk *self)
     return offer;
 }
 
+/* Of two scopes, or none. */
+static void draw_revision(struct walk *self, char id[REVISION_ID_BYTES])
+{
+    static const char *const ids[] = {"", "", REVISION_NONE, "aaaaaaaa.1", "aaaaaaaa.2", "bbbbbbbb.3"};
+    snprintf(id, REVISION_ID_BYTES, "%s", ids[random_between(&self->random, 0, 5)]);
+}
+
 static void change_wishes(struct walk *self)
 {
     struct unit_wishes *wishes = &self->wishes;
@@ -82,12 +91,15 @@ static void change_wishes(struct walk *self)
         wishes_take_answer(wishes, what < 7 && offer.name[0] ? &offer : NULL, chance(self, 15),
                            self->core.report.offer_id, self->now_ms);
         wishes->is_canary = chance(self, 50);
+        draw_revision(self, wishes->revision.id);
+        wishes->revision.answer++;
     } else if (what == 8 && !wishes->command.name[0]) {
         offer.restart = chance(self, 25);
         offer.unlock_seconds = chance(self, 15);
         wishes->command = offer;
     } else if (what == 9) {
         snprintf(wishes->restart.id, sizeof wishes->restart.id, "%u", (unsigned)self->now_ms);
+        draw_revision(self, wishes->restart.revision);
     } else if (what == 12) {
         wishes->leave = wishes->leave != LEAVE_NONE ? LEAVE_NONE
                         : chance(self, 70)          ? LEAVE_DRAINED
@@ -134,6 +146,9 @@ static void act_on_disk(struct walk *self, struct unit_event *event)
         write_journal(self);
     if (kind == ACTION_WRITE_RESTART && takes_effect)
         self->restart = self->core.restart.record;
+    if (kind == ACTION_WRITE_SETTINGS && takes_effect)
+        self->revisions = self->core.revisions;
+    event->revisions = self->revisions;
     if (kind == ACTION_LINK && takes_effect)
         self->linked = *self->action.release;
     if (self->core.state == STATE_STOPPING)
@@ -172,6 +187,8 @@ static void take_step(struct walk *self)
     self->action = unit_step(&self->core, &event);
     assert_false(must_wait &&
                  (self->core.state == STATE_INSPECTING || self->core.state == STATE_RESTART_BEGINNING));
+    if (self->action.kind != ACTION_WRITE_SETTINGS) /* it reports what the next worker would get */
+        assert_string_equal(self->core.report.revision, self->revisions.current);
     self->visited |= UINT64_C(1) << self->core.state;
     if (self->action.dealt)
         wishes_drop(&self->wishes, self->action.dealt);

@@ -113,7 +113,7 @@ static void list_of_names_finds_each_record_once_and_in_order(void **state)
     struct fixture *self = *state;
     const struct audit_filter filter = {.event_type =
                                             "flags.set,host.removed,rollout.plan.created,flags.set"};
-    run_random_log(self, FSM_LEVEL);
+    run_random_log(self, LEVEL_6); /* whose log stays the same when commands are added */
     const struct fixture_records *all = fixture_records(self, NULL), *some = fixture_records(self, &filter);
     uint32_t count = 0;
     for (const struct audit_record *one = all->rows; one < all->rows + all->count; one++)

@@ -1,4 +1,4 @@
-#include "agent/worker/environment_file.h"
+#include "base/archive/environment_file.h"
 
 #include <string.h>
 

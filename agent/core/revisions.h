@@ -1,0 +1,28 @@
+/* Which revision of its settings a worker gets (base/revision.h). Only ids pass through the core; the values are in files.
+ *
+ *     a restart's turn:  store `next` -> stop the worker -> `current` = `next` -> start it -> watch it
+ *     if that fails:     `current` = `fallback` -> restart it -> report the failure
+ *
+ * Each step is one write of this record, which is whole or not at all. A keeper reads it at each start of its worker. */
+#pragma once
+
+#include "agent/core/restart.h"
+#include "base/revision.h"
+
+#define REVISION_FAULT_BYTES 201u
+
+struct revisions {
+    char current[REVISION_ID_BYTES], previous[REVISION_ID_BYTES]; /* "": none */
+    /* Of the newest turn. They count while its restart is open. */
+    char turn[OFFER_ID_BYTES];
+    char next[REVISION_ID_BYTES], fallback[REVISION_ID_BYTES];
+    bool is_pending;                    /* `next` isn't in force yet */
+    uint64_t error_limit_bps;           /* by what the old worker had */
+    char failure[RESTART_DETAIL_BYTES]; /* "": it hasn't failed */
+};
+
+/** A revision that a node has given outside a turn. */
+struct revision_wish {
+    char id[REVISION_ID_BYTES]; /* may be REVISION_NONE; "": there is no wish */
+    uint64_t answer;            /* differs with each answer that brings it; the agent tries once for each */
+};

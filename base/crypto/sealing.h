@@ -1,0 +1,27 @@
+/* Encrypts the secrets among a service's settings, with AES-256-SIV.
+ *
+ * Today's data key is derived from the cluster's authority, so every node has it and nothing stores it. When the authority is renewed,
+ * the keys of earlier authorities are encrypted with the new one's, and kept in the state as `older_keys`.
+ *
+ *     sealed = id of its key (8) | nonce (16) | ciphertext of a format byte and the value | tag (16)
+ *
+ * Threads: any. */
+#pragma once
+
+#include "base/arena.h"
+#include "base/bytes.h"
+
+#define SEALING_KEYS_BYTES_MAX (20u * 1024u) /* of `older_keys`: 256 renewals */
+
+struct authority;
+
+/** The result is the same for the same arguments, so that a repeated request matches the first.
+ * @param binding  what the value is for; it opens with no other  @param request_id  makes the nonce */
+struct span sealing_seal(const struct authority *authority, const char *binding, const char *request_id,
+                         const char *value, struct arena *arena);
+/** @return NULL: its key is lost, or it was made for something else */
+const char *sealing_open(const struct authority *authority, struct span older_keys, const char *binding,
+                         struct span sealed, struct arena *arena);
+/** @return the `older_keys` for the successor: all that `authority` can open, and its own */
+struct span sealing_hand_over(const struct authority *authority, struct span older_keys,
+                              const struct authority *successor, struct arena *arena);

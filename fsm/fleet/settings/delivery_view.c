@@ -1,0 +1,119 @@
+/* Decrypts revisions for the hosts that may have them. Nothing else ever sees a secret's value. */
+#include <jansson.h>
+#include <string.h>
+
+#include "fsm/fleet/settings/settings.h"
+#include "fsm/view_unsealer.h"
+
+#define ANSWER_BYTES_MAX                                                                                     \
+    (96u * 1024u) /* of values, before the last revision; JSON may take six times as much */
+#define NAMES_BYTES_MAX 400u
+
+/* @return how many stay sealed */
+static size_t open_secrets(struct view *view, const struct settings_scope *scope, struct revision *revision,
+                           struct arena *arena)
+{
+    const struct unsealer unsealer = view_unsealer(view);
+    const struct span older_keys = settings_read_older_keys(view_reader(view), arena);
+    size_t lost = 0;
+    for (struct setting *one = revision->values; one < revision->values + revision->count; one++) {
+        if (one->is_secret && unsealer.open != NULL)
+            one->value = unsealer.open(unsealer.context, older_keys, settings_bind(scope, one->name, arena),
+                                       one->sealed, arena);
+        one->sealed = (struct span){0};
+        lost += one->value == NULL;
+    }
+    return lost;
+}
+
+static bool is_patched(const struct settings_request *patch, const char *name)
+{
+    for (size_t i = 0; i < patch->value_count; i++)
+        if (strcmp(patch->values[i].name, name) == 0)
+            return true;
+    return text_is_listed(patch->unset, patch->unset_count, name);
+}
+
+const char *settings_name_lost(struct view *view, const struct settings_scope *scope, const char *id,
+                               const struct settings_request *patch, struct arena *arena)
+{
+    struct revision revision = settings_read_revision(view_reader(view), scope->artifact, id, arena);
+    const char *names = NULL;
+    (void)open_secrets(view, scope, &revision, arena);
+    for (const struct setting *one = revision.values; one < revision.values + revision.count; one++) {
+        if (one->value != NULL || (patch != NULL && is_patched(patch, one->name)))
+            continue;
+        if (names != NULL && strlen(names) > NAMES_BYTES_MAX)
+            return arena_printf(arena, "%s, ...", names);
+        names = names != NULL ? arena_printf(arena, "%s, %s", names, one->name) : one->name;
+    }
+    return names;
+}
+
+/* Never a part of it. @return false: it can't be decrypted, or has to wait for the next answer */
+static bool add_revision(struct view *view, const struct settings_scope *scope, struct revision revision,
+                         struct arena *arena, struct host_orders *out)
+{
+    if (out->settings_bytes > ANSWER_BYTES_MAX || open_secrets(view, scope, &revision, arena) > 0)
+        return false;
+    for (size_t i = 0; i < revision.count; i++)
+        out->settings_bytes += strlen(revision.values[i].name) + strlen(revision.values[i].value);
+    out->settings = out->settings != NULL ? out->settings : json_array();
+    json_array_append_new(out->settings, schema_to_json(&revision_schema, &revision));
+    return true;
+}
+
+/* The turn was given by the host's record. What counts for a secret is the request in hand. */
+static bool deliver_ordered(struct view *view, const struct host *host, const char *artifact,
+                            const char *ordered, struct arena *arena, struct host_orders *out)
+{
+    const struct reader reader = view_reader(view);
+    struct settings_scope scope;
+    if (!settings_find_scope(reader, artifact, host->labels, host->label_count, arena, &scope) ||
+        !(text_same(ordered, scope.pending) || revisions_are_same(ordered, scope.completed)))
+        return false;
+    const bool has_secrets = text_same(ordered, scope.pending) ? scope.pends_secrets : scope.has_secrets;
+    if (settings_find_obstacle(reader, &scope, has_secrets, host, NULL, arena) != SETTINGS_UNHINDERED)
+        return false;
+    struct revision revision = settings_read_revision(reader, artifact, ordered, arena);
+    revision.is_ordered = true;
+    return add_revision(view, &scope, revision, arena, out);
+}
+
+bool settings_deliver(struct view *view, const struct host *host, const char *artifact,
+                      const struct host_told *now, const char *ordered, bool has_offer, struct arena *arena,
+                      struct host_orders *out)
+{
+    const char *held = now != NULL ? now->revision : NULL;
+    if (ordered != NULL && now != NULL)
+        return (revisions_are_same(held, ordered) && !now->is_behind) ||
+               deliver_ordered(view, host, artifact, ordered, arena, out);
+    struct settings_need need = settings_find_need(view_reader(view), host, artifact, held, arena);
+    if (!has_offer && (now == NULL || text_same(now->version, HOST_NO_VERSION)))
+        need.revision = held != NULL ? REVISION_NONE : NULL;
+    const bool is_given =
+        need.revision == NULL ||
+        add_revision(view, &need.scope,
+                     settings_read_revision(view_reader(view), artifact, need.revision, arena), arena, out);
+    /* A host that has refused it gets it again with each answer, and no sooner. */
+    out->has_new_settings |=
+        need.revision != NULL && is_given && (now == NULL || now->revision_fault == NULL);
+    return is_given && (need.obstacle == SETTINGS_UNHINDERED || need.obstacle == SETTINGS_AHEAD);
+}
+
+void settings_recall(struct reader reader, struct host_report *report, struct arena *arena)
+{
+    struct arena own;
+    struct host host;
+    arena_init(&own, SETTINGS_ARENA_BYTES);
+    const bool is_known = host_read(reader, report->host_id, &own, &host);
+    for (struct host_told *told = report->artifacts;
+         is_known && told < report->artifacts + report->artifact_count; told++) {
+        const struct host_artifact *row = host_artifact(&host, told->name);
+        if (row == NULL || told->revision != NULL)
+            continue;
+        told->revision = row->told.revision != NULL ? arena_printf(arena, "%s", row->told.revision) : NULL;
+        told->is_behind = row->told.is_behind;
+    }
+    arena_done(&own);
+}

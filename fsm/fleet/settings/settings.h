@@ -1,0 +1,186 @@
+/* A service's settings and secrets. A change is a restart (fsm/fleet/restart.h) that carries a revision. Since level 7.
+ *
+ *     set, undo -> pending --every host has had its turn--> completed
+ *                     `--its first host fails and returns--> rolled back
+ *
+ * All scopes of an artifact use the same label keys, so a host is in at most one. Outside a turn, a host is given only the completed
+ * revision, which applies at its worker's next start.
+ *
+ *   'm' "settings/" artifact                   struct settings_keys
+ *   'm' "scope/" artifact "/" scope id         struct settings_scope
+ *   'm' "revisions/" artifact "/" scope id     struct settings_history
+ *   'm' "revision/" artifact "/" revision id   struct revision, for the three that a scope names
+ *   'm' "older-keys"                           see base/crypto/sealing.h */
+#pragma once
+
+#include "base/revision.h"
+#include "fsm/fleet/restart_record.h"
+
+#define SETTINGS_SCOPES_MAX    256u /* of one artifact */
+#define SETTINGS_HISTORY_MAX   20u
+#define SETTINGS_PROVE_SECONDS 300u
+#define SETTINGS_LATER_SECONDS 60u /* for the hosts after the first, at most */
+#define SETTINGS_UNDO_SECONDS  10u
+#define SETTINGS_ALL_HOSTS     "all" /* in a query: the scope without labels */
+#define SETTINGS_ARENA_BYTES   (16u * 1024u * 1024u)
+
+struct settings_keys {
+    const char **keys; /* of the labels, sorted */
+    size_t count;
+};
+
+struct settings_scope {
+    const char *artifact, *id;
+    struct field_pair *labels;
+    size_t label_count;
+    const char *completed, *before, *pending; /* revisions; NULL: none */
+    bool is_unsettled;            /* hosts may rightly have a revision that is newer than `completed` */
+    bool has_values, has_secrets; /* in `completed` */
+    bool pends_secrets;           /* in `pending` */
+};
+extern const struct schema settings_scope_schema;
+
+enum revision_outcome {
+    REVISION_PENDING,
+    REVISION_COMPLETED,
+    REVISION_ROLLED_BACK,
+    REVISION_SUPERSEDED,
+    REVISION_UNDONE,
+    REVISION_OUTCOMES
+};
+extern const char *const revision_outcome_names[REVISION_OUTCOMES];
+
+struct revision_note {
+    const char *id, *by, *reason;
+    const char *changes; /* "sets POOL, and removes OLD" */
+    uint64_t number;     /* for people, from 1 in each scope */
+    uint64_t undoes;     /* the number of the one that it takes back; 0: none */
+    uint64_t made_ms;
+    uint32_t outcome;
+};
+
+struct settings_history {
+    struct revision_note *notes; /* the newest first */
+    size_t count;
+};
+
+struct settings_request { /* settings.set, .undo, .apply */
+    const char *artifact, *reason;
+    struct field_pair *labels;
+    size_t label_count;
+    uint64_t prove_seconds, max_parallel;
+    const char **despite;
+    size_t despite_count;
+    struct setting *values; /* only of set */
+    size_t value_count;
+    const char **unset; /* likewise */
+    size_t unset_count;
+    uint64_t number; /* only of undo; 0: the newest */
+};
+extern const struct schema settings_set_schema;
+
+/* --- settings_record.c --- */
+
+struct store_key settings_scope_key(const char *artifact,
+                                    const char *id); /* "" for either: the prefix of all */
+struct store_key settings_older_keys_key(void);
+struct span settings_read_older_keys(struct reader reader, struct arena *arena);
+/** @return false: the artifact never had settings */
+bool settings_read_keys(struct reader reader, const char *artifact, struct arena *arena,
+                        struct settings_keys *out);
+void settings_write_keys(struct apply *apply, const struct settings_scope *scope);
+/** The scope with exactly these labels; an empty one if it isn't on record. */
+struct settings_scope settings_read_scope(struct reader reader, const char *artifact,
+                                          struct field_pair *labels, size_t count, struct arena *arena);
+/** The scope of a host with these labels. @return false: it is in none */
+bool settings_find_scope(struct reader reader, const char *artifact, struct field_pair *labels, size_t count,
+                         struct arena *arena, struct settings_scope *out);
+/** Also deletes the revisions that it no longer names. */
+void settings_write_scope(struct apply *apply, const struct settings_scope *scope);
+struct settings_history settings_read_history(struct reader reader, const struct settings_scope *scope,
+                                              struct arena *arena);
+void settings_write_history(struct apply *apply, const struct settings_scope *scope,
+                            const struct settings_history *history);
+/** @return NULL: it isn't among them */
+struct revision_note *settings_find_note(const struct settings_history *history, const char *id);
+void settings_note_outcome(struct apply *apply, const struct settings_scope *scope, const char *id,
+                           enum revision_outcome outcome);
+/** @param id  NULL or REVISION_NONE: an empty one */
+struct revision settings_read_revision(struct reader reader, const char *artifact, const char *id,
+                                       struct arena *arena);
+void settings_write_revision(struct apply *apply, const struct revision *revision);
+/** What a secret is encrypted for. */
+const char *settings_bind(const struct settings_scope *scope, const char *name, struct arena *arena);
+/** "shop for env=prod", or "shop" */
+const char *settings_name(const struct settings_scope *scope, struct arena *arena);
+/** "shop --labels env=prod" */
+const char *settings_spell(const struct settings_scope *scope, struct arena *arena);
+/** The newest restart of its environment, if that carries this scope's settings. */
+bool settings_find_restart(struct reader reader, const struct settings_scope *scope, struct arena *arena,
+                           struct restart *out);
+
+/* --- settings_hosts.c --- */
+
+enum settings_obstacle {
+    SETTINGS_UNHINDERED,
+    SETTINGS_OLD_AGENT,
+    SETTINGS_UNPROVEN,
+    SETTINGS_UNFIXED,
+    SETTINGS_AHEAD,
+    SETTINGS_OBSTACLES
+};
+extern const char *const settings_obstacle_names[SETTINGS_OBSTACLES],
+    *const settings_obstacle_texts[SETTINGS_OBSTACLES];
+
+/** Why the host can't be given a revision of its scope. @param held  the one that it has */
+enum settings_obstacle settings_find_obstacle(struct reader reader, const struct settings_scope *scope,
+                                              bool has_secrets, const struct host *host, const char *held,
+                                              struct arena *arena);
+
+struct settings_need {
+    struct settings_scope scope; /* its id is NULL: the host is in none */
+    const char *revision;        /* that it is to be given, or REVISION_NONE; NULL: it keeps what it has */
+    enum settings_obstacle obstacle;
+};
+/** Outside a turn. */
+struct settings_need settings_find_need(struct reader reader, const struct host *host, const char *artifact,
+                                        const char *held, struct arena *arena);
+
+/* For restart.c. Each does nothing for a plain restart. */
+
+/** @return why the host is skipped; NULL: it isn't */
+const char *settings_hinder_turn(struct reader reader, const struct restart_request *request,
+                                 const struct host *host, struct arena *arena);
+/** @param has_returned  the host has reported that it failed */
+void settings_note_turn(struct apply *apply, struct restart *restart, const struct host_artifact *row,
+                        bool has_returned);
+/** Every host has had its turn. @return false: none has proven the revision, so it is rolled back */
+bool settings_conclude(struct apply *apply, struct restart *restart);
+/** For `fleet label`. @return false after a refusal */
+bool settings_permit_move(struct apply *apply, const struct host *host, struct field_pair *labels,
+                          size_t count);
+/** "; it held the secrets A and B of shop", or "". */
+const char *settings_name_left_secrets(struct reader reader, const struct host *host,
+                                       struct field_pair *labels, size_t count, struct arena *arena);
+
+/* --- delivery_view.c --- */
+
+/** Adds the revision that goes with a host's orders, if it lacks one.
+ * @param host  with the labels and the proof of its request  @param now  what it says of the artifact; may be NULL
+ * @param ordered  by its restart; NULL: it has no such turn  @param has_offer  in this answer
+ * @return false: it must not get the order that needs it */
+bool settings_deliver(struct view *view, const struct host *host, const char *artifact,
+                      const struct host_told *now, const char *ordered, bool has_offer, struct arena *arena,
+                      struct host_orders *out);
+/** The secrets that this node can't decrypt, as "A, B". @param patch  its keys don't count; may be NULL  @return NULL: none */
+const char *settings_name_lost(struct view *view, const struct settings_scope *scope, const char *id,
+                               const struct settings_request *patch, struct arena *arena);
+/** An agent's first request to a node names no revisions, so those on record are filled in. */
+void settings_recall(struct reader reader, struct host_report *report, struct arena *arena);
+
+/* --- settings_view.c --- */
+
+extern const struct schema settings_shape;
+/** All its scopes. @param labels  NULL, or the only scope, which gets a survey of its hosts and needn't exist yet */
+enum error_code view_settings(struct view *self, const char *artifact, const char *labels,
+                              struct json_t **out, struct error *error) MUST_USE;

@@ -1,0 +1,517 @@
+/* settings.set, .undo and .apply: each chooses a revision, and starts the restart that carries it. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/schema/shape.h"
+#include "fsm/commands.h"
+#include "fsm/flags/freeze.h"
+#include "fsm/fleet/restart_internal.h"
+#include "fsm/fleet/settings/settings.h"
+#include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/policy/enforce.h"
+#include "fsm/rollout/record/plan_table.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/storage/storage.h"
+
+#define NAMES_BYTES_MAX 250u /* of a list in a sentence */
+
+#define REQUEST_ROWS(prove_help)                                                                             \
+    ROW(settings_request, artifact, FIELD_NAME, .required = true),                                           \
+        ROW(settings_request, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),                \
+        ROW(settings_request, labels, FIELD_MAP,                                                             \
+            .count_offset = offsetof(struct settings_request, label_count), .max = 8,                        \
+            .help = "the scope; all scopes of an artifact have the same keys"),                              \
+        ROW(settings_request, prove_seconds, FIELD_U64, .min = 1, .max = RESTART_HEALTHY_SECONDS_MAX,        \
+            .help = (prove_help)),                                                                           \
+        ROW(settings_request, max_parallel, FIELD_U64, .min = 1, .max = RESTART_PARALLEL_MAX,                \
+            .help = "after the first host; 1 by default"),                                                   \
+        ROW(settings_request, despite, FIELD_TEXTS,                                                          \
+            .count_offset = offsetof(struct settings_request, despite_count), .max = 8,                      \
+            .help = "release, policy, one_per, adopted, or the name of a freeze")
+
+static const struct field set_fields[] = {
+    REQUEST_ROWS("how long the first host is watched; 300 by default"),
+    ROW(settings_request, values, FIELD_LIST, .count_offset = offsetof(struct settings_request, value_count),
+        .schema = &setting_schema, .max = REVISION_KEYS_MAX),
+    ROW(settings_request, unset, FIELD_TEXTS, .count_offset = offsetof(struct settings_request, unset_count),
+        .max = REVISION_KEYS_MAX),
+};
+const struct schema settings_set_schema = SCHEMA("settings.set", struct settings_request, set_fields);
+static const struct field undo_fields[] = {
+    REQUEST_ROWS("how long each host is watched; 10 by default"),
+    ROW_AS(settings_request, number, "revision", FIELD_U64,
+           .help = "the one to take back; the newest by default"),
+};
+static const struct schema undo_schema = SCHEMA("settings.undo", struct settings_request, undo_fields);
+static const struct field apply_fields[] = {REQUEST_ROWS("how long each host is watched; 60 by default")};
+static const struct schema apply_schema = SCHEMA("settings.apply", struct settings_request, apply_fields);
+
+static const struct field answer_fields[] = {
+    SHAPE_TEXT("artifact"), SHAPE_TEXT("message"),
+    SHAPE_TEXT("restart_id", .help = "follow it at /v1/restarts/{artifact}"),
+    SHAPE_TEXT("scope", .help = "of that restart; empty without environments")};
+static const struct schema answer_shape = SHAPE("settings changed", answer_fields);
+
+struct change {
+    struct apply *apply;
+    const struct settings_request *request;
+    struct settings_scope scope;
+    struct settings_history history;
+    struct restart_request restart;
+    const char *changes; /* "sets POOL" */
+};
+
+static bool overrides(const struct change *self, const char *check)
+{
+    return text_is_listed(self->request->despite, self->request->despite_count, check);
+}
+
+/* --- checks --- */
+
+static bool check_labels(struct change *self)
+{
+    const struct settings_request *request = self->request;
+    const struct candidate asked = {.labels = request->labels, .label_count = request->label_count};
+    for (size_t i = 0; i < request->label_count; i++)
+        if (request->labels[i].key[0] == '\0' ||
+            strlen(request->labels[i].key) + strlen(request->labels[i].value) > NAME_BYTES_MAX)
+            return apply_refuse_field(self->apply, "labels",
+                                      "a label needs a key, and has at most 128 bytes");
+    return (self->scope.label_count == request->label_count &&
+            candidate_has_labels(&asked, self->scope.labels, self->scope.label_count)) ||
+           apply_refuse_field(self->apply, "labels",
+                              "another scope has the same short id; choose other label values");
+}
+
+/* @return false after a refusal */
+static bool begin_change(struct change *self, struct apply *apply, const struct settings_request *request,
+                         const char *action, uint64_t prove_seconds)
+{
+    const struct reader reader = apply_reader(apply);
+    *self = (struct change){.apply = apply, .request = request};
+    self->scope =
+        settings_read_scope(reader, request->artifact, request->labels, request->label_count, apply->arena);
+    self->history = settings_read_history(reader, &self->scope, apply->arena);
+    self->restart = (struct restart_request){
+        .artifact = request->artifact,
+        .reason = request->reason,
+        .labels = request->labels,
+        .label_count = request->label_count,
+        .max_parallel = request->max_parallel != 0 ? request->max_parallel : 1,
+        .healthy_seconds = request->prove_seconds != 0 ? request->prove_seconds : prove_seconds,
+        .despite_one_per = overrides(self, "one_per"),
+        .despite_adopted = overrides(self, "adopted")};
+    apply_attempt(
+        apply, AUDIT_ROLLOUT, EVENT_SETTINGS_CHANGED, action, "artifact",
+        environment_name_in(reader, request->artifact, request->labels, request->label_count, apply->arena),
+        request->reason);
+    return apply_named(apply, "changing settings") && check_labels(self);
+}
+
+struct scope_survey {
+    struct apply *apply;
+    const char *used; /* the spelling of one that has values, or may soon */
+    uint32_t count;
+};
+
+static bool survey_scope(void *context, struct span key, struct span value)
+{
+    struct scope_survey *self = context;
+    struct apply *apply = self->apply;
+    struct settings_scope scope;
+    (void)key;
+    self->count++;
+    if (self->used == NULL &&
+        reader_unpack(apply_reader(apply), &settings_scope_schema, value, apply->arena, &scope) &&
+        (scope.pending != NULL || scope.is_unsettled || scope.has_values))
+        self->used = settings_spell(&scope, apply->arena);
+    return true;
+}
+
+/* The first scope chooses the label keys. Once no scope has values, the next one chooses again. */
+static bool admit_scope(struct change *self)
+{
+    struct apply *apply = self->apply;
+    const struct settings_scope *scope = &self->scope;
+    const struct environments all = environments_read(apply_reader(apply), apply->arena);
+    const struct store_key prefix = settings_scope_key(scope->artifact, "");
+    struct scope_survey survey = {.apply = apply};
+    struct settings_keys keys;
+    bool has_keys = settings_read_keys(apply_reader(apply), scope->artifact, apply->arena, &keys) &&
+                    keys.count == scope->label_count;
+    for (size_t i = 0; i < scope->label_count; i++) {
+        has_keys = has_keys && strcmp(keys.keys[i], scope->labels[i].key) == 0;
+        if (text_same(scope->labels[i].key, all.label) &&
+            !environment_check_scope(apply, &scope->labels[i], 1))
+            return false;
+    }
+    reader_scan(apply_reader(apply), &prefix, false, survey_scope, &survey);
+    if (self->history.count == 0 && survey.count >= SETTINGS_SCOPES_MAX)
+        return apply_refuse_field(
+            apply, "labels",
+            "an artifact has at most 256 scopes; put values for single hosts into `values` in edged.yaml");
+    if (!has_keys && survey.used != NULL)
+        return apply_refuse_field(
+            apply, "labels",
+            arena_printf(apply->arena,
+                         "scopes can't overlap, so all of an artifact use the same label keys, as in: %s",
+                         survey.used));
+    if (!has_keys && all.count > 0 && !environment_is_named(&all, scope->labels, scope->label_count))
+        return apply_refuse_field(
+            apply, "labels",
+            arena_printf(
+                apply->arena,
+                "name an environment, such as --labels %s=%s, or all of them would share these settings",
+                all.label, all.names[PRODUCTION]));
+    settings_write_keys(apply, scope);
+    return true;
+}
+
+static const char *find_release(const struct change *self)
+{
+    struct apply *apply = self->apply;
+    const char *plan_ids[PLAN_STARTED_MAX], *found = NULL;
+    const uint32_t count =
+        plan_started(apply_reader(apply), self->scope.artifact, apply->arena, PLAN_STARTED_MAX, plan_ids);
+    for (uint32_t i = 0; i < count && found == NULL; i++) {
+        struct apply_part part;
+        struct plan plan;
+        apply_part_begin(apply, &part);
+        if (plan_read_alone(apply_reader(apply), plan_ids[i], apply->arena, &plan) &&
+            plan.phase == PLAN_ACTIVE &&
+            budget_meets_labels(&plan, self->scope.labels, self->scope.label_count))
+            found = plan_ids[i];
+        apply_part_end(apply, &part);
+    }
+    return found;
+}
+
+static bool permit_set(struct change *self)
+{
+    struct apply *apply = self->apply;
+    const struct freeze_question question = {.artifact = self->scope.artifact,
+                                             .is_guarded = true,
+                                             .despite = self->request->despite,
+                                             .despite_count = self->request->despite_count,
+                                             .despite_ms = UINT64_MAX};
+    const char *freeze = freeze_find(apply_reader(apply), &question, apply->arena),
+               *release = overrides(self, "release") ? NULL : find_release(self);
+    if (freeze != NULL)
+        apply_refuse_with(apply, RESULT_SWITCH_ACTIVE, "kill_switch", freeze,
+                          "%s is frozen by kill switch %s. For an urgent fix, add --despite %s",
+                          self->scope.artifact, freeze, freeze);
+    else if (release != NULL)
+        apply_refuse(apply, RESULT_NEEDS_OVERRIDE,
+                     "release %s is under way there, and a failure couldn't be told from its. Wait for its "
+                     "end, or add --despite release",
+                     release);
+    return !apply_refused(apply) &&
+           policy_permit_settings(apply, self->request->despite, self->request->despite_count,
+                                  self->request->prove_seconds != 0, &self->restart);
+}
+
+/* --- a new revision --- */
+
+static const struct setting *find_setting(const struct setting *values, size_t count, const char *name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strcmp(values[i].name, name) == 0)
+            return &values[i];
+    return NULL;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(((const struct setting *)a)->name, ((const struct setting *)b)->name);
+}
+
+/* The names in `these` that `those` lacks, or has with another value. Each encryption of a secret differs. */
+static const char *name_differences(const struct revision *these, const struct revision *those,
+                                    bool counts_values, struct arena *arena)
+{
+    const char *names = NULL;
+    size_t more = 0;
+    for (const struct setting *one = these->values; one < these->values + these->count; one++) {
+        const struct setting *other = find_setting(those->values, those->count, one->name);
+        if (other != NULL && (!counts_values || (text_same(one->value, other->value) &&
+                                                 span_equal(one->sealed, other->sealed))))
+            continue;
+        if (names != NULL && strlen(names) > NAMES_BYTES_MAX)
+            more++;
+        else
+            names = arena_printf(arena, "%s%s%s%s", names != NULL ? names : "", names != NULL ? ", " : "",
+                                 one->name, one->is_secret ? " (secret)" : "");
+    }
+    return more > 0 ? arena_printf(arena, "%s and %zu more", names, more) : names;
+}
+
+/* @return NULL: they are the same */
+static const char *describe_changes(const struct revision *from, const struct revision *to,
+                                    struct arena *arena)
+{
+    const char *set = name_differences(to, from, true, arena),
+               *removed = name_differences(from, to, false, arena);
+    if (removed == NULL)
+        return set != NULL ? arena_printf(arena, "sets %s", set) : NULL;
+    return set != NULL ? arena_printf(arena, "sets %s, and removes %s", set, removed)
+                       : arena_printf(arena, "removes %s", removed);
+}
+
+static bool patch_revision(struct change *self, const struct revision *base, struct revision *out)
+{
+    struct apply *apply = self->apply;
+    const struct settings_request *request = self->request;
+    *out = (struct revision){
+        .values = arena_new(apply->arena, (base->count + request->value_count + 1) * sizeof *out->values)};
+    for (size_t i = 0; i < request->unset_count; i++) {
+        const char *name = request->unset[i], *fault = setting_find_name_fault(name, apply->arena);
+        if (fault == NULL && find_setting(request->values, request->value_count, name) != NULL)
+            fault = arena_printf(apply->arena, "%s is both set and removed", name);
+        if (fault == NULL && find_setting(base->values, base->count, name) == NULL)
+            fault = arena_printf(apply->arena, "there is no setting %s", name);
+        if (fault != NULL)
+            return apply_refuse_field(apply, "unset", fault);
+    }
+    for (size_t i = 0; i < request->value_count; i++) {
+        const struct setting *one = &request->values[i],
+                             *old = find_setting(base->values, base->count, one->name);
+        if (one->is_secret ? one->value != NULL : one->sealed.bytes > 0)
+            return apply_refuse_field(apply, "values", "a secret must be encrypted, and nothing else may be");
+        if (old != NULL && old->is_secret && !one->is_secret)
+            return apply_refuse_field(
+                apply, "values",
+                arena_printf(apply->arena,
+                             "%s is a secret; give it with --secret, or first remove it with --unset",
+                             old->name));
+        out->values[out->count++] = *one;
+    }
+    for (const struct setting *old = base->values; old < base->values + base->count; old++)
+        if (find_setting(request->values, request->value_count, old->name) == NULL &&
+            !text_is_listed(request->unset, request->unset_count, old->name))
+            out->values[out->count++] = *old;
+    qsort(out->values, out->count, sizeof *out->values, compare_names);
+    const char *fault = revision_find_fault(out->values, out->count, apply->arena);
+    return fault == NULL || apply_refuse_field(apply, "values", fault);
+}
+
+static void add_revision(struct change *self, struct revision *revision, uint64_t undoes)
+{
+    struct apply *apply = self->apply;
+    struct settings_scope *scope = &self->scope;
+    const struct revision_note newest =
+        self->history.count > 0 ? self->history.notes[0] : (struct revision_note){0};
+    const uint64_t time_ms =
+        apply->time_ms > revision_time_ms(newest.id) ? apply->time_ms : revision_time_ms(newest.id) + 1;
+    struct settings_history history = {arena_new(apply->arena, SETTINGS_HISTORY_MAX * sizeof *history.notes),
+                                       1};
+    revision->artifact = scope->artifact;
+    revision->id = arena_printf(apply->arena, "%s.%" PRIu64, scope->id, time_ms);
+    history.notes[0] =
+        (struct revision_note){revision->id,      apply->principal, self->request->reason, self->changes,
+                               newest.number + 1, undoes,           apply_wall_ms(apply),  REVISION_PENDING};
+    for (size_t i = 0; i < self->history.count && history.count < SETTINGS_HISTORY_MAX; i++) {
+        struct revision_note note = self->history.notes[i];
+        note.outcome = note.outcome == REVISION_PENDING ? REVISION_SUPERSEDED : note.outcome;
+        history.notes[history.count++] = note;
+    }
+    self->history = history;
+    self->restart.revision = scope->pending = revision->id;
+    scope->pends_secrets = false;
+    for (size_t i = 0; i < revision->count; i++)
+        scope->pends_secrets |= revision->values[i].is_secret;
+    settings_write_revision(apply, revision);
+    settings_write_history(apply, scope, &history);
+}
+
+/* --- its restart --- */
+
+/* @param deed  completes "Revision 3 of the settings of shop ..." */
+static void start_change(struct change *self, uint64_t number, const char *deed)
+{
+    struct apply *apply = self->apply;
+    const struct environments all = environments_read(apply_reader(apply), apply->arena);
+    const char *labels = plan_labels_join(self->scope.labels, self->scope.label_count, apply->arena);
+    struct restart restart;
+    if (settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &restart) &&
+        restart.turn_count > 0)
+        self->scope.is_unsettled = true; /* those hosts finish their turns */
+    settings_write_scope(apply, &self->scope);
+    if (!restart_prepare(apply, &self->restart, &restart))
+        return;
+    struct field_pair fields[] = {
+        {"changes", audit_value_text(apply->arena, span_text(deed))},
+        {"labels", labels != NULL ? audit_value_text(apply->arena, span_text(labels)) : "any"},
+        {"restart_id", restart.restart_id},
+        {"revision", apply_number(apply, number)}};
+    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
+    restart_launch(apply, &restart);
+    struct bytes *answer = apply_created(apply);
+    value_map(answer, 4);
+    value_text(answer, "artifact", self->scope.artifact);
+    value_text(answer, "message",
+               arena_printf(apply->arena, "Revision %" PRIu64 " of the settings of %s %s", number,
+                            settings_name(&self->scope, apply->arena), deed));
+    value_text(answer, "restart_id", restart.restart_id);
+    value_text(answer, "scope",
+               all.count == 0
+                   ? ""
+                   : arena_printf(apply->arena, "%s=%s", all.label,
+                                  restart.environment != NULL ? restart.environment : all.names[PRODUCTION]));
+}
+
+static void set_settings(struct apply *apply, const void *body)
+{
+    struct change self;
+    struct revision next;
+    if (!begin_change(&self, apply, body, "set", SETTINGS_PROVE_SECONDS))
+        return;
+    const struct revision base =
+        settings_read_revision(apply_reader(apply), self.scope.artifact, self.scope.completed, apply->arena);
+    if (!patch_revision(&self, &base, &next) || !admit_scope(&self))
+        return;
+    self.changes = describe_changes(&base, &next, apply->arena);
+    if (self.changes == NULL) {
+        apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,
+                     "the last completed revision has these values already%s",
+                     self.scope.pending != NULL || self.scope.is_unsettled
+                         ? "; to return the hosts to it, use: autonomy settings undo"
+                         : "");
+        return;
+    }
+    if (!permit_set(&self))
+        return;
+    add_revision(&self, &next, 0);
+    start_change(&self, self.history.notes[0].number, self.changes);
+}
+
+/* --- undo and apply --- */
+
+static uint64_t number_of(const struct change *self, const char *id)
+{
+    const struct revision_note *note = settings_find_note(&self->history, id);
+    return note != NULL ? note->number : 0;
+}
+
+/* The hosts that took it return to the completed revision. Until each has had its turn, it keeps what it has. */
+static void undo_unfinished(struct change *self)
+{
+    struct settings_scope *scope = &self->scope;
+    const uint64_t completed = number_of(self, scope->completed);
+    settings_note_outcome(self->apply, scope, scope->pending, REVISION_UNDONE);
+    scope->pending = NULL;
+    scope->is_unsettled = true;
+    self->restart.revision = revision_or_none(scope->completed);
+    start_change(self, self->history.notes[0].number,
+                 completed == 0
+                     ? "is taken back"
+                     : arena_printf(self->apply->arena,
+                                    "is taken back: its hosts return to revision %" PRIu64, completed));
+}
+
+static void undo_completed(struct change *self, uint64_t number)
+{
+    struct apply *apply = self->apply;
+    const struct revision now = settings_read_revision(apply_reader(apply), self->scope.artifact,
+                                                       self->scope.completed, apply->arena);
+    struct revision before =
+        settings_read_revision(apply_reader(apply), self->scope.artifact, self->scope.before, apply->arena);
+    const char *changes = describe_changes(&now, &before, apply->arena);
+    self->changes = arena_printf(apply->arena, "takes back revision %" PRIu64 ": it %s", number,
+                                 changes != NULL ? changes : "changes nothing");
+    add_revision(self, &before, number);
+    start_change(self, self->history.notes[0].number, self->changes);
+}
+
+/* Without a number, a second undo would bring back what the first has removed, and one after a rollback would go a step too far. */
+static void undo_settings(struct apply *apply, const void *body)
+{
+    struct change self;
+    struct restart restart;
+    if (!begin_change(&self, apply, body, "undo", SETTINGS_UNDO_SECONDS))
+        return;
+    const uint64_t asked = self.request->number, completed = number_of(&self, self.scope.completed);
+    const struct revision_note *newest = self.history.notes;
+    const bool is_unfinished = self.scope.pending != NULL || self.scope.is_unsettled;
+    self.restart.is_undo = true;
+    if (self.history.count == 0)
+        apply_refuse(apply, RESULT_SETTINGS_NOT_FOUND, "%s has no settings",
+                     settings_name(&self.scope, apply->arena));
+    else if (settings_find_restart(apply_reader(apply), &self.scope, apply->arena, &restart) &&
+             restart.request.is_undo && restart.phase == RESTART_RUNNING)
+        apply_refuse(apply, RESULT_RESTART_PHASE, "an undo by %s is running already", restart.started_by);
+    else if (is_unfinished && (asked == 0 || asked == newest->number))
+        undo_unfinished(&self);
+    else if (!is_unfinished && completed != 0 &&
+             (asked != 0 ? asked == completed : newest->number == completed && newest->undoes == 0))
+        undo_completed(&self, completed);
+    else if (asked != 0)
+        apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,
+                     "revision %" PRIu64 " isn't the one in force; see: autonomy settings history %s", asked,
+                     settings_spell(&self.scope, apply->arena));
+    else
+        apply_refuse(apply, RESULT_SETTINGS_UNCHANGED, "the last change has been taken back already%s",
+                     completed == 0
+                         ? ""
+                         : arena_printf(apply->arena,
+                                        ". To take back revision %" PRIu64 " too, add --revision %" PRIu64,
+                                        completed, completed));
+}
+
+static void apply_settings(struct apply *apply, const void *body)
+{
+    struct change self;
+    if (!begin_change(&self, apply, body, "apply", SETTINGS_LATER_SECONDS))
+        return;
+    self.restart.revision = revision_or_none(self.scope.completed);
+    if (self.history.count == 0)
+        apply_refuse(apply, RESULT_SETTINGS_NOT_FOUND, "%s has no settings",
+                     settings_name(&self.scope, apply->arena));
+    else if (self.scope.pending != NULL || self.scope.is_unsettled)
+        apply_refuse(
+            apply, RESULT_RESTART_PHASE,
+            "a change of these settings is unfinished; let it complete, or: autonomy settings undo %s",
+            settings_spell(&self.scope, apply->arena));
+    else
+        start_change(&self, number_of(&self, self.scope.completed), "goes to the workers that are behind");
+}
+
+const struct command_type settings_set_command = {
+    .number = 163,
+    .name = "settings.set",
+    .level = LEVEL_7,
+    .schema = &settings_set_schema,
+    .handler = set_settings,
+    .answer = &answer_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_SETTINGS,
+    .previews = PREVIEWS_MESSAGE,
+    .safety = COMMAND_REVERSIBLE,
+};
+
+const struct command_type settings_undo_command = {
+    .number = 164,
+    .name = "settings.undo",
+    .level = LEVEL_7,
+    .schema = &undo_schema,
+    .handler = undo_settings,
+    .answer = &answer_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_SETTINGS,
+    .previews = PREVIEWS_MESSAGE,
+    .safety = COMMAND_REVERSIBLE,
+    .urgent = true,
+};
+
+const struct command_type settings_apply_command = {
+    .number = 165,
+    .name = "settings.apply",
+    .level = LEVEL_7,
+    .schema = &apply_schema,
+    .handler = apply_settings,
+    .answer = &answer_shape,
+    .permission = PERMISSION_WRITE_PLANS,
+    .touches = TOUCHES_SETTINGS,
+    .previews = PREVIEWS_MESSAGE,
+    .safety = COMMAND_TERMINAL,
+};

@@ -1,0 +1,212 @@
+/* Which revision a host should have, and what its turn means for the scope. */
+#include <string.h>
+
+#include "base/semver.h"
+#include "fsm/apply.h"
+#include "fsm/fleet/host_labels.h"
+#include "fsm/fleet/settings/settings.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/turns/standing.h"
+
+#define NAMES_BYTES_MAX 300u
+
+const char *const settings_obstacle_names[SETTINGS_OBSTACLES] = {"none", "old_agent", "unproven", "unfixed",
+                                                                 "ahead"};
+const char *const settings_obstacle_texts[SETTINGS_OBSTACLES] = {
+    [SETTINGS_OLD_AGENT] = "its agent is older than 0.7.0, and takes no settings",
+    [SETTINGS_UNPROVEN] = "it has no token of its own, so it gets no secrets",
+    [SETTINGS_UNFIXED] = "it has chosen its own labels, so it gets no secrets",
+    [SETTINGS_AHEAD] = "it keeps settings that the cluster has lost in a recovery"};
+
+static bool has_fixed_labels(struct reader reader, const struct settings_scope *scope,
+                             const struct host *host, struct arena *arena)
+{
+    const struct host_labels labels = host_labels_read(reader, host->host_id, arena);
+    return host->proof == HOST_PROOF_INVITED ||
+           candidate_has_labels(
+               &(struct candidate){.labels = labels.given, .label_count = labels.given_count}, scope->labels,
+               scope->label_count);
+}
+
+static bool is_unknown(struct reader reader, const char *artifact, const struct settings_scope *scope,
+                       const char *held, struct arena *arena)
+{
+    if (revisions_are_same(held, NULL))
+        return false;
+    if (!revisions_share_scope(held, scope->id)) {
+        const struct store_key key =
+            settings_scope_key(artifact, arena_text(arena, held, REVISION_SCOPE_DIGITS));
+        return !reader_has(reader, &key);
+    }
+    if (revision_time_ms(held) <= revision_time_ms(scope->completed) || text_same(held, scope->pending))
+        return false;
+    const struct settings_history history = settings_read_history(reader, scope, arena);
+    return settings_find_note(&history, held) == NULL;
+}
+
+static enum settings_obstacle find_inability(struct reader reader, const struct settings_scope *scope,
+                                             bool has_secrets, const struct host *host, struct arena *arena)
+{
+    return host->agent_version == NULL || !semver_meets(host->agent_version, ">=0.7.0") ? SETTINGS_OLD_AGENT
+           : !has_secrets                                                               ? SETTINGS_UNHINDERED
+           : host->proof == HOST_PROOF_NONE                                             ? SETTINGS_UNPROVEN
+           : !has_fixed_labels(reader, scope, host, arena)                              ? SETTINGS_UNFIXED
+                                                                                        : SETTINGS_UNHINDERED;
+}
+
+enum settings_obstacle settings_find_obstacle(struct reader reader, const struct settings_scope *scope,
+                                              bool has_secrets, const struct host *host, const char *held,
+                                              struct arena *arena)
+{
+    const enum settings_obstacle inability = find_inability(reader, scope, has_secrets, host, arena);
+    return inability == SETTINGS_UNHINDERED && is_unknown(reader, scope->artifact, scope, held, arena)
+               ? SETTINGS_AHEAD
+               : inability;
+}
+
+struct settings_need settings_find_need(struct reader reader, const struct host *host, const char *artifact,
+                                        const char *held, struct arena *arena)
+{
+    struct settings_need need = {0};
+    const struct settings_scope *scope = &need.scope;
+    if (!settings_find_scope(reader, artifact, host->labels, host->label_count, arena, &need.scope))
+        need.scope = (struct settings_scope){0};
+    if (revisions_are_same(held, scope->completed))
+        return need;
+    const bool stays = revisions_share_scope(held, scope->id);
+    if (is_unknown(reader, artifact, scope, held, arena))
+        need.obstacle = SETTINGS_AHEAD;
+    if (need.obstacle != SETTINGS_UNHINDERED ||
+        (stays && scope->is_unsettled && revision_time_ms(held) > revision_time_ms(scope->completed)))
+        return need;
+    if (scope->completed != NULL)
+        need.obstacle = find_inability(reader, scope, scope->has_secrets, host, arena);
+    if (need.obstacle == SETTINGS_UNHINDERED)
+        need.revision = revision_or_none(scope->completed);
+    else if (!stays && !revisions_are_same(held, NULL))
+        need.revision = REVISION_NONE; /* it must at least give up those of the scope that it has left */
+    return need;
+}
+
+/* --- turns --- */
+
+static struct settings_scope read_scope_of(struct reader reader, const struct restart_request *request,
+                                           struct arena *arena)
+{
+    return settings_read_scope(reader, request->artifact, request->labels, request->label_count, arena);
+}
+
+const char *settings_hinder_turn(struct reader reader, const struct restart_request *request,
+                                 const struct host *host, struct arena *arena)
+{
+    if (request->revision == NULL)
+        return NULL;
+    if (!candidate_has_labels(&(struct candidate){.labels = host->labels, .label_count = host->label_count},
+                              request->labels, request->label_count))
+        return "it has left the scope";
+    const struct settings_scope scope = read_scope_of(reader, request, arena);
+    const bool has_secrets =
+        text_same(request->revision, scope.pending) ? scope.pends_secrets : scope.has_secrets;
+    const enum settings_obstacle obstacle = settings_find_obstacle(
+        reader, &scope, has_secrets, host, host_artifact(host, request->artifact)->told.revision, arena);
+    return obstacle == SETTINGS_AHEAD && request->despite_adopted ? NULL : settings_obstacle_texts[obstacle];
+}
+
+static void roll_back(struct apply *apply, struct settings_scope *scope, struct restart *restart)
+{
+    settings_note_outcome(apply, scope, scope->pending, REVISION_ROLLED_BACK);
+    scope->pending = NULL;
+    restart->is_rolled_back = true;
+    settings_write_scope(apply, scope);
+}
+
+void settings_note_turn(struct apply *apply, struct restart *restart, const struct host_artifact *row,
+                        bool has_returned)
+{
+    if (restart->request.revision == NULL)
+        return;
+    struct settings_scope scope = read_scope_of(apply_reader(apply), &restart->request, apply->arena);
+    if (!text_same(scope.pending, restart->request.revision))
+        return;
+    if (!scope.is_unsettled && text_same(row->told.revision, scope.pending)) {
+        scope.is_unsettled = true;
+        settings_write_scope(apply, &scope);
+    } else if (has_returned && restart->restarted == 0 && !text_same(row->told.revision, scope.pending)) {
+        roll_back(apply, &scope, restart);
+    }
+}
+
+bool settings_conclude(struct apply *apply, struct restart *restart)
+{
+    const struct restart_request *request = &restart->request;
+    if (request->revision == NULL)
+        return true;
+    struct settings_scope scope = read_scope_of(apply_reader(apply), request, apply->arena);
+    const bool is_new = text_same(scope.pending, request->revision);
+    if (is_new && restart->restarted == 0 && restart->failed.count + restart->skipped.count > 0) {
+        scope.is_unsettled = false; /* so a host that was cut off during its turn gives the revision up */
+        roll_back(apply, &scope, restart);
+        return false;
+    }
+    if (is_new) {
+        settings_note_outcome(apply, &scope, scope.pending, REVISION_COMPLETED);
+        if (request->is_undo)
+            settings_note_outcome(apply, &scope, scope.completed, REVISION_UNDONE);
+        scope.before = scope.completed;
+        scope.completed = scope.pending;
+        scope.has_values =
+            settings_read_revision(apply_reader(apply), scope.artifact, scope.pending, apply->arena).count >
+            0;
+        scope.has_secrets = scope.pends_secrets;
+        scope.pending = NULL;
+    }
+    scope.is_unsettled = false;
+    settings_write_scope(apply, &scope);
+    return true;
+}
+
+/* --- hosts that are moved --- */
+
+static const char *name_secrets(struct reader reader, const struct settings_scope *scope, const char *id,
+                                const char *names, struct arena *arena)
+{
+    const struct revision revision = settings_read_revision(reader, scope->artifact, id, arena);
+    for (size_t i = 0; i < revision.count && strlen(names) < NAMES_BYTES_MAX; i++)
+        if (revision.values[i].is_secret)
+            names = arena_printf(arena, "%s%s%s of %s", names, names[0] != '\0' ? ", " : "",
+                                 revision.values[i].name, scope->artifact);
+    return names;
+}
+
+const char *settings_name_left_secrets(struct reader reader, const struct host *host,
+                                       struct field_pair *labels, size_t count, struct arena *arena)
+{
+    const struct candidate moved = {.labels = labels, .label_count = count};
+    const char *names = "";
+    for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
+         row++) {
+        struct settings_scope scope;
+        if (row->told.revision != NULL &&
+            settings_find_scope(reader, row->told.name, host->labels, host->label_count, arena, &scope) &&
+            !candidate_has_labels(&moved, scope.labels, scope.label_count))
+            names = name_secrets(
+                reader, &scope,
+                text_same(row->told.revision, scope.pending) ? scope.pending : scope.completed, names, arena);
+    }
+    return names[0] != '\0' ? arena_printf(arena, "; it held the secrets %s%s", names,
+                                           strlen(names) >= NAMES_BYTES_MAX ? ", ..." : "")
+                            : "";
+}
+
+bool settings_permit_move(struct apply *apply, const struct host *host, struct field_pair *labels,
+                          size_t count)
+{
+    const char *secrets = settings_name_left_secrets(apply_reader(apply), host, labels, count, apply->arena);
+    if (secrets[0] == '\0' || host->maintenance.state == MAINTENANCE_OUT)
+        return true;
+    apply_refuse(apply, RESULT_NEEDS_OVERRIDE,
+                 "the workers of %s would take secrets into another scope%s. Stop them first: autonomy fleet "
+                 "drain %s --wait --reason REASON",
+                 host->host_id, secrets, host->host_id);
+    return false;
+}

@@ -1,0 +1,94 @@
+/* A service's settings. The node that receives a secret encrypts it, so no other node and no log sees its value. */
+#include "base/crypto/sealing.h"
+#include "fsm/fleet/settings/settings.h"
+#include "node/api/routes.h"
+
+static enum error_code seal_secrets(struct request *request, const struct settings_scope *scope,
+                                    struct settings_request *body, struct error *error)
+{
+    const struct authority *authority = server_authority(request->server);
+    const char *fault = revision_find_fault(body->values, body->value_count, &request->arena);
+    if (fault != NULL)
+        return error_set(error, ERROR_INVALID, "values: %s", fault);
+    for (struct setting *one = body->values; one < body->values + body->value_count; one++) {
+        if (one->sealed.bytes > 0)
+            return error_set(error, ERROR_INVALID, "values: give %s as `value`; only nodes encrypt",
+                             one->name);
+        if (!one->is_secret)
+            continue;
+        if (authority == NULL || server_allows_plain(request->server))
+            return error_set(error, ERROR_CONFLICT,
+                             "secrets need `security: on`, and %s is one; see docs/security.md", one->name);
+        one->sealed = sealing_seal(authority, settings_bind(scope, one->name, &request->arena),
+                                   request->request_id, one->value, &request->arena);
+        one->value = NULL;
+    }
+    json_t *sealed = schema_to_json(&settings_set_schema, body);
+    json_object_set(request->json, "values", json_object_get(sealed, "values"));
+    json_decref(sealed);
+    return ERROR_OK;
+}
+
+/* No host could be given the revision that this command would start from, or go to. */
+static enum error_code check_lost(struct request *request, struct view *view,
+                                  const struct settings_scope *scope, const struct settings_request *body,
+                                  struct error *error)
+{
+    const bool goes_back =
+        request->route->command == &settings_undo_command && scope->pending == NULL && !scope->is_unsettled;
+    const char *lost = settings_name_lost(view, scope, goes_back ? scope->before : scope->completed, body,
+                                          &request->decoded);
+    return lost == NULL ? ERROR_OK
+                        : error_set(error, ERROR_CONFLICT,
+                                    "the cluster has lost the key for these secrets, so set them again, or "
+                                    "remove them, in one command: %s",
+                                    lost);
+}
+
+static enum error_code prepare_change(struct request *request, struct error *error)
+{
+    const struct command_type *type = request->route->command;
+    struct settings_request body = {0};
+    struct view *view = NULL;
+    if (schema_from_json(type->schema, request->json, &request->decoded, &body, error) != ERROR_OK ||
+        service_view(request->service, &view, error) != ERROR_OK)
+        return error->code;
+    const struct settings_scope scope = settings_read_scope(view_reader(view), body.artifact, body.labels,
+                                                            body.label_count, &request->decoded);
+    const enum error_code code = check_lost(request, view, &scope, &body, error);
+    service_view_close(request->service, view);
+    return code == ERROR_OK && body.value_count > 0 ? seal_secrets(request, &scope, &body, error) : code;
+}
+
+static enum error_code get_settings(struct request *request, struct view *view, json_t **out,
+                                    struct error *error)
+{
+    return view_settings(view, request_parameter(request, "artifact"), request_query(request, "scope"), out,
+                         error);
+}
+
+const struct route settings_routes[] = {
+    {.method = "GET",
+     .path = "/v1/settings/{artifact}",
+     .kind = ROUTE_SCAN,
+     .view = get_settings,
+     .query = "scope",
+     .id = "get_settings",
+     .about = "A service's settings and their history; of secrets, only the names. With `scope`, or "
+              "scope=all for that without labels, also its hosts.",
+     ANSWERS(&settings_shape)},
+    CHANGE(
+        "POST", "/v1/settings/{artifact}", &settings_set_command, .prepare = prepare_change,
+        .id = "set_settings", .location = "/v1/restarts/{artifact}",
+        .about =
+            "Changes the last completed revision, and restarts the workers with the result, one host first.",
+        EXAMPLE("{\"values\": [{\"name\": \"POOL\", \"value\": \"20\"}], \"reason\": \"more traffic\"}")),
+    CHANGE("POST", "/v1/settings/{artifact}/undo", &settings_undo_command, .prepare = prepare_change,
+           .id = "undo_settings", .location = "/v1/restarts/{artifact}",
+           .about = "Takes back the running or the last change of settings.", REASON_EXAMPLE),
+    CHANGE("POST", "/v1/settings/{artifact}/apply", &settings_apply_command, .prepare = prepare_change,
+           .id = "apply_settings", .location = "/v1/restarts/{artifact}",
+           .about = "Restarts the workers that still run with older settings.",
+           EXAMPLE("{\"reason\": \"web-3 was away\"}")),
+    {0},
+};

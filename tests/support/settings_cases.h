@@ -1,0 +1,37 @@
+/* The rows about settings, for tests/unit/fsm/attention/test_attention.c. */
+#pragma once
+
+#include "fsm/fleet/settings/settings.h"
+#include "support/attention_fixture.h"
+
+#define CURRENT_AGENT "\"agent_version\": \"0.7.0\", "
+#define SEALED        "\"secret\": true, \"sealed\": \"" TEN_BYTES TEN_BYTES TEN_BYTES TEN_BYTES TEN_BYTES "\""
+#define TEN_BYTES     "00112233445566778899"
+
+static const char *settings_row(struct fixture *self, const char *kind)
+{
+    struct view *view = view_open(self->fsm);
+    const struct settings_scope scope = settings_read_scope(view_reader(view), "web", NULL, 0, &self->arena);
+    view_close(view);
+    return row_says(self, arena_printf(&self->arena, "%s/web/%s", kind, scope.id));
+}
+
+static void settings_that_wait_for_a_person(void **state)
+{
+    struct fixture *self = *state;
+    fixture_raise(self, FSM_LEVEL);
+    assert_done(run(self, "settings.set",
+                    "{\"artifact\": \"web\", \"values\": [{\"name\": \"A\", " SEALED
+                    "}], \"reason\": \"r\"}"));
+    assert_done(run(self, "fleet.restart.stop", "{\"artifact\": \"web\", \"reason\": \"typo\"}"));
+    assert_non_null(strstr(settings_row(self, "settings"), "web has a change of settings that has stopped"));
+    assert_done(run(self, "fleet.restart.resume", "{\"artifact\": \"web\", \"reason\": \"r\"}"));
+    tick(self);
+    assert_string_equal(settings_row(self, "settings"), "no row");
+    assert_non_null(strstr(settings_row(self, "secrets"), "can't decrypt: A"));
+    host_says(self, "x", CURRENT_AGENT "\"artifacts\": [{\"name\": \"web\", \"version\": \"1\"}]");
+    assert_non_null(strstr(row_says(self, "hosts/lack_settings"), "no token of its own"));
+    host_says(self, "y",
+              CURRENT_AGENT "\"artifacts\": [{\"name\": \"db\", \"version\": \"1\", \"is_behind\": true}]");
+    assert_non_null(strstr(row_says(self, "hosts/old_settings"), "with older settings: y"));
+}

@@ -1,0 +1,377 @@
+/* `autonomy settings`: a service's environment variables and secrets, changed on one host first. */
+#include <jansson.h>
+#include <string.h>
+
+#include "base/revision.h"
+#include "tools/autonomy/attention/wait.h"
+#include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/hints.h"
+#include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/scope.h"
+#include "tools/autonomy/cli/table.h"
+#include "tools/autonomy/cli/voice.h"
+#include "tools/autonomy/commands.h"
+#include "tools/autonomy/fleet/settings_input.h"
+
+#define SCOPE_FLAG                                                                                           \
+    {                                                                                                        \
+        .name = "labels", .letter = 'l', .type = FLAG_WORD, .value = "KEY=VALUE,...",                        \
+        .help = "the scope: hosts that have all of these"                                                    \
+    }
+#define PARALLEL_FLAG                                                                                        \
+    {                                                                                                        \
+        .name = "max-parallel", .type = FLAG_NUMBER, .value = "N", .fallback = "1",                          \
+        .help = "how many hosts restart at once, after the first"                                            \
+    }
+#define PROVE_FLAG(what)                                                                                     \
+    {                                                                                                        \
+        .name = "prove", .type = FLAG_DURATION, .value = "DURATION", .help = (what)                          \
+    }
+#define DESPITE_FLAG(what)                                                                                   \
+    {                                                                                                        \
+        .name = "despite", .type = FLAG_WORD, .value = "CHECK,...", .help = (what)                           \
+    }
+#define WAIT_FLAG                                                                                            \
+    {                                                                                                        \
+        .name = "wait", .type = FLAG_DURATION, .optional = true, .value = "DURATION", .fallback = "24h",     \
+        .help = "stop following it after this time, and exit with 11"                                        \
+    }
+
+static const char *settings_path(struct cli *cli, const char *rest)
+{
+    return arena_printf(&cli->arena, "/v1/settings/%s%s", cli_escape(cli, cli->positional[0]), rest);
+}
+
+/* @param scope  NULL: all scopes, without their hosts */
+static enum cli_exit read_settings(struct cli *cli, const char *scope, json_t **out)
+{
+    return cli_call(cli, "GET", cli_query(cli, cli_read_path(cli, settings_path(cli, "")), "scope", scope),
+                    NULL, out);
+}
+
+/* --- changes --- */
+
+static bool has_secrets_after(const json_t *scope, const json_t *body)
+{
+    const json_t *value, *name;
+    size_t i, j;
+    json_array_foreach(json_object_get(scope, "values"), i, value)
+    {
+        bool stays = json_is_true(json_object_get(value, "secret"));
+        json_array_foreach(json_object_get(body, "unset"), j, name) stays &=
+            !json_equal(name, json_object_get(value, "name"));
+        if (stays)
+            return true;
+    }
+    return false;
+}
+
+/* Those hosts would be skipped, and keep running without the change. */
+static enum cli_exit refuse_hindered(struct cli *cli, const json_t *scope, bool has_secrets)
+{
+    const json_t *host;
+    const char *text = "", *despite = cli_value(cli, "despite");
+    size_t i;
+    json_array_foreach(json_object_get(json_object_get(scope, "hosts"), "hindered"), i, host)
+    {
+        const bool is_ahead = member_is(cli, host, "obstacle", "ahead");
+        if ((!has_secrets && json_is_true(json_object_get(host, "only_for_secrets"))) ||
+            (is_ahead && despite != NULL && args_list_has(despite, ',', "adopted")))
+            continue;
+        text = arena_printf(
+            &cli->arena, "%s\n  %s%s", text, voice_fill(cli, "{host_id}: {text}", host),
+            is_ahead ? "; --despite adopted replaces them"
+            : member_is(cli, host, "obstacle", "unfixed")
+                ? arena_printf(
+                      &cli->arena, ". If it belongs there:\n    autonomy fleet label %s %s --reason REASON",
+                      member_text(cli, host, "host_id"), cli_quoted(cli, member_text(cli, scope, "scope")))
+                : "");
+    }
+    return text[0] == '\0'
+               ? CLI_DONE
+               : cli_fail(cli, CLI_FAILED, "nothing was changed, because these hosts can't take it:%s", text);
+}
+
+static const char *describe_hosts(struct cli *cli, const json_t *scope, bool is_set)
+{
+    const json_t *hosts = json_object_get(scope, "hosts");
+    const uint64_t total = (uint64_t)json_integer_value(json_object_get(hosts, "total")),
+                   uncounted = (uint64_t)json_integer_value(json_object_get(hosts, "uncounted"));
+    if (!is_set)
+        return "";
+    if (total == 0)
+        return "\nNo host there has the artifact yet, so nothing tests these values before its first "
+               "release.";
+    return arena_printf(&cli->arena,
+                        "\nIt restarts the worker on %s. The first is watched, and returns to its old "
+                        "settings if it fails.\n%s",
+                        voice_count(cli, total, "host"),
+                        uncounted == 0
+                            ? "A value that the worker doesn't use while it is watched isn't tested."
+                            : arena_printf(&cli->arena,
+                                           "The worker counts no requests on %s, so a value that fails "
+                                           "requests but not the probe can't be detected there.",
+                                           voice_count(cli, uncounted, "host")));
+}
+
+/* @param text  gets what the command would do */
+static enum cli_exit preview_change(struct cli *cli, const char *path, json_t *body, const char **text)
+{
+    json_t *preview = NULL,
+           *question = json_pack("{s:s, s:s, s:O}", "method", "POST", "path", path, "body", body);
+    enum cli_exit exit = cli_call(cli, "POST", "/v1/preview", question, &preview);
+    *text = printable(cli, member_text(cli, preview, "text"));
+    if (exit == CLI_DONE && json_is_false(json_object_get(preview, "allowed")))
+        exit = cli_fail(cli, member_is(cli, preview, "code", "forbidden") ? CLI_DENIED : CLI_FAILED, "%s",
+                        *text);
+    json_decref(preview);
+    json_decref(question);
+    return exit;
+}
+
+static enum cli_exit start_change(struct cli *cli, const char *path, const json_t *body)
+{
+    json_t *answer = NULL;
+    enum cli_exit exit = cli_call(cli, "POST", path, body, &answer);
+    if (exit == CLI_DONE && !cli->json)
+        fputs("Ctrl-C stops following it. The change continues.\n", cli->out);
+    if (exit == CLI_DONE)
+        exit = wait_for_restart(cli, answer);
+    json_decref(answer);
+    return exit;
+}
+
+/* @param verb  "" for set */
+static enum cli_exit make_change(struct cli *cli, const char *verb, json_t *body, bool has_secret)
+{
+    const char *path = settings_path(cli, verb), *labels = cli_value(cli, "labels"), *text = NULL;
+    const bool is_set = verb[0] == '\0',
+               is_repeat = cli_value(cli, "request-id") != NULL && !cli_on(cli, "dry-run");
+    json_t *settings = NULL;
+    if (is_repeat) /* a preview would meet the change itself */
+        return start_change(cli, path, body);
+    enum cli_exit exit = preview_change(cli, path, body, &text);
+    if (exit == CLI_DONE)
+        exit = read_settings(cli, labels != NULL ? labels : "all", &settings);
+    const json_t *scope = json_array_get(json_object_get(settings, "scopes"), 0);
+    if (exit == CLI_DONE && is_set)
+        exit = refuse_hindered(cli, scope, has_secret || has_secrets_after(scope, body));
+    if (exit == CLI_DONE)
+        text = arena_printf(&cli->arena, "%s%s", text, describe_hosts(cli, scope, is_set));
+    json_decref(settings);
+    if (exit != CLI_DONE)
+        return exit;
+    if (!cli->json)
+        fprintf(cli->out, "%s\n%s", text, cli_on(cli, "dry-run") ? "Nothing was changed.\n" : "");
+    if (cli_on(cli, "dry-run"))
+        return cli->json ? answer_print(cli, exit, json_pack("{s:b, s:s}", "dry_run", 1, "message", text))
+                         : exit;
+    fflush(cli->out);
+    exit = is_set ? CLI_DONE
+                  : confirm(cli, arena_printf(&cli->arena, "restarts workers of %s", cli->positional[0]),
+                            cli->positional[0]);
+    return exit == CLI_DONE ? start_change(cli, path, body) : exit;
+}
+
+static enum cli_exit run_change(struct cli *cli)
+{
+    const char *verb = strrchr(cli->command->path, ' ') + 1, *reason = cli_value(cli, "reason");
+    const bool is_set = strcmp(verb, "set") == 0;
+    bool has_secret = false;
+    json_t *body = json_pack("{s:s, s:I}", "reason", reason != NULL ? reason : "a dry run", "max_parallel",
+                             (json_int_t)cli_number(cli, "max-parallel"));
+    if (cli_value(cli, "prove") != NULL)
+        json_object_set_new(body, "prove_seconds",
+                            json_integer((json_int_t)((cli_duration_ms(cli, "prove") + 999) / 1000)));
+    if (cli_value(cli, "despite") != NULL)
+        json_object_set_new(body, "despite", cli_split(cli_value(cli, "despite")));
+    if (strcmp(verb, "undo") == 0 && cli_value(cli, "revision") != NULL)
+        json_object_set_new(body, "revision", json_integer((json_int_t)cli_number(cli, "revision")));
+    enum cli_exit exit =
+        name_valid(cli->positional[0])
+            ? scope_put_labels(cli, "labels", body, "labels")
+            : cli_fail(cli, CLI_USAGE, "name the artifact first, as in: %s", cli->command->example);
+    if (exit == CLI_DONE && is_set)
+        exit = settings_read_input(cli, body, &has_secret);
+    if (exit == CLI_DONE)
+        exit = make_change(cli, is_set ? "" : arena_printf(&cli->arena, "/%s", verb), body, has_secret);
+    json_decref(body);
+    return exit;
+}
+
+static const struct flag with_set[] = {
+    SCOPE_FLAG,
+    {.name = "secret",
+     .type = FLAG_PATH,
+     .repeat = true,
+     .value = "NAME[=@FILE]",
+     .help = "a secret, read from standard input or from that file"},
+    {.name = "unset",
+     .type = FLAG_WORD,
+     .repeat = true,
+     .value = "NAME,...",
+     .help = "remove these settings"},
+    {.name = "from-file",
+     .type = FLAG_PATH,
+     .value = "FILE",
+     .help = "an environment file; its values are secrets"},
+    {.name = "plain",
+     .type = FLAG_WORD,
+     .repeat = true,
+     .value = "NAME,...",
+     .help = "those of the file that aren't secrets"},
+    PROVE_FLAG("how long the first host must stay healthy, up to 1h; 5m when absent"),
+    PARALLEL_FLAG,
+    DESPITE_FLAG("override: release, policy, one_per, adopted, or a freeze by its name"),
+    WAIT_FLAG,
+    REASON_OF_CHANGE_ROW,
+    DRY_RUN_ROW,
+    {0}};
+
+static const struct command settings_set_row = {
+    .path = "settings set",
+    .summary = "Change settings and secrets, one host first",
+    .run = run_change,
+    .sets = {with_set, with_server_write, with_output_text},
+    .positional = "ARTIFACT [NAME=VALUE...]",
+    .positional_min = 1,
+    .positional_max = CLI_POSITIONALS_MAX,
+    .needs_operator = true,
+    .detail = "Settings are environment variables of the artifact's worker. What you don't name stays as it "
+              "is. One host restarts first, and returns to its old "
+              "settings if it fails. Exit codes: 0 completed, 1 refused, 8 rolled back, 9 stopped with some "
+              "hosts changed, 10 superseded, 11 still under way.",
+    .example = "autonomy settings set shop --labels env=prod POOL=20 --secret REDIS_URL=@url.txt --reason "
+               "\"the new Redis\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "secrets must not pass through a model"},
+};
+
+static const struct flag with_undo[] = {SCOPE_FLAG,
+                                        {.name = "revision",
+                                         .type = FLAG_NUMBER,
+                                         .value = "N",
+                                         .help = "the one to take back; the newest when absent"},
+                                        PROVE_FLAG("how long each host must stay healthy; 10s when absent"),
+                                        PARALLEL_FLAG,
+                                        DESPITE_FLAG("override: one_per or adopted"),
+                                        WAIT_FLAG,
+                                        REASON_OF_CHANGE_ROW,
+                                        DRY_RUN_ROW,
+                                        {0}};
+
+static const struct command settings_undo_row = {
+    .path = "settings undo",
+    .summary = "Take back the running or the last change of settings",
+    .run = run_change,
+    .sets = {with_undo, with_server_write, with_confirmed, with_output_text},
+    .positional = "ARTIFACT",
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "No freeze, policy, release, window or hold delays it. One host goes first, in case the old "
+              "values no longer work. Repeating it changes nothing.",
+    .example = "autonomy settings undo shop --labels env=prod --reason \"checkouts fail\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it follows the change to its end"},
+};
+
+static const struct flag with_apply[] = {
+    SCOPE_FLAG,    PROVE_FLAG("how long the first host must stay healthy; 1m when absent"),
+    PARALLEL_FLAG, DESPITE_FLAG("override: one_per or adopted"),
+    WAIT_FLAG,     REASON_OF_CHANGE_ROW,
+    DRY_RUN_ROW,   {0}};
+
+static const struct command settings_apply_row = {
+    .path = "settings apply",
+    .summary = "Restart the workers that still have older settings",
+    .run = run_change,
+    .sets = {with_apply, with_server_write, with_confirmed, with_output_text},
+    .positional = "ARTIFACT",
+    .positional_min = 1,
+    .positional_max = 1,
+    .needs_operator = true,
+    .detail = "A host that was away during a change gets its values, but they apply only at its worker's "
+              "next start.",
+    .example = "autonomy settings apply shop --labels env=prod --reason \"web-3 was away\"",
+    .mcp = {.kind = MCP_LEFT_OUT, .why = "it follows the change to its end"},
+};
+
+/* --- what there is --- */
+
+static void add_value_row(struct table *table, const json_t *scope, const json_t *value)
+{
+    struct cli *cli = table->cli;
+    table_cell(table, member_text(cli, scope, "revision"));
+    table_cell(table, member_text(cli, value, "name"));
+    table_cell(table, json_is_true(json_object_get(value, "secret")) ? "(secret)"
+                                                                     : member_text(cli, value, "value"));
+}
+
+static void add_history_row(struct table *table, const json_t *scope, const json_t *note)
+{
+    static const char *const members[] = {"revision", "outcome", "made_at", "made_by", "reason", "changes"};
+    (void)scope;
+    for (size_t i = 0; i < sizeof members / sizeof members[0]; i++)
+        table_cell(table, member_text(table->cli, note, members[i]));
+}
+
+static enum cli_exit run_view(struct cli *cli)
+{
+    static const char *const value_names[] = {"SCOPE", "REVISION", "NAME", "VALUE", NULL};
+    static const char *const history_names[] = {"SCOPE", "REVISION", "OUTCOME", "MADE",
+                                                "BY",    "REASON",   "CHANGE",  NULL};
+    const bool is_history = strcmp(cli->command->path, "settings history") == 0;
+    const json_t *scope, *row;
+    json_t *settings = NULL;
+    struct table table;
+    size_t i, j;
+    const enum cli_exit exit = read_settings(cli, cli_value(cli, "labels"), &settings);
+    if (exit != CLI_DONE || cli->json)
+        return answer_print(cli, exit, settings);
+    table_begin(&table, cli, is_history ? history_names : value_names);
+    table.sentence = true;
+    json_array_foreach(json_object_get(settings, "scopes"), i, scope)
+    {
+        json_array_foreach(json_object_get(scope, is_history ? "history" : "values"), j, row)
+        {
+            table_cell(&table, member_is(cli, scope, "scope", "") ? "all" : member_text(cli, scope, "scope"));
+            (is_history ? add_history_row : add_value_row)(&table, scope, row);
+        }
+        if (!is_history && json_is_true(json_object_get(scope, "is_unfinished")))
+            fprintf(cli->err, "note: %s\n",
+                    voice_fill(cli,
+                               "a change[ for {scope}] is unfinished, so some hosts may have other values",
+                               scope));
+    }
+    table_print(&table, is_history ? "its settings were never changed" : "it has no settings");
+    json_decref(settings);
+    return exit;
+}
+
+static const struct flag with_scope[] = {SCOPE_FLAG, {0}};
+
+static const struct command settings_show_row = {
+    .path = "settings show",
+    .summary = "A service's settings; of secrets, only the names",
+    .run = run_view,
+    .sets = {with_scope, with_server_read, with_output_text},
+    .positional = "ARTIFACT",
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy settings show shop --labels env=prod",
+    .mcp = {.kind = MCP_READS},
+};
+
+static const struct command settings_history_row = {
+    .path = "settings history",
+    .summary = "Who changed which settings, and how it ended",
+    .run = run_view,
+    .sets = {with_scope, with_server_read, with_output_text},
+    .positional = "ARTIFACT",
+    .positional_min = 1,
+    .positional_max = 1,
+    .example = "autonomy settings history shop",
+    .mcp = {.kind = MCP_READS},
+};
+
+const struct command *const settings_rows[] = {&settings_set_row,  &settings_undo_row,    &settings_apply_row,
+                                               &settings_show_row, &settings_history_row, NULL};

@@ -54,6 +54,7 @@ FIXED = {
     "whole_rules": "sim-whole --scenario rules --seeds 1..42",  # each row twice
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
+    "explore_settings": "sim-whole --scenario explore-settings --seeds 1..60",
     "whole_situations": "sim-whole --scenario situations --seeds 1..48",  # each row three times
     "whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1",
     "whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2",

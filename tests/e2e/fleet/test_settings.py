@@ -1,0 +1,302 @@
+"""Settings and secrets with real agents, security on, and a real Redis. What a worker has is read from its process."""
+import concurrent.futures
+import contextlib
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import tarfile
+import threading
+
+import redis_shop
+from edge import get, steady
+from harness import ROOT, Cluster, cli, cli_env, main, wait_for
+from redis_shop import NEW, OLD, PROD, WRONG, environment_of
+from released import last_released
+from fleet.test_adoption import as_printed, offline, wait_differences, wait_followed
+from rollout.test_release import release, versions
+
+
+@contextlib.contextmanager
+def watching(look):
+    """Yields the set of all that `look` has returned so far."""
+    seen, is_over = set(), threading.Event()
+
+    def loop():
+        while not is_over.wait(0.02):
+            seen.add(look())
+
+    thread = threading.Thread(target=loop)
+    thread.start()
+    try:
+        yield seen
+    finally:
+        is_over.set()
+        thread.join()
+
+
+def test_wrong_passwords_reach_one_host_which_returns():
+    with redis_shop.shop() as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        first, others = shop.hosts[0], shop.pids()[1:]
+        assert re.search(r"rolled back.*web-0 failed.*failed \d+ of \d+ requests", shop.set_password(WRONG, code=8, prove="5m"), re.S)
+        assert shop.passwords() == [OLD] * 3
+        said = shop.set_password(WRONG + "!", code=8, prove="5m")
+        assert "the password is malformed" in said and "***PASSWORD***" in said and shop.passwords() == [OLD] * 3, said
+        assert "rolled back" in shop.run("fleet", "restarts", "resume", "shop", code=1)
+        assert "taken back already" in shop.run("settings", "undo", "shop", *PROD, code=1)
+
+        change = pool.submit(shop.set_password, WRONG, code=8, prove="5m")
+        wait_for("the canary", lambda: shop.passwords()[0] == WRONG, 60)
+        first.kill()
+        first.start()
+        change.result()
+        assert shop.passwords() == [OLD] * 3 and shop.pids()[1:] == others
+        assert not shop.conditions().keys() & {"settings_unfinished", "old_settings"}
+        history = shop.read("rollout", "history", "shop")
+        assert len(re.findall(r"settings +r\d +rolled_back .* It sets PASSWORD \(secret\)", history)) == 3, history
+        assert "rolled back the settings of shop" in shop.read("status", "shop", "-o", "json")
+
+
+def test_rotation_fails_no_request_and_outlasts_an_undo_of_the_code():
+    with redis_shop.shop() as shop:
+        release(shop.cluster, shop.pack("2"), "--wait")
+        assert shop.change_user(f">{NEW}")
+        shop.set_password(NEW)
+        assert shop.passwords() == [NEW] * 3 and shop.change_user(f"<{OLD}")
+        shop.run("rollout", "undo", "shop", "--yes", "--wait")
+        assert versions(shop.hosts, "shop") == ["1"] * 3 and shop.passwords() == [NEW] * 3
+        assert shop.answers.keys() == {"200"} and shop.answers["200"] > 500, shop.answers
+
+        assert "rolled back" in shop.run("settings", "undo", "shop", *PROD, code=8)  # Redis no longer takes the old one
+        assert shop.passwords() == [NEW] * 3
+
+
+def test_right_password_completes_after_the_old_one_was_revoked():
+    with redis_shop.shop() as shop:
+        assert shop.change_user(f"<{OLD}", f">{NEW}")
+        wait_for("the outage", lambda: "failing" in shop.conditions(), 120)
+        shop.set_password(NEW)
+        assert shop.passwords() == [NEW] * 3 and all(get(port) for port in shop.ports)
+
+
+def test_later_failure_waits_for_a_person_and_undo_returns_the_others():
+    with redis_shop.shop() as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        assert shop.change_user(f">{NEW}")
+        change = pool.submit(shop.set_password, NEW, code=9, prove="6s")
+        wait_for("the second host", lambda: shop.passwords()[1] == NEW, 90)
+        assert "--despite settings" in release(shop.cluster, shop.pack("2"), code=1)
+        os.kill(shop.pids()[1][0], signal.SIGKILL)
+        change.result()
+        assert shop.passwords() == [NEW, OLD, OLD]
+        status = shop.read("status")
+        assert "fleet restarts resume shop" in status and "unfinished" in shop.run("settings", "apply", "shop", *PROD, code=1), status
+        untouched = shop.pids()[1:]
+        as_printed(shop.cluster, re.search(r"autonomy settings undo .*", status)[0] + " --prove 1s")
+        assert shop.passwords() == [OLD] * 3 and shop.pids()[1:] == untouched and "settings_unfinished" not in shop.conditions()
+
+
+def test_beside_a_rollback_one_host_is_out_at_most():
+    with redis_shop.shop(4, release_words=("--one-per", "shard")) as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        release(shop.cluster, shop.pack("2"), "--one-per", "shard", "--wait")
+        assert shop.change_user(f">{NEW}")
+        with watching(lambda: tuple(not host.processes() for host in shop.hosts)) as seen:
+            undo = pool.submit(shop.run, "rollout", "undo", "shop", "--yes", "--wait")
+            wait_for("the first host to go back", lambda: "1" in versions(shop.hosts, "shop"))
+            done = cli(cli_env(shop.cluster), "settings", "set", "shop", *PROD, "POOL=20", "--prove", "1s", "--reason", "r",
+                       check=False, timeout_s=240)
+            undo.result()
+        assert done.returncode in (0, 8, 9), done  # a host that gets another version during its turn fails that turn
+        assert max(map(sum, seen)) == 1 and shop.answers.keys() == {"200"}, (seen, shop.answers)
+        assert versions(shop.hosts, "shop") == ["1"] * 4
+
+
+def test_new_drained_absent_and_crashing_workers_get_the_right_revision():
+    with redis_shop.shop(4) as shop:
+        assert shop.change_user(f">{NEW}")
+        shop.run("fleet", "drain", "web-1", "--wait")
+        shop.hosts[2].stop()
+        wait_for("its silence", lambda: shop.cluster.wait_leader().ask("GET", "/v1/hosts/web-2").json()["silent_since"], 120)
+        shop.hosts[3].stop()
+        shop.hosts[3].start(program=last_released("edged"))
+        wait_for("the old agent", lambda: "lack_settings" in shop.conditions())
+        assert "web-3: its agent is older than 0.7.0" in shop.set_password(NEW, code=1)
+        shop.hosts[3].stop()
+        shop.hosts[3].start()
+        wait_for("the new agent", lambda: "lack_settings" not in shop.conditions())
+        assert "2 restarted, 0 failed, 2 skipped" in shop.set_password(NEW)
+        with watching(lambda: (shop.passwords()[1], *shop.passwords()[4:])) as seen:
+            shop.run("fleet", "undrain", "web-1", "--wait")
+            shop.add_host("web-4").wait_well("shop")
+        assert OLD not in {password for look in seen for password in look} and shop.passwords() == [NEW, NEW, OLD, NEW, NEW], seen
+
+        shop.hosts[2].start()
+        assert "web-2" in wait_for("the worker that is behind", lambda: shop.conditions().get("old_settings"))
+        others = shop.pids()
+        shop.run("settings", "apply", "shop", *PROD, "--prove", "1s")
+        assert shop.passwords() == [NEW] * 5 and [one != other for one, other in zip(shop.pids(), others)] == [False, False, True, False, False]
+        os.kill(others[0][0], signal.SIGKILL)
+        wait_for("the next worker", lambda: shop.pids()[0] not in ([], others[0]) and shop.passwords()[0] == NEW)
+
+
+def test_unchanged_revision_adds_few_bytes_and_no_entry():
+    """SETTINGS_HOSTS=10000 plays a large fleet."""
+    count = int(os.environ.get("SETTINGS_HOSTS", "200"))
+    with Cluster(1) as cluster, contextlib.closing(cluster.wait_leader().connect()) as connection:
+        def sync(number, artifact, **told):
+            report = json.dumps({"agent_version": "0.7.0", "takes_staged": True, "labels": {"env": "prod"},
+                                 "artifacts": [{"name": artifact, "version": "1", **told}]})
+            connection.request("POST", f"/v1/hosts/h{number}/sync", report, cluster.nodes[0].headers(**{"Content-Type": "application/json"}))
+            text = connection.getresponse().read()
+            return json.loads(text), len(report) + len(text)
+
+        cli(cli_env(cluster), "settings", "set", "shop", *PROD, "LARGE=" + "x" * 16000, "--reason", "a test")
+        for number in range(count):
+            sync(number, "shop")
+        for number in range(count):
+            revision = wait_for("its revision", lambda number=number: sync(number, "shop")[0].get("settings"))[0]["revision"]
+            sync(number, "shop", revision=revision)
+        sync("none", "shed")
+        wait_for("the reports to be stored", lambda: cluster.nodes[0].ask("GET", "/v1/hosts/hnone").status == 200)
+        first, plain_bytes = sync("none", "shed")
+        added = [sync(number, "shop", revision=revision)[1] - plain_bytes for number in range(count)]
+        entries = sync("none", "shed")[0]["index"] - first["index"]
+        print(f"# {count} hosts: {max(added)} more bytes, {entries} entries")
+        assert max(added) <= 50 and entries == 0
+
+
+def find_markers(folder):
+    found = []
+    for path in (path for path in folder.rglob("*") if path.is_file()):
+        with contextlib.suppress(FileNotFoundError):
+            content = path.read_bytes()
+            found += [path] * (b"marker-" in content or b"marker-".hex().encode() in content)
+    return found
+
+
+def test_secrets_stay_on_their_own_hosts():
+    with redis_shop.shop(2, nodes=3) as shop:
+        cluster = shop.cluster
+        with watching(lambda: any(b"marker-" in line for line in command_lines())) as seen:
+            shop.set_password(WRONG + "!", code=8)
+        backup = json.loads(cli(cli_env(cluster), "backup", "create", "--output", "json").stdout)
+        cli(cli_env(cluster), "support-bundle", "generate", "--output", str(cluster.folder / "bundle.tar.gz"))
+        with tarfile.open(cluster.folder / "bundle.tar.gz") as bundle:
+            bundle.extractall(cluster.folder / "bundle")
+        views = [shop.read(*words.split()) for words in ("logs shop", "logs shop --previous", "audit query", "settings show shop -o json",
+                                                         "settings history shop", "fleet describe web-0", "fleet restarts describe shop")]
+        assert "***PASSWORD***" in views[0] and "marker" not in "".join(views + [host.log() for host in shop.hosts]), views
+        assert seen == {False} and find_markers(cluster.folder) == [] == find_markers(pathlib.Path(backup["path"]))
+        assert {path.stat().st_mode & 0o777 for path in find_markers(shop.hosts[0].artifact("shop") / "settings")} == {0o600}
+
+        claimant = shop.add_host("staging-1", is_fixed=False)
+        assert "fleet label staging-1 env=prod" in wait_for("its name in the status", lambda: shop.conditions().get("lack_settings"))
+        assert steady(lambda: not claimant.processes() and not find_markers(claimant.state), 3)
+        report = {"agent_version": "0.7.0", "takes_staged": True, "labels": {"env": "prod"}, "artifacts": [{"name": "shop", "version": "1"}]}
+        claimant.stop()
+        for name in "staging-1", "web-0":  # with an admin's token
+            assert b"marker" not in cluster.wait_leader().ask("POST", f"/v1/hosts/{name}/sync", report).body
+        shop.run("fleet", "remove", "staging-1", "--yes")
+
+        moved = shop.hosts[1]
+        assert "PASSWORD of shop" in shop.run("fleet", "label", "web-1", "env=staging", code=1) and find_markers(moved.state)
+        shop.run("fleet", "drain", "web-1", "--wait")
+        assert "PASSWORD of shop" in shop.run("fleet", "label", "web-1", "env=staging")
+        with watching(lambda: environment_of(moved).get("PASSWORD")) as seen:
+            shop.run("fleet", "undrain", "web-1")
+            wait_for("its return", lambda: not (moved.state / "maintenance").exists())
+            assert steady(lambda: not find_markers(moved.state), 3)
+        assert seen == {None}
+
+
+def command_lines():
+    for path in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            yield path.read_bytes()
+
+
+def test_older_backup_serves_a_new_host_after_a_renewal():
+    with redis_shop.shop(2) as shop:
+        cluster, node = shop.cluster, shop.cluster.nodes[0]
+        backup = json.loads(cli(cli_env(cluster), "backup", "create", "--output", "json").stdout)
+        copy = shutil.copytree(backup["path"], cluster.folder / backup["backup_id"])
+        assert shop.change_user(f">{NEW}")
+        shop.set_password(NEW)
+        told = shop.run("access", "renew-authority")
+        assert "download a new backup" in told, told
+        shown = node.folder / "security/authority.pem"
+        wait_for("the new authority", lambda: shown.read_text() != cluster.security.authority.read_text())
+        shutil.copy(shown, cluster.security.authority)
+        before = shop.pids()
+        node.stop()
+        offline(node, "backup", "restore", copy, "--confirm")
+        node.start()
+        wait_for("the hosts that are ahead", lambda: shop.conditions().keys() & {"ahead", "foreign"})
+        wait_differences(cluster, 2)
+        shop.run("fleet", "adopt")
+        wait_followed(cluster)
+        shop.add_host("web-2").wait_well("shop")
+        assert shop.passwords() == [NEW, NEW, OLD] and get(shop.ports[2]) and shop.pids()[:2] == before
+        assert "keeps settings that the cluster has lost" in shop.conditions()["lack_settings"]
+        assert "--despite adopted" in shop.set_password(NEW, code=1)
+        shop.set_password(NEW, "--despite", "adopted")
+        assert shop.passwords() == [NEW] * 3 and "lack_settings" not in shop.conditions()
+
+
+def test_values_arrive_unchanged_and_bad_ones_change_nothing():
+    with redis_shop.shop(1) as shop:
+        folder, before = shop.cluster.folder, shop.pids()
+        for name, content in ("nul", b"a\0b"), ("binary", b"\xff\xfe"), ("large", b"x" * 16385), ("full", b"x" * 16384), ("empty", b"\n"):
+            (folder / name).write_bytes(content)
+        (folder / "many").write_text("".join(f"K{number}=1\n" for number in range(200)))
+        for words, code, reason in ((["--secret", f"A=@{folder}/nul"], 2, "NUL"), (["--secret", f"A=@{folder}/binary"], 2, "UTF-8"),
+                                    (["--secret", f"A=@{folder}/large"], 2, "16 KiB"), (["--secret", f"A=@{folder}/empty"], 2, "empty"),
+                                    (["--secret", f"A=@{folder}/full", "--secret", f"B=@{folder}/full"], 2, "32 KiB"),
+                                    (["--from-file", f"{folder}/many"], 1, "201 settings"), (["--secret", "A=hunter2"], 2, "standard input"),
+                                    (["1A=1"], 2, "no name"), (["EDGED_DATA=/"], 2, "no name"), (["A=1", "A=2"], 2, "twice"),
+                                    ([], 2, "say what"),
+                                    (["--unset", "NOTHING"], 1, "no setting"), (["PASSWORD=open"], 1, "is a secret")):
+            said = shop.run("settings", "set", "shop", *PROD, *words, code=code)
+            assert reason in said and "hunter2" not in said, said
+        assert "same label keys" in shop.run("settings", "set", "shop", "A=1", "--labels", "shard=a", code=1)
+        assert shop.pids() == before and len(shop.read("settings", "history", "shop").splitlines()) == 2
+        odd = "line \"one\"\n  'two' $HOME \\ \té€😀\n"
+        (folder / "odd").write_text(odd)
+        (folder / "env").write_bytes("\ufeff# moved over\r\nPOOL = 20\r\nQUOTED='a b'\r\nNOTHING=\r\n".encode())
+        shop.run("settings", "set", "shop", *PROD, f"PLAIN={odd}", "--secret", f"ODD=@{folder}/odd", "--secret", f"FULL=@{folder}/full",
+                 "--from-file", f"{folder}/env", "--plain", "POOL", "--prove", "1s")
+        expected = {"PLAIN": odd, "ODD": odd, "FULL": "x" * 16384, "POOL": "20", "QUOTED": "a b", "NOTHING": "", "PASSWORD": OLD}
+        assert expected.items() <= environment_of(shop.hosts[0]).items()
+        (scope,) = json.loads(shop.read("settings", "show", "shop", "-o", "json"))["scopes"]
+        assert {row["name"]: row["value"] for row in scope["values"]} == {**dict.fromkeys(expected), "PLAIN": odd, "POOL": "20"}
+    with Cluster(1, secure=False) as cluster:
+        done = cli(cli_env(cluster), "settings", "set", "shop", "--secret", "A", "--reason", "r", stdin="x", check=False)
+        assert done.returncode == 1 and "security: on" in done.stderr, done
+
+
+def test_host_with_trusted_keys_takes_only_listed_names():
+    with redis_shop.shop(1) as shop:
+        host, before = shop.hosts[0], shop.pids()
+        key = json.loads(shop.read("artifact", "keygen", str(shop.cluster.folder / "release.key"), "-o", "json"))["public_key"]
+        host.stop()
+        host.config.write_text(json.dumps({**json.loads(host.config.read_text()), "trusted_keys": [key],
+                                           "settings_names": ["PASSWORD", "SHOP_*"]}))
+        host.start()
+        said = shop.run("settings", "set", "shop", *PROD, "LD_PRELOAD=/tmp/x.so", code=8)
+        assert "LD_PRELOAD isn't among the settings_names" in said and shop.pids() == before, said
+        shop.run("settings", "set", "shop", *PROD, "SHOP_POOL=2", "--prove", "1s")
+        assert environment_of(host)["SHOP_POOL"] == "2"
+
+
+def test_the_page_as_printed():
+    with redis_shop.shop(2) as shop:
+        (shop.cluster.folder / "url.txt").write_text("redis://shop:s3cret@10.0.0.10\n")
+        (shop.cluster.folder / "shop.env").write_text("POOL=10\nAPI_KEY=abcdef123\n")
+        for block in re.findall(r"^```sh\n(.*?)^```$", (ROOT / "docs/settings.md").read_text(), re.M | re.S):
+            as_printed(shop.cluster, block)
+        assert [environment_of(host)["API_KEY"] for host in shop.hosts] == ["abcdef123"] * 2
+
+
+if __name__ == "__main__":
+    main(globals())

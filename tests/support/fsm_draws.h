@@ -45,3 +45,11 @@ FIXTURE_FN struct draws random_draws(struct fsm_random *self)
         draws.d[i] = random_below(self, 1u << 30);
     return draws;
 }
+
+/* Appends members of level 5 to an object. It draws nothing, so the logs of lower levels stay as they are. */
+FIXTURE_FN void add_level_5(const struct fsm_random *r, const char *members, char *json, size_t bytes)
+{
+    const size_t end = strlen(json) - 1;
+    if (r->level >= 5 && members[0] != '\0')
+        snprintf(json + end, bytes - end, ", %s}", members);
+}

@@ -43,7 +43,8 @@ static bool is_returning(const struct unit_core *self)
     return revision_is_on_trial(self) && self->revisions.failure[0];
 }
 
-/** @param trouble  of the return; NULL: none */
+/** A worker that was down before and after says nothing about the settings, and must not keep them from other hosts.
+ * @param trouble  of the return; NULL: none */
 static enum unit_state end_return(struct unit_core *self, const char *trouble)
 {
     char detail[DETAIL_BYTES + RESTART_DETAIL_BYTES];
@@ -52,7 +53,8 @@ static enum unit_state end_return(struct unit_core *self, const char *trouble)
              self->revisions.failure);
     if (trouble != NULL)
         log_error("unit", "the return has failed too", "artifact=%s why=\"%s\"", self->report.name, trouble);
-    return end_order(self, RESTART_FAILED, detail);
+    return end_order(self, trouble != NULL && self->revisions.was_down ? RESTART_SKIPPED : RESTART_FAILED,
+                     detail);
 }
 
 /** A worker of another version that serves isn't stopped without a lease. It gets the earlier settings at its next start. */

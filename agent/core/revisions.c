@@ -121,6 +121,7 @@ bool revision_plan_turn(struct unit_core *self)
         return false;
     if (!inherits) {
         set_id(own->fallback, find_running(self));
+        own->was_down = !self->report.well;
         own->error_limit_bps = find_error_limit_bps(&self->report);
     }
     set_id(own->next, order->revision[0] ? order->revision : own->current);

@@ -17,6 +17,7 @@ struct revisions {
     char turn[OFFER_ID_BYTES];
     char next[REVISION_ID_BYTES], fallback[REVISION_ID_BYTES];
     bool is_pending;                    /* `next` isn't in force yet */
+    bool was_down;                      /* the old worker */
     uint64_t error_limit_bps;           /* by what the old worker had */
     char failure[RESTART_DETAIL_BYTES]; /* "": it hasn't failed */
 };

@@ -12,7 +12,7 @@
 
 struct stored {
     const char *current, *previous, *turn, *next, *fallback, *failure;
-    bool is_pending;
+    bool is_pending, was_down;
     uint64_t error_limit_bps;
 };
 #define ID_ROW(member) ROW(stored, member, FIELD_TEXT, .max = REVISION_ID_BYTES - 1)
@@ -24,6 +24,7 @@ static const struct field stored_fields[] = {
     ID_ROW(fallback),
     ROW(stored, failure, FIELD_TEXT, .max = RESTART_DETAIL_BYTES - 1),
     ROW(stored, is_pending, FIELD_BOOL),
+    ROW(stored, was_down, FIELD_BOOL),
     ROW(stored, error_limit_bps, FIELD_U64),
 };
 /* Not fuzzed as "settings on a host": what the agent has written itself; test_revision_files.c reads it */
@@ -51,7 +52,9 @@ enum error_code revision_files_read_state(const char *folder, struct revisions *
     if (disk_small_read(path, &packed, &fault) != ERROR_OK ||
         schema_unpack(&stored_schema, bytes_span(&packed), &arena, &stored, &fault) != ERROR_OK)
         stored = (struct stored){0};
-    *out = (struct revisions){.is_pending = stored.is_pending, .error_limit_bps = stored.error_limit_bps};
+    *out = (struct revisions){.is_pending = stored.is_pending,
+                              .was_down = stored.was_down,
+                              .error_limit_bps = stored.error_limit_bps};
     COPY(out->current, stored.current);
     COPY(out->previous, stored.previous);
     COPY(out->turn, stored.turn);
@@ -148,9 +151,9 @@ static enum error_code provide(const char *folder, const char *id, const struct 
 enum error_code revision_files_write(const char *folder, const struct revisions *state,
                                      const struct revision *given, struct error *error)
 {
-    const struct stored stored = {state->current,    state->previous,       state->turn,
-                                  state->next,       state->fallback,       state->failure,
-                                  state->is_pending, state->error_limit_bps};
+    const struct stored stored = {state->current,    state->previous, state->turn,
+                                  state->next,       state->fallback, state->failure,
+                                  state->is_pending, state->was_down, state->error_limit_bps};
     char own[PATH_TEXT_BYTES], path[PATH_TEXT_BYTES];
     struct error left = {0};
     struct bytes packed;

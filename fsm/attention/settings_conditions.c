@@ -52,9 +52,13 @@ static void report_unfinished(const struct scope_walk *walk, const struct settin
                          arena)
             : "Some hosts may have settings that never completed.";
     finding.since_ms = has_restart ? store_wall_ms(reader_meta(reader), restart.updated_ms) : 0;
+    const struct settings_history history = settings_read_history(reader, scope, arena);
     if (!may_resume || !restart.request.is_undo)
         finding.remedies[finding.remedy_count++] = arena_printf(
-            arena, "take it back: autonomy settings undo %s --reason REASON", settings_spell(scope, arena));
+            arena, "%s: autonomy settings undo %s --reason REASON",
+            settings_is_undoing(scope, &history) ? "continue the undo"
+                                                 : "if the earlier settings still work, take it back",
+            settings_spell(scope, arena));
     if (may_resume)
         finding.remedies[finding.remedy_count++] = restart_spell_resume(reader, &restart, arena);
     walk->found(walk->context, &finding);

@@ -136,7 +136,8 @@ static bool check_start(struct apply *apply, const struct restart_request *reque
     if (!apply_named(apply, "restarting workers"))
         return false;
     for (uint32_t i = 0; i < rivals->count; i++)
-        if (rivals->all[i].phase == RESTART_RUNNING && !request->is_undo) {
+        if (rivals->all[i].phase == RESTART_RUNNING &&
+            (!request->is_undo || rivals->all[i].request.is_undo)) {
             apply_refuse(apply, RESULT_RESTART_PHASE,
                          "a restart of \"%s\" by %s is still running; wait for its end, or stop it",
                          restart_scoped_name(&rivals->all[i], apply->arena), rivals->all[i].started_by);

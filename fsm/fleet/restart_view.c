@@ -28,8 +28,8 @@ json_t *restart_order_json(struct reader reader, const struct host_artifact *row
     return json_pack("{s:s, s:s, s:I, s:o*, s:s*, s:o*}", "restart_id", row->restart_id, "name",
                      row->told.name, "healthy_seconds",
                      (json_int_t)(is_later ? SETTINGS_LATER_SECONDS : request->healthy_seconds),
-                     "awaits_rate", awaits_rate && !request->is_undo ? json_true() : NULL, "revision",
-                     request->revision, "at_once", request->is_undo ? json_true() : NULL);
+                     "awaits_rate", awaits_rate ? json_true() : NULL, "revision", request->revision,
+                     "at_once", request->is_undo ? json_true() : NULL);
 }
 
 /* --- for people --- */

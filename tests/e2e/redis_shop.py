@@ -24,6 +24,8 @@ WORKER = b'''
 import collections, http.server, os, signal, socket, sys, threading
 codes, password = collections.Counter({200: 0}), os.environ["PASSWORD"]
 print("connecting with", password, flush=True)
+if os.path.exists(os.environ["EDGED_DATA"] + "/broken"):
+    sys.exit("this host's disk is broken")
 if password.endswith("!"):
     sys.exit("the password is malformed")
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -135,7 +137,7 @@ def shop(count=3, nodes=1, release_words=()):
         made = Shop(stack, cluster)
         for number in range(count):
             made.add_host(f"web-{number}", labels={"env": "prod", "shard": "ab"[number // 2 % 2]})
-        assert "nothing tests these values" in made.set_password(OLD)
+        assert "nothing tests these values" in made.set_password(OLD, "--despite", "empty")
         release(cluster, made.pack("1"), *PROD, *release_words, "--wait")
         assert made.passwords() == [OLD] * count and all(get(port) for port in made.ports)
         made.visit()

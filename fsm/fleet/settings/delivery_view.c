@@ -26,12 +26,19 @@ static size_t open_secrets(struct view *view, const struct settings_scope *scope
     return lost;
 }
 
-static bool is_patched(const struct settings_request *patch, const char *name)
+struct span settings_find_sealed(struct view *view, const struct settings_scope *scope,
+                                 const struct setting *secret, struct arena *arena)
 {
-    for (size_t i = 0; i < patch->value_count; i++)
-        if (strcmp(patch->values[i].name, name) == 0)
-            return true;
-    return text_is_listed(patch->unset, patch->unset_count, name);
+    const struct revision completed =
+        settings_read_revision(view_reader(view), scope->artifact, scope->completed, arena);
+    for (const struct setting *one = completed.values; one < completed.values + completed.count; one++) {
+        struct setting opened = *one;
+        if (one->is_secret && strcmp(one->name, secret->name) == 0 &&
+            open_secrets(view, scope, &(struct revision){.values = &opened, .count = 1}, arena) == 0 &&
+            text_same(opened.value, secret->value))
+            return one->sealed;
+    }
+    return (struct span){0};
 }
 
 const char *settings_name_lost(struct view *view, const struct settings_scope *scope, const char *id,
@@ -41,7 +48,7 @@ const char *settings_name_lost(struct view *view, const struct settings_scope *s
     const char *names = NULL;
     (void)open_secrets(view, scope, &revision, arena);
     for (const struct setting *one = revision.values; one < revision.values + revision.count; one++) {
-        if (one->value != NULL || (patch != NULL && is_patched(patch, one->name)))
+        if (one->value != NULL || (patch != NULL && settings_is_patched(patch, one->name)))
             continue;
         if (names != NULL && strlen(names) > NAMES_BYTES_MAX)
             return arena_printf(arena, "%s, ...", names);

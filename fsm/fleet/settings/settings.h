@@ -103,6 +103,10 @@ void settings_write_history(struct apply *apply, const struct settings_scope *sc
                             const struct settings_history *history);
 /** @return NULL: it isn't among them */
 struct revision_note *settings_find_note(const struct settings_history *history, const char *id);
+/** Whether the unfinished revision takes another back. */
+bool settings_is_undoing(const struct settings_scope *scope, const struct settings_history *history);
+/** Whether the request sets or removes it. */
+bool settings_is_patched(const struct settings_request *patch, const char *name);
 void settings_note_outcome(struct apply *apply, const struct settings_scope *scope, const char *id,
                            enum revision_outcome outcome);
 /** @param id  NULL or REVISION_NONE: an empty one */
@@ -175,6 +179,9 @@ bool settings_deliver(struct view *view, const struct host *host, const char *ar
 /** The secrets that this node can't decrypt, as "A, B". @param patch  its keys don't count; may be NULL  @return NULL: none */
 const char *settings_name_lost(struct view *view, const struct settings_scope *scope, const char *id,
                                const struct settings_request *patch, struct arena *arena);
+/** The completed revision's ciphertext, if that secret has the same value. A repeated change is then seen as none.  @return empty: it differs */
+struct span settings_find_sealed(struct view *view, const struct settings_scope *scope,
+                                 const struct setting *secret, struct arena *arena);
 /** An agent's first request to a node names no revisions, so those on record are filled in. */
 void settings_recall(struct reader reader, struct host_report *report, struct arena *arena);
 

@@ -226,7 +226,13 @@ static int compare_names(const void *a, const void *b)
     return strcmp(((const struct setting *)a)->name, ((const struct setting *)b)->name);
 }
 
-/* The names in `these` that `those` lacks, or has with another value. Each encryption of a secret differs. */
+/* A secret that is set again keeps its ciphertext (settings_find_sealed). */
+static bool is_same_value(const struct setting *one, const struct setting *other)
+{
+    return other != NULL && text_same(one->value, other->value) && span_equal(one->sealed, other->sealed);
+}
+
+/* The names in `these` that `those` lacks, or has with another value. */
 static const char *name_differences(const struct revision *these, const struct revision *those,
                                     bool counts_values, struct arena *arena)
 {
@@ -234,8 +240,7 @@ static const char *name_differences(const struct revision *these, const struct r
     size_t more = 0;
     for (const struct setting *one = these->values; one < these->values + these->count; one++) {
         const struct setting *other = find_setting(those->values, those->count, one->name);
-        if (other != NULL && (!counts_values || (text_same(one->value, other->value) &&
-                                                 span_equal(one->sealed, other->sealed))))
+        if (counts_values ? is_same_value(one, other) : other != NULL)
             continue;
         if (names != NULL && strlen(names) > NAMES_BYTES_MAX)
             more++;
@@ -293,6 +298,26 @@ static bool patch_revision(struct change *self, const struct revision *base, str
     qsort(out->values, out->count, sizeof *out->values, compare_names);
     const char *fault = revision_find_fault(out->values, out->count, apply->arena);
     return fault == NULL || apply_refuse_field(apply, "values", fault);
+}
+
+static bool differs_unnamed(const struct change *self, const struct revision *these,
+                            const struct revision *those)
+{
+    for (const struct setting *one = these->values; one < these->values + these->count; one++)
+        if (!is_same_value(one, find_setting(those->values, those->count, one->name)) &&
+            !settings_is_patched(self->request, one->name))
+            return true;
+    return false;
+}
+
+/* A change starts from the completed revision, so it may replace an unfinished one only if it names all that that one changes. */
+static bool drops_pending(const struct change *self, const struct revision *base)
+{
+    if (self->scope.pending == NULL)
+        return false;
+    const struct revision pending = settings_read_revision(apply_reader(self->apply), self->scope.artifact,
+                                                           self->scope.pending, self->apply->arena);
+    return differs_unnamed(self, &pending, base) || differs_unnamed(self, base, &pending);
 }
 
 static void add_revision(struct change *self, struct revision *revision, uint64_t undoes)
@@ -371,12 +396,18 @@ static void set_settings(struct apply *apply, const void *body)
     if (!patch_revision(&self, &base, &next) || !admit_scope(&self))
         return;
     self.changes = describe_changes(&base, &next, apply->arena);
+    if ((self.changes == NULL && (self.scope.pending != NULL || self.scope.is_unsettled)) ||
+        drops_pending(&self, &base)) {
+        apply_refuse(apply, RESULT_RESTART_PHASE,
+                     "revision %" PRIu64
+                     " is unfinished, and this would drop it unseen: it %s. Let it complete, or see "
+                     "autonomy status for how to end it",
+                     self.history.notes[0].number, self.history.notes[0].changes);
+        return;
+    }
     if (self.changes == NULL) {
-        apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,
-                     "the last completed revision has these values already%s",
-                     self.scope.pending != NULL || self.scope.is_unsettled
-                         ? "; to return the hosts to it, use: autonomy settings undo"
-                         : "");
+        apply_refuse(apply, RESULT_SETTINGS_UNCHANGED, "the settings of %s have these values already",
+                     settings_name(&self.scope, apply->arena));
         return;
     }
     if (!permit_set(&self))
@@ -423,11 +454,17 @@ static void undo_completed(struct change *self, uint64_t number)
     start_change(self, self->history.notes[0].number, self->changes);
 }
 
+static void continue_undo(struct change *self)
+{
+    self->restart.revision = self->scope.pending;
+    start_change(self, self->history.notes[0].number,
+                 arena_printf(self->apply->arena, "continues, and %s", self->history.notes[0].changes));
+}
+
 /* Without a number, a second undo would bring back what the first has removed, and one after a rollback would go a step too far. */
 static void undo_settings(struct apply *apply, const void *body)
 {
     struct change self;
-    struct restart restart;
     if (!begin_change(&self, apply, body, "undo", SETTINGS_UNDO_SECONDS))
         return;
     const uint64_t asked = self.request->number, completed = number_of(&self, self.scope.completed);
@@ -437,13 +474,13 @@ static void undo_settings(struct apply *apply, const void *body)
     if (self.history.count == 0)
         apply_refuse(apply, RESULT_SETTINGS_NOT_FOUND, "%s has no settings",
                      settings_name(&self.scope, apply->arena));
-    else if (settings_find_restart(apply_reader(apply), &self.scope, apply->arena, &restart) &&
-             restart.request.is_undo && restart.phase == RESTART_RUNNING)
-        apply_refuse(apply, RESULT_RESTART_PHASE, "an undo by %s is running already", restart.started_by);
+    else if (settings_is_undoing(&self.scope, &self.history) && (asked == 0 || asked == newest->undoes))
+        continue_undo(&self);
     else if (is_unfinished && (asked == 0 || asked == newest->number))
         undo_unfinished(&self);
     else if (!is_unfinished && completed != 0 &&
-             (asked != 0 ? asked == completed : newest->number == completed && newest->undoes == 0))
+             (asked != 0 ? asked == completed
+                         : (newest->undoes != 0 ? newest->undoes : newest->number) == completed))
         undo_completed(&self, completed);
     else if (asked != 0)
         apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,

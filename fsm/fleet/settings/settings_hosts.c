@@ -112,6 +112,12 @@ const char *settings_hinder_turn(struct reader reader, const struct restart_requ
     return obstacle == SETTINGS_AHEAD && request->despite_adopted ? NULL : settings_obstacle_texts[obstacle];
 }
 
+/* Hosts may have completed their turns in an earlier restart, which this one continues. */
+static bool has_proven_nothing(const struct restart *restart)
+{
+    return restart->restarted == 0 && restart->started_ms <= revision_time_ms(restart->request.revision);
+}
+
 static void roll_back(struct apply *apply, struct settings_scope *scope, struct restart *restart)
 {
     settings_note_outcome(apply, scope, scope->pending, REVISION_ROLLED_BACK);
@@ -131,7 +137,7 @@ void settings_note_turn(struct apply *apply, struct restart *restart, const stru
     if (!scope.is_unsettled && text_same(row->told.revision, scope.pending)) {
         scope.is_unsettled = true;
         settings_write_scope(apply, &scope);
-    } else if (has_returned && restart->restarted == 0 && !text_same(row->told.revision, scope.pending)) {
+    } else if (has_returned && has_proven_nothing(restart) && !text_same(row->told.revision, scope.pending)) {
         roll_back(apply, &scope, restart);
     }
 }
@@ -143,7 +149,7 @@ bool settings_conclude(struct apply *apply, struct restart *restart)
         return true;
     struct settings_scope scope = read_scope_of(apply_reader(apply), request, apply->arena);
     const bool is_new = text_same(scope.pending, request->revision);
-    if (is_new && restart->restarted == 0 && restart->failed.count + restart->skipped.count > 0) {
+    if (is_new && has_proven_nothing(restart) && restart->failed.count + restart->skipped.count > 0) {
         scope.is_unsettled = false; /* so a host that was cut off during its turn gives the revision up */
         roll_back(apply, &scope, restart);
         return false;
@@ -178,6 +184,14 @@ static const char *name_secrets(struct reader reader, const struct settings_scop
     return names;
 }
 
+static bool leaves_scope(struct reader reader, const struct host *host, const struct host_artifact *row,
+                         const struct candidate *moved, struct arena *arena, struct settings_scope *out)
+{
+    return !revisions_are_same(row->told.revision, NULL) &&
+           settings_find_scope(reader, row->told.name, host->labels, host->label_count, arena, out) &&
+           !candidate_has_labels(moved, out->labels, out->label_count);
+}
+
 const char *settings_name_left_secrets(struct reader reader, const struct host *host,
                                        struct field_pair *labels, size_t count, struct arena *arena)
 {
@@ -186,9 +200,7 @@ const char *settings_name_left_secrets(struct reader reader, const struct host *
     for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
          row++) {
         struct settings_scope scope;
-        if (row->told.revision != NULL &&
-            settings_find_scope(reader, row->told.name, host->labels, host->label_count, arena, &scope) &&
-            !candidate_has_labels(&moved, scope.labels, scope.label_count))
+        if (leaves_scope(reader, host, row, &moved, arena, &scope))
             names = name_secrets(
                 reader, &scope,
                 text_same(row->told.revision, scope.pending) ? scope.pending : scope.completed, names, arena);
@@ -201,12 +213,18 @@ const char *settings_name_left_secrets(struct reader reader, const struct host *
 bool settings_permit_move(struct apply *apply, const struct host *host, struct field_pair *labels,
                           size_t count)
 {
-    const char *secrets = settings_name_left_secrets(apply_reader(apply), host, labels, count, apply->arena);
-    if (secrets[0] == '\0' || host->maintenance.state == MAINTENANCE_OUT)
+    const struct reader reader = apply_reader(apply);
+    const struct candidate moved = {.labels = labels, .label_count = count};
+    struct settings_scope scope;
+    bool takes_some = false;
+    for (size_t i = 0; i < host->artifact_count && !takes_some; i++)
+        takes_some = leaves_scope(reader, host, &host->artifacts[i], &moved, apply->arena, &scope);
+    if (!takes_some || host->maintenance.state == MAINTENANCE_OUT)
         return true;
-    apply_refuse(apply, RESULT_NEEDS_OVERRIDE,
-                 "the workers of %s would take secrets into another scope%s. Stop them first: autonomy fleet "
-                 "drain %s --wait --reason REASON",
-                 host->host_id, secrets, host->host_id);
+    apply_refuse(
+        apply, RESULT_NEEDS_OVERRIDE,
+        "the workers of %s would take their settings into another scope%s. Stop them first: autonomy fleet "
+        "drain %s --wait --reason REASON",
+        host->host_id, settings_name_left_secrets(reader, host, labels, count, apply->arena), host->host_id);
     return false;
 }

@@ -247,3 +247,16 @@ bool settings_find_restart(struct reader reader, const struct settings_scope *sc
            out->request.revision != NULL &&
            strcmp(hash_labels(out->request.labels, out->request.label_count, arena), scope->id) == 0;
 }
+
+bool settings_is_patched(const struct settings_request *patch, const char *name)
+{
+    for (size_t i = 0; i < patch->value_count; i++)
+        if (strcmp(patch->values[i].name, name) == 0)
+            return true;
+    return text_is_listed(patch->unset, patch->unset_count, name);
+}
+
+bool settings_is_undoing(const struct settings_scope *scope, const struct settings_history *history)
+{
+    return scope->pending != NULL && history->count > 0 && history->notes[0].undoes != 0;
+}

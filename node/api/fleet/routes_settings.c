@@ -3,8 +3,9 @@
 #include "fsm/fleet/settings/settings.h"
 #include "node/api/routes.h"
 
-static enum error_code seal_secrets(struct request *request, const struct settings_scope *scope,
-                                    struct settings_request *body, struct error *error)
+static enum error_code seal_secrets(struct request *request, struct view *view,
+                                    const struct settings_scope *scope, struct settings_request *body,
+                                    struct error *error)
 {
     const struct authority *authority = server_authority(request->server);
     const char *fault = revision_find_fault(body->values, body->value_count, &request->arena);
@@ -19,8 +20,10 @@ static enum error_code seal_secrets(struct request *request, const struct settin
         if (authority == NULL || server_allows_plain(request->server))
             return error_set(error, ERROR_CONFLICT,
                              "secrets need `security: on`, and %s is one; see docs/security.md", one->name);
-        one->sealed = sealing_seal(authority, settings_bind(scope, one->name, &request->arena),
-                                   request->request_id, one->value, &request->arena);
+        one->sealed = settings_find_sealed(view, scope, one, &request->decoded);
+        if (one->sealed.bytes == 0)
+            one->sealed = sealing_seal(authority, settings_bind(scope, one->name, &request->arena),
+                                       request->request_id, one->value, &request->arena);
         one->value = NULL;
     }
     json_t *sealed = schema_to_json(&settings_set_schema, body);
@@ -55,9 +58,11 @@ static enum error_code prepare_change(struct request *request, struct error *err
         return error->code;
     const struct settings_scope scope = settings_read_scope(view_reader(view), body.artifact, body.labels,
                                                             body.label_count, &request->decoded);
-    const enum error_code code = check_lost(request, view, &scope, &body, error);
+    enum error_code code = check_lost(request, view, &scope, &body, error);
+    if (code == ERROR_OK && body.value_count > 0)
+        code = seal_secrets(request, view, &scope, &body, error);
     service_view_close(request->service, view);
-    return code == ERROR_OK && body.value_count > 0 ? seal_secrets(request, &scope, &body, error) : code;
+    return code;
 }
 
 static enum error_code get_settings(struct request *request, struct view *view, json_t **out,

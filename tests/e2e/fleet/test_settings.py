@@ -69,8 +69,11 @@ def test_rotation_fails_no_request_and_outlasts_an_undo_of_the_code():
         assert versions(shop.hosts, "shop") == ["1"] * 3 and shop.passwords() == [NEW] * 3
         assert shop.answers.keys() == {"200"} and shop.answers["200"] > 500, shop.answers
 
-        assert "rolled back" in shop.run("settings", "undo", "shop", *PROD, code=8)  # Redis no longer takes the old one
-        assert shop.passwords() == [NEW] * 3
+        workers = shop.pids()
+        assert "Nothing was changed" in shop.set_password(NEW) and shop.pids() == workers
+        assert "no host there" in shop.run("settings", "set", "shop", "--labels", "env=prd", "POOL=1", code=1)
+        for _ in range(2):  # Redis no longer takes the old one
+            assert "rolled back" in shop.run("settings", "undo", "shop", *PROD, code=8) and shop.passwords() == [NEW] * 3
 
 
 def test_right_password_completes_after_the_old_one_was_revoked():
@@ -92,9 +95,30 @@ def test_later_failure_waits_for_a_person_and_undo_returns_the_others():
         assert shop.passwords() == [NEW, OLD, OLD]
         status = shop.read("status")
         assert "fleet restarts resume shop" in status and "unfinished" in shop.run("settings", "apply", "shop", *PROD, code=1), status
+        assert "sets PASSWORD" in shop.run("settings", "set", "shop", *PROD, "POOL=5", code=1)
         untouched = shop.pids()[1:]
         as_printed(shop.cluster, re.search(r"autonomy settings undo .*", status)[0] + " --prove 1s")
         assert shop.passwords() == [OLD] * 3 and shop.pids()[1:] == untouched and "settings_unfinished" not in shop.conditions()
+
+
+def test_broken_host_vetoes_nothing_and_a_repeated_undo_continues():
+    with redis_shop.shop() as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        assert shop.change_user(f">{NEW}")
+        broken = pathlib.Path(environment_of(shop.hosts[0])["EDGED_DATA"], "broken")
+        broken.touch()
+        os.kill(shop.pids()[0][0], signal.SIGKILL)
+        wait_for("its crashes", lambda: "this host's disk is broken" in shop.read("logs", "shop") and not get(shop.ports[0]))
+        assert "2 restarted, 0 failed, 1 skipped" in shop.set_password(NEW) and shop.passwords()[1:] == [NEW] * 2
+        broken.unlink()
+        wait_for("its recovery", lambda: shop.passwords() == [NEW] * 3 and get(shop.ports[0]), 120)
+
+        undo = pool.submit(shop.run, "settings", "undo", "shop", *PROD, "--prove", "6s", code=9)
+        wait_for("the first host", lambda: shop.passwords()[0] == OLD)
+        assert "still running" in shop.run("settings", "undo", "shop", *PROD, code=1)
+        wait_for("the second host", lambda: shop.passwords()[1] == OLD, 90)
+        os.kill(shop.pids()[1][0], signal.SIGKILL)
+        undo.result()
+        assert "continues" in shop.run("settings", "undo", "shop", *PROD, "--prove", "1s") and shop.passwords() == [OLD] * 3
 
 
 def test_beside_a_rollback_one_host_is_out_at_most():
@@ -151,7 +175,7 @@ def test_unchanged_revision_adds_few_bytes_and_no_entry():
             text = connection.getresponse().read()
             return json.loads(text), len(report) + len(text)
 
-        cli(cli_env(cluster), "settings", "set", "shop", *PROD, "LARGE=" + "x" * 16000, "--reason", "a test")
+        cli(cli_env(cluster), "settings", "set", "shop", *PROD, "LARGE=" + "x" * 16000, "--despite", "empty", "--reason", "a test")
         for number in range(count):
             sync(number, "shop")
         for number in range(count):

@@ -66,17 +66,30 @@ static bool has_secrets_after(const json_t *scope, const json_t *body)
     return false;
 }
 
-/* Those hosts would be skipped, and keep running without the change. */
+static bool overrides(struct cli *cli, const char *check)
+{
+    const char *despite = cli_value(cli, "despite");
+    return despite != NULL && args_list_has(despite, ',', check);
+}
+
+/* The command would succeed, while hosts keep running without the change. */
 static enum cli_exit refuse_hindered(struct cli *cli, const json_t *scope, bool has_secrets)
 {
     const json_t *host;
-    const char *text = "", *despite = cli_value(cli, "despite");
+    const char *text = "";
     size_t i;
+    if (json_integer_value(json_object_get(json_object_get(scope, "hosts"), "total")) == 0 &&
+        !overrides(cli, "empty"))
+        return cli_fail(cli, CLI_FAILED,
+                        "nothing was changed, because no host there has %s. Check the name and the labels "
+                        "with autonomy fleet list. "
+                        "If its first release there is yet to come, add --despite empty",
+                        cli->positional[0]);
     json_array_foreach(json_object_get(json_object_get(scope, "hosts"), "hindered"), i, host)
     {
         const bool is_ahead = member_is(cli, host, "obstacle", "ahead");
         if ((!has_secrets && json_is_true(json_object_get(host, "only_for_secrets"))) ||
-            (is_ahead && despite != NULL && args_list_has(despite, ',', "adopted")))
+            (is_ahead && overrides(cli, "adopted")))
             continue;
         text = arena_printf(
             &cli->arena, "%s\n  %s%s", text, voice_fill(cli, "{host_id}: {text}", host),
@@ -114,14 +127,17 @@ static const char *describe_hosts(struct cli *cli, const json_t *scope, bool is_
                                            voice_count(cli, uncounted, "host")));
 }
 
-/* @param text  gets what the command would do */
-static enum cli_exit preview_change(struct cli *cli, const char *path, json_t *body, const char **text)
+/* @param text  gets what the command would do  @param is_done  NULL: it is an error if there is nothing to do */
+static enum cli_exit preview_change(struct cli *cli, const char *path, json_t *body, const char **text,
+                                    bool *is_done)
 {
     json_t *preview = NULL,
            *question = json_pack("{s:s, s:s, s:O}", "method", "POST", "path", path, "body", body);
     enum cli_exit exit = cli_call(cli, "POST", "/v1/preview", question, &preview);
     *text = printable(cli, member_text(cli, preview, "text"));
-    if (exit == CLI_DONE && json_is_false(json_object_get(preview, "allowed")))
+    if (exit == CLI_DONE && is_done != NULL && member_is(cli, preview, "code", "settings_unchanged"))
+        *is_done = true;
+    else if (exit == CLI_DONE && json_is_false(json_object_get(preview, "allowed")))
         exit = cli_fail(cli, member_is(cli, preview, "code", "forbidden") ? CLI_DENIED : CLI_FAILED, "%s",
                         *text);
     json_decref(preview);
@@ -150,7 +166,14 @@ static enum cli_exit make_change(struct cli *cli, const char *verb, json_t *body
     json_t *settings = NULL;
     if (is_repeat) /* a preview would meet the change itself */
         return start_change(cli, path, body);
-    enum cli_exit exit = preview_change(cli, path, body, &text);
+    bool is_done = false;
+    enum cli_exit exit = preview_change(cli, path, body, &text, is_set ? &is_done : NULL);
+    if (is_done && cli->json)
+        return answer_print(cli, exit, json_pack("{s:b, s:s}", "unchanged", 1, "message", text));
+    if (is_done) {
+        fprintf(cli->out, "Nothing was changed: %s\n", text);
+        return exit;
+    }
     if (exit == CLI_DONE)
         exit = read_settings(cli, labels != NULL ? labels : "all", &settings);
     const json_t *scope = json_array_get(json_object_get(settings, "scopes"), 0);
@@ -222,7 +245,7 @@ static const struct flag with_set[] = {
      .help = "those of the file that aren't secrets"},
     PROVE_FLAG("how long the first host must stay healthy, up to 1h; 5m when absent"),
     PARALLEL_FLAG,
-    DESPITE_FLAG("override: release, policy, one_per, adopted, or a freeze by its name"),
+    DESPITE_FLAG("override: release, policy, one_per, adopted, empty, or a freeze by its name"),
     WAIT_FLAG,
     REASON_OF_CHANGE_ROW,
     DRY_RUN_ROW,
@@ -269,7 +292,8 @@ static const struct command settings_undo_row = {
     .positional_max = 1,
     .needs_operator = true,
     .detail = "No freeze, policy, release, window or hold delays it. One host goes first, in case the old "
-              "values no longer work. Repeating it changes nothing.",
+              "values no longer work. Repeating it continues an undo that has stopped, and never goes a step "
+              "further back.",
     .example = "autonomy settings undo shop --labels env=prod --reason \"checkouts fail\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it follows the change to its end"},
 };

@@ -69,6 +69,12 @@ bool revision_is_wished(const struct unit_core *self, const struct unit_wishes *
            !revisions_are_same(wish->id, self->revisions.current);
 }
 
+/* A change that is resumed completes without the host that failed. Outside a turn, that host would have no way back. */
+static bool has_failed_here(const struct revisions *own, const char *id)
+{
+    return own->failure[0] && !own->was_down && own->next[0] && revisions_are_same(own->next, id);
+}
+
 bool revision_take_wish(struct unit_core *self, const struct unit_wishes *wishes)
 {
     struct revisions *own = &self->revisions;
@@ -77,6 +83,11 @@ bool revision_take_wish(struct unit_core *self, const struct unit_wishes *wishes
     if (!revision_is_wished(self, wishes))
         return false;
     self->revision_answer = wishes->revision.answer;
+    if (has_failed_here(own, wishes->revision.id)) {
+        note_fault(self, "the current settings have failed here, so it keeps its earlier ones; autonomy "
+                         "settings apply tries again");
+        return false;
+    }
     put_in_force(self, wishes->revision.id, find_running(self));
     own->next[0] = own->fallback[0] = '\0';
     if (!revision_is_on_trial(self))

@@ -127,7 +127,13 @@ bool masking_clean_log(const char *folder, const char *sha256, char *text, size_
                        char version[ARTIFACT_VERSION_BYTES_MAX + 1])
 {
     struct secrets secrets;
+    struct keeper_status status;
+    char run[PATH_TEXT_BYTES];
     secrets_init(&secrets, folder);
+    path_join(run, folder, "worker");
+    /* On a drained host, the log outlives the revision that it was written with. */
+    if (keeper_status_read(run, &status))
+        add_revision(&secrets, status.revision);
     const char *name = add_version(&secrets, sha256);
     if (name != NULL)
         (void)text_print(version, ARTIFACT_VERSION_BYTES_MAX + 1, "%s", name);

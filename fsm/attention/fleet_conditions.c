@@ -13,6 +13,7 @@
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_labels.h"
 #include "fsm/fleet/maintenance.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -355,8 +356,9 @@ static void survey_settings(struct fleet_survey *self, const struct host *host,
     const char *fault = need.obstacle != SETTINGS_UNHINDERED ? settings_obstacle_texts[need.obstacle]
                                                              : row->told.revision_fault;
     struct trouble *trouble = fault != NULL ? &self->lack_settings : &self->behind;
-    if ((fault == NULL && (!row->told.is_behind || need.scope.pending != NULL || need.scope.is_unsettled)) ||
-        !count_host(self, trouble, host, 0))
+    const bool is_behind = need.scope.pending == NULL && !need.scope.is_unsettled &&
+                           restart_row_lacks(row, need.scope.completed);
+    if ((fault == NULL && !is_behind) || !count_host(self, trouble, host, 0))
         return;
     trouble->finding.why =
         quote_row(self, host, row, fault != NULL ? fault : "it gets the current ones at its next start");

@@ -26,6 +26,8 @@ codes, password = collections.Counter({200: 0}), os.environ["PASSWORD"]
 print("connecting with", password, flush=True)
 if os.path.exists(os.environ["EDGED_DATA"] + "/broken"):
     sys.exit("this host's disk is broken")
+if os.path.exists(os.environ["EDGED_DATA"] + "/small") and "POOL" in os.environ:
+    sys.exit("out of memory")
 if password.endswith("!"):
     sys.exit("the password is malformed")
 class Handler(http.server.BaseHTTPRequestHandler):

@@ -110,7 +110,9 @@ def test_broken_host_vetoes_nothing_and_a_repeated_undo_continues():
         wait_for("its crashes", lambda: "this host's disk is broken" in shop.read("logs", "shop") and not get(shop.ports[0]))
         assert "2 restarted, 0 failed, 1 skipped" in shop.set_password(NEW) and shop.passwords()[1:] == [NEW] * 2
         broken.unlink()
-        wait_for("its recovery", lambda: shop.passwords() == [NEW] * 3 and get(shop.ports[0]), 120)
+        wait_for("its recovery", lambda: get(shop.ports[0]), 120)
+        shop.run("settings", "apply", "shop", *PROD, "--prove", "1s")  # its worker may have started before it heard of the change
+        assert shop.passwords() == [NEW] * 3
 
         undo = pool.submit(shop.run, "settings", "undo", "shop", *PROD, "--prove", "6s", code=9)
         wait_for("the first host", lambda: shop.passwords()[0] == OLD)
@@ -119,6 +121,30 @@ def test_broken_host_vetoes_nothing_and_a_repeated_undo_continues():
         os.kill(shop.pids()[1][0], signal.SIGKILL)
         undo.result()
         assert "continues" in shop.run("settings", "undo", "shop", *PROD, "--prove", "1s") and shop.passwords() == [OLD] * 3
+
+
+def test_host_that_was_passed_keeps_what_works_and_a_drained_one_shows_no_secret():
+    with redis_shop.shop() as shop:
+        assert shop.change_user(f">{NEW}")
+        small = pathlib.Path(environment_of(shop.hosts[1])["EDGED_DATA"], "small")
+        small.touch()
+        shop.run("fleet", "drain", "web-2", "--wait")
+        shop.set_password(NEW)
+        wait_for("the drained host to have it", lambda: any(NEW.encode() in path.read_bytes()
+                                                            for path in find_markers(shop.hosts[2].artifact("shop") / "settings")))
+        shop.run("settings", "set", "shop", *PROD, "POOL=900", "--prove", "1s", code=9)
+        shop.run("fleet", "restarts", "resume", "shop")
+        assert "web-1" in wait_for("its refusal", lambda: shop.conditions().get("lack_settings"), 90)
+        worker = shop.pids()[1]
+        os.kill(worker[0], signal.SIGKILL)
+        wait_for("the next worker", lambda: shop.pids()[1] not in ([], worker) and get(shop.ports[1]))
+        assert "POOL" not in environment_of(shop.hosts[1])
+        wait_for("the drained host to drop the old one", lambda: "withheld" in shop.read("logs", "shop"))
+        assert "marker" not in shop.read("logs", "shop")
+        small.unlink()
+        shop.run("settings", "apply", "shop", *PROD, "--prove", "1s")
+        assert environment_of(shop.hosts[1])["POOL"] == "900"
+        wait_for("a clean status", lambda: not shop.conditions().keys() & {"lack_settings", "old_settings"})
 
 
 def test_beside_a_rollback_one_host_is_out_at_most():

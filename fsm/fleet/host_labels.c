@@ -110,7 +110,7 @@ static void move_host(struct apply *apply, struct host *host, const struct host_
     plan_errands_close(apply, errands);
 }
 
-/* After a reset, only the host knows its labels. So it keeps its place until its next report, which the write asks for. */
+/* After a reset, only the host knows its labels. So it keeps its place until its next sync, which may be 30 s away. */
 static void label_host(struct apply *apply, const void *body)
 {
     const struct host_relabel *request = body;

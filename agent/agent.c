@@ -14,6 +14,8 @@
 #include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
+#include "agent/launch/launched.h"
+#include "base/archive/agent_copy.h"
 
 #define SHUTDOWN_LOOK_MS 50u
 
@@ -104,6 +106,8 @@ void agent_note_contact(struct agent *self, const struct contact *contact)
     self->contact.answered_ms = contact->answered ? clock_utc_ms() : before_ms;
     self->lost_ms = contact->lost_ms;
     pthread_mutex_unlock(&self->lock);
+    if (contact->answered)
+        launched_note_answer();
 }
 
 void agent_note_second(struct agent *self, const char *url)
@@ -257,11 +261,19 @@ static struct unit *unit_of(struct agent *self, const char *name, struct error *
     return unit;
 }
 
+/** Without a launcher, the copies of the agent are left alone. But a user's own artifact may have that name. */
+static bool is_unused_agent(const struct agent *self, const char *name)
+{
+    char folder[PATH_TEXT_BYTES];
+    path_join(folder, self->settings->state_dir, "artifacts/" AGENT_COPY_NAME "/versions/" LAUNCH_INSTALLED);
+    return !launched_is_on() && text_same(name, AGENT_COPY_NAME) && disk_exists(folder);
+}
+
 static void open_found(void *context, const char *name)
 {
     struct agent *self = context;
     struct error error = {0};
-    if (!name_valid(name))
+    if (!name_valid(name) || is_unused_agent(self, name))
         return;
     struct unit *unit = unit_of(self, name, &error);
     struct unit_report report;
@@ -487,6 +499,8 @@ enum error_code agent_open(const struct edge_settings *settings, struct agent **
     pthread_mutex_init(&self->lock, NULL);
     path_join(path, settings->state_dir, "artifacts");
     pthread_mutex_lock(&self->changing);
+    if (launched_is_on())
+        open_found(self, AGENT_COPY_NAME);
     const enum error_code code = disk_list(path, open_found, self, error);
     edge_flags_forget_last_run(self->flags);
     pthread_mutex_unlock(&self->changing);

@@ -2,6 +2,7 @@
 #include <curl/curl.h>
 #include <fcntl.h>
 #include <getopt.h>
+#include <limits.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <signal.h>
@@ -37,6 +38,9 @@
 #include "base/process/reaper.h"
 #include "base/process/signals.h"
 #include "base/version.h"
+#include "agent/launch/launch_settings.h"
+#include "agent/launch/launched.h"
+#include "agent/launch/launcher.h"
 
 static const char usage[] =
     "edged: the agent on every host. It brings artifacts to the versions that the control plane offers.\n"
@@ -55,6 +59,7 @@ static const char usage[] =
     "  edged --config edged.yaml\n"
     "\n"
     "Workers keep running while the agent is stopped or upgraded.\n"
+    "With `agent_keys`, this process stays as a launcher, and runs the agent that the cluster has released.\n"
     "SIGPWR makes it drain and stop them before it exits; its service sends that at shutdown.\n"
     "\n"
     "Exit codes: 0 stopped as asked; 1 refused to start, and the message says why;\n"
@@ -158,7 +163,7 @@ static enum error_code prepare_run_dir(const struct edge_settings *settings, str
         close(file);
     }
     path_join(path, settings->run_dir, "pid");
-    snprintf(text, sizeof text, "%d\n", (int)getpid());
+    snprintf(text, sizeof text, "%d\n", (int)(launched_is_on() ? getppid() : getpid()));
     return file_make(path, span_text(text), 0644, true, error);
 }
 
@@ -247,8 +252,6 @@ static int run(const struct edge_settings *settings, struct error *error)
     export_values(settings); /* before there are other threads */
     keeper_log_export(settings->limits.log_bytes, settings->journal);
     confine_export(settings);
-    (void)group_leave_home(0); /* before there are keepers, or a reaper: no process may stay there */
-    reaper_start();
     signals_watch();
     log_queue_start();
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
@@ -285,9 +288,31 @@ static int run(const struct edge_settings *settings, struct error *error)
     serve_close(metrics);
     relay_close(relay.relay);
     agent_close(running);
-    group_limits_release();
     curl_global_cleanup();
     return error->code == ERROR_OK ? EXIT_CLEAN : exit_code_of(error->code);
+}
+
+/** With `agent_keys`, this process becomes the launcher, unless a launcher has started it. */
+static int run_or_launch(const char *given_config, const struct edge_settings *settings, struct error *error)
+{
+    char config[PATH_MAX];
+    int code = LAUNCHER_IN_CHILD;
+    const bool is_launcher = settings->agent_key_count > 0 && getenv(LAUNCH_VARIABLE) == NULL;
+    if (is_launcher && geteuid() == 0)
+        return exit_code_of(error_set(error, ERROR_DENIED, "with agent_keys, the agent must not run as root, or their holders would be root; start it as the user edged"));
+    if (realpath(given_config, config) == NULL)
+        (void)text_print(config, sizeof config, "%s", given_config);
+    (void)group_leave_home(0); /* before there are keepers, or a reaper: no process may stay there */
+    reaper_start();
+    if (is_launcher)
+        code = launcher_run(config, settings, 1000);
+    if (code == LAUNCHER_IN_CHILD) {
+        launched_init(config);
+        code = run(settings, error);
+    }
+    if (!launched_is_on() && error->code != ERROR_LOCKED) /* workers keep their limits from one copy to the next */
+        group_limits_release();
+    return code;
 }
 
 int main(int argc, char **argv)
@@ -313,12 +338,12 @@ int main(int argc, char **argv)
     if (code >= 0)
         return code;
     arena_init(&arena, SETTINGS_MEMORY);
-    if (edge_settings_load(config, &arena, &settings, &error) != ERROR_OK)
+    if (edge_settings_load(config, &arena, &settings, &error) != ERROR_OK || launch_settings_check(config, &settings, &error) != ERROR_OK)
         code = exit_code_of(error.code);
     else if (check)
         code = print_check(config, &settings);
     else
-        code = run(&settings, &error);
+        code = run_or_launch(config, &settings, &error);
     if (error.code != ERROR_OK)
         log_queue_write_last("%sedged: %s", logger_prefix(LOGGER_ERROR), error.message);
     arena_done(&arena);

@@ -86,6 +86,8 @@ static const struct field fields[] = {
         .help = "folders to which links within artifacts may lead"),
     ROW(edge_settings, trusted_keys, FIELD_TEXTS, COUNT_OF(trusted_key_count), .max = EDGE_KEYS_MAX,
         .help = "who signs artifacts; with one, nothing unsigned runs"),
+    ROW(edge_settings, agent_keys, FIELD_TEXTS, COUNT_OF(agent_key_count), .max = EDGE_KEYS_MAX,
+        .help = "who signs agents; with one, the cluster can upgrade this agent"),
     ROW(edge_settings, settings_names, FIELD_TEXTS, COUNT_OF(settings_name_count), .max = 256,
         .help =
             "with trusted_keys: the names, or patterns such as SHOP_*, that the cluster's settings may have"),
@@ -131,6 +133,14 @@ static enum error_code check_path(const char *setting, const char *path, struct 
                      path);
 }
 
+static enum error_code check_keys(const char *setting, const char *const *keys, size_t count, struct error *error)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!signature_key_valid(keys[i]))
+            return error_set(error, ERROR_INVALID, "%s[%zu]: \"%.80s\" is no public key; `autonomy artifact keygen` prints one", setting, i, keys[i]);
+    return ERROR_OK;
+}
+
 static enum error_code check_urls(struct arena *arena, struct edge_settings *out, struct error *error)
 {
     for (size_t i = 0; i < out->url_count; i++) {
@@ -166,12 +176,9 @@ static enum error_code complete(struct arena *arena, struct edge_settings *out, 
     for (size_t i = 0; i < out->writable_count; i++)
         if (check_path("writable", out->writable[i], error) != ERROR_OK)
             return error->code;
-    for (size_t i = 0; i < out->trusted_key_count; i++)
-        if (!signature_key_valid(out->trusted_keys[i]))
-            return error_set(
-                error, ERROR_INVALID,
-                "trusted_keys[%zu]: \"%.80s\" is no public key; `autonomy artifact keygen` prints one", i,
-                out->trusted_keys[i]);
+    if (check_keys("trusted_keys", out->trusted_keys, out->trusted_key_count, error) != ERROR_OK ||
+        check_keys("agent_keys", out->agent_keys, out->agent_key_count, error) != ERROR_OK)
+        return error->code;
     for (size_t i = 0; i < out->window_count; i++)
         if (hours_complete(&out->window[i], arena_printf(arena, "window[%zu]", i), error) != ERROR_OK)
             return error->code;

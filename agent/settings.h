@@ -64,6 +64,8 @@ struct edge_settings {
     size_t links_to_count;
     const char **trusted_keys;
     size_t trusted_key_count;
+    const char **agent_keys; /* see agent/launch/launcher.h */
+    size_t agent_key_count;
     const char **settings_names; /* patterns */
     size_t settings_name_count;
     bool confine;          /* see agent/confine/confine.h */

@@ -26,19 +26,30 @@ bundle_needed_libraries() {
     done
 }
 
+bundle_program() {
+    bundle_needed_libraries "$1"
+    mv "$1" "$tree/lib"
+    install -m 755 "$root/cmake/portable/launcher" "$1"
+    ln -s ../lib/autonomy-loader "$tree/libexec/${1##*/}"
+}
+
+# For `autonomy fleet upgrade`: the version, and what is bundled so far. Folders end with a slash, and come before their files.
+list_agent_files() (
+    cd "$tree" || exit
+    echo "${version:-$(project_version)} $arch"
+    { find sbin/edged lib libexec -path lib/systemd -prune -o -type d -printf '%p/\n' -o -print && echo sbin/; } | LC_ALL=C sort
+)
+
 bundle_programs() {
     local program library
     mkdir "$tree/libexec" "$tree/lib/C.UTF-8" # under any other spelling, the system's locale could come first
-    for program in "$tree"/{bin,sbin}/*; do
-        bundle_needed_libraries "$program"
-        mv "$program" "$tree/lib"
-        install -m 755 "$root/cmake/portable/launcher" "$program"
-        ln -s ../lib/autonomy-loader "$tree/libexec/${program##*/}"
-    done
+    bundle_program "$tree/sbin/edged"
     # A library in the system's ld.so.preload may ask for the last three, which must match our C library.
     for library in gconv/UTF-16.so libdl.so.2 libpthread.so.0 librt.so.1; do bundle_library "$library"; done
     printf 'module %s UTF-16 1\n' 'UTF-16// INTERNAL' 'INTERNAL UTF-16//' >"$tree/lib/gconv-modules"
     cp /usr/lib/locale/C.utf8/LC_CTYPE "$tree/lib/C.UTF-8" # the same on both architectures
+    list_agent_files >"$tree/AGENT"
+    for program in "$tree"/{bin/*,sbin/autonomyd}; do bundle_program "$program"; done
 }
 
 # Prints the package, source package and source version of the file whose path ends with $1.

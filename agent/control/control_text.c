@@ -21,6 +21,7 @@
 #include "base/disk/disk.h"
 #include "base/disk/path.h"
 #include "base/schema/json_text.h"
+#include "agent/launch/launched.h"
 
 #define SILENT_MS 120000u /* a control plane is away when it hasn't answered for so long */
 
@@ -109,6 +110,8 @@ static void add_artifact(void *context, const struct unit_report *report)
                           (report->restart.order.id[0] && report->restart.step == RESTART_BEGUN)));
     json_put(json, "answer", text_or_null(report->answer));
     json_put(json, "versions", versions);
+    if (launched_owns(report->name))
+        json_put(json, "is_agent", json_true());
     json_put(json, "data", data_json(list->folder, report->name));
     (void)json_array_append_new(list->artifacts, json);
 }
@@ -344,6 +347,8 @@ static void check_artifact(void *context, const struct unit_report *report)
         if (report->unreadable)
             snprintf(fix, sizeof fix,
                      "fix the file that it names, or put its files back: edgectl doctor --repair");
+        else if (launched_owns(report->name))
+            snprintf(fix, sizeof fix, "read the agent's log; then `autonomy rollout undo edged`, or restart edged to try it again");
         else if (has_outdated_confinement(self, report))
             snprintf(fix, sizeof fix, "it is still confined by earlier settings: edgectl restart %s",
                      report->name);

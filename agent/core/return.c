@@ -111,7 +111,7 @@ static enum unit_state end_return(struct unit_core *self, const struct unit_even
 
 static enum unit_state start_previous(struct unit_core *self, const struct unit_event *event)
 {
-    return self->loaded.has_worker ? STATE_STARTING_BACK : end_return(self, event);
+    return switch_has_start(self) ? STATE_STARTING_BACK : end_return(self, event);
 }
 
 enum unit_state after_linking_back(struct unit_core *self, const struct unit_event *event)

@@ -102,6 +102,7 @@ step_fn switch_begin, switch_resume, after_beginning, after_running_before, afte
     after_starting, after_reading_link;
 /** The hook of the current state. */
 struct keeper_command switch_find_hook(const struct unit_core *self);
+bool switch_has_start(const struct unit_core *self);
 bool switch_has_apply(const struct unit_core *self);
 /** May a backward `apply` have restored the data of the loaded version's worker? */
 bool switch_restores_data(const struct unit_core *self);

@@ -52,6 +52,12 @@ struct keeper_command switch_find_hook(const struct unit_core *self)
 
 /* --- a worker that starts --- */
 
+/** The agent's own artifact has a probe, but no worker. */
+bool switch_has_start(const struct unit_core *self)
+{
+    return self->loaded.has_worker || self->loaded.has_probe;
+}
+
 /** A worker may answer once, and exit: it is up when the same one runs at the next look, too. */
 static bool is_up(struct unit_core *self, const struct unit_event *event)
 {
@@ -78,7 +84,9 @@ enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_
     const bool is_cancelled = unit_must_cancel(self, event->wishes);
     if (self->interrupts & INTERRUPT_STOP)
         return START_ABANDONED;
-    if (status->exits > 0)
+    if (has_failed(event))
+        (void)text_print(why, KEEPER_REASON_BYTES, "%s", event->error.message);
+    else if (status->exits > 0)
         (void)text_print(why, KEEPER_REASON_BYTES, "it stopped with %.80s", status->last);
     else if (event->now_ms > self->start_began_ms + start_ms)
         (void)text_print(why, KEEPER_REASON_BYTES, "it wasn't up within %" PRIu64 " s: %s",
@@ -339,7 +347,7 @@ enum unit_state after_applying(struct unit_core *self, const struct unit_event *
         self->state == STATE_APPLYING && self->journal.goes_back && switch_excuse_apply(self, event);
     if (has_failed(event) && !is_excused)
         return fail_switch(self, event, event->error.message);
-    return self->loaded.has_worker ? STATE_STARTING : take_over(self, event);
+    return switch_has_start(self) ? STATE_STARTING : take_over(self, event);
 }
 
 enum unit_state after_starting(struct unit_core *self, const struct unit_event *event)

@@ -262,9 +262,9 @@ static enum exit run_restart(const struct edgectl *self)
     return change(self, "/v1/restart", json_pack("{s:s}", "name", self->words[1]));
 }
 
-static bool is_installed(const json_t *artifact)
+static bool is_removable(const json_t *artifact)
 {
-    return json_is_string(json_object_get(artifact, "version"));
+    return json_is_string(json_object_get(artifact, "version")) && !json_is_true(json_object_get(artifact, "is_agent"));
 }
 
 static enum exit remove_one(const struct edgectl *self, const char *name)
@@ -287,7 +287,7 @@ static bool is_confirmed(const struct edgectl *self, const json_t *artifacts)
     if (self->all || !isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO))
         return true;
     for (size_t i = 0; i < json_array_size(artifacts); i++)
-        if (is_installed(json_array_get(artifacts, i)))
+        if (is_removable(json_array_get(artifacts, i)))
             printf("%s %s", count++ == 0 ? "This ends and removes all artifacts of this host:" : ",",
                    edgectl_text(json_array_get(artifacts, i), "name"));
     if (count == 0)
@@ -311,7 +311,7 @@ static enum exit remove_all(const struct edgectl *self)
         exit = EXIT_FAILED;
     for (size_t i = 0, count = exit == EXIT_DONE ? json_array_size(all) : 0; i < count; i++) {
         const json_t *artifact = json_array_get(all, i);
-        if (is_installed(artifact) && remove_one(self, edgectl_text(artifact, "name")) != EXIT_DONE)
+        if (is_removable(artifact) && remove_one(self, edgectl_text(artifact, "name")) != EXIT_DONE)
             exit = EXIT_FAILED;
     }
     json_decref(status);

@@ -8,9 +8,11 @@
 #include "agent/install/unit_internal.h"
 #include "agent/worker/group_limits.h"
 #include "base/logger.h"
+#include "agent/launch/launched.h"
 
 #define LINE_BYTES   160u
 #define OUTPUT_BYTES 16384u
+#define AGENT_START_MS 120000u /* the launcher gives up first, and says why */
 
 /* --- manifests --- */
 
@@ -50,7 +52,7 @@ struct version_traits activate_traits(const struct unit *self, const struct arti
     return (struct version_traits){
         .is_readable = true,
         .has_worker = worker->command_count > 0,
-        .has_probe = worker->probe.kind != PROBE_NONE,
+        .has_probe = worker->probe.kind != PROBE_NONE || artifact->is_agent,
         .has_hold = artifact->hold_count > 0,
         .has_before = artifact->before_count > 0,
         .has_apply = artifact->apply_count > 0,
@@ -65,7 +67,7 @@ struct version_traits activate_traits(const struct unit *self, const struct arti
         .may_back_up = artifact->before_count > 0 || artifact->restores,
         .says_restores = artifact->restores,
         .has_start_within = worker->start_within_ms > 0,
-        .start_ms = worker->start_within_ms > 0 ? worker->start_within_ms
+        .start_ms = artifact->is_agent ? AGENT_START_MS : worker->start_within_ms > 0 ? worker->start_within_ms
                                                 : self->owner.settings->limits.start_seconds * 1000};
 }
 
@@ -165,6 +167,8 @@ void activate_claim(struct unit *self, struct unit_event *result)
     const bool is_new = !self->core.journal.next_is_back;
     struct error *error = &result->error;
     activate_read(self, result);
+    if (!release->version[0] && launched_owns(self->name))
+        (void)error_set(error, ERROR_DENIED, "it is the agent; to stop upgrades, remove agent_keys from edged.yaml");
     if (error->code == ERROR_OK && is_new &&
         group_limits_allow(&self->artifact.worker.limits, error) != ERROR_OK)
         (void)error_prefix(error, "worker.limits can't be applied");

@@ -10,6 +10,7 @@
 #include "base/definitions.h"
 #include "base/hash.h"
 #include "base/logger.h"
+#include "agent/launch/launched.h"
 
 #define PROBE_START_MS 250u /* between two questions while a worker comes up */
 
@@ -82,6 +83,10 @@ void look_at_start(struct unit *self, struct unit_event *result)
 {
     struct keeper_status *status = &result->look.worker;
     struct error unlimited = {0}; /* told once it is up */
+    if (self->artifact.is_agent) {
+        own_copy_look_at_start(self, result);
+        return;
+    }
     (void)hold_limits(self, &unlimited);
     hold_worker(self, self->action.release, status);
     if (status->worker != 0 && status->exits == 0 && !self->action.skips_probe &&
@@ -192,6 +197,8 @@ static bool learn(struct unit *self, char why[KEEPER_REASON_BYTES])
     if (activate_knows(self))
         return true;
     if (activate_load(self, now, &error) != ERROR_OK) {
+        if (error.code == ERROR_INVALID && launched_is_on())
+            (void)error_prefix(&error, "it may need a newer agent than " AUTONOMY_VERSION);
         snprintf(why, KEEPER_REASON_BYTES, "%.*s", (int)KEEPER_REASON_BYTES - 1, error.message);
         return false;
     }
@@ -207,6 +214,8 @@ static bool learn(struct unit *self, char why[KEEPER_REASON_BYTES])
 static bool look_after_worker(struct unit *self, struct unit_look *look)
 {
     struct error error = {0};
+    if (self->artifact.is_agent)
+        return own_copy_look(self, look);
     if (self->artifact.worker.command_count > 0)
         return ask_worker(self, &look->worker, look->why);
     if (keeper_pid(self->keepers.worker) > 0)

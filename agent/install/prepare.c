@@ -15,21 +15,26 @@
 #include "base/archive/tarball_artifact.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
+#include "agent/launch/launched.h"
 
 #define FRESH        ".new"          /* no digest, so it is no version */
 #define MARGIN_BYTES (1024u * 1024u) /* for what an archive doesn't tell, such as folders and the seal */
 
-/** An agent with keys runs nothing that none of them has signed. */
+/** An agent with keys runs nothing that none of them has signed. The agent is unconfined, so its copies have keys of their own. */
 static enum error_code check_signature(const struct unit *self, const struct release *release,
                                        struct error *error)
 {
     const struct edge_settings *settings = self->owner.settings;
     const struct signed_artifact signed_one = {self->name, release->version, release->sha256};
-    for (size_t i = 0; i < settings->trusted_key_count; i++)
-        if (release->signature[0] &&
-            signature_holds(settings->trusted_keys[i], &signed_one, release->signature))
+    const bool is_own = launched_owns(self->name);
+    const char *const *keys = is_own ? settings->agent_keys : settings->trusted_keys;
+    const size_t count = is_own ? settings->agent_key_count : settings->trusted_key_count;
+    for (size_t i = 0; i < count; i++)
+        if (release->signature[0] && signature_holds(keys[i], &signed_one, release->signature))
             return ERROR_OK;
-    if (settings->trusted_key_count == 0)
+    if (is_own)
+        return error_set(error, ERROR_DENIED, "%s %s isn't signed by any of this host's agent_keys; release it with `autonomy fleet upgrade --sign KEYFILE`", self->name, release->version);
+    if (count == 0)
         return ERROR_OK;
     return error_set(
         error, ERROR_DENIED, "%s %s %s; sign it with `autonomy artifact sign FILE --key KEYFILE`", self->name,
@@ -115,7 +120,7 @@ static bool drop_oldest(struct unit *self)
     uint32_t last = JOURNAL_KEPT_MAX - 1;
     while (last > 0 && !kept[last].version[0])
         last--;
-    if (last == 0 || strcmp(kept[last].sha256, self->core.journal.drainer.sha256) == 0)
+    if (last == 0 || strcmp(kept[last].sha256, self->core.journal.drainer.sha256) == 0 || own_copy_is_needed(kept[last].sha256))
         return false;
     const struct release oldest = kept[last];
     kept[last] = (struct release){0};
@@ -155,7 +160,7 @@ uint64_t prepare_spare_bytes(const struct unit *self)
     uint64_t sum = 0;
     for (uint32_t i = 1; i < JOURNAL_KEPT_MAX && kept[i].version[0]; i++) {
         path_join(version, self->versions, kept[i].sha256);
-        sum += archive_bytes(self, &kept[i]) + disk_folder_bytes(version);
+        sum += archive_bytes(self, &kept[i]) + (own_copy_is_needed(kept[i].sha256) ? 0 : disk_folder_bytes(version));
     }
     return sum;
 }
@@ -329,12 +334,15 @@ static enum error_code check(struct unit *self, const struct release *release, s
     path_join(version, self->versions, release->sha256);
     arena_init(&arena, ARTIFACT_MEMORY);
     enum error_code code = tarball_manifest(version, &arena, &artifact, error);
+    bool has_command = artifact.check_count > 0;
+    if (code == ERROR_OK && (artifact.is_agent || launched_owns(self->name)))
+        code = own_copy_check(self, &artifact, version, &has_command, error);
     if (code == ERROR_OK)
         code = links_check(self->owner.settings, self->folder, version, &artifact, error);
     if (code == ERROR_OK)
         code = syntax_upgrade(self, release, error);
     arena_done(&arena);
-    if (code != ERROR_OK || artifact.check_count == 0 || self->action.skips_command)
+    if (code != ERROR_OK || !has_command || self->action.skips_command)
         return code;
     report_progress(self, UNIT_CHECKING);
     const struct keeper_command command = {
@@ -373,7 +381,9 @@ void prepare_fetch(struct unit *self, struct unit_event *result)
     struct release *release = &result->release;
     struct error error = {0}; /* may be left over from a try before room was made */
     *release = *self->action.release;
-    if (check_signature(self, release, &error) != ERROR_OK)
+    if (launched_owns(self->name) && text_same(release->version, OWN_COPY_INSTALLED))
+        result->failure = own_copy_make_installed(self, release, &error) == ERROR_OK ? FAILURE_NONE : FAILURE_DOWNLOAD;
+    else if (check_signature(self, release, &error) != ERROR_OK)
         result->failure = FAILURE_VERIFICATION;
     else if (!journal_find(&self->core.journal, release->version, release->sha256) &&
              bring(self, offer, release, &error) != ERROR_OK)
@@ -402,7 +412,7 @@ struct sweep {
 static bool is_kept(const struct journal *journal, const char *sha256)
 {
     bool kept = strcmp(journal->now.sha256, sha256) == 0 || strcmp(journal->drainer.sha256, sha256) == 0 ||
-                (journal->owes_apply && strcmp(journal->next.sha256, sha256) == 0);
+                (journal->owes_apply && strcmp(journal->next.sha256, sha256) == 0) || own_copy_is_needed(sha256);
     for (uint32_t i = 0; i < JOURNAL_KEPT_MAX && !kept; i++)
         kept = strcmp(journal->kept[i].sha256, sha256) == 0;
     return kept;

@@ -15,6 +15,7 @@
 #include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
+#include "agent/launch/launched.h"
 
 #define DATA    "data"
 #define ROOM_MS 5000u /* how long an upload waits for room */
@@ -350,6 +351,8 @@ enum error_code unit_open(const struct unit_owner *owner, const char *name, stru
     self->core.is_recorded = journal_read(self->journal_path, &self->core.journal, &fault) == ERROR_OK;
     if (!self->core.is_recorded)
         rebuild_journal(self, &fault);
+    if (launched_owns(name))
+        own_copy_record_installed(self);
     arena_init(&self->arena, ARTIFACT_MEMORY);
     pthread_mutex_init(&self->lock, NULL);
     pthread_cond_init(&self->wake, NULL);

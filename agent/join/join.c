@@ -84,6 +84,8 @@ static enum error_code complete_settings(struct joining *self, struct error *err
     add_setting(self, "token_file", json_sprintf("%s/edged.token", self->folder), "");
     if (wish->confine)
         add_setting(self, "confine", json_true(), "");
+    if (wish->agent_key != NULL)
+        add_setting(self, "agent_keys", json_pack("[s]", wish->agent_key), "");
     if (wish->name != NULL)
         add_setting(self, "name", json_string(wish->name), "");
     if (parse_settings(self, error) != ERROR_OK)
@@ -124,6 +126,8 @@ static const char *find_conflict(const struct joining *self, bool has_token)
         return arena_printf(self->arena, "names this host %s", self->settings.name);
     if (wish->confine && (is_given(self, "confine") ? !self->settings.confine : has_token))
         return "doesn't say `confine: true`";
+    if (wish->agent_key != NULL && (is_given(self, "agent_keys") ? !text_is_listed(self->settings.agent_keys, self->settings.agent_key_count, wish->agent_key) : has_token))
+        return "doesn't have that key in agent_keys";
     if (has_token &&
         (!is_given(self, "urls") || !is_given(self, "token_file") || (wish->name && !is_given(self, "name"))))
         return arena_printf(self->arena, "lacks name, urls or token_file, although %s exists",

@@ -11,6 +11,7 @@
 #include "base/disk/path.h"
 #include "base/process/exit_code.h"
 #include "base/process/set_up.h"
+#include "base/crypto/signature.h"
 
 /* Not fuzzed. Input: its own arguments */
 
@@ -30,6 +31,7 @@ static const char usage[] =
     "  --invitation-file FILE  instead of INVITATION, to keep it out of logs; -: standard input\n"
     "  --name NAME      of the host (default: the one in the settings, or the machine's)\n"
     "  --confine        keep workers away from the agent's files: `confine: true`\n"
+    "  --agent-key KEY  let the cluster upgrade this agent with copies that this public key has signed\n"
     "  --wait DURATION  keep trying while the cluster is unavailable, or the name is taken\n"
     "  --no-start       don't enable and start the systemd unit\n"
     "  --config FILE    instead of " SETTINGS "; implies --no-start\n"
@@ -75,6 +77,9 @@ static const char *take_option(struct arguments *self, int option, struct arena 
     case 'C':
         wish->confine = true;
         return NULL;
+    case 'a':
+        wish->agent_key = optarg;
+        return signature_key_valid(optarg) ? NULL : "--agent-key takes the public key that `autonomy artifact keygen` prints";
     case 'k':
         wish->only_checks = true;
         return NULL;
@@ -97,7 +102,8 @@ static const char *read_arguments(int argc, char **argv, struct arena *arena, st
                                             {"wait", required_argument, NULL, 'w'},
                                             {"invitation-file", required_argument, NULL, 'f'},
                                             {"confine", no_argument, NULL, 'C'},
-                                            {"check", no_argument, NULL, 'k'},
+                                            {"agent-key", required_argument, NULL, 'a'},
+{"check", no_argument, NULL, 'k'},
                                             {"no-start", no_argument, NULL, 's'},
                                             {"help", no_argument, NULL, 'h'},
                                             {NULL, 0, NULL, 0}};

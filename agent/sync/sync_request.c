@@ -7,6 +7,8 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/schema/json_text.h"
+#include "agent/launch/launched.h"
+#include "base/archive/agent_copy.h"
 
 struct listing {
     json_t *artifacts;
@@ -20,6 +22,7 @@ static void add_artifact(void *context, const struct unit_report *report)
     json_t *artifact =
         artifact_report(report, listing->node_level, edge_flags_are_outdated(listing->flags, report->name),
                         clock_monotonic_ms());
+    launched_note_report(report);
     if (!artifact)
         return;
     const int failed = json_array_append_new(listing->artifacts, artifact);
@@ -31,6 +34,10 @@ static json_t *labels_json(const struct edge_settings *settings)
     json_t *labels = json_object();
     for (size_t i = 0; i < settings->label_count && i < LABELS_MAX; i++)
         json_put(labels, settings->labels[i].key, json_string(settings->labels[i].value));
+    if (launched_is_on()) {
+        json_put(labels, AGENT_COPY_SCOPE_LABEL, json_string(AGENT_COPY_SCOPE_VALUE));
+        json_put(labels, AGENT_COPY_ARCH_LABEL, json_string(AGENT_COPY_ARCH));
+    }
     return labels;
 }
 

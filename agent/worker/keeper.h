@@ -82,7 +82,8 @@ int keeper_main(int argc, char **argv);
 /** The variables that are also available as ${NAME}, up to a NULL key. @param folder  of the artifact */
 const struct field_pair *keeper_variables(const char *folder, const char *run,
                                           const struct artifact *artifact, struct arena *arena);
-/** artifact_fill() with those variables. */
+#define KEEPER_CONFIG_VARIABLE "EDGED_CONFIG"
+/** artifact_fill() with those variables. A copy of the agent gets its `check`: it must take the settings that this variable names. */
 enum error_code keeper_fill_manifest(const char *folder, const char *run, struct artifact *artifact,
                                      struct arena *arena, struct error *error) MUST_USE;
 

@@ -1,9 +1,11 @@
 /* The variables that tell a program its name, version and folders. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent/worker/keeper.h"
 #include "agent/worker/temporary.h"
 #include "base/schema/schema.h"
+#include "base/archive/agent_copy.h"
 
 const struct field_pair *keeper_variables(const char *folder, const char *run,
                                           const struct artifact *artifact, struct arena *arena)
@@ -19,5 +21,11 @@ const struct field_pair *keeper_variables(const char *folder, const char *run,
 enum error_code keeper_fill_manifest(const char *folder, const char *run, struct artifact *artifact,
                                      struct arena *arena, struct error *error)
 {
+    const char *words[] = {AGENT_COPY_ARCH "/" AGENT_COPY_PROGRAM, "--check-config", "--config", getenv(KEEPER_CONFIG_VARIABLE)};
+    if (artifact->is_agent && words[3] != NULL) {
+        artifact->check = memcpy(arena_new(arena, sizeof words), words, sizeof words);
+        artifact->check_count = sizeof words / sizeof words[0];
+        return ERROR_OK;
+    }
     return artifact_fill(artifact, keeper_variables(folder, run, artifact, arena), arena, error);
 }

@@ -119,6 +119,7 @@ struct artifact {
     struct artifact_probe probe;
     struct artifact_metrics metrics;
     bool is_external;
+    bool is_agent; /* see agent_copy.h */
 };
 
 /** Reads FOLDER/artifact.yaml. @param arena  gets the texts

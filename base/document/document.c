@@ -478,3 +478,8 @@ bool document_take(const struct document *self, const json_t *json, const struct
         document_fault(self, "", faults, "%s", error.message);
     return faults->length == before;
 }
+
+size_t document_count_keys(const struct document *self)
+{
+    return json_object_size(self->json);
+}

@@ -69,3 +69,5 @@ void document_place(const struct document *self, const char *path, struct bytes 
 enum error_code document_write(const struct json_t *json, char **text, struct error *error) MUST_USE;
 /** What a plain scalar is without a table. A new reference. */
 struct json_t *document_plain(const char *text);
+/** At its top level. */
+size_t document_count_keys(const struct document *self);

@@ -19,6 +19,7 @@
 #include "node/http/router.h"
 #include "node/http/seldom.h"
 #include "node/http/strangers.h"
+#include "base/archive/agent_copy.h"
 
 /* Fuzzed by: tls, route */
 
@@ -226,7 +227,13 @@ static void impose_labels(struct request *request)
     if (terms == NULL || json_object_get(request->json, "labels") == NULL ||
         strcmp(route_permission(request->route), PERMISSION_REPORT) != 0)
         return;
+    static const char *const own[] = {AGENT_COPY_SCOPE_LABEL, AGENT_COPY_ARCH_LABEL}; /* only the host knows them */
     json_t *labels = json_object();
+    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
+        json_t *value = json_object_get(json_object_get(request->json, "labels"), own[i]);
+        if (value != NULL)
+            json_object_set(labels, own[i], value);
+    }
     for (size_t i = 0; i < terms->label_count; i++)
         json_object_set_new(labels, terms->labels[i].key, json_string(terms->labels[i].value));
     json_object_set_new(request->json, "labels", labels);

@@ -63,7 +63,7 @@ extern const struct command ha_probe_row;
 extern const struct command fleet_adopt_row, fleet_describe_row, fleet_remove_row;
 extern const struct command fleet_add_row;
 extern const struct command flags_list_row;
-extern const struct command fleet_label_row;
+extern const struct command fleet_label_row, fleet_upgrade_row;
 extern const struct command flags_watch_row;
 extern const struct command flags_get_row;
 extern const struct command flags_set_row;

@@ -19,6 +19,8 @@
 #include "tools/autonomy/client/logins.h"
 #include "tools/autonomy/client/user_identity.h"
 
+#define TMPDIR_BYTES_MAX 512u /* an unpacked tarball must fit below it */
+
 #define CHUNK_TIMEOUT_MS 60000u
 #define COPY_WAIT_MS     30000u /* for a node that lacks the archive, and fetches it from another */
 #define PAUSE_MS         500u
@@ -118,27 +120,42 @@ static enum cli_exit copy_from_url(struct cli *cli, const char *url, FILE *file)
                           printable(cli, why[0] ? why : curl_easy_strerror(code)));
 }
 
+static enum cli_exit refuse_tmpdir(struct cli *cli)
+{
+    return cli_fail(cli, CLI_FAILED, "the archive can't be stored here: %s; set TMPDIR", strerror(errno));
+}
+
+enum cli_exit promotion_begin(struct cli *cli, const char *name, struct promotion *out)
+{
+    const char *base = cli_from_environment("TMPDIR");
+    errno = ENAMETOOLONG;
+    if (base == NULL || strlen(base) <= TMPDIR_BYTES_MAX)
+        out->folder = mkdtemp(arena_printf(&cli->arena, "%s/autonomy-XXXXXX", base != NULL ? base : "/tmp"));
+    if (out->folder == NULL)
+        return refuse_tmpdir(cli);
+    out->path = arena_printf(&cli->arena, "%s/%s.tar.gz", out->folder, name);
+    return CLI_DONE;
+}
+
 static enum cli_exit copy_archive(struct cli *cli, const json_t *artifact, struct promotion *out)
 {
     const char *url = member_text(cli, artifact, "url"), *sha256 = member_text(cli, artifact, "sha256"),
-               *signature = member_text(cli, artifact, "signature"), *base = cli_from_environment("TMPDIR");
+               *signature = member_text(cli, artifact, "signature");
     const bool is_uploaded = strncmp(url, UPLOADED_URL, strlen(UPLOADED_URL)) == 0;
     char found[2 * DIGEST_BYTES + 1];
     struct error error = {0};
     if (*url == '\0' || *sha256 == '\0')
         return cli_fail(cli, CLI_FAILED,
                         "that release names no archive with a digest; release its file instead");
-    out->folder = mkdtemp(arena_printf(&cli->arena, "%s/autonomy-XXXXXX", base != NULL ? base : "/tmp"));
-    out->path = out->folder != NULL
-                    ? arena_printf(&cli->arena, "%s/%s.tar.gz", out->folder, cli->positional[0])
-                    : NULL;
-    FILE *file = out->path != NULL ? fopen(out->path, "wxe") : NULL;
+    if (promotion_begin(cli, cli->positional[0], out) != CLI_DONE)
+        return CLI_FAILED;
+    FILE *file = fopen(out->path, "wxe");
     if (file == NULL)
-        return cli_fail(cli, CLI_FAILED, "the archive can't be stored here: %s; set TMPDIR", strerror(errno));
+        return refuse_tmpdir(cli);
     const enum cli_exit exit =
         is_uploaded ? copy_from_nodes(cli, sha256, file) : copy_from_url(cli, url, file);
     if (fclose(file) != 0 && exit == CLI_DONE)
-        return cli_fail(cli, CLI_FAILED, "the archive can't be stored here: %s; set TMPDIR", strerror(errno));
+        return refuse_tmpdir(cli);
     if (exit != CLI_DONE)
         return exit;
     if (file_digest(out->path, found, NULL, &error) != ERROR_OK ||
@@ -190,16 +207,15 @@ enum cli_exit promotion_fetch(struct cli *cli, struct promotion *out)
     json_decref(plan);
     if (exit == CLI_DONE && source != NULL)
         exit = use_login(cli, target, false);
-    if (exit == CLI_DONE)
-        cli->positional[0] = out->path;
     return exit;
 }
 
-void promotion_done(struct cli *cli, const struct promotion *self)
+void promotion_done(struct cli *cli, struct promotion *self)
 {
     if (self->path == NULL)
         return;
     (void)unlink(arena_printf(&cli->arena, "%s.sig", self->path));
     (void)unlink(self->path);
     (void)rmdir(self->folder);
+    *self = (struct promotion){0};
 }

@@ -7,7 +7,9 @@ struct promotion {
     const char *folder, *path; /* temporary; NULL: there is none */
 };
 
-/** Afterwards the command line reads as if that file, and its URL if it has one, had been given. */
+/** Makes the folder for the archive of this artifact. */
+enum cli_exit promotion_begin(struct cli *cli, const char *name, struct promotion *out) MUST_USE;
+/** Afterwards the command line reads as if the file's URL, if it has one, had been given. */
 enum cli_exit promotion_fetch(struct cli *cli, struct promotion *out) MUST_USE;
-/** Deletes the files, also after a failure. */
-void promotion_done(struct cli *cli, const struct promotion *self);
+/** Deletes the files, also after a failure. Harmless twice. */
+void promotion_done(struct cli *cli, struct promotion *self);

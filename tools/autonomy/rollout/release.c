@@ -526,20 +526,19 @@ static enum cli_exit find_or_create_plan(struct cli *cli, struct release *self)
     return exit;
 }
 
-static enum cli_exit run_release(struct cli *cli)
+enum cli_exit release_file(struct cli *cli, struct promotion *temporary)
 {
     struct release self = {0};
-    struct promotion promotion = {0};
-    enum cli_exit exit = promotion_fetch(cli, &promotion);
-    if (exit == CLI_DONE)
-        exit = cli_on(cli, "remove") ? read_removal(cli, &self) : read_archive(cli, &self);
+    if (temporary->path != NULL)
+        cli->positional[0] = temporary->path;
+    enum cli_exit exit = cli_on(cli, "remove") ? read_removal(cli, &self) : read_archive(cli, &self);
     if (exit == CLI_DONE)
         exit = read_overrides(cli, &self);
     if (exit == CLI_DONE)
         exit = find_scope(cli, &self);
     if (exit == CLI_DONE)
         exit = find_or_create_plan(cli, &self);
-    promotion_done(cli, &promotion);
+    promotion_done(cli, temporary);
     document_done(&self.file);
     json_decref(self.artifact);
     json_decref(self.scope);
@@ -547,6 +546,16 @@ static enum cli_exit run_release(struct cli *cli)
     if (exit == CLI_DONE && !cli_on(cli, "dry-run"))
         exit = wait_for_release(cli, self.plan_id, self.cautions);
     json_decref(self.cautions);
+    return exit;
+}
+
+static enum cli_exit run_release(struct cli *cli)
+{
+    struct promotion promotion = {0};
+    enum cli_exit exit = promotion_fetch(cli, &promotion);
+    if (exit == CLI_DONE)
+        exit = release_file(cli, &promotion);
+    promotion_done(cli, &promotion);
     return exit;
 }
 
@@ -570,6 +579,12 @@ static const struct flag with_release[] = {
      .value = "NAME",
      .help = "with --version: the login of the cluster that has released it"},
     {.name = "all-hosts", .type = FLAG_SWITCH, .help = "all hosts, whatever earlier releases had"},
+    {.name = "remove",
+     .type = FLAG_SWITCH,
+     .help = "uninstall the artifact that is named in place of FILE, stage by stage; its data stays"},
+    {0}};
+
+const struct flag with_release_course[] = {
     {.name = "canary",
      .type = FLAG_WORD,
      .names = NAMES_HOSTS,
@@ -582,9 +597,6 @@ static const struct flag with_release[] = {
      .letter = 'f',
      .value = "PLAN_FILE",
      .help = "overrides the defaults: approvals, stage sizes, an error ceiling, a kill switch"},
-    {.name = "remove",
-     .type = FLAG_SWITCH,
-     .help = "uninstall the artifact that is named in place of FILE, stage by stage; its data stays"},
     {.name = "skip-promote",
      .type = FLAG_SWITCH,
      .help = "rehearse: stop after the canary, show its signals and answers, and put the old version back"},
@@ -606,7 +618,7 @@ static const struct command release_row = {
     .path = "release",
     .summary = "Ship a version; a bad one stops at its first host",
     .run = run_release,
-    .sets = {with_release, with_server_write, with_confirmed, with_output_text},
+    .sets = {with_release, with_release_course, with_server_write, with_confirmed, with_output_text},
     .positional = "FILE",
     .positional_min = 1,
     .positional_max = 1,

@@ -3,6 +3,7 @@
 
 #include "base/archive/artifact.h"
 #include "tools/autonomy/cli/cli.h"
+#include "tools/autonomy/rollout/promotion.h"
 
 #define RELEASE_TIME_ROWS                                                                                    \
     {.name = "prove",                                                                                        \
@@ -15,6 +16,11 @@
         .help = "keep following while it waits for a person, hosts or its start time; exit with 11 after "   \
                 "DURATION"                                                                                   \
     }
+
+extern const struct flag with_release_course[]; /* for all commands that call release_file() */
+
+/** Releases the command's argument, or else the temporary file, which is deleted before the wait begins. */
+enum cli_exit release_file(struct cli *cli, struct promotion *temporary) MUST_USE;
 
 struct release_log {
     uint64_t line_hash, printed_ms; /* of the last line */

@@ -17,7 +17,7 @@ json_t *release_list_undetected(const struct artifact *about, bool has_prometheu
 {
     const struct artifact_worker *worker = &about->worker;
     json_t *list = json_array();
-    if (worker->command_count == 0 && !has_prometheus)
+    if (worker->command_count == 0 && !has_prometheus && !about->is_agent)
         json_array_append_new(
             list, json_sprintf("%s has no worker, so only harm to %s is detected.", about->name,
                                about->reader_count > 0 ? "its readers" : "a host or its other workers"));

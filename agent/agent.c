@@ -10,12 +10,12 @@
 #include <unistd.h>
 
 #include "agent/flags/flags.h"
+#include "agent/launch/launched.h"
+#include "base/archive/agent_copy.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
-#include "agent/launch/launched.h"
-#include "base/archive/agent_copy.h"
 
 #define SHUTDOWN_LOOK_MS 50u
 

@@ -20,6 +20,9 @@
 #include "agent/control/metrics.h"
 #include "agent/flags/flags_http.h"
 #include "agent/join/join.h"
+#include "agent/launch/launch_settings.h"
+#include "agent/launch/launched.h"
+#include "agent/launch/launcher.h"
 #include "agent/relay/relay.h"
 #include "agent/sync/sync.h"
 #include "agent/sync/sync_request.h"
@@ -38,9 +41,6 @@
 #include "base/process/reaper.h"
 #include "base/process/signals.h"
 #include "base/version.h"
-#include "agent/launch/launch_settings.h"
-#include "agent/launch/launched.h"
-#include "agent/launch/launcher.h"
 
 static const char usage[] =
     "edged: the agent on every host. It brings artifacts to the versions that the control plane offers.\n"
@@ -299,18 +299,21 @@ static int run_or_launch(const char *given_config, const struct edge_settings *s
     int code = LAUNCHER_IN_CHILD;
     const bool is_launcher = settings->agent_key_count > 0 && getenv(LAUNCH_VARIABLE) == NULL;
     if (is_launcher && geteuid() == 0)
-        return exit_code_of(error_set(error, ERROR_DENIED, "with agent_keys, the agent must not run as root, or their holders would be root; start it as the user edged"));
+        return exit_code_of(error_set(error, ERROR_DENIED,
+                                      "with agent_keys, the agent must not run as root, or their holders "
+                                      "would be root; start it as the user edged"));
     if (realpath(given_config, config) == NULL)
         (void)text_print(config, sizeof config, "%s", given_config);
     (void)group_leave_home(0); /* before there are keepers, or a reaper: no process may stay there */
     reaper_start();
     if (is_launcher)
-        code = launcher_run(config, settings, 1000);
+        code = launcher_run(config, settings);
     if (code == LAUNCHER_IN_CHILD) {
         launched_init(config);
         code = run(settings, error);
     }
-    if (!launched_is_on() && error->code != ERROR_LOCKED) /* workers keep their limits from one copy to the next */
+    if (!launched_is_on() &&
+        error->code != ERROR_LOCKED) /* workers keep their limits from one copy to the next */
         group_limits_release();
     return code;
 }
@@ -338,7 +341,8 @@ int main(int argc, char **argv)
     if (code >= 0)
         return code;
     arena_init(&arena, SETTINGS_MEMORY);
-    if (edge_settings_load(config, &arena, &settings, &error) != ERROR_OK || launch_settings_check(config, &settings, &error) != ERROR_OK)
+    if (edge_settings_load(config, &arena, &settings, &error) != ERROR_OK ||
+        launch_settings_check(config, &settings, &error) != ERROR_OK)
         code = exit_code_of(error.code);
     else if (check)
         code = print_check(config, &settings);

@@ -133,11 +133,14 @@ static enum error_code check_path(const char *setting, const char *path, struct 
                      path);
 }
 
-static enum error_code check_keys(const char *setting, const char *const *keys, size_t count, struct error *error)
+static enum error_code check_keys(const char *setting, const char *const *keys, size_t count,
+                                  struct error *error)
 {
     for (size_t i = 0; i < count; i++)
         if (!signature_key_valid(keys[i]))
-            return error_set(error, ERROR_INVALID, "%s[%zu]: \"%.80s\" is no public key; `autonomy artifact keygen` prints one", setting, i, keys[i]);
+            return error_set(error, ERROR_INVALID,
+                             "%s[%zu]: \"%.80s\" is no public key; `autonomy artifact keygen` prints one",
+                             setting, i, keys[i]);
     return ERROR_OK;
 }
 

@@ -14,6 +14,7 @@
 #include "agent/flags/flags.h"
 #include "agent/install/links.h"
 #include "agent/install/seal.h"
+#include "agent/launch/launched.h"
 #include "agent/relay/relay.h"
 #include "agent/sync/sync_request.h"
 #include "agent/worker/after_stop.h"
@@ -21,7 +22,6 @@
 #include "base/disk/disk.h"
 #include "base/disk/path.h"
 #include "base/schema/json_text.h"
-#include "agent/launch/launched.h"
 
 #define SILENT_MS 120000u /* a control plane is away when it hasn't answered for so long */
 
@@ -348,7 +348,9 @@ static void check_artifact(void *context, const struct unit_report *report)
             snprintf(fix, sizeof fix,
                      "fix the file that it names, or put its files back: edgectl doctor --repair");
         else if (launched_owns(report->name))
-            snprintf(fix, sizeof fix, "read the agent's log; then `autonomy rollout undo edged`, or restart edged to try it again");
+            snprintf(
+                fix, sizeof fix,
+                "read the agent's log; then `autonomy rollout undo edged`, or restart edged to try it again");
         else if (has_outdated_confinement(self, report))
             snprintf(fix, sizeof fix, "it is still confined by earlier settings: edgectl restart %s",
                      report->name);

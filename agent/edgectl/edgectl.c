@@ -264,7 +264,8 @@ static enum exit run_restart(const struct edgectl *self)
 
 static bool is_removable(const json_t *artifact)
 {
-    return json_is_string(json_object_get(artifact, "version")) && !json_is_true(json_object_get(artifact, "is_agent"));
+    return json_is_string(json_object_get(artifact, "version")) &&
+           !json_is_true(json_object_get(artifact, "is_agent"));
 }
 
 static enum exit remove_one(const struct edgectl *self, const char *name)

@@ -6,12 +6,12 @@
 #include "agent/install/links.h"
 #include "agent/install/logs.h"
 #include "agent/install/unit_internal.h"
+#include "agent/launch/launched.h"
 #include "agent/worker/group_limits.h"
 #include "base/logger.h"
-#include "agent/launch/launched.h"
 
-#define LINE_BYTES   160u
-#define OUTPUT_BYTES 16384u
+#define LINE_BYTES     160u
+#define OUTPUT_BYTES   16384u
 #define AGENT_START_MS 120000u /* the launcher gives up first, and says why */
 
 /* --- manifests --- */
@@ -67,8 +67,9 @@ struct version_traits activate_traits(const struct unit *self, const struct arti
         .may_back_up = artifact->before_count > 0 || artifact->restores,
         .says_restores = artifact->restores,
         .has_start_within = worker->start_within_ms > 0,
-        .start_ms = artifact->is_agent ? AGENT_START_MS : worker->start_within_ms > 0 ? worker->start_within_ms
-                                                : self->owner.settings->limits.start_seconds * 1000};
+        .start_ms = artifact->is_agent            ? AGENT_START_MS
+                    : worker->start_within_ms > 0 ? worker->start_within_ms
+                                                  : self->owner.settings->limits.start_seconds * 1000};
 }
 
 struct version_traits activate_read_traits(const struct unit *self, const char *folder)
@@ -168,7 +169,8 @@ void activate_claim(struct unit *self, struct unit_event *result)
     struct error *error = &result->error;
     activate_read(self, result);
     if (!release->version[0] && launched_owns(self->name))
-        (void)error_set(error, ERROR_DENIED, "it is the agent; to stop upgrades, remove agent_keys from edged.yaml");
+        (void)error_set(error, ERROR_DENIED,
+                        "it is the agent; to stop upgrades, remove agent_keys from edged.yaml");
     if (error->code == ERROR_OK && is_new &&
         group_limits_allow(&self->artifact.worker.limits, error) != ERROR_OK)
         (void)error_prefix(error, "worker.limits can't be applied");

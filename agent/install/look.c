@@ -5,12 +5,12 @@
 
 #include "agent/install/fetch.h"
 #include "agent/install/unit_internal.h"
+#include "agent/launch/launched.h"
 #include "agent/worker/group_limits.h"
 #include "base/clock.h"
 #include "base/definitions.h"
 #include "base/hash.h"
 #include "base/logger.h"
-#include "agent/launch/launched.h"
 
 #define PROBE_START_MS 250u /* between two questions while a worker comes up */
 

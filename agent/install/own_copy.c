@@ -40,7 +40,8 @@ void own_copy_record_installed(struct unit *self)
     struct error error = {0};
     if (journal->now.version[0] || journal->step != STEP_RESTING)
         return;
-    if (own_copy_make_installed(self, &installed, &error) != ERROR_OK) {
+    if (own_copy_make_installed(self, &installed, &error) != ERROR_OK ||
+        current_switch(self->folder, installed.sha256, &error) != ERROR_OK) {
         log_error("unit", "the installed agent can't be recorded", "why=\"%s\"", error.message);
         return;
     }
@@ -65,11 +66,13 @@ enum error_code own_copy_check(const struct unit *self, const struct artifact *a
                          "this host takes no agent from the cluster; set agent_keys, and restart edged");
     if (!artifact->is_agent)
         return error_set(error, ERROR_DENIED,
-                         "on this host, " AGENT_COPY_NAME " is the agent; pack it with `autonomy fleet upgrade`");
+                         "on this host, " AGENT_COPY_NAME
+                         " is the agent; pack it with `autonomy fleet upgrade`");
     if (!self->core.journal.now.version[0])
-        return error_set(error, ERROR_DENIED,
-                         "there would be no way back, since the installed agent isn't on record; see `edgectl "
-                         "doctor`, and restart edged");
+        return error_set(
+            error, ERROR_DENIED,
+            "there would be no way back, since the installed agent isn't on record; see `edgectl "
+            "doctor`, and restart edged");
     if (!text_same(self->action.release->sha256, LAUNCH_INSTALLED) &&
         agent_copy_check(folder, &trust, &is_outdated, error) != ERROR_OK)
         return error->code;
@@ -80,8 +83,8 @@ enum error_code own_copy_check(const struct unit *self, const struct artifact *a
 bool own_copy_is_needed(const char *sha256)
 {
     const struct launch_news news = launched_news();
-    return (launched_is_on() && text_same(sha256, LAUNCH_INSTALLED)) || text_same(sha256, news.running) || text_same(sha256, news.proven[0]) ||
-           text_same(sha256, news.proven[1]);
+    return (launched_is_on() && text_same(sha256, LAUNCH_INSTALLED)) || text_same(sha256, news.running) ||
+           text_same(sha256, news.proven[0]) || text_same(sha256, news.proven[1]);
 }
 
 /* --- the probe --- */
@@ -119,7 +122,8 @@ bool own_copy_look(const struct unit *self, struct unit_look *look)
     struct error error = {0};
     if (ask_launcher(&self->core.journal.now, &error) == ERROR_OK)
         return true;
-    (void)text_print(look->why, sizeof look->why, "fell back to agent " AUTONOMY_VERSION ": %s", error.message);
+    (void)text_print(look->why, sizeof look->why, "fell back to agent " AUTONOMY_VERSION ": %s",
+                     error.message);
     if (error.code == ERROR_BUSY)
         (void)text_print(look->why, sizeof look->why, "%s", error.message);
     look->worker.started_ms = self->core.journal.activated_ms;

@@ -11,11 +11,11 @@
 #include "agent/install/links.h"
 #include "agent/install/seal.h"
 #include "agent/install/unit_internal.h"
+#include "agent/launch/launched.h"
 #include "base/archive/tarball.h"
 #include "base/archive/tarball_artifact.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
-#include "agent/launch/launched.h"
 
 #define FRESH        ".new"          /* no digest, so it is no version */
 #define MARGIN_BYTES (1024u * 1024u) /* for what an archive doesn't tell, such as folders and the seal */
@@ -33,7 +33,10 @@ static enum error_code check_signature(const struct unit *self, const struct rel
         if (release->signature[0] && signature_holds(keys[i], &signed_one, release->signature))
             return ERROR_OK;
     if (is_own)
-        return error_set(error, ERROR_DENIED, "%s %s isn't signed by any of this host's agent_keys; release it with `autonomy fleet upgrade --sign KEYFILE`", self->name, release->version);
+        return error_set(error, ERROR_DENIED,
+                         "%s %s isn't signed by any of this host's agent_keys; release it with `autonomy "
+                         "fleet upgrade --sign KEYFILE`",
+                         self->name, release->version);
     if (count == 0)
         return ERROR_OK;
     return error_set(
@@ -120,7 +123,8 @@ static bool drop_oldest(struct unit *self)
     uint32_t last = JOURNAL_KEPT_MAX - 1;
     while (last > 0 && !kept[last].version[0])
         last--;
-    if (last == 0 || strcmp(kept[last].sha256, self->core.journal.drainer.sha256) == 0 || own_copy_is_needed(kept[last].sha256))
+    if (last == 0 || strcmp(kept[last].sha256, self->core.journal.drainer.sha256) == 0 ||
+        own_copy_is_needed(kept[last].sha256))
         return false;
     const struct release oldest = kept[last];
     kept[last] = (struct release){0};
@@ -160,7 +164,8 @@ uint64_t prepare_spare_bytes(const struct unit *self)
     uint64_t sum = 0;
     for (uint32_t i = 1; i < JOURNAL_KEPT_MAX && kept[i].version[0]; i++) {
         path_join(version, self->versions, kept[i].sha256);
-        sum += archive_bytes(self, &kept[i]) + (own_copy_is_needed(kept[i].sha256) ? 0 : disk_folder_bytes(version));
+        sum += archive_bytes(self, &kept[i]) +
+               (own_copy_is_needed(kept[i].sha256) ? 0 : disk_folder_bytes(version));
     }
     return sum;
 }
@@ -382,7 +387,8 @@ void prepare_fetch(struct unit *self, struct unit_event *result)
     struct error error = {0}; /* may be left over from a try before room was made */
     *release = *self->action.release;
     if (launched_owns(self->name) && text_same(release->version, OWN_COPY_INSTALLED))
-        result->failure = own_copy_make_installed(self, release, &error) == ERROR_OK ? FAILURE_NONE : FAILURE_DOWNLOAD;
+        result->failure =
+            own_copy_make_installed(self, release, &error) == ERROR_OK ? FAILURE_NONE : FAILURE_DOWNLOAD;
     else if (check_signature(self, release, &error) != ERROR_OK)
         result->failure = FAILURE_VERIFICATION;
     else if (!journal_find(&self->core.journal, release->version, release->sha256) &&
@@ -412,7 +418,8 @@ struct sweep {
 static bool is_kept(const struct journal *journal, const char *sha256)
 {
     bool kept = strcmp(journal->now.sha256, sha256) == 0 || strcmp(journal->drainer.sha256, sha256) == 0 ||
-                (journal->owes_apply && strcmp(journal->next.sha256, sha256) == 0) || own_copy_is_needed(sha256);
+                (journal->owes_apply && strcmp(journal->next.sha256, sha256) == 0) ||
+                own_copy_is_needed(sha256);
     for (uint32_t i = 0; i < JOURNAL_KEPT_MAX && !kept; i++)
         kept = strcmp(journal->kept[i].sha256, sha256) == 0;
     return kept;

@@ -11,11 +11,11 @@
 #include "agent/flags/flags.h"
 #include "agent/install/masking.h"
 #include "agent/install/unit_internal.h"
+#include "agent/launch/launched.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
-#include "agent/launch/launched.h"
 
 #define DATA    "data"
 #define ROOM_MS 5000u /* how long an upload waits for room */
@@ -519,5 +519,6 @@ bool unit_report(struct unit *self, struct unit_report *out)
     report_add_wishes(out, &self->wishes);
     out->repairing = self->repairs_asked != self->repairs_done;
     pthread_mutex_unlock(&self->lock);
-    return out->was_looked_at;
+    return out->was_looked_at ||
+           (out->is_switching && launched_owns(self->name)); /* that switch awaits the first sync */
 }

@@ -113,11 +113,13 @@ action_fn look_at_start, look_at_version;
 
 #define OWN_COPY_INSTALLED "installed" /* the version that stands for the agent of the host's package */
 /** Makes that version's folder, which has only a manifest. */
-enum error_code own_copy_make_installed(const struct unit *self, struct release *out, struct error *error) MUST_USE;
+enum error_code own_copy_make_installed(const struct unit *self, struct release *out,
+                                        struct error *error) MUST_USE;
 /** Each host starts at that version, so that its first upgrade can be undone. */
 void own_copy_record_installed(struct unit *self);
 /** For a manifest that says `agent: true`, and for any of the agent's name. @param will_run  the launcher won't skip it */
-enum error_code own_copy_check(const struct unit *self, const struct artifact *artifact, const char *folder, bool *will_run, struct error *error) MUST_USE;
+enum error_code own_copy_check(const struct unit *self, const struct artifact *artifact, const char *folder,
+                               bool *will_run, struct error *error) MUST_USE;
 /** Whether the launcher runs this version, or may fall back on it, as on the installed one. */
 bool own_copy_is_needed(const char *sha256);
 action_fn own_copy_look_at_start;

@@ -126,7 +126,10 @@ static const char *find_conflict(const struct joining *self, bool has_token)
         return arena_printf(self->arena, "names this host %s", self->settings.name);
     if (wish->confine && (is_given(self, "confine") ? !self->settings.confine : has_token))
         return "doesn't say `confine: true`";
-    if (wish->agent_key != NULL && (is_given(self, "agent_keys") ? !text_is_listed(self->settings.agent_keys, self->settings.agent_key_count, wish->agent_key) : has_token))
+    if (wish->agent_key != NULL &&
+        (is_given(self, "agent_keys")
+             ? !text_is_listed(self->settings.agent_keys, self->settings.agent_key_count, wish->agent_key)
+             : has_token))
         return "doesn't have that key in agent_keys";
     if (has_token &&
         (!is_given(self, "urls") || !is_given(self, "token_file") || (wish->name && !is_given(self, "name"))))

@@ -16,8 +16,8 @@
 #include "base/crypto/invitation_text.h"
 
 struct join_wish {
-    const char *config; /* an absolute path; the file need not exist */
-    const char *name;   /* NULL: that of the settings, or the machine's */
+    const char *config;    /* an absolute path; the file need not exist */
+    const char *name;      /* NULL: that of the settings, or the machine's */
     const char *agent_key; /* NULL: the host doesn't opt in to upgrades of its agent */
     struct invitation_text invitation;
     uint64_t wait_ms;

@@ -7,11 +7,11 @@
 
 #include "agent/join/join.h"
 #include "base/bytes.h"
+#include "base/crypto/signature.h"
 #include "base/disk/package_paths.h"
 #include "base/disk/path.h"
 #include "base/process/exit_code.h"
 #include "base/process/set_up.h"
-#include "base/crypto/signature.h"
 
 /* Not fuzzed. Input: its own arguments */
 
@@ -79,7 +79,9 @@ static const char *take_option(struct arguments *self, int option, struct arena 
         return NULL;
     case 'a':
         wish->agent_key = optarg;
-        return signature_key_valid(optarg) ? NULL : "--agent-key takes the public key that `autonomy artifact keygen` prints";
+        return signature_key_valid(optarg)
+                   ? NULL
+                   : "--agent-key takes the public key that `autonomy artifact keygen` prints";
     case 'k':
         wish->only_checks = true;
         return NULL;
@@ -97,16 +99,12 @@ static const char *take_option(struct arguments *self, int option, struct arena 
 /** @return what is wrong; NULL: nothing */
 static const char *read_arguments(int argc, char **argv, struct arena *arena, struct arguments *out)
 {
-    static const struct option options[] = {{"config", required_argument, NULL, 'c'},
-                                            {"name", required_argument, NULL, 'n'},
-                                            {"wait", required_argument, NULL, 'w'},
-                                            {"invitation-file", required_argument, NULL, 'f'},
-                                            {"confine", no_argument, NULL, 'C'},
-                                            {"agent-key", required_argument, NULL, 'a'},
-{"check", no_argument, NULL, 'k'},
-                                            {"no-start", no_argument, NULL, 's'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"config", required_argument, NULL, 'c'}, {"name", required_argument, NULL, 'n'},
+        {"wait", required_argument, NULL, 'w'},   {"invitation-file", required_argument, NULL, 'f'},
+        {"confine", no_argument, NULL, 'C'},      {"agent-key", required_argument, NULL, 'a'},
+        {"check", no_argument, NULL, 'k'},        {"no-start", no_argument, NULL, 's'},
+        {"help", no_argument, NULL, 'h'},         {NULL, 0, NULL, 0}};
     opterr = 0;
     for (int option; (option = getopt_long(argc, argv, "c:h", options, NULL)) != -1;) {
         const char *wrong = take_option(out, option, arena);

@@ -18,7 +18,8 @@ static void resolve_path(const char *path, char out[PATH_MAX])
         char *slash = strrchr(known, '/');
         *(slash != NULL ? slash : known) = '\0';
     }
-    const size_t length = text_print(out, PATH_MAX - 1, "%s%s", known[0] && real[1] ? real : "", path + strlen(known));
+    const size_t length =
+        text_print(out, PATH_MAX - 1, "%s%s", known[0] && real[1] ? real : "", path + strlen(known));
     if (length == 0 || out[length - 1] != '/')
         memcpy(out + length, "/", 2);
 }

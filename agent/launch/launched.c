@@ -72,7 +72,8 @@ uint64_t launched_beat(uint64_t wanted_ms)
 void launched_note_report(const struct unit_report *report)
 {
     if (launched_owns(report->name))
-        reports_finished_switch = !report->is_switching && text_same(report->now.sha256, launched_news().running);
+        reports_finished_switch =
+            !report->is_switching && text_same(report->now.sha256, launched_news().running);
 }
 
 void launched_note_answer(void)

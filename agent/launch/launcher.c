@@ -14,7 +14,6 @@
 #include "agent/install/current.h"
 #include "agent/launch/protocol.h"
 #include "base/archive/agent_copy.h"
-#include "base/clock.h"
 #include "base/disk/disk.h"
 #include "base/disk/path.h"
 #include "base/logger.h"
@@ -46,7 +45,7 @@ struct launcher {
     uint32_t given_up;    /* how many of the wanted and the proven copies, in that order */
     uint64_t failed_s[2]; /* the last two failures of the next one; 0: none */
     /* Seconds in which the launcher itself ran, from 1. So a frozen machine doesn't look like a hung agent. */
-    uint64_t now_s, second_ms, next_second_ms;
+    uint64_t now_s;
     sigset_t usual_mask;
     struct child child;
 };
@@ -71,7 +70,8 @@ static void read_proven(struct launcher *self)
     struct error error = {0};
     struct bytes text;
     bytes_init(&text, 0);
-    if (disk_small_read(self->proven_path, &text, &error) == ERROR_OK && text.length == sizeof self->news.proven)
+    if (disk_small_read(self->proven_path, &text, &error) == ERROR_OK &&
+        text.length == sizeof self->news.proven)
         memcpy(self->news.proven, text.data, text.length);
     for (size_t i = 0; i < LAUNCH_PROVEN_MAX; i++)
         self->news.proven[i][LAUNCH_DIGEST_BYTES - 1] = '\0';
@@ -179,7 +179,8 @@ static void become_agent(const struct launcher *self, pid_t parent, int socket)
         (void)signal(signals[i], SIG_DFL);
     (void)sigprocmask(SIG_SETMASK, &self->usual_mask, NULL);
     (void)text_print(number, sizeof number, "%d", socket);
-    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent || setenv(LAUNCH_VARIABLE, number, 1) != 0)
+    if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != parent ||
+        setenv(LAUNCH_VARIABLE, number, 1) != 0)
         _exit(EXIT_NOT_STARTED);
     if (is_installed(self->news.running))
         return;
@@ -205,8 +206,9 @@ static int start_agent(struct launcher *self)
         become_agent(self, parent, ends[1]);
         return LAUNCHER_IN_CHILD;
     }
-    log_copy(pid > 0 ? LOGGER_INFO : LOGGER_ERROR, pid > 0 ? "starting the agent" : "the agent can't be started",
-             self->news.running, pid > 0 ? NULL : strerror(errno));
+    log_copy(pid > 0 ? LOGGER_INFO : LOGGER_ERROR,
+             pid > 0 ? "starting the agent" : "the agent can't be started", self->news.running,
+             pid > 0 ? NULL : strerror(errno));
     close(ends[1]);
     if (pid > 0)
         self->child.pid = pid;
@@ -253,7 +255,8 @@ static void count_failure(struct launcher *self, int how)
     if (self->child.killed_for != NULL)
         (void)text_print(why, sizeof why, "%s%s", self->child.killed_for, count);
     else
-        (void)text_print(why, sizeof why, WIFEXITED(how) ? "it exited with code %d%s" : "it died of signal %d%s",
+        (void)text_print(why, sizeof why,
+                         WIFEXITED(how) ? "it exited with code %d%s" : "it died of signal %d%s",
                          WIFEXITED(how) ? WEXITSTATUS(how) : WTERMSIG(how), count);
     self->failed_s[1] = self->failed_s[0];
     self->failed_s[0] = self->now_s;
@@ -293,6 +296,7 @@ static void note_signal(int number)
 static void catch_signals(struct launcher *self)
 {
     sigset_t caught;
+    stop_signal = 0;
     (void)sigemptyset(&caught);
     for (size_t i = 0; i < sizeof signals / sizeof signals[0]; i++)
         (void)sigaddset(&caught, signals[i]);
@@ -301,20 +305,15 @@ static void catch_signals(struct launcher *self)
         (void)sigaction(signals[i], &(struct sigaction){.sa_handler = note_signal, .sa_mask = caught}, NULL);
 }
 
-/** Until the next second or a signal. Signals arrive only here, and the second call takes those that the first has left. */
-static void sleep_briefly(struct launcher *self)
+/** Signals arrive only here, one in each call. All that have come are taken before any is passed on. */
+static void sleep_a_second(struct launcher *self)
 {
-    const uint64_t now_ms = clock_monotonic_ms();
-    const uint64_t left_ms = self->next_second_ms > now_ms ? self->next_second_ms - now_ms : 0;
-    struct timespec time = {(time_t)(left_ms / 1000), (long)(left_ms % 1000 * 1000000)};
     sigset_t none;
     (void)sigemptyset(&none);
-    while (ppoll(NULL, 0, &time, &none) < 0 && errno == EINTR)
-        time = (struct timespec){0};
-    if (clock_monotonic_ms() >= self->next_second_ms) {
-        self->next_second_ms = clock_monotonic_ms() + self->second_ms;
+    if (ppoll(NULL, 0, &(struct timespec){.tv_sec = 1}, &none) == 0)
         self->now_s++;
-    }
+    while (ppoll(NULL, 0, &(struct timespec){0}, &none) < 0 && errno == EINTR)
+        continue;
 }
 
 static int take_turn(struct launcher *self)
@@ -336,20 +335,18 @@ static int take_turn(struct launcher *self)
     return CONTINUES;
 }
 
-int launcher_run(const char *config, const struct edge_settings *settings, uint64_t second_ms)
+int launcher_run(const char *config, const struct edge_settings *settings)
 {
     struct launcher self = {.config = config,
                             .trust = {settings->agent_keys, settings->agent_key_count, AUTONOMY_VERSION},
                             .news.installed = AUTONOMY_VERSION,
-                            .now_s = 1,
-                            .second_ms = second_ms,
-                            .next_second_ms = clock_monotonic_ms() + second_ms};
+                            .now_s = 1};
     int code;
     path_join(self.folder, settings->state_dir, "artifacts/" AGENT_COPY_NAME);
     path_join(self.proven_path, self.folder, "proven");
     read_proven(&self);
     catch_signals(&self);
     while ((code = take_turn(&self)) == CONTINUES)
-        sleep_briefly(&self);
+        sleep_a_second(&self);
     return code;
 }

@@ -25,6 +25,5 @@
 #define LAUNCHER_IN_CHILD (-1)
 
 /** Runs agents until SIGTERM, SIGINT or SIGPWR, which it passes on.
- * @param second_ms  1000, but in tests
  * @return the exit code; or LAUNCHER_IN_CHILD in a new process, which is to become the installed agent */
-int launcher_run(const char *config, const struct edge_settings *settings, uint64_t second_ms);
+int launcher_run(const char *config, const struct edge_settings *settings);

@@ -17,9 +17,9 @@
 
 /** From the launcher: before the agent starts, and after each change. All are texts. */
 struct launch_news {
-    char wanted[LAUNCH_DIGEST_BYTES];  /* the version that `current` names */
-    char running[LAUNCH_DIGEST_BYTES]; /* this agent's */
+    char wanted[LAUNCH_DIGEST_BYTES];                    /* the version that `current` names */
+    char running[LAUNCH_DIGEST_BYTES];                   /* this agent's */
     char proven[LAUNCH_PROVEN_MAX][LAUNCH_DIGEST_BYTES]; /* the newest first; "": none */
     char installed[64];                                  /* the launcher's version */
-    char fault[128]; /* why it has given up on `wanted`; "": it hasn't */
+    char fault[128];                                     /* why it has given up on `wanted`; "": it hasn't */
 };

@@ -8,6 +8,7 @@
 
 #include "agent/flags/flags.h"
 #include "agent/install/logs.h"
+#include "agent/launch/launched.h"
 #include "agent/sync/node_file.h"
 #include "agent/sync/pinned.h"
 #include "agent/sync/repeater.h"
@@ -25,7 +26,6 @@
 #include "base/logger.h"
 #include "base/net/http_call.h"
 #include "base/schema/schema.h"
-#include "agent/launch/launched.h"
 
 /* Fuzzed by: edge */
 
@@ -127,7 +127,8 @@ static void await_events(const struct sync *self, uint64_t max_ms)
                    second_ms = second_next_turn_ms(self->second);
     const uint64_t turn_ms = flags_ms < second_ms ? flags_ms : second_ms;
     uint64_t count;
-    (void)curl_multi_poll(self->multi, &wake, 1, (int)launched_beat(turn_ms < max_ms ? turn_ms : max_ms), NULL);
+    (void)curl_multi_poll(self->multi, &wake, 1, (int)launched_beat(turn_ms < max_ms ? turn_ms : max_ms),
+                          NULL);
     edge_flags_turn(agent_flags(self->agent));
     (void)!read(wake.fd, &count, sizeof count);
 }

@@ -3,12 +3,12 @@
 #include <jansson.h>
 
 #include "agent/flags/flags.h"
+#include "agent/launch/launched.h"
 #include "agent/sync/artifact_report.h"
+#include "base/archive/agent_copy.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/schema/json_text.h"
-#include "agent/launch/launched.h"
-#include "base/archive/agent_copy.h"
 
 struct listing {
     json_t *artifacts;

@@ -4,8 +4,8 @@
 
 #include "agent/worker/keeper.h"
 #include "agent/worker/temporary.h"
-#include "base/schema/schema.h"
 #include "base/archive/agent_copy.h"
+#include "base/schema/schema.h"
 
 const struct field_pair *keeper_variables(const char *folder, const char *run,
                                           const struct artifact *artifact, struct arena *arena)
@@ -21,7 +21,8 @@ const struct field_pair *keeper_variables(const char *folder, const char *run,
 enum error_code keeper_fill_manifest(const char *folder, const char *run, struct artifact *artifact,
                                      struct arena *arena, struct error *error)
 {
-    const char *words[] = {AGENT_COPY_ARCH "/" AGENT_COPY_PROGRAM, "--check-config", "--config", getenv(KEEPER_CONFIG_VARIABLE)};
+    const char *words[] = {AGENT_COPY_ARCH "/" AGENT_COPY_PROGRAM, "--check-config", "--config",
+                           getenv(KEEPER_CONFIG_VARIABLE)};
     if (artifact->is_agent && words[3] != NULL) {
         artifact->check = memcpy(arena_new(arena, sizeof words), words, sizeof words);
         artifact->check_count = sizeof words / sizeof words[0];

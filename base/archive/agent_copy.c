@@ -74,7 +74,8 @@ enum error_code agent_copy_sign(const char *folder, const char *arch, const char
     char path[PATH_TEXT_BYTES], line[SIGNED_BYTES];
     (void)text_print(name, sizeof name, AGENT_COPY_NAME "/%s", arch);
     if (digest_files(folder, arch, digest, error) != ERROR_OK ||
-        signature_make(secret, &(struct signed_artifact){name, version, digest}, signature, error) != ERROR_OK)
+        signature_make(secret, &(struct signed_artifact){name, version, digest}, signature, error) !=
+            ERROR_OK)
         return error->code;
     (void)text_print(path, sizeof path, "%s/%s.signed", folder, arch);
     (void)text_print(line, sizeof line, "%s %s\n", version, signature);

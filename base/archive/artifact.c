@@ -9,6 +9,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "base/archive/agent_copy.h"
 #include "base/archive/selector.h"
 #include "base/archive/tarball_rules.h"
 #include "base/bytes.h"
@@ -18,7 +19,6 @@
 #include "base/document/variables.h"
 #include "base/limits.h"
 #include "base/schema/schema.h"
-#include "base/archive/agent_copy.h"
 
 /* Fuzzed by: edge */
 
@@ -150,7 +150,8 @@ static const struct field artifact_fields[] = {
     ROW(artifact, probe, FIELD_STRUCT, .schema = &probe_schema,
         .help = "without a worker: of a service that the host runs itself"),
     ROW(artifact, metrics, FIELD_STRUCT, .schema = &metrics_schema, .help = "likewise"),
-    ROW_AS(artifact, is_agent, "agent", FIELD_BOOL, .help = "it is the agent itself; `fleet upgrade` writes this"),
+    ROW_AS(artifact, is_agent, "agent", FIELD_BOOL,
+           .help = "it is the agent itself; `fleet upgrade` writes this"),
 };
 static const struct schema artifact_schema = SCHEMA("artifact", struct artifact, artifact_fields);
 
@@ -498,8 +499,11 @@ enum error_code artifact_parse(struct span text, struct arena *arena, struct art
     bytes_init(&faults, 0);
     if (!document_take(&document, document.json, &artifact_schema, arena, &artifact, &faults))
         code = error_set(error, ERROR_INVALID, "%.*s", (int)faults.length - 1, (const char *)faults.data);
-    else if (artifact.is_agent && (!text_same(artifact.name, AGENT_COPY_NAME) || document_count_keys(&document) != 3))
-        code = error_set(error, ERROR_INVALID, ARTIFACT_FILE ": `agent` goes with the name " AGENT_COPY_NAME ", a version, and nothing else");
+    else if (artifact.is_agent &&
+             (!text_same(artifact.name, AGENT_COPY_NAME) || document_count_keys(&document) != 3))
+        code = error_set(error, ERROR_INVALID,
+                         ARTIFACT_FILE ": `agent` goes with the name " AGENT_COPY_NAME
+                                       ", a version, and nothing else");
     else
         code = check_all(ARTIFACT_FILE, arena, &artifact, error);
     bytes_done(&faults);

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/archive/agent_copy.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto/authority.h"
@@ -19,7 +20,6 @@
 #include "node/http/router.h"
 #include "node/http/seldom.h"
 #include "node/http/strangers.h"
-#include "base/archive/agent_copy.h"
 
 /* Fuzzed by: tls, route */
 
@@ -227,7 +227,8 @@ static void impose_labels(struct request *request)
     if (terms == NULL || json_object_get(request->json, "labels") == NULL ||
         strcmp(route_permission(request->route), PERMISSION_REPORT) != 0)
         return;
-    static const char *const own[] = {AGENT_COPY_SCOPE_LABEL, AGENT_COPY_ARCH_LABEL}; /* only the host knows them */
+    static const char *const own[] = {AGENT_COPY_SCOPE_LABEL,
+                                      AGENT_COPY_ARCH_LABEL}; /* only the host knows them */
     json_t *labels = json_object();
     for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
         json_t *value = json_object_get(json_object_get(request->json, "labels"), own[i]);

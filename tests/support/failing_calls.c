@@ -45,7 +45,7 @@ void failing_calls_crash(unsigned name)
     names_left = name;
 }
 
-static bool fails(void)
+bool failing_calls_take(void)
 {
     if (first == 0)
         return false;
@@ -67,44 +67,44 @@ static void *next(const char *name)
 
 int fsync(int fd)
 {
-    return fails() ? -1 : NEXT(fsync)(fd);
+    return failing_calls_take() ? -1 : NEXT(fsync)(fd);
 }
 
 int fdatasync(int fildes)
 {
-    return fails() ? -1 : NEXT(fdatasync)(fildes);
+    return failing_calls_take() ? -1 : NEXT(fdatasync)(fildes);
 }
 
 int mkdir(const char *path, mode_t mode)
 {
-    return fails() ? -1 : NEXT(mkdir)(path, mode);
+    return failing_calls_take() ? -1 : NEXT(mkdir)(path, mode);
 }
 
 int rmdir(const char *path)
 {
-    return fails() ? -1 : NEXT(rmdir)(path);
+    return failing_calls_take() ? -1 : NEXT(rmdir)(path);
 }
 
 int unlink(const char *name)
 {
-    return fails() ? -1 : NEXT(unlink)(name);
+    return failing_calls_take() ? -1 : NEXT(unlink)(name);
 }
 
 ssize_t write(int fd, const void *buf, size_t n)
 {
-    return fails() ? -1 : NEXT(write)(fd, buf, n);
+    return failing_calls_take() ? -1 : NEXT(write)(fd, buf, n);
 }
 
 ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset)
 {
-    return fails() ? -1 : NEXT(pwrite)(fd, buf, n, offset);
+    return failing_calls_take() ? -1 : NEXT(pwrite)(fd, buf, n, offset);
 }
 
 static bool name_fails(void)
 {
     if (names_left > 0 && --names_left == 0)
         _exit(FAILING_CALLS_CRASHED);
-    return fails();
+    return failing_calls_take();
 }
 
 int rename(const char *old, const char *new)
@@ -123,5 +123,5 @@ int open(const char *file, int oflag, ...)
     va_start(more, oflag);
     const mode_t mode = oflag & O_CREAT ? va_arg(more, mode_t) : 0;
     va_end(more);
-    return (oflag & O_CREAT) && fails() ? -1 : NEXT(open)(file, oflag, mode);
+    return (oflag & O_CREAT) && failing_calls_take() ? -1 : NEXT(open)(file, oflag, mode);
 }

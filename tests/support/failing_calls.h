@@ -21,6 +21,8 @@ void failing_calls_disarm(void);
 bool failing_calls_hit(void);
 /** How many there were since it was armed. */
 unsigned failing_calls_seen(void);
+/** Counts a call that the test intercepts itself. @return whether it is to fail; errno is set then */
+bool failing_calls_take(void);
 
 #define FAILING_CALLS_CRASHED 66
 /** This process ends with FAILING_CALLS_CRASHED before it gives the n-th name from now on. 0: it doesn't */

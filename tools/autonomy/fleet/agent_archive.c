@@ -53,15 +53,17 @@ static enum error_code read_list(const struct packing *self, char **out, struct 
     bytes_append(&text, "", 1);
     *out = arena_printf(&self->cli->arena, "%s", (const char *)text.data);
     bytes_done(&text);
-    return code == ERROR_NOT_FOUND
-               ? error_set(error, code, "it isn't a tarball of autonomy 0.7.0 or later, such as autonomy-VERSION-linux-amd64.tar.gz")
-               : code;
+    return code == ERROR_NOT_FOUND ? error_set(error, code,
+                                               "it isn't a tarball of autonomy 0.7.0 or later, such as "
+                                               "autonomy-VERSION-linux-amd64.tar.gz")
+                                   : code;
 }
 
 static enum error_code take_heading(struct agent_archive *archive, char *line, struct error *error)
 {
     const char *version = strsep(&line, " "), *arch = line;
-    if (arch == NULL || !name_valid(arch) || !artifact_version_valid(version) || !semver_is_comparable(version))
+    if (arch == NULL || !name_valid(arch) || !artifact_version_valid(version) ||
+        !semver_is_comparable(version))
         return error_set(error, ERROR_INVALID, "its file " AGENT_LIST " names no version and architecture");
     if (archive->version != NULL && !text_same(archive->version, version))
         return error_set(error, ERROR_INVALID, "it has version %s, but the first tarball has %s", version,
@@ -93,7 +95,8 @@ static enum error_code take_tarball(struct packing *self, const char *file, stru
     char *rest;
     if (make_folder(self->unpacked, error) != ERROR_OK ||
         tarball_unpack(file, self->unpacked, &bounds, error) != ERROR_OK ||
-        read_list(self, &rest, error) != ERROR_OK || take_heading(archive, strsep(&rest, "\n"), error) != ERROR_OK)
+        read_list(self, &rest, error) != ERROR_OK ||
+        take_heading(archive, strsep(&rest, "\n"), error) != ERROR_OK)
         return error->code;
     const char *arch = archive->archs[archive->arch_count - 1], *folder = join(self, self->packed, arch);
     if (make_folder(folder, error) != ERROR_OK)
@@ -110,16 +113,20 @@ static enum error_code sign_and_pack(struct packing *self, const char *key_path,
     const char *path = archive->files.path;
     char sha256[2 * DIGEST_BYTES + 1], signature[SIGNATURE_TEXT_BYTES];
     const struct signed_artifact subject = {AGENT_COPY_NAME, archive->version, sha256};
-    const char *manifest =
-        arena_printf(&self->cli->arena, "name: " AGENT_COPY_NAME "\nversion: \"%s\"\nagent: true\n", archive->version);
+    const char *manifest = arena_printf(
+        &self->cli->arena, "name: " AGENT_COPY_NAME "\nversion: \"%s\"\nagent: true\n", archive->version);
     for (size_t i = 0; i < archive->arch_count; i++)
-        if (agent_copy_sign(self->packed, archive->archs[i], archive->version, bytes_span(&self->key), error) != ERROR_OK)
+        if (agent_copy_sign(self->packed, archive->archs[i], archive->version, bytes_span(&self->key),
+                            error) != ERROR_OK)
             return error_prefix(error, "%s", key_path);
-    if (file_make(join(self, self->packed, ARTIFACT_FILE), span_text(manifest), 0644, true, error) != ERROR_OK ||
-        tarball_pack(self->packed, path, error) != ERROR_OK || file_digest(path, sha256, NULL, error) != ERROR_OK ||
+    if (file_make(join(self, self->packed, ARTIFACT_FILE), span_text(manifest), 0644, true, error) !=
+            ERROR_OK ||
+        tarball_pack(self->packed, path, error) != ERROR_OK ||
+        file_digest(path, sha256, NULL, error) != ERROR_OK ||
         signature_make(bytes_span(&self->key), &subject, signature, error) != ERROR_OK)
         return error->code;
-    return file_make(arena_printf(&self->cli->arena, "%s.sig", path), span_text(signature), 0644, true, error);
+    return file_make(arena_printf(&self->cli->arena, "%s.sig", path), span_text(signature), 0644, true,
+                     error);
 }
 
 static enum error_code pack_agent(struct packing *self, const char *key_path, struct error *error)

@@ -379,6 +379,14 @@ static const struct command fleet_unpin_row = {
     .mcp = {.kind = MCP_LEFT_OUT, .why = "a person should decide which hosts miss fixes"},
 };
 
-const struct command *const fleet_rows[] = {
-    &fleet_status_row, &fleet_list_row,  &fleet_add_row,   &fleet_adopt_row,  &fleet_describe_row,
-    &fleet_pin_row,    &fleet_unpin_row, &fleet_label_row, &fleet_upgrade_row, &fleet_remove_row, NULL};
+const struct command *const fleet_rows[] = {&fleet_status_row,
+                                            &fleet_list_row,
+                                            &fleet_add_row,
+                                            &fleet_adopt_row,
+                                            &fleet_describe_row,
+                                            &fleet_pin_row,
+                                            &fleet_unpin_row,
+                                            &fleet_label_row,
+                                            &fleet_upgrade_row,
+                                            &fleet_remove_row,
+                                            NULL};

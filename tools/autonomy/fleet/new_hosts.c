@@ -278,7 +278,8 @@ static void print_invitation(struct cli *cli, const struct invitation_text *invi
     fprintf(cli->err,
             "Invitation %s is valid until %s. It is a secret, and is shown only once.\n"
             "On each host: sudo edged join --confine INVITATION\n"
- "To upgrade its agent from here later, add --agent-key with a public key from `autonomy artifact keygen`.\n",
+            "To upgrade its agent from here later, add --agent-key with a public key from `autonomy artifact "
+            "keygen`.\n",
             member_text(cli, answer, "invitation_id"), member_text(cli, answer, "expires_at"));
 }
 

@@ -43,11 +43,12 @@ static enum cli_exit check_nodes(struct cli *cli, const char *version)
     {
         const char *found = member_text(cli, member, "version");
         if (exit == CLI_DONE && !semver_meets(found, arena_printf(&cli->arena, ">=%s", version)))
-            exit = cli_fail(cli, CLI_FAILED,
-                            "nothing was released: node %s runs %s, and may refuse the reports of agent %s. Upgrade "
-                            "all nodes first",
-                            printable(cli, member_text(cli, member, "name")),
-                            found[0] ? printable(cli, found) : "an unknown version", version);
+            exit = cli_fail(
+                cli, CLI_FAILED,
+                "nothing was released: node %s runs %s, and may refuse the reports of agent %s. Upgrade "
+                "all nodes first",
+                printable(cli, member_text(cli, member, "name")),
+                found[0] ? printable(cli, found) : "an unknown version", version);
     }
     json_decref(members);
     return exit;
@@ -82,25 +83,29 @@ static void survey_host(struct cli *cli, const struct agent_archive *archive, co
         add_name(cli, &self->unfit, name);
         self->missing_arch = arena_printf(&cli->arena, "%s", arch);
     }
-    if (semver_meets(member_text(cli, host, "agent_version"), arena_printf(&cli->arena, ">%s", archive->version)))
+    if (semver_meets(member_text(cli, host, "agent_version"),
+                     arena_printf(&cli->arena, ">%s", archive->version)))
         add_name(cli, &self->newer, name);
 }
 
 static enum cli_exit judge_survey(struct cli *cli, const struct survey *self)
 {
     if (self->taking.count == 0)
-        return cli_fail(cli, CLI_FAILED,
-                        "nothing was released: no host%s has opted in. On each, add `agent_keys: [PUBLIC_KEY]` to "
-                        "edged.yaml, and restart edged",
-                        cli_on(cli, "labels") ? " with these labels" : "");
+        return cli_fail(
+            cli, CLI_FAILED,
+            "nothing was released: no host%s has opted in. On each, add `agent_keys: [PUBLIC_KEY]` to "
+            "edged.yaml, and restart edged",
+            cli_on(cli, "labels") ? " with these labels" : "");
     if (self->unfit.count > 0)
-        return cli_fail(cli, CLI_FAILED, "nothing was released: there is no agent for %s. Also give the tarball for %s",
+        return cli_fail(cli, CLI_FAILED,
+                        "nothing was released: there is no agent for %s. Also give the tarball for %s",
                         say_names(cli, &self->unfit), printable(cli, self->missing_arch));
     if (self->left_out.count > 0)
         fprintf(cli->err, "autonomy: warning: left out, because they have no agent_keys: %s\n",
                 say_names(cli, &self->left_out));
     if (self->newer.count > 0)
-        fprintf(cli->err, "autonomy: warning: these have a newer agent, and keep it if it is their installed one: %s\n",
+        fprintf(cli->err,
+                "autonomy: warning: these have a newer agent, and keep it if it is their installed one: %s\n",
                 say_names(cli, &self->newer));
     return CLI_DONE;
 }
@@ -165,10 +170,11 @@ const struct command fleet_upgrade_row = {
     .positional = "TARBALL...",
     .positional_min = 1,
     .positional_max = AGENT_ARCHIVE_ARCHS_MAX,
-    .detail = "Takes the agent from a release's tarballs, one for each architecture in the fleet, signs it, and "
-              "releases it as the artifact `edged` to hosts that have `agent_keys`. Workers keep running. A host "
-              "whose new agent crashes, hangs or reaches no node goes back automatically. Upgrade the nodes "
-              "first. To go back: `autonomy rollout undo edged`. The exit codes are those of `release`.",
+    .detail =
+        "Takes the agent from a release's tarballs, one for each architecture in the fleet, signs it, and "
+        "releases it as the artifact `edged` to hosts that have `agent_keys`. Workers keep running. A host "
+        "whose new agent crashes, hangs or reaches no node goes back automatically. Upgrade the nodes "
+        "first. To go back: `autonomy rollout undo edged`. The exit codes are those of `release`.",
     .example = "autonomy fleet upgrade autonomy-0.8.0-linux-amd64.tar.gz --sign agent.key --reason \"0.8.0\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it reads a secret key on this machine"},
 };

@@ -341,7 +341,8 @@ static const struct command artifact_keygen_row = {
     .positional_min = 1,
     .positional_max = 1,
     .detail = "Writes the secret key to FILE; keep it where you build releases. Hosts get the public key as "
-              "one of `trusted_keys` in edged.yaml, and then run nothing unsigned. Make a separate key for `agent_keys` and `fleet upgrade`.",
+              "one of `trusted_keys` in edged.yaml, and then run nothing unsigned. Make a separate key for "
+              "`agent_keys` and `fleet upgrade`.",
     .example = "autonomy artifact keygen release.key",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it writes a secret key on this machine"},
 };

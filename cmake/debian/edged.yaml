@@ -29,3 +29,6 @@ log: stderr
 
 # Who signs artifacts. With a key here nothing unsigned runs on this host; `autonomy artifact keygen` makes one.
 #trusted_keys: []
+
+# Who signs agents. With a key here, `autonomy fleet upgrade` can replace this agent. Use another key than for artifacts.
+#agent_keys: []

@@ -3,7 +3,9 @@
 
   python3 tests/e2e/guest_limits.py
 """
+import base64
 import json
+import pathlib
 import re
 import shlex
 import time
@@ -11,6 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 from edge import Json
+from fleet.test_agent_upgrades import fleet
 from guest import SILENCE_S, Guest, booted
 from harness import main, wait_for
 
@@ -134,6 +137,30 @@ def test_limits_hold_under_systemd() -> None:
         assert "started" in guest.run("journalctl --no-pager -t eats -o cat").splitlines()
         guest.run("edgectl uninstall --all")
         assert guest.run(f"cd {HOME}; ls -d */ | grep -v '^edged-agent/'", None) == ""
+
+
+def test_limits_outlast_a_change_of_the_agent() -> None:
+    """The guest has no node, so the copy's trial fails. The kernel keeps counting the worker's memory throughout."""
+    with fleet(1) as cluster:
+        cluster.program = pathlib.Path("/usr/sbin/edged")
+        cluster.upgrade(cluster.tarball("a"), code=8)
+        archive, = cluster.folder.glob("n1/data/**/" + "[0-9a-f]" * 64)
+        plan = cluster.cluster.nodes[0].ask("GET", f"/v1/rollouts/edged-{cluster.version}_a").json()
+        content = base64.b64encode(archive.read_bytes()).decode()
+    with booted() as guest:
+        guest.run(f"echo 'agent_keys: [\"{cluster.key}\"]' >>/etc/autonomy/edged.yaml; systemctl start edged")
+        guest.run(f"cd /tmp; echo {content} | base64 -d >copy.tar.gz; echo {plan['artifact']['signature']} >copy.tar.gz.sig")
+        until("the agent", lambda: "guest" in guest.run("edgectl status", None))
+        activate(guest, "eats", TAKES, probe=NOTIFY, limits={"memory": "64MiB"})
+        group, worker = group_of(guest, "eats"), status(guest, "eats")["worker"]["pid"]
+        take(guest, 40)
+        wait_sampled(guest, 40)
+        guest.run("edgectl activate /tmp/copy.tar.gz", None)
+        until("the fallback", lambda: "no node accepted its report" in guest.run("journalctl --no-pager -t edged"))
+        assert status(guest, "eats")["worker"]["pid"] == worker and guest.run(f"cat {group}/memory.max") == str(64 << 20)
+        assert int(guest.run(f"cat {group}/memory.current")) >> 20 >= 40
+        guest.run("systemctl restart edged")
+        wait_sampled(guest, 40)
 
 
 if __name__ == "__main__":

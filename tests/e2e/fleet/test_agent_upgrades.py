@@ -1,6 +1,6 @@
 """`fleet upgrade` with real nodes, launchers and workers. A tarball's agent is a script that starts this build, or fails.
 
-package/test_agent_upgrades.py has the real tarball under systemd, and the faults that take minutes.
+package/test_launchers.py has the real tarball under systemd, and the faults that take minutes.
 """
 import contextlib
 import json

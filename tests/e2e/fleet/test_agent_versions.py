@@ -102,7 +102,7 @@ def test_the_metric_names_at_most_16_versions() -> None:
 
 def test_waves_take_each_old_host_once() -> None:
     """A script takes the place of ssh, and prints the host's name. test_edge_package.py installs real packages."""
-    choose, install, check = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/runbooks/upgrade-agents.md").read_text(), re.S)
+    *_, choose, install, check = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/runbooks/upgrade-agents.md").read_text(), re.S)
     version, = re.findall(r"^VERSION=(\S+)", choose, re.M)
     with Cluster(1) as cluster:
         (cluster.folder / "ssh").write_text('#!/bin/sh\necho "$2"\n')

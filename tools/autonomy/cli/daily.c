@@ -23,6 +23,7 @@ const struct daily daily_commands[] = {
     {"fleet drain", DAILY_START, "wait dry-run"},
     {"fleet undrain", DAILY_GROUP, NULL},
     {"fleet add", DAILY_GROUP, "labels"},
+    {"fleet upgrade", DAILY_GROUP, "reason labels canary prove dry-run"},
     {"settings set", DAILY_START, "labels secret unset from-file prove dry-run"},
     {"settings undo", DAILY_GROUP, "labels dry-run yes"},
     {"settings apply", DAILY_GROUP, "labels dry-run yes"},

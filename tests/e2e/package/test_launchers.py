@@ -11,6 +11,7 @@ import re
 import shutil
 import subprocess
 import tarfile
+import tempfile
 import time
 
 from edge import steady
@@ -24,6 +25,7 @@ OLD = re.findall(r"project\(autonomy VERSION (\S+)", (ROOT / "CMakeLists.txt").r
 NEW = re.sub(r"\d+$", lambda patch: str(int(patch[0]) + 1), OLD)
 SECOND_TREE = ROOT / "build/next-version"
 FOLDER = "/var/lib/edged/artifacts/edged"
+PACKAGES = "busybox-static", "iproute2"
 INSTALLED = "0" * 64
 VISIT = "while :; do curl -fsm 10 http://127.0.0.1:8080/ || echo failed; sleep 0.05; done >>/root/answers"
 SHOP = """name: shop
@@ -39,12 +41,15 @@ OTHER_SETTINGS = "sed '{edit}' $2 >/run/edged/other.yaml; echo '{more}' >>/run/e
 
 @functools.cache
 def next_package(*options):
-    if not next_package.cache_info().currsize:
-        SECOND_TREE.mkdir(parents=True, exist_ok=True)
-        subprocess.run(f"git ls-files -z | xargs -0 cp -Pp --parents -t {SECOND_TREE}", shell=True, cwd=ROOT, check=True)
-        top = SECOND_TREE / "CMakeLists.txt"
-        top.write_text(top.read_text().replace(f"VERSION {OLD}", f"VERSION {NEW}"))
-    built = subprocess.run([SECOND_TREE / "tools/package", "--on", "here", *options], capture_output=True, text=True, check=False)
+    for name in subprocess.check_output(["git", "ls-files", "--", ":!tests"], cwd=ROOT, text=True).splitlines():
+        copy, content = SECOND_TREE / name, (ROOT / name).read_bytes()
+        content = content.replace(f"(autonomy VERSION {OLD}".encode(), f"(autonomy VERSION {NEW}".encode())
+        if not copy.exists() or copy.read_bytes() != content:
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            copy.write_bytes(content)
+            shutil.copymode(ROOT / name, copy)
+    built = subprocess.run([SECOND_TREE / "tools/package", "--on", "here", "--to", tempfile.mkdtemp(dir=base_with(*PACKAGES).folder), *options],
+                           capture_output=True, text=True, check=False)
     assert built.returncode == 0, built.stderr[-3000:]
     return SECOND_TREE / built.stdout.splitlines()[-1]
 
@@ -80,7 +85,7 @@ def private_kb(host, pid):
 
 class Site:
     def __init__(self, stack, count):
-        base = base_with("busybox-static", "iproute2")
+        base = base_with(*PACKAGES)
         self.node, *self.hosts = (stack.enter_context(Machine(base, name, prepared=True)) for name in ["n1", *(f"web-{i}" for i in range(count))])
         self.tarball = next_package("--tarball")
         install(self.node, current_package())

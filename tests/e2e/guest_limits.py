@@ -5,7 +5,6 @@
 """
 import base64
 import json
-import pathlib
 import re
 import shlex
 import time
@@ -142,9 +141,9 @@ def test_limits_hold_under_systemd() -> None:
 def test_limits_outlast_a_change_of_the_agent() -> None:
     """The guest has no node, so the copy's trial fails. The kernel keeps counting the worker's memory throughout."""
     with fleet(1) as cluster:
-        cluster.program = pathlib.Path("/usr/sbin/edged")
-        cluster.upgrade(cluster.tarball("a"), code=8)
-        archive, = cluster.folder.glob("n1/data/**/" + "[0-9a-f]" * 64)
+        cluster.program = f"$(ls /usr/sbin/edged {cluster.program} 2>&- | head -1)"  # in the guest, or here
+        cluster.upgrade(cluster.tarball("a"))
+        archive, = cluster.hosts[0].artifact("edged").glob("archives/*")
         plan = cluster.cluster.nodes[0].ask("GET", f"/v1/rollouts/edged-{cluster.version}_a").json()
         content = base64.b64encode(archive.read_bytes()).decode()
     with booted() as guest:

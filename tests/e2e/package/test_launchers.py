@@ -41,7 +41,7 @@ OTHER_SETTINGS = "sed '{edit}' $2 >/run/edged/other.yaml; echo '{more}' >>/run/e
 
 @functools.cache
 def next_package(*options):
-    for name in subprocess.check_output(["git", "ls-files", "--", ":!tests"], cwd=ROOT, text=True).splitlines():
+    for name in subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True).splitlines():
         copy, content = SECOND_TREE / name, (ROOT / name).read_bytes()
         content = content.replace(f"(autonomy VERSION {OLD}".encode(), f"(autonomy VERSION {NEW}".encode())
         if not copy.exists() or copy.read_bytes() != content:

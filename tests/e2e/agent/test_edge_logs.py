@@ -4,10 +4,12 @@ import os
 import pathlib
 import re
 import socket
+import subprocess
 import time
 
 from edge import Host, edgectl
-from harness import PATIENCE_S, Skip, main, wait_for
+from harness import BIN, PATIENCE_S, Skip, cli_env, main, wait_for
+from agent.test_edge_fleet import fleet
 from agent.test_edge_probes import pack, status
 
 TIMED = re.compile(r"(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3})Z (.*)")
@@ -89,6 +91,28 @@ def test_journal_that_is_absent_stalls_or_ends_holds_up_no_worker() -> None:
         assert status(host)["worker"]["exits"] == 0
         why = edgectl(host, "activate", pack(host, "2", "echo no such table; exit 1", probe=NEVER_UP), code=1)
         assert "last lines:\nno such table" in why, why
+
+
+def test_follow_prints_each_line_once_and_outlasts_its_node() -> None:
+    with fleet(1, nodes=1) as (cluster, (host,)):
+        said, log, node = host.folder / "said", host.artifact("web") / "data/log", cluster.nodes[0]
+        edgectl(host, "activate", pack(host, "1", "cd $EDGED_DATA; seq 5 >log; touch up; exec tail -f log", probe=UP))
+        wait_for("the host's report", lambda: "web" in str(node.ask("GET", "/v1/hosts").json()))
+
+        def wait_printed(*lines: str) -> None:
+            wait_for(f"{lines}", lambda: tuple(line.split()[-1] for line in said.read_text().splitlines()) == lines)
+
+        with said.open("w") as out, subprocess.Popen([BIN / "autonomy", "logs", "web", "-f", "-n", "2", "--timeout", "1s"], stdout=out,
+                                                     env=cli_env(cluster)) as follower:
+            try:
+                wait_printed("4", "5")
+                node.kill()
+                with log.open("a") as more:
+                    more.write("5\n5\n6\n")
+                node.start()
+                wait_printed("4", "5", "5", "5", "6")
+            finally:
+                follower.terminate()
 
 
 if __name__ == "__main__":

@@ -13,11 +13,14 @@
 
 #define PAUSE_MIN_MS 100u
 #define PAUSE_MAX_MS 1000u
+#define FOLLOW_MS    2000u
 
 struct logs {
     const char *artifact;
     json_t *hosts; /* each one's newest row, by its name */
     json_int_t unasked;
+    uint64_t lines; /* that each host is asked for */
+    bool has_asked;
 };
 
 static void add_host(struct logs *self, const char *host_id)
@@ -91,7 +94,7 @@ static enum cli_exit collect_answers(struct cli *cli, struct logs *self)
     hex_encode(raw, sizeof raw, id);
     const char *path =
         arena_printf(&cli->arena, "/v1/artifacts/%s/logs?question=%s&lines=%u&previous=%s", self->artifact,
-                     id, (unsigned)cli_number(cli, "lines"), cli_on(cli, "previous") ? "true" : "false");
+                     id, (unsigned)self->lines, cli_on(cli, "previous") ? "true" : "false");
     const uint64_t end_ms = clock_monotonic_ms() + cli_duration_ms(cli, "timeout");
     for (uint64_t pause_ms = PAUSE_MIN_MS;; pause_ms += PAUSE_MIN_MS) {
         const bool is_last = clock_monotonic_ms() >= end_ms;
@@ -164,6 +167,88 @@ static enum cli_exit explain_gaps(struct cli *cli, const struct logs *self)
     return exit;
 }
 
+/* --- following --- */
+
+/** A host answers with its last lines, which have their times. @return what comes after the lines that both texts have; NULL: none do */
+static const char *skip_known_lines(const char *before, const char *now)
+{
+    for (const char *line = before; line != NULL; line = strchr(line, '\n'), line += line != NULL) {
+        const size_t length = strlen(line);
+        if (strncmp(now, line, length) == 0)
+            return now + length + (now[length] == '\n');
+    }
+    return NULL;
+}
+
+/** @param before  the host's last row that had lines; NULL: there was none */
+static void print_new_lines(struct cli *cli, const json_t *before, const json_t *row)
+{
+    char *all = arena_printf(&cli->arena, "%s", member_text(cli, row, "output"));
+    const char *host_id = member_text(cli, row, "host_id"),
+               *lines = log_take_lines(all, before ? LOG_LINES_MAX : cli_number(cli, "lines"));
+    const char *rest = before != NULL ? skip_known_lines(member_text(cli, before, "output"), lines) : lines;
+    if (rest == NULL)
+        fprintf(cli->err,
+                "%s has a new worker, or prints too fast to follow; worker/log there has all lines.\n",
+                printable(cli, host_id));
+    lines = rest != NULL ? rest : lines;
+    if (*lines == '\0')
+        return;
+    json_t *news = json_pack("{s:s, s:s, s:s}", "host_id", host_id, "version",
+                             member_text(cli, row, "version"), "output", lines);
+    if (cli->json && json_dumpf(news, cli->out, JSON_COMPACT) == 0)
+        fputc('\n', cli->out);
+    else
+        print_lines(cli, news);
+    json_decref(news);
+}
+
+/** Says a gap once, when it begins. @param answered  each host's last row with lines */
+static enum cli_exit follow_once(struct cli *cli, struct logs *self, json_t *answered)
+{
+    json_t *before = self->hosts, *row;
+    const char *host_id;
+    bool has_new_gap = !self->has_asked;
+    self->has_asked = true;
+    self->hosts = json_object();
+    json_object_foreach(before, host_id, row) add_host(self, host_id);
+    enum cli_exit exit = collect_answers(cli, self);
+    json_object_foreach(self->hosts, host_id, row)
+    {
+        if (!member_is(cli, row, "state", "answered")) {
+            has_new_gap |=
+                !member_is(cli, json_object_get(before, host_id), "state", member_text(cli, row, "state"));
+            continue;
+        }
+        print_new_lines(cli, json_object_get(answered, host_id), row);
+        json_object_set(answered, host_id, row);
+    }
+    if (exit == CLI_DONE && has_new_gap && explain_gaps(cli, self) == CLI_FAILED)
+        exit = CLI_FAILED;
+    json_decref(before);
+    return fflush(cli->out) == 0 ? exit : CLI_FAILED;
+}
+
+/** Until Ctrl-C. It outlasts nodes that don't answer. */
+static enum cli_exit follow_logs(struct cli *cli, struct logs *self)
+{
+    if (cli_client(cli) == NULL) /* it must not be made in the memory of one round */
+        return CLI_USAGE;
+    json_t *answered = json_object();
+    const struct arena outer = cli->arena;
+    enum cli_exit exit;
+    do {
+        arena_init(&cli->arena, CLI_MEMORY_MAX);
+        exit = follow_once(cli, self, answered);
+        arena_done(&cli->arena);
+        if (exit == CLI_DONE || exit == CLI_UNREACHABLE)
+            clock_sleep(FOLLOW_MS);
+    } while (exit == CLI_DONE || exit == CLI_UNREACHABLE);
+    cli->arena = outer;
+    json_decref(answered);
+    return exit;
+}
+
 static enum cli_exit run_logs(struct cli *cli)
 {
     if (!name_valid(cli->positional[0]))
@@ -173,8 +258,15 @@ static enum cli_exit run_logs(struct cli *cli)
     if (cli_number(cli, "lines") == 0 || cli_number(cli, "lines") > LOG_LINES_MAX)
         return cli_fail(cli, CLI_USAGE, "--lines takes 1 to %u; the rest is in worker/log on the host",
                         LOG_LINES_MAX);
-    struct logs self = {.artifact = cli->positional[0], .hosts = json_object()};
+    if (cli_on(cli, "follow") && cli_on(cli, "previous"))
+        return cli_fail(cli, CLI_USAGE,
+                        "the previous worker has stopped, so give either --follow or --previous");
+    struct logs self = {.artifact = cli->positional[0],
+                        .hosts = json_object(),
+                        .lines = cli_on(cli, "follow") ? LOG_LINES_MAX : cli_number(cli, "lines")};
     enum cli_exit exit = choose_hosts(cli, &self);
+    if (exit == CLI_DONE && cli_on(cli, "follow"))
+        exit = follow_logs(cli, &self);
     if (exit == CLI_DONE)
         exit = collect_answers(cli, &self);
     if (exit == CLI_DONE) {
@@ -202,6 +294,11 @@ static const struct flag with_logs[] = {
      .value = "N",
      .fallback = "20",
      .help = "for each host, up to 200 or 16 KiB"},
+    {.name = "follow",
+     .type = FLAG_SWITCH,
+     .letter = 'f',
+     .help = "ask again every two seconds, and print the new lines, until Ctrl-C; as JSON, one object on "
+             "each line"},
     {.name = "previous",
      .type = FLAG_SWITCH,
      .help = "the worker that the last release, rollback or restart stopped"},

@@ -209,7 +209,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [RELEASE_DRAFT]         = {"draft", RANK_NONE, false, "is a draft", "{why}"},
     [RELEASE_SCHEDULED]     = {"scheduled", RANK_NONE, false, "starts at {time}", "{why}"},
     [RELEASE_UNDER_WAY]     = {"under_way", RANK_NONE, false, "is on its way: {hosts} {runs|run} it", "{why}"},
-    [RELEASE_COMPLETED]     = {"completed", RANK_NONE, false, "is on {hosts}", "{why}"},
+    [RELEASE_COMPLETED]     = {"completed", RANK_NONE, false, "{spread}", "{why}"},
     [RELEASE_CANCELLED]     = {"cancelled", RANK_NONE, false, "was cancelled", "{why}"},
     [RELEASE_KEPT]          = {"kept", RANK_NONE, false, "was rolled back {by}; {hosts} {keeps|keep} it, as asked", "{why}"},
     [RELEASE_REVERTED]      = {"rolled_back", RANK_NONE, false, "was rolled back {by}; {hosts} went back to {version}", "{why}"},
@@ -241,6 +241,9 @@ static const char *word_of(const struct finding *self, const char *name, struct 
             return texts[i].value == NULL ? "" : texts[i].value;
     if (strcmp(name, "hosts") == 0)
         return words_count(self->count, "host", arena);
+    if (strcmp(name, "spread") == 0)
+        return self->count == 0 ? "is completed, and no host runs it now"
+                                : arena_printf(arena, "is on %s", words_count(self->count, "host", arena));
     if (strcmp(name, "of") == 0)
         return words_of(self->count, self->total, "host", arena);
     CHECK(strcmp(name, "count") == 0, "a sentence has the word {%s}", name);

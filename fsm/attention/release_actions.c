@@ -126,7 +126,7 @@ void release_add_way_on(struct view *view, const struct plan *plan, struct arena
     } ways[] = {{"resume", "continue, once the cause is fixed: autonomy rollout resume", ""},
                 {"approve", "continue: autonomy rollout approve", NULL},
                 {"acknowledge", PASS_PURPOSE ": autonomy rollout monitor acknowledge", ""},
-                {"retry", "try again, once the cause is fixed: autonomy rollout recover", "retry"}};
+                {"retry", "try again, once the cause is fixed: autonomy rollout retry", ""}};
     const char *actions[RELEASE_ACTIONS_MAX];
     if (finding->remedy_count > 0 || condition_rule(finding->condition)->rank != RANK_WAITS)
         return;

@@ -270,7 +270,7 @@ static void add_ways_past_failures(struct view *view, const struct plan *plan, s
                                    struct finding *found)
 {
     const char *recover = arena_printf(arena, "recover %s", plan->plan_id);
-    add_remedy(found, "try again, once the cause is fixed", recover, " retry", arena);
+    add_remedy(found, "try again, once the cause is fixed", "retry ", plan->plan_id, arena);
     add_undo(view, found, "take it back", plan, arena);
     const uint64_t available = plan_is_guarded(plan) ? plan->stages[plan->stage_count - 1].counts.queued
                                                      : plan_sum(plan, NODE_PENDING);
@@ -371,7 +371,7 @@ void stall_explain_release(struct view *view, const struct plan *plan, struct at
     if (found->remedy_count == 0 && !plan_stages_flags(plan) &&
         guard_find_blocker(plan) == BLOCKER_FAILED_HOSTS)
         add_ways_past_failures(view, plan, arena, found);
-    const char *retry = arena_printf(arena, "recover %s retry", plan->plan_id);
+    const char *retry = arena_printf(arena, "retry %s", plan->plan_id);
     if (found->remedy_count == 0 && !plan_stages_flags(plan) && !plan->budget.despite_window &&
         guard_find_blocker(plan) == BLOCKER_HOSTS_UNAVAILABLE &&
         release_defers_sick_host(view, plan, time, arena))

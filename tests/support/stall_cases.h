@@ -108,7 +108,7 @@ static void release_names_the_partner_that_it_waits_for(void **state)
     fleet_prove(&fleet);
     assert_plan("waits: web 2 is stuck in stage all, on 0 hosts so far | h1 is silent, and h0 waits for it "
                 "(one_per: pair).");
-    assert_non_null(strstr(page_at(self, "remedies.0"), "recover p retry --despite one_per"));
+    assert_non_null(strstr(page_at(self, "remedies.0"), "retry p --despite one_per"));
     act(self, "p", "rollout.recover", RETRY ", \"despite_one_per\": true");
     fleet_settle(&fleet);
     assert_int_equal(fleet_on(&fleet, "2"), 1);

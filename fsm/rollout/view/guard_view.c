@@ -18,7 +18,7 @@
 
 static const struct field guard_fields[] = {
     SHAPE_COUNT("prove_seconds"),
-    SHAPE_COUNT("hosts", .help = "in its scope"),
+    SHAPE_COUNT("hosts", .help = "in its scope, or outside it with the version"),
     SHAPE_COUNT("running", .help = "hosts that run the version"),
     SHAPE_TEXT("canary", OR_NULL),
     SHAPE_TEXT("chosen_canary", .help = "HOST or LABEL=VALUE", OR_LEFT_OUT),
@@ -127,13 +127,12 @@ static json_t *quotas_json(const struct plan *plan)
 json_t *guard_json(struct reader reader, const struct plan *plan, uint64_t now_ms, struct arena *arena)
 {
     const struct plan_guard *guard = &plan->guard;
-    json_t *json =
-        json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b, s:o}", "prove_seconds",
-                  (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)guard_count_scope(plan),
-                  "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
-                  say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena), "waits",
-                  say_wait(reader, plan, (struct wall_time){now_ms}, arena), "harm", guard->harm,
-                  "has_started", guard->has_started, "quotas", quotas_json(plan));
+    json_t *json = json_pack("{s:I, s:I, s:I, s:s?, s:s?, s:s, s:s?, s:s?, s:b, s:o}", "prove_seconds",
+                             (json_int_t)guard->spec.prove_seconds, "hosts", (json_int_t)count_hosts(plan),
+                             "running", (json_int_t)plan_exposed(plan), "canary", guard->canary, "progress",
+                             say_progress(reader, plan, arena), "requests", say_requests(reader, plan, arena),
+                             "waits", say_wait(reader, plan, (struct wall_time){now_ms}, arena), "harm",
+                             guard->harm, "has_started", guard->has_started, "quotas", quotas_json(plan));
     if (guard->spec.canary != NULL)
         json_object_set_new(json, "chosen_canary", json_string(guard->spec.canary));
     if (guard->is_cause_uncertain)

@@ -225,7 +225,7 @@ def test_skipping_every_host_says_that_none_runs_the_version() -> None:
         run(cluster, create(host, "1", "all:100%:soak=1h", check=["/bin/sh", "-c", "echo no db; exit 1"]) + " --publish")
         run(cluster, "wait settled")
         assert "last lines: no db" in run(cluster, "rollout plan describe p1").stdout
-        assert "is on 0 hosts" in run(cluster, "rollout recover p1 skip_failed --reason stuck --wait").stdout
+        assert "no host runs it now" in run(cluster, "rollout recover p1 skip_failed --reason stuck --wait").stdout
 
 
 def test_dead_host_is_waited_for_before_the_cluster_calls_it_silent() -> None:

@@ -376,7 +376,7 @@ def test_fix_outlasts_the_outage_in_which_it_was_released():
     with open_site(hosts=2) as site:
         site.crash(0, 1)
         site.set("nostart-1")
-        assert "recover app-2 retry" in site.release("2", code=11)
+        assert "rollout retry app-2" in site.release("2", code=11)
         site.clear("crash-web-0", "crash-web-1")
         site.wait_serving("22")
         wait_for("the release to complete", lambda: describe(site.cluster, "app-2")["phase"] == "completed")

@@ -40,6 +40,8 @@ static const char *state_text(struct cli *cli, const json_t *artifact)
         return "waiting";
     if (cli->for_people && strcmp(state, "unwell") == 0)
         return "unhealthy";
+    if (cli->for_people && strcmp(state, "own") == 0)
+        return "not released";
     return strcmp(state, "by_hand") == 0 ? "by hand" : state;
 }
 

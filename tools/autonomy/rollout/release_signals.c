@@ -73,7 +73,8 @@ void release_print_signals(struct cli *cli, const json_t *signals)
     const json_t *signal;
     size_t i;
     if (json_array_size(signals) > 0)
-        fputs("Signals (all but errors need level 5, and an old version that has them too):\n", cli->out);
+        fputs("Signals (all but errors are compared with the old version, which must have them too):\n",
+              cli->out);
     json_array_foreach(signals, i, signal)
     {
         const char *needs = member_text(cli, signal, "needs"),

@@ -625,16 +625,28 @@ static const struct command rollout_recover_row = {
 static enum cli_exit run_retry(struct cli *cli)
 {
     wait_add(cli, WAIT_ROLLOUT, cli_value(cli, "plan-id"));
-    return send_body(cli, "POST", plan_path(cli, "/recover"),
-                     json_pack("{s:s, s:s}", "strategy", "retry", "reason", cli_value(cli, "reason")));
+    json_t *body = json_pack("{s:s, s:s}", "strategy", "retry", "reason", cli_value(cli, "reason"));
+    put_despite(cli, body);
+    return send_body(cli, "POST", plan_path(cli, "/recover"), body);
 }
+
+static const struct flag with_retry[] = {
+    PLAN_ROW,
+    REASON_ROW(true),
+    {.name = "despite",
+     .type = FLAG_CHOICE,
+     .value = "MARK",
+     .choices = "down|one_per|window",
+     .help = "down: continue past hosts that are down; one_per: without that rule; window: also switch sick "
+             "hosts outside their window"},
+    {0}};
 
 static const struct command rollout_retry_row = {
     .path = "rollout retry",
     .summary = "Try again on the hosts where a release failed",
     .run = run_retry,
     .say = plan_say_change,
-    .sets = {with_plan_only, with_reason_must, with_wait, with_server_write, with_output_text},
+    .sets = {with_retry, with_wait, with_server_write, with_output_text},
     .needs_operator = true,
     .detail = "Reaches hosts that left the version or gave up on it, even after the release has completed.",
     .example = "autonomy rollout retry checkout-2.4.1 --reason \"the mirror is back\"",

@@ -91,6 +91,11 @@ static bool advises(const char *command)
     return strstr(person.advice, text_of("recover h%u %s", (uint32_t)fleet.shipped, command)) != NULL;
 }
 
+static bool advises_retry(const char *more)
+{
+    return strstr(person.advice, text_of("rollout retry h%u %s", (uint32_t)fleet.shipped, more)) != NULL;
+}
+
 static bool is_any_host_switching(void)
 {
     EACH_HOST (host)
@@ -148,11 +153,11 @@ static void follow_status(void)
     }
     const char *way = advises("rollback --pace staged --despite down")
                           ? "'rollback', 'pace': 'staged', 'despite_down': true"
-                      : advises("retry --despite down")              ? "'retry', 'despite_down': true"
-                      : advises("retry --despite one_per")           ? "'retry', 'despite_one_per': true"
-                      : advises("skip_failed")                       ? "'skip_failed'"
-                      : advises("retry") && !is_any_host_switching() ? "'retry'"
-                                                                     : NULL;
+                      : advises_retry("--despite down")    ? "'retry', 'despite_down': true"
+                      : advises_retry("--despite one_per") ? "'retry', 'despite_one_per': true"
+                      : advises("skip_failed")             ? "'skip_failed'"
+                      : advises_retry("--reason") && !is_any_host_switching() ? "'retry'"
+                                                                              : NULL;
     if (way != NULL)
         (void)run_command(text_of("/v1/rollouts/h%u/recover", number),
                           text_of("{'reason': 'r', 'strategy': %s}", way));

@@ -52,7 +52,7 @@ static void release_goes_its_way(void **state)
     assert_plan("waits: web 2 is halted on 8 hosts | oncall@example.com: because.");
     publish(self, "q", "3", "2", OPEN);
     fleet_prove(&fleet);
-    assert_plan("null: web 2 is on 0 hosts | oncall@example.com: new cart.");
+    assert_plan("null: web 2 is completed, and no host runs it now | oncall@example.com: new cart.");
 }
 
 static void version_that_does_not_start_waits_until_someone_decides(void **state)

@@ -159,7 +159,7 @@ def test_limits_outlast_a_change_of_the_agent() -> None:
         assert status(guest, "eats")["worker"]["pid"] == worker and guest.run(f"cat {group}/memory.max") == str(64 << 20)
         assert int(guest.run(f"cat {group}/memory.current")) >> 20 >= 40
         guest.run("systemctl restart edged")
-        wait_sampled(guest, 40)
+        assert group_of(guest, "eats") == group
 
 
 if __name__ == "__main__":

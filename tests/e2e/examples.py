@@ -32,6 +32,7 @@ def tutorial_script():
 
 def check_tutorial(run):
     """`run` is the finished shell that ran tutorial_script()."""
-    assert run.returncode == 0 and "exit code 8\n" in run.stdout and "hello 1 runs on 3 of 3 hosts" in run.stdout, run
-    assert "hello 2 was rolled back automatically" in run.stderr and "DATABASE_URL is not set" in run.stderr, run.stderr
+    assert run.returncode == 0 and run.stdout.count("exit code 8\n") == 2 and "hello 1 for env=prod runs on 2 of 2 hosts" in run.stdout, run
+    assert "hello 2 for env=prod was rolled back automatically" in run.stderr and "DATABASE_URL is not set" in run.stderr, run.stderr
+    assert "the database refused the password" in run.stderr and "opensesame" not in run.stdout + run.stderr, run
     assert len(re.findall(r"^a\d +failed +canary ", run.stdout, re.M)) == 1 and re.search(r"^hello +1 +3 ", run.stdout, re.M), run.stdout

@@ -77,7 +77,7 @@ def test_the_tutorial_runs_as_printed():
     with tempfile.TemporaryDirectory(prefix="autonomy-tutorial-") as name:
         tools = pathlib.Path(name, "tools")
         tools.mkdir()
-        for tool, more in ("up", f"--base-port {free_base_port()} {UP_BUILD}" + " --secure" * SECURE), ("down", ""):
+        for tool, more in ("up", f"--base-port {free_base_port()} {UP_BUILD}"), ("down", ""):
             (tools / tool).write_text(f'#!/bin/sh\nexec {ROOT}/tools/{tool} "$@" {more}\n')
             (tools / tool).chmod(0o755)
         env = dict(os.environ, HOME=name)

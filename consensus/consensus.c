@@ -77,10 +77,10 @@ void consensus_inject(struct consensus *self, struct consensus_fault fault)
     consensus_tick(self); /* a freeze has swallowed the timer */
 }
 
-void consensus_send(struct consensus *self, uint64_t to, struct message *message)
+bool consensus_send(struct consensus *self, uint64_t to, struct message *message)
 {
     if (self->fault.is_cut)
-        return;
+        return false;
     message->from = self->identity.node_id;
     message->wall_ms = consensus_own_wall_ms(self);
     bytes_clear(&self->frame);
@@ -88,8 +88,7 @@ void consensus_send(struct consensus *self, uint64_t to, struct message *message
     CHECK(!self->frame.overflow, "a %s message of more than %u bytes", message_kind_name(message->kind),
           FRAME_BYTES_MAX);
     pulse_count_bytes(self, to, self->frame.length);
-    enum error_code code = wire_send(self->wire, to, bytes_span(&self->frame));
-    (void)code; /* not connected, or its queue is full: Raft sends again */
+    return wire_send(self->wire, to, bytes_span(&self->frame)) == ERROR_OK;
 }
 
 /* --- inputs
@@ -146,6 +145,18 @@ static bool goes_first(const struct consensus *self, const struct message *messa
            message->vote.last_index == last && message->vote.last_term == log_term_of(self->log, last);
 }
 
+static bool is_about_call(const struct message *message)
+{
+    return message->kind == MESSAGE_CALL || message->kind == MESSAGE_CALL_CHECK ||
+           message->kind == MESSAGE_CALL_ANSWER;
+}
+
+/* Pulses and calls don't show that their sender follows this node, or leads it. */
+static bool counts_as_contact(const struct message *message)
+{
+    return message->kind != MESSAGE_PULSE && !is_about_call(message);
+}
+
 static void on_frame(void *context, uint64_t from, const char *address, struct span payload)
 {
     struct consensus *self = context;
@@ -158,7 +169,7 @@ static void on_frame(void *context, uint64_t from, const char *address, struct s
     CHECK(!self->driving, "a frame came inside a callback");
     arena_clear(&self->arena);
     if (message_decode(payload, &self->arena, &message, NULL) != ERROR_OK ||
-        (message.kind != MESSAGE_PULSE && !contact_heard(&self->contact, from, address, now_ms)))
+        (counts_as_contact(&message) && !contact_heard(&self->contact, from, address, now_ms)))
         return;
     pulse_count_bytes(self, from, payload.bytes);
     message.from = from;
@@ -202,7 +213,10 @@ static void on_frame(void *context, uint64_t from, const char *address, struct s
         engine_receive(self->engine, &message, address, self->disk_full);
         break;
     default:
-        engine_receive(self->engine, &message, address, self->disk_full);
+        if (is_about_call(&message))
+            calls_hear(self, &message);
+        else
+            engine_receive(self->engine, &message, address, self->disk_full);
     }
     consensus_drive(self);
 }
@@ -298,6 +312,7 @@ static char *copy_or_null(const char *text)
 
 static void free_all(struct consensus *self)
 {
+    calls_done(&self->calls);
     bytes_done(&self->frame);
     bytes_done(&self->copied);
     arena_done(&self->arena);
@@ -343,6 +358,7 @@ enum error_code consensus_open(const struct consensus_options *options, struct c
     bytes_init(&self->copied, 0);
     arena_init(&self->arena, FRAME_ARENA_BYTES_MAX);
     proposals_init(&self->proposals, rule_on(self, RULE_ONE_CHANGE));
+    calls_init(&self->calls, options->seed);
     confirm_init(&self->confirm, !rule_on(self, RULE_NEW_CONFIRMATION));
     enum error_code code = open_log(self, error);
     if (code == ERROR_OK) {

@@ -8,7 +8,9 @@
 #pragma once
 
 #include "base/arena.h"
+#include "base/link.h"
 #include "base/process/worker.h"
+#include "consensus/call.h"
 #include "consensus/confirm.h"
 #include "consensus/consensus.h"
 #include "consensus/contact.h"
@@ -62,6 +64,15 @@ struct handover {
     uint64_t successor, term; /* of our leadership */
     uint64_t deadline_ms;
     transfer_done_fn *done;
+    void *context;
+};
+
+/* call.c */
+struct calls {
+    struct link made, served; /* unanswered, the oldest first */
+    uint64_t number;          /* of the last one made */
+    uint64_t check_ms;        /* none that was made is due for a check before */
+    consensus_serve_fn *serve;
     void *context;
 };
 
@@ -204,6 +215,7 @@ struct consensus {
     struct bytes frame; /* being written */
     struct proposals proposals;
     struct confirm confirm;
+    struct calls calls;
     struct contact contact;
     struct pulse pulse; /* this node's own */
     bool tells_crowded, tells_health;
@@ -259,6 +271,14 @@ bool placement_yields(const struct consensus *self);
 /** Hands over if another voter has been the better leader for long enough. */
 void placement_review(struct consensus *self);
 
+/* call.c */
+/** @param seed  random, and another at each start */
+void calls_init(struct calls *self, uint64_t seed);
+void calls_done(struct calls *self);
+void calls_hear(struct consensus *self, const struct message *message);
+/** Asks after calls that take long, and ends those whose connection is gone. */
+void calls_check(struct consensus *self);
+
 /* clock.c */
 uint64_t consensus_now(const struct consensus *self);
 /** The machine's wall clock, without its jumps. */
@@ -277,7 +297,8 @@ bool consensus_ready(const struct consensus *self); /* leads, and its own comman
 bool consensus_takes_commands(const struct consensus *self);
 /** Was told by its leader to take over, and is being elected. */
 bool consensus_takes_over(const struct consensus *self);
-void consensus_send(struct consensus *self, uint64_t to, struct message *message);
+/** @return false: it hasn't left, since there is no connection or its queue is full. Raft sends again */
+bool consensus_send(struct consensus *self, uint64_t to, struct message *message);
 /** Is this id on record as removed? @param context  the consensus */
 bool consensus_is_removed(void *context, uint64_t node_id);
 /** Says why this node refuses, naming the leader. @return ERROR_NOT_LEADER */

@@ -340,6 +340,7 @@ void consensus_drive(struct consensus *self)
     if (!self->failed) {
         proposals_expire(&self->proposals, consensus_now(self));
         confirm_expire(&self->confirm, consensus_now(self));
+        calls_check(self);
         look_at_space(self);
     }
     do {
@@ -396,6 +397,7 @@ static uint64_t next_deadline(const struct consensus *self)
     at_ms = amount_min(at_ms, self->confirm.deadline_ms);
     at_ms = amount_min(at_ms, self->contact.hasten_ms);
     at_ms = amount_min(at_ms, self->pulse_ms);
+    at_ms = amount_min(at_ms, self->calls.check_ms);
     at_ms = amount_min(at_ms, snapshot_deadline_ms(self));
     at_ms = amount_min(at_ms, confirm_again_ms(&self->confirm, self->options.heartbeat_ms));
     if (self->handover.phase == HANDOVER_CATCH_UP || self->handover.phase == HANDOVER_AWAIT)

@@ -96,6 +96,8 @@ void engine_receive(struct engine *self, const struct message *message, const ch
 /** On a leader: tells the commit index to followers that have the entries and don't know yet that they are
  * committed. libraft would do so with the next entries or heartbeat. */
 void engine_announce(struct engine *self);
+/** On a leader: bytes that aren't Raft's have gone to this follower. Heartbeats go between them, as between entries. */
+void engine_note_other_bytes(struct engine *self, uint64_t to, size_t bytes);
 /** Whether this node's disk is full: told to the leader with each answer to an append. */
 void engine_space(struct engine *self, bool full);
 /** What an answer to an append says of its sender's disk. */

@@ -125,8 +125,15 @@ static void send_append(struct engine_stream *stream, uint64_t prev_index, struc
     engine_send_message(self, stream->to, &message);
 }
 
-/* A follower answers entries after its sync, but a heartbeat at once. So heartbeats go between the frames of a burst.
- * @return how many of the entries fitted into the frame: at least one */
+/* A follower answers entries after its sync, but a heartbeat at once. So heartbeats go between the frames of a burst. */
+static void count_burst(struct engine_stream *stream, uint64_t bytes)
+{
+    stream->bytes_since_heartbeat += bytes;
+    if (stream->bytes_since_heartbeat >= FRAME_BYTES)
+        send_append(stream, stream->sent_index, NULL, 0);
+}
+
+/* @return how many of the entries fitted into the frame: at least one */
 static uint32_t send_frame(struct engine_stream *stream, struct entry *entries, uint32_t count)
 {
     uint64_t bytes = 0;
@@ -137,9 +144,7 @@ static uint32_t send_frame(struct engine_stream *stream, struct entry *entries, 
     send_append(stream, stream->sent_index, entries, taken);
     stream->sent_index += taken;
     add_flight(stream, bytes);
-    stream->bytes_since_heartbeat += bytes;
-    if (stream->bytes_since_heartbeat >= FRAME_BYTES)
-        send_append(stream, stream->sent_index, NULL, 0);
+    count_burst(stream, bytes);
     return taken;
 }
 
@@ -260,6 +265,14 @@ void engine_announce(struct engine *self)
         if (count_unannounced(stream) > 0 && log_term_of(self->options.log, match) > 0)
             send_append(stream, match, NULL, 0);
     }
+}
+
+void engine_note_other_bytes(struct engine *self, uint64_t to, size_t bytes)
+{
+    struct engine_stream *stream = find_stream(self, to);
+
+    if (stream != NULL && !stream->is_probing && log_continues_from(self->options.log, stream->sent_index))
+        count_burst(stream, bytes);
 }
 
 /* --- what the follower says --- */

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/levels.h"
 #include "base/schema/schema.h"
+#include "consensus/call.h"
 
 /* Fuzzed by: message */
 
@@ -20,6 +21,7 @@ struct record {
     uint64_t candidate, round, applied_index, unreached, fetched_percent, time_ms;
     bool disrupt_leader, pre_vote, granted;
     struct pulse pulse;
+    struct message_call call;
     const char *zone, *settings;
 };
 
@@ -135,6 +137,17 @@ static const struct field pulse_fields[] = {
     ROW_AS(record, pulse.health.unreached, "unreached", FIELD_U64, .max = UINT32_MAX, .level = LEVEL_7),
     ROW_AS(record, pulse.unreached_index, "unreached_index", FIELD_U64, .level = LEVEL_7)};
 
+#define CALL_HEAD                                                                                            \
+    HEAD(0), ROW_AS(record, call.number, "number", FIELD_U64, .required = true, .max = UINT64_MAX)
+#define CALL_DATA ROW_AS(record, call.data, "data", FIELD_BLOB, .max = CALL_BYTES_MAX, .borrow = true)
+
+static const struct field call_fields[] = {CALL_HEAD, NUMBER_16(call.subject), CALL_DATA};
+static const struct field call_check_fields[] = {CALL_HEAD};
+static const struct field call_answer_fields[] = {
+    CALL_HEAD,
+    ROW_AS(record, call.offset, "offset", FIELD_U64, .required = true, .max = CALL_ANSWER_BYTES_MAX),
+    YES_NO(call.is_last), CALL_DATA};
+
 static const struct schema schemas[MESSAGE_KIND_COUNT] = {
     [MESSAGE_APPEND] = SCHEMA("append", struct record, append_fields),
     [MESSAGE_APPEND_RESULT] = SCHEMA("append_result", struct record, append_result_fields),
@@ -147,6 +160,9 @@ static const struct schema schemas[MESSAGE_KIND_COUNT] = {
     [MESSAGE_CONDITION] = SCHEMA("condition", struct record, condition_fields),
     [MESSAGE_CLOCK] = SCHEMA("clock", struct record, clock_fields),
     [MESSAGE_PULSE] = SCHEMA("pulse", struct record, pulse_fields),
+    [MESSAGE_CALL] = SCHEMA("call", struct record, call_fields),
+    [MESSAGE_CALL_CHECK] = SCHEMA("call_check", struct record, call_check_fields),
+    [MESSAGE_CALL_ANSWER] = SCHEMA("call_answer", struct record, call_answer_fields),
 };
 
 const char *message_kind_name(enum message_kind kind)
@@ -214,6 +230,11 @@ static void record_fill(const struct message *message, struct record *out)
         out->zone = message->pulse.zone;
         out->settings =
             text_given(message->pulse.health.notes.settings) ? message->pulse.health.notes.settings : NULL;
+        return;
+    case MESSAGE_CALL:
+    case MESSAGE_CALL_CHECK:
+    case MESSAGE_CALL_ANSWER:
+        out->call = message->call;
         return;
     case MESSAGE_KIND_COUNT:
         break;
@@ -340,6 +361,11 @@ static void record_read(const struct record *record, struct message *out)
                          record->zone != NULL ? record->zone : "");
         (void)text_print(out->pulse.health.notes.settings, NOTES_SETTINGS_BYTES, "%s",
                          record->settings != NULL ? record->settings : "");
+        return;
+    case MESSAGE_CALL:
+    case MESSAGE_CALL_CHECK:
+    case MESSAGE_CALL_ANSWER:
+        out->call = record->call;
         return;
     case MESSAGE_KIND_COUNT:
         break;

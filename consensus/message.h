@@ -25,9 +25,12 @@ enum message_kind {
     MESSAGE_SNAPSHOT_NEEDED, /* the leader's log no longer reaches back to you: fetch a checkpoint */
     MESSAGE_CONFIRM,         /* do you still follow me in this term? (read confirmation) */
     MESSAGE_CONFIRM_RESULT,
-    MESSAGE_CONDITION, /* from a member to its leader, for people. Older builds drop it */
-    MESSAGE_CLOCK,     /* from the leader: how far the state's time is. Older builds drop it */
-    MESSAGE_PULSE,     /* between all members, without a term. Older builds drop it */
+    MESSAGE_CONDITION,   /* from a member to its leader, for people. Older builds drop it */
+    MESSAGE_CLOCK,       /* from the leader: how far the state's time is. Older builds drop it */
+    MESSAGE_PULSE,       /* between all members, without a term. Older builds drop it */
+    MESSAGE_CALL,        /* this and the next two: see call.h. They have no term */
+    MESSAGE_CALL_CHECK,  /* do you still have this call? Answered only if it is lost */
+    MESSAGE_CALL_ANSWER, /* one piece of the answer; without data: the call is lost */
     MESSAGE_KIND_COUNT
 };
 
@@ -48,6 +51,14 @@ struct pulse {
     char zone[NAME_BYTES_MAX + 1];
     struct member_health health;
     uint64_t unreached_index; /* of the configuration that the bits in `health` are for */
+};
+
+struct message_call {
+    uint64_t number;
+    uint64_t subject; /* of the call itself */
+    uint64_t offset;  /* of a piece in its answer */
+    bool is_last;     /* likewise */
+    struct span data; /* borrowed from the frame */
 };
 
 struct message {
@@ -92,6 +103,7 @@ struct message {
             uint64_t time_ms;
         } clock;
         struct pulse pulse;
+        struct message_call call;
     };
 };
 

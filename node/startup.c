@@ -52,6 +52,7 @@
 #include "node/requests/mailbox.h"
 #include "node/requests/operation.h"
 #include "node/requests/status.h"
+#include "node/requests/wired.h"
 #include "node/scrub/repairs.h"
 #include "node/scrub/scrub.h"
 #include "node/second_opinion.h"
@@ -623,6 +624,7 @@ static enum error_code work_start(struct node *self, struct error *error)
     self->service.touched = hosts_touched;
     self->service.hear_context = self->hosts;
     operations_start(self);
+    consensus_serve_calls(self->service.consensus, wired_serve, &self->service);
     return ERROR_OK;
 }
 

@@ -9,13 +9,15 @@
 #include "node/client/client.h"
 #include "node/requests/outcome.h"
 #include "node/requests/status.h"
+#include "node/requests/wired.h"
 
 /* Fuzzed by: http */
 
 struct trip { /* one request to the leader */
     struct link link;
     struct forwards *forwards;
-    struct client_call *call;
+    struct consensus_call *wired;        /* by the wire, or ... */
+    struct client_call *call;            /* ... by HTTP */
     uint32_t count, holds;               /* who is still waiting for it; one more while they are told */
     struct forward *riders[SEVERAL_MAX]; /* NULL: cancelled, or told */
 };
@@ -57,6 +59,7 @@ static void trip_drop(struct trip *self)
 {
     if (--self->holds > 0)
         return;
+    wired_cancel(self->forwards->service, self->wired);
     client_cancel(self->call);
     trip_free(&self->link);
 }
@@ -97,7 +100,7 @@ static void trip_fail(struct trip *self, enum error_code code, const char *why)
 }
 
 /** Tells each rider its outcome, up to the first that can't be read. */
-static enum error_code trip_read(struct trip *self, struct span body, struct error *error)
+static enum error_code trip_read(struct trip *self, struct span body, bool is_several, struct error *error)
 {
     struct arena arena;
     enum error_code code = ERROR_OK;
@@ -105,7 +108,7 @@ static enum error_code trip_read(struct trip *self, struct span body, struct err
     for (uint32_t i = 0; i < self->count && code == ERROR_OK; i++) {
         struct span packed = body;
         struct outcome outcome;
-        if (self->count > 1 && !several_next(&body, &packed))
+        if (is_several && !several_next(&body, &packed))
             code = error_set(error, ERROR_CORRUPT, "it ends after %u of %u outcomes", i, self->count);
         else if ((code = outcome_decode(packed, &arena, &outcome, error)) == ERROR_OK)
             trip_tell(self, i, &outcome);
@@ -135,8 +138,23 @@ static void on_answer(void *context, const struct client_answer *answer)
         trip_fail(self, answer->sent ? ERROR_UNKNOWN : ERROR_UNAVAILABLE, answer->message);
     } else if (was_turned_away(answer)) {
         trip_fail(self, ERROR_UNAVAILABLE, "the leader is busy or stopping");
-    } else if (trip_read(self, answer->body, &error) != ERROR_OK) {
+    } else if (trip_read(self, answer->body, self->count > 1, &error) != ERROR_OK) {
         error_prefix(&error, "the leader's answer (status %u) can't be read", answer->status);
+        trip_fail(self, ERROR_UNKNOWN, error.message);
+    }
+    trip_drop(self);
+}
+
+static void on_wired_answer(void *context, struct span answer)
+{
+    struct trip *self = context;
+    struct error error = {0};
+    self->wired = NULL;
+    self->holds++;
+    if (answer.bytes == 0) {
+        trip_fail(self, ERROR_UNKNOWN, WIRED_LOST);
+    } else if (trip_read(self, answer, true, &error) != ERROR_OK) {
+        error_prefix(&error, "the leader's answer can't be read");
         trip_fail(self, ERROR_UNKNOWN, error.message);
     }
     trip_drop(self);
@@ -165,37 +183,47 @@ static uint64_t trip_board(struct trip *self, struct bytes *body)
     return deadline_ms;
 }
 
-static void trip_begin(struct forwards *self)
+static void trip_send_by_http(struct trip *trip, struct span commands, uint64_t deadline_ms)
 {
-    struct service *service = self->service;
-    struct trip *trip = memory_new(sizeof *trip);
+    struct service *service = trip->forwards->service;
+    const uint64_t now_ms = clock_now_ms(&service->clock);
     struct error error = {0};
-    struct bytes body;
-    *trip = (struct trip){.forwards = self, .holds = 1};
-    link_append(&self->trips, &trip->link);
-    bytes_init(&body, 0);
-    const uint64_t deadline_ms = trip_board(trip, &body), now_ms = clock_now_ms(&service->clock);
-    CHECK(trip->count > 0, "a request to the leader without a change");
-    const struct client_request request = {
-        .base = member_url(service, service->now.taker_id),
-        .path = trip->count > 1 ? "/v1/internal/changes" : "/v1/internal/change",
-        .body = trip->count > 1 ? bytes_span(&body) : trip->riders[0]->command,
-        .forwarded = true,
-        .headers = {"Content-Type: application/octet-stream"},
-        .timeout_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 1,
-        .answer_bytes_max = INTERNAL_BODY_MAX,
-        .done = on_answer,
-        .context = trip};
+    const struct client_request request = {.base = member_url(service, service->now.taker_id),
+                                           .path = trip->count > 1 ? "/v1/internal/changes"
+                                                                   : "/v1/internal/change",
+                                           .body = trip->count > 1 ? commands : trip->riders[0]->command,
+                                           .forwarded = true,
+                                           .headers = {"Content-Type: application/octet-stream"},
+                                           .timeout_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 1,
+                                           .answer_bytes_max = INTERNAL_BODY_MAX,
+                                           .done = on_answer,
+                                           .context = trip};
     const enum error_code code = client_send(service->client, &request, &trip->call, &error);
     if (code != ERROR_OK)
         trip_fail(trip, code == ERROR_BUSY ? code : ERROR_UNAVAILABLE,
                   request.base[0] ? error.message : leader_missing(service));
+}
+
+static void trip_begin(struct forwards *self)
+{
+    struct service *service = self->service;
+    struct trip *trip = memory_new(sizeof *trip);
+    struct bytes body;
+    *trip = (struct trip){.forwards = self, .holds = 1};
+    link_append(&self->trips, &trip->link);
+    bytes_init(&body, 0);
+    const uint64_t deadline_ms = trip_board(trip, &body);
+    CHECK(trip->count > 0, "a request to the leader without a change");
+    trip->wired =
+        wired_call(service, service->now.taker_id, WIRED_CHANGES, bytes_span(&body), on_wired_answer, trip);
+    if (trip->wired == NULL)
+        trip_send_by_http(trip, bytes_span(&body), deadline_ms);
     bytes_done(&body);
     trip_drop(trip);
 }
 
 void forwards_turn(struct forwards *self)
 {
-    while (!link_is_empty(&self->waiting))
+    while (!link_is_empty(&self->waiting) && wired_has_room(self->service, self->service->now.taker_id))
         trip_begin(self);
 }

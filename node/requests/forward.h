@@ -1,7 +1,7 @@
 /* Changes on their way from a follower to the leader.
  *
  * A request between nodes costs more than the change in it, so all changes of one turn of the loop go together. Below level 3
- * each goes alone: the leader may be a release that takes one at a time.
+ * each goes alone: the leader may be a release that takes one at a time. They go by the wire where they can (wired.h), and else by HTTP.
  *
  * Threads: the loop thread. */
 #pragma once
@@ -26,7 +26,7 @@ struct forward {
 struct forwards *forwards_open(struct service *service);
 /** After the client was closed; no `done` runs any more. */
 void forwards_close(struct forwards *self);
-/** Sends what waits to the node that takes commands. Call it before the loop sleeps. */
+/** Sends what waits to the node that takes commands, as far as the wire has room. Call it before the loop sleeps. */
 void forwards_turn(struct forwards *self);
 
 /** `done` runs once, never inside this call. */

@@ -1,6 +1,6 @@
 /* The form in which an outcome crosses from one node to another: the answer to POST /v1/internal/change and
  * /v1/internal/confirm. POST /v1/internal/changes takes several commands and answers with as many outcomes, each behind
- * its length. The side that answers (http/) and the side that asks (forward.c, read.c) use it. */
+ * its length. The same bytes travel by the wire (wired.h). */
 #pragma once
 
 #include "base/arena.h"

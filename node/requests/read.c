@@ -17,6 +17,7 @@
 #include "node/requests/outcome.h"
 #include "node/requests/status.h"
 #include "node/requests/waiter.h"
+#include "node/requests/wired.h"
 
 /* Fuzzed by: http */
 
@@ -25,7 +26,8 @@
 struct reads {
     struct waiters confirms, waits;
     struct link round_waiting, round_asked; /* a follower's: before the question under way, and in it */
-    struct client_call *round_call;
+    struct consensus_call *round_wired;     /* that question by the wire, or ... */
+    struct client_call *round_call;         /* ... by HTTP */
 };
 
 enum step { STEP_IDLE, STEP_CONFIRMING, STEP_WAITING_FOR_ROUND, STEP_ASKED, STEP_APPLYING };
@@ -179,12 +181,31 @@ static void on_round_answer(void *context, const struct client_answer *answer)
     arena_done(&arena);
 }
 
+static void on_wired_answer(void *context, struct span answer)
+{
+    struct service *self = context;
+    struct arena arena;
+    struct outcome outcome = {.error = ERROR_UNAVAILABLE, .message = WIRED_LOST};
+    struct error error = {0};
+    self->reads->round_wired = NULL;
+    arena_init(&arena, 4u * INTERNAL_BODY_MAX);
+    if (answer.bytes > 0 && outcome_decode(answer, &arena, &outcome, &error) != ERROR_OK)
+        snprintf(outcome.message, sizeof outcome.message, "the leader's answer can't be read");
+    round_ended(self, &outcome);
+    arena_done(&arena);
+}
+
+static bool is_asking(const struct reads *self)
+{
+    return self->round_wired != NULL || self->round_call != NULL;
+}
+
 static void round_ask(struct service *self)
 {
     const char *url = leader_elsewhere(self);
     struct error error = {0};
     uint64_t now = clock_now_ms(&self->clock), deadline = now;
-    if (self->reads->round_call || link_is_empty(&self->reads->round_waiting) || !url)
+    if (is_asking(self->reads) || link_is_empty(&self->reads->round_waiting) || !url)
         return;
     while (!link_is_empty(&self->reads->round_waiting)) {
         struct link *link = self->reads->round_waiting.next;
@@ -195,6 +216,10 @@ static void round_ask(struct service *self)
         if (read->waiter.deadline_ms > deadline)
             deadline = read->waiter.deadline_ms;
     }
+    self->reads->round_wired =
+        wired_call(self, self->now.leader_id, WIRED_CONFIRM, (struct span){0}, on_wired_answer, self);
+    if (self->reads->round_wired != NULL)
+        return;
     const struct client_request request = {.method = "POST",
                                            .base = url,
                                            .path = "/v1/internal/confirm",
@@ -287,10 +312,12 @@ static void read_look_again(struct link *link)
 void reads_advance(struct service *self)
 {
     /* A question to a former leader would wait for a dead connection. */
-    if (self->reads->round_call) {
+    if (is_asking(self->reads)) {
         struct outcome outcome = {.error = ERROR_NOT_LEADER,
                                   .message = "leadership moved while the leader was asked"};
+        wired_cancel(self, self->reads->round_wired);
         client_cancel(self->reads->round_call);
+        self->reads->round_wired = NULL;
         self->reads->round_call = NULL;
         round_ended(self, &outcome);
     }

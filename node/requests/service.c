@@ -20,7 +20,8 @@
 #include "node/requests/status.h"
 #include "node/state/checkpoints.h"
 
-#define MAILBOX_ITEMS  16384u /* the HTTP server's connections bound it before */
+#define MAILBOX_ITEMS                                                                                        \
+    16384u /* the HTTP server's connections and the followers' room for calls bound it before */
 #define DRAIN_BATCH    256u
 /* A status this much older than now comes from a loop that hangs. */
 #define STALE_MS_MIN   2000u

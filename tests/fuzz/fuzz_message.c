@@ -1,4 +1,5 @@
 /* Whatever comes as a message is refused, or is one that goes out again as it came in. */
+#include "consensus/call.h"
 #include "consensus/message.h"
 #include "fuzz/fuzz.h"
 
@@ -33,6 +34,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
         CHECK(arena.used <= 64u * 1024u, "%zu bytes of memory", arena.used);
         if (message.kind == MESSAGE_APPEND)
             check_append(&message);
+        if (message.kind == MESSAGE_CALL || message.kind == MESSAGE_CALL_ANSWER)
+            CHECK(message.call.data.bytes <= CALL_BYTES_MAX && message.call.offset <= CALL_ANSWER_BYTES_MAX,
+                  "a piece of a call is out of bounds");
         message_encode(&message, &first);
         CHECK(message_decode(bytes_span(&first), &arena, &again, &error) == ERROR_OK, "%s", error.message);
         message_encode(&again, &second);

@@ -10,9 +10,9 @@ import sys
 from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-CONSENSUS = ["consensus/consensus.h", "consensus/detect.h", "consensus/machine.h"]
+CONSENSUS = ["consensus/consensus.h", "consensus/call.h", "consensus/detect.h", "consensus/machine.h"]
 SERVICE = ["node/requests/service.h", "node/requests/outcome.h", "node/requests/voters.h", "node/requests/margin.h", "node/requests/bulletin.h",
-           "node/requests/warnings.h"]
+           "node/requests/warnings.h", "node/requests/several.h"]
 
 # The folders of node/, from the top. Each may include those after it.
 NODE_ORDER = [f"node/{name}/" for name in ("offline drill backup split_brain membership fleet alerts monitor login scrub copier "

@@ -3,19 +3,27 @@ import re
 import time
 
 from harness import Cluster, Node, in_parallel, main, wait_for
+from released import RELEASED, unpack
 
 CLIENTS, ROUNDS = 16, 8
 
 
+def make_level_6_cluster(nodes: int) -> Cluster:
+    """Its followers forward by HTTP."""
+    cluster = Cluster(nodes, extra="split_brain_search_ms: 0\n", secure=False)  # former members are not to be asked
+    unpack(RELEASED / "0.6.0", "stopped.tar.xz", cluster.nodes[0].data)
+    return cluster
+
+
 def count_together(node: Node) -> int:
-    """Requests with several changes that this node has answered."""
+    """HTTP requests with several changes that this node has answered."""
     text = node.ask("GET", "/metrics").body.decode()
     return sum(int(count) for count in re.findall(r'^autonomy_http_requests_total\S+route="/v1/internal/changes"\S+ (\d+)', text, re.M))
 
 
-def test_each_gets_its_own_answer_also_when_the_leader_dies() -> None:
+def check_own_answers(cluster: Cluster, by_http: bool) -> None:
     """Odd clients ask for what the state refuses. The leader is killed in the middle, and every change happens once."""
-    with Cluster() as cluster:
+    with cluster:
         leader = cluster.wait_leader()
         follower = next(i for i, node in enumerate(cluster.nodes) if node is not leader)
         client, done = cluster.client(), [0] * CLIENTS
@@ -32,8 +40,9 @@ def test_each_gets_its_own_answer_also_when_the_leader_dies() -> None:
                 assert (said["key"], said["value"], said["version"]) == (f"f{number}", done[number], done[number] + 1), answer
 
         def went_together() -> bool:
+            before = sum(map(count_together, cluster.nodes))
             in_parallel(CLIENTS, change)
-            return sum(count_together(node) for node in cluster.nodes) > 0
+            return sum(map(count_together, cluster.nodes)) > before
 
         def work(number: int) -> None:
             for turn in range(ROUNDS):
@@ -41,9 +50,34 @@ def test_each_gets_its_own_answer_also_when_the_leader_dies() -> None:
                 if number == 0 and turn == ROUNDS // 2:
                     leader.kill()
 
-        wait_for("changes that went together", went_together)
+        if by_http:
+            wait_for("changes that went together", went_together)
+        else:
+            assert not went_together()
         in_parallel(CLIENTS, work)
         cluster.wait_equal()
+
+
+def test_each_gets_its_own_answer_also_when_the_leader_dies() -> None:
+    check_own_answers(Cluster(), by_http=False)
+
+
+def test_each_gets_its_own_answer_by_http_before_the_level_is_raised() -> None:
+    check_own_answers(make_level_6_cluster(3), by_http=True)
+
+
+def test_large_changes_wait_for_room_on_the_wire() -> None:
+    """Together they are several times what may be unanswered at the leader."""
+    with Cluster() as cluster:
+        leader = cluster.wait_leader()
+        follower = next(node for node in cluster.nodes if node is not leader)
+
+        def work(number: int) -> None:
+            value = {"number": number, "padding": "x" * 15000}
+            assert follower.ask("PUT", f"/v1/flags/f{number}/definition", {"type": "object", "default": value}).status == 201
+            assert follower.ask("GET", f"/v1/flags/f{number}?consistency=stale").json()["value"] == value
+
+        in_parallel(4 * CLIENTS, work)
 
 
 def test_a_generated_id_is_known_after_every_node_was_killed() -> None:

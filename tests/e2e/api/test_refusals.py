@@ -8,6 +8,7 @@ import uuid
 
 from harness import Cluster, cli, cli_env, main, wait_for
 from released import releases, unpack
+from api.test_forward import make_level_6_cluster
 
 BUSY = json.dumps({"type": "urn:autonomy:problem:unavailable", "code": "unavailable",
                    "detail": "no quorum, so nothing was changed: n3 is missing"}).encode()
@@ -64,16 +65,20 @@ def flag_value(node):
     return node.ask("GET", "/v1/flags/PROMPT_MODE").json()["value"]
 
 
+def count_backups(node):
+    return len(node.ask("GET", "/v1/ha/backups").json()["items"])
+
+
 def check_unknown(answer):
     assert answer.status == 504 and b"nothing was changed" not in answer.body, answer
 
 
 def test_forwarded_change_that_took_effect_is_never_refused():
-    cluster = Cluster(2, secure=False)
+    cluster = make_level_6_cluster(2)
     leader, follower = cluster.nodes
     with Relay(leader) as relay, cluster:
         assert cluster.wait_leader() is leader
-        for count, fault in enumerate(("cut", "proxy"), 1):
+        for count, fault in enumerate(("cut", "proxy"), count_backups(leader) + 1):
             relay.fault = None
             assert set_flag(follower, "before").status == 200  # and its connection is kept
             relay.fault = fault
@@ -82,7 +87,7 @@ def test_forwarded_change_that_took_effect_is_never_refused():
 
             relay.fault = fault
             check_unknown(follower.ask("POST", "/v1/ha/backups?timeout=3s", {"reason": "test"}))
-            wait_for("the backup", lambda n=count: len(leader.ask("GET", "/v1/ha/backups").json()["items"]) == n)
+            wait_for("the backup", lambda n=count: count_backups(leader) == n)
 
 
 def check_too_old(cluster):

@@ -145,6 +145,17 @@ static void small_kinds_arrive_as_they_were_sent(void **state)
     assert_int_equal(round_trip(self, &m), ERROR_OK);
     assert_int_equal(self->decoded.clock.time_ms, 1700000000000);
 
+    m = (struct message){.kind = MESSAGE_CALL,
+                         .call = {.number = UINT64_MAX, .subject = 2, .data = span_text("ask")}};
+    assert_int_equal(round_trip(self, &m), ERROR_OK);
+    assert_true(self->decoded.call.number == UINT64_MAX && self->decoded.call.subject == 2);
+    assert_true(span_equal(self->decoded.call.data, span_text("ask")));
+
+    m = (struct message){.kind = MESSAGE_CALL_ANSWER, .call = {.offset = 9, .is_last = true}};
+    assert_int_equal(round_trip(self, &m), ERROR_OK);
+    assert_true(self->decoded.call.offset == 9 && self->decoded.call.is_last &&
+                self->decoded.call.data.bytes == 0);
+
     m = (struct message){.kind = MESSAGE_PULSE, .pulse = {.echo_ms = 7, .stale = true, .zone = "eu-1"}};
     assert_int_equal(round_trip(self, &m), ERROR_OK);
     assert_true(self->decoded.pulse.stale && self->decoded.pulse.echo_ms == 7);
@@ -301,7 +312,7 @@ static void other_bytes_are_refused(void **state)
         {"\x07", 1, "aren't a message"},
         {"\x90", 1, "aren't a message"},
         {"\x93\x00\x01\x01", 4, "kind 0 are unknown"},
-        {"\x93\x0c\x01\x01", 4, "kind 12 are unknown"},
+        {"\x93\x0f\x01\x01", 4, "kind 15 are unknown"},
         {"\x94\x07\x01\x01\x05\x00", 6, "1 bytes follow"},
         {"\x95\x07\x01\x01\x05\x00", 6, "newer version"},
         {"\x93\x07\x01\x01", 4, "confirm.round: missing"},

@@ -10,6 +10,7 @@
 
 #define COMMIT_MS   (15 * SECOND_MS) /* enough to replace a leader whose disk hangs */
 #define RESUME_MS   (3 * SECOND_MS)  /* ten election timeouts */
+#define PROMPT_MS   300u             /* one election timeout, which is enough for a handover, too */
 #define SWITCH_MS   (5 * SECOND_MS)
 #define ROLLBACK_MS (15 * SECOND_MS)
 #define SILENCE_MS  (42 * SECOND_MS) /* until an agent gives up a node that doesn't answer at all */
@@ -105,7 +106,15 @@ void play_slow_disks(void)
 
 /* --- API ports that are blocked while Raft works --- */
 
-enum blockage { LEADER_PORT, FOLLOWER_PORT, CALLS_TO_LEADER, CALLS_BY_LEADER, ALL_PORTS, BLOCKAGES };
+enum blockage {
+    LEADER_PORT,
+    FOLLOWER_PORT,
+    CALLS_TO_LEADER,
+    CALLS_BY_LEADER,
+    ALL_PORTS,
+    TWO_PORTS,
+    BLOCKAGES
+};
 
 /** @return a node that some other can't call */
 static const struct process *block_paths(enum blockage blockage, const struct process *leader,
@@ -115,6 +124,12 @@ static const struct process *block_paths(enum blockage blockage, const struct pr
         blockage == FOLLOWER_PORT || blockage == CALLS_BY_LEADER ? follower : leader;
     world_note("blockage", target->number, blockage, 0);
     world.report.faults++;
+    if (blockage == TWO_PORTS) {
+        world_block(follower->number, true);
+        world_run(world_draw(0, 10000));
+        world_block(leader->number, true);
+        return leader;
+    }
     for (uint32_t i = 0; i < world.count; i++)
         world_block(i, blockage == ALL_PORTS || (blockage <= FOLLOWER_PORT && i == target->number));
     world.blocked[WORLD_OUTSIDE][target->number] = blockage <= FOLLOWER_PORT && world_chance(50);
@@ -129,6 +144,27 @@ static bool names_path(const struct process *asked, const struct process *target
     return find_item(reply.json, "items", "id", text_of("path/%s", target->name)) != NULL;
 }
 
+/* Each change and read gets a single attempt. */
+static void check_nothing_waits(const struct process *node, uint64_t for_ms)
+{
+    const uint64_t end_ms = world.now_ms + for_ms;
+    do {
+        const char *path = text_of("/v1/flags/f%" PRIu64, world.now_ms);
+        const struct question questions[] = {{.method = "PUT",
+                                              .path = text_of("%s/definition", path),
+                                              .json = "{'type': 'bool', 'default': true}"},
+                                             {.path = path}};
+        for (size_t i = 0; i < sizeof questions / sizeof questions[0]; i++) {
+            const uint64_t began_ms = world.now_ms;
+            const uint32_t status = world_ask(node, questions[i]).status;
+            REQUIRE(status / 100 == 2 && world.now_ms <= began_ms + PROMPT_MS, "paths",
+                    "%s answers a %s with %u after %" PRIu64 " ms", node->name, i == 0 ? "change" : "read",
+                    status, world.now_ms - began_ms);
+        }
+        world_run(world_draw(0, 200));
+    } while (world.now_ms < end_ms);
+}
+
 /* The checks of promise 4 run meanwhile. */
 void play_blocked_port(void)
 {
@@ -137,12 +173,15 @@ void play_blocked_port(void)
     const enum blockage blockage = world_draw(0, BLOCKAGES - 1);
     const struct process *leader = world_await_leader(),
                          *follower = &world.processes[(leader->number + 1) % world.count];
-    const struct process *asked = blockage == LEADER_PORT ? follower : leader,
-                         *target = block_paths(blockage, leader, follower);
+    const bool hands_over = blockage == LEADER_PORT || blockage == TWO_PORTS;
     const uint64_t term = leader->node->service.now.term;
+    const struct process *third = &world.processes[(leader->number + 2) % world.count];
+    const struct process *asked = hands_over ? third : leader,
+                         *target = block_paths(blockage, leader, follower);
     day.sick_ms = world.now_ms;
     stop_watch_begin();
-    world_run(world_draw(0, 1) * world_draw(0, 10000));
+    check_nothing_waits(blockage == FOLLOWER_PORT ? third : follower,
+                        world_draw(0, 1) * world_draw(0, 10000));
     commit_within(asked, "/v1/kill-switches/STOP/activate", "{'reason': 'r'}", RESUME_MS);
     day.killed_ms = world.now_ms;
     commit_within(asked, "/v1/rollouts/h1/recover", "{'strategy': 'rollback', 'reason': 'r'}", RESUME_MS);
@@ -157,5 +196,5 @@ void play_blocked_port(void)
     memset(world.blocked, 0, sizeof world.blocked);
     AWAIT(!names_path(asked, target), SWITCH_MS, "paths", "attention names a path that is open again");
     const uint64_t elections = world_await_leader()->node->service.now.term - term;
-    REQUIRE(elections == (blockage == LEADER_PORT), "paths", "there were %" PRIu64 " elections", elections);
+    REQUIRE(elections == hands_over, "paths", "there were %" PRIu64 " elections", elections);
 }

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from edge import steady
 from harness import Cluster, Node, cli, cli_env, main, wait_for
-from real_faults import Fleet, dropping
+from real_faults import Fleet, dropping, nft
 from cluster.test_backup import records
 from cluster.test_sick_nodes import DEFAULT_TIMEOUT, SickCluster, conditions, health
 from rollout.test_release import pack_rules, release, versions
@@ -40,11 +40,41 @@ def test_leader_that_cannot_be_called_hands_over() -> None:
                 said = cli(cli_env(fleet.cluster), "kill-switch", "activate", switch, "--reason", "test", check=False)  # at its default timeout
                 assert said.returncode == 0, said.stderr
                 wait_for("another leader", lambda: 200 in (health(node, "write-ready") for node in fleet.cluster.nodes[1:]))
-                print(f"# {match}: changes resumed after {time.monotonic() - began:.1f} s")
+                print(f"# {match}: another node led after {time.monotonic() - began:.1f} s")
                 assert fleet.wait_for_switch(switch, 120)
                 wait_for("the row", lambda: blocked(second) == {"path/n1"})
                 assert count_handovers(second) > before
             wait_for("the row to go", lambda: not blocked(first))
+
+
+def change_and_read(node: Node) -> float:
+    """Each has a single attempt. Returns the seconds that both took."""
+    began, value = time.monotonic(), time.monotonic_ns() // 1000
+    for answer in node.ask("PUT", "/v1/flags/count", {"value": value, "reason": "test"}), node.ask("GET", "/v1/flags/count"):
+        assert answer.status == 200 and answer.json()["value"] == value, answer
+    return time.monotonic() - began
+
+
+def test_changes_do_not_wait_for_ports_that_are_blocked_one_after_the_other() -> None:
+    """A follower's port, then the leader's. Last comes the successor's, after which no handover could help."""
+    with fleet_led_by_n1(0) as fleet:
+        first, second, third = nodes = fleet.cluster.nodes
+        rules = [f"ct mark != 0 tcp dport {node.port}" for node in nodes]
+        assert first.ask("PUT", "/v1/flags/count/definition", {"type": "integer", "default": 0}).status == 201
+        waits = []
+
+        def has_third_taken_over() -> bool:
+            waits.extend(change_and_read(node) for node in (second, third))
+            return health(third, "write-ready") == 200
+
+        with dropping(rules[1]):
+            wait_for("n2's row", lambda: blocked(first) == {"path/n2"})
+            nft(f"add rule ip cut in {rules[0]} drop")
+            wait_for("n3 to lead", has_third_taken_over)
+            print(f"# {len(waits)} changes, each with a read, until n3 led; the longest took {max(waits):.2f} s")
+            nft(f"add rule ip cut in {rules[2]} drop")
+            change_and_read(first)
+            change_and_read(second)
 
 
 def test_leader_stays_if_no_node_can_be_called() -> None:

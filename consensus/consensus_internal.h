@@ -205,6 +205,7 @@ struct consensus {
     uint64_t apply_gathers_ms;  /* until when what is committed waits for more; 0: it doesn't */
     uint64_t announced_index;   /* the commit index that the followers were last sent */
     uint64_t announce_ms;       /* until when a newer one waits for entries to carry it; 0: it doesn't */
+    uint64_t next_group_ms;     /* until when proposals may wait for the last group's commit */
     uint64_t prompt_until_ms;   /* see consensus_note_waiting_follower() */
     uint64_t uncommitted_bytes; /* submitted since the last commit, roughly */
     struct span group[GROUP_COMMANDS_MAX];

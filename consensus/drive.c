@@ -56,13 +56,29 @@ static bool observe(struct consensus *self)
     return now->role != before.role || now->term != before.term || now->leader_id != before.leader_id;
 }
 
-/* May another group be submitted now? A full window opens again when something commits. */
-static bool can_submit(const struct consensus *self)
+/* Is another group ready, and is there room for it? A full window opens again when something commits. */
+static bool has_next_group(const struct consensus *self)
 {
     return self->proposals.waiting.count > 0 && consensus_takes_commands(self) &&
            self->handover.phase == HANDOVER_NONE &&
            log_last_index(self->log) - self->seen.commit_index < DRIVE_UNCOMMITTED_ENTRIES_MAX &&
            self->uncommitted_bytes < DRIVE_UNCOMMITTED_BYTES_MAX;
+}
+
+/* Each group costs every node a sync, messages and wake-ups. So under load, the next one grows until the last is committed. */
+static bool can_submit(const struct consensus *self)
+{
+    return has_next_group(self) &&
+           (log_last_index(self->log) - self->seen.commit_index < ENGINE_LOAD_ENTRIES ||
+            consensus_now(self) >= self->next_group_ms);
+}
+
+/* Where a commit takes longer than this limit, waiting would only add to it. */
+static uint64_t group_wait_ms(const struct consensus *self)
+{
+    const uint64_t limit_ms = self->options.gather_ms / 4;
+
+    return self->pulse.commit_ms <= limit_ms ? limit_ms : 0;
 }
 
 static void note_space(struct consensus *self, bool full)
@@ -102,6 +118,7 @@ static void submit_group(struct consensus *self, struct span office)
     self->uncommitted_bytes += bytes;
     self->announced_index = self->seen.commit_index;
     self->announce_ms = 0;
+    self->next_group_ms = consensus_now(self) + group_wait_ms(self);
     self->groups_total++;
     histogram_add(&self->group_entries, histogram_sizes, first + count);
     self->drive_again = true;
@@ -410,6 +427,8 @@ static uint64_t next_deadline(const struct consensus *self)
         at_ms = amount_min(at_ms, self->apply_gathers_ms);
     if (self->announce_ms != 0)
         at_ms = amount_min(at_ms, self->announce_ms);
+    if (has_next_group(self))
+        at_ms = amount_min(at_ms, self->next_group_ms);
     if (self->disk_full)
         at_ms = amount_min(at_ms, self->space_ms);
     return at_ms;

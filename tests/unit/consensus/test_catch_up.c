@@ -231,6 +231,43 @@ static void entries_announce_the_commit_under_load(void **state)
     assert_true(cluster_end(cluster));
 }
 
+/** Keeps a group of `in_flight` from being committed, and proposes one more command. @return whether that waits */
+static bool next_command_waits(struct cluster *cluster, uint32_t leader, uint32_t in_flight)
+{
+    cluster_run(cluster, 5000);
+    for (uint32_t i = 0; i < 3; i++)
+        cluster_hold_syncs(cluster, i, true);
+    const uint64_t last = cluster_status(cluster, leader).last_index + in_flight + 1;
+    for (uint32_t i = 0; i <= in_flight; i++) {
+        assert_true(cluster_propose(cluster, leader) != 0);
+        if (i + 1 >= in_flight)
+            cluster_run(cluster, 1);
+    }
+    const bool waits = cluster_status(cluster, leader).last_index < last;
+    cluster_run(cluster, GATHER_MS / 4);
+    assert_int_equal(cluster_status(cluster, leader).last_index, last);
+    for (uint32_t i = 0; i < 3; i++)
+        cluster_hold_syncs(cluster, i, false);
+    return waits;
+}
+
+/* Goal: a group waits for the last one's commit only under load, for a bounded time, and not where nodes are far apart.
+ * Method: no disk syncs meanwhile, and heartbeats, which would wake the leader too, are rare. */
+static void next_group_waits_for_the_last_under_load(void **state)
+{
+    struct cluster *cluster = cluster_new(&(struct cluster_options){
+        .seed = 1, .gather_ms = GATHER_MS, .heartbeat_ms = 5000, .election_timeout_ms = 30000});
+    (void)state;
+    cluster_form(cluster, 3);
+    const uint32_t leader = cluster_await_leader(cluster, 100000);
+    assert_false(next_command_waits(cluster, leader, 1));
+    assert_true(next_command_waits(cluster, leader, 8));
+    fake_network_options(cluster_network(cluster))->delay_min_ms = GATHER_MS / 4;
+    fake_network_options(cluster_network(cluster))->delay_max_ms = GATHER_MS / 4;
+    assert_false(next_command_waits(cluster, leader, 8));
+    assert_true(cluster_end(cluster));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -241,6 +278,7 @@ int main(void)
         cmocka_unit_test(follower_gathers_under_load),
         cmocka_unit_test(follower_gathers_single_commands),
         cmocka_unit_test(entries_announce_the_commit_under_load),
+        cmocka_unit_test(next_group_waits_for_the_last_under_load),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

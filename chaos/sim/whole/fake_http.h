@@ -11,7 +11,8 @@ struct client_call {
     uint32_t from;
     struct process *to; /* NULL: nothing listens there */
     struct arena arena;
-    const char *method;
+    const struct client *client; /* NULL: the caller is no node */
+    const char *method, *base;
     char *path, *query;
     struct call_header {
         const char *name, *value;

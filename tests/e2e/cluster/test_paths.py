@@ -1,5 +1,6 @@
 """API ports that a firewall blocks while Raft works. The nodes have the default election timeout."""
 import contextlib
+import re
 import time
 from collections.abc import Iterator
 
@@ -75,6 +76,19 @@ def test_changes_do_not_wait_for_ports_that_are_blocked_one_after_the_other() ->
             nft(f"add rule ip cut in {rules[2]} drop")
             change_and_read(first)
             change_and_read(second)
+
+
+def test_calls_for_pulses_spare_the_echoes() -> None:
+    """Each follower asks for pulses once a second. Otherwise it would send more than twice as many echoes."""
+    with fleet_led_by_n1(1) as fleet:
+        def count(route: str) -> int:
+            text = fleet.cluster.nodes[0].ask("GET", "/metrics").body.decode()
+            return sum(map(int, re.findall(rf'^autonomy_http_requests_total\S+route="/v1/internal/{route}",code="200"}} (\d+)', text, re.M)))
+
+        wait_for("the first calls for pulses", lambda: count("pulses") >= 2)
+        pulses, echoes = count("pulses"), count("echo")
+        wait_for("ten more", lambda: count("pulses") >= pulses + 10)
+        assert count("echo") - echoes < count("pulses") - pulses
 
 
 def test_leader_stays_if_no_node_can_be_called() -> None:

@@ -78,6 +78,16 @@ def test_changes_do_not_wait_for_ports_that_are_blocked_one_after_the_other() ->
             change_and_read(second)
 
 
+def test_follower_that_cannot_reach_the_wire_forwards_by_http() -> None:
+    """It still hears its leader. The first change goes into the dead connection, and is repeated once that has ended."""
+    with fleet_led_by_n1(0) as fleet:
+        first, _, third = fleet.cluster.nodes
+        assert first.ask("PUT", "/v1/flags/count/definition", {"type": "integer", "default": 0}).status == 201
+        with dropping(f"ct mark {third.port} tcp dport {first.wire_port}"):
+            change_and_read(third)
+        assert first.ask("GET", "/v1/flags/count").json()["version"] == 2
+
+
 def test_calls_for_pulses_spare_the_echoes() -> None:
     """Each follower asks for pulses once a second. Otherwise it would send more than twice as many echoes."""
     with fleet_led_by_n1(1) as fleet:

@@ -8,12 +8,11 @@
 #include "base/check.h"
 #include "base/link.h"
 #include "base/logger.h"
-#include "fsm/drill/messages.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
 #include "node/flags/local_switches.h"
-#include "node/fleet/batch.h"
+#include "node/fleet/hosts_internal.h"
 #include "node/fleet/samples.h"
 #include "node/fleet/streams.h"
 #include "node/fleet/sync.h"
@@ -23,68 +22,14 @@
 #include "node/requests/status.h"
 
 #define BATCH_ARENA        (16u << 20) /* the reports of one command, unpacked */
-#define BUCKETS            65536u      /* 100,000 hosts: one or two in each */
 #define REPORT_AGAIN_MS    1000u
-#define EXPIRE_AGAIN_MS    100u   /* between two walks over all waiting hosts */
-#define GONE_MS            45000u /* a host that asks waits 30 s, and pauses up to 10 */
-#define MOVED_MS           4000u  /* a host that was answered by a stale node is back by then, or has moved */
-#define AWAY_MS            5000u  /* see invariant (6) */
-#define BEHIND_NAMED_MAX   10u
+#define EXPIRE_AGAIN_MS    100u  /* between two walks over all waiting hosts */
+#define AWAY_MS            5000u /* see invariant (6) */
 #define REPORT_ARENA_BYTES (4u * 1024u * 1024u)
-
-struct heard {
-    struct heard *next; /* in its bucket */
-    struct link known;  /* in hosts.known */
-    uint64_t hash;
-    char *host_id;
-    uint64_t heard_ms, noted_ms, touched_index; /* by this node, and by any */
-    uint64_t contact_ms, own_contact_ms;        /* see struct host_heard */
-    uint64_t released_ms, fresh_ms; /* when a wait last ended; its newest request was made after this time */
-    char agent[HOST_AGENT_BYTES], former_agent[HOST_AGENT_BYTES];
-    uint64_t number;     /* of its newest request */
-    struct link waiting; /* in hosts.waiting or hosts.paused, while `call` waits */
-    struct service_call call;
-    struct link reporting; /* in hosts.reporting */
-    uint8_t *report;       /* packed, and not in the log yet; NULL: none */
-    size_t report_bytes;
-    bool sent;             /* it is in the command on its way */
-    bool missed;           /* the host has said something newer since */
-    bool faulty;           /* the log didn't take its last one, which goes by itself from then on */
-    uint64_t sent_away_ms; /* when this node, being stale, last answered it; 0: it was current then */
-    bool wants_flags;
-    uint64_t flags_change; /* it has all flags up to this one; 0: it never had */
-    bool has_moved;        /* its second stream says that it asks another node now */
-    bool is_reporting,
-        is_recorded; /* the newest request's report is `report`; the record has agreed with it */
-    uint64_t twin_ms, twin_change; /* `heard_ms` and `flags_change` of a refused agent with this name */
-};
-
-struct hosts {
-    struct service *service;
-    struct monitors *monitors;
-    struct heard *buckets[BUCKETS];
-    struct link known, waiting, paused, reporting;
-    struct streams *streams;
-    uint64_t members_hash;
-    uint64_t transfer_index; /* of a state that came whole */
-    uint64_t unknown_index;  /* the newest that touched a host which isn't here */
-    uint64_t flags_index;    /* the newest that touched flags */
-    uint64_t switches_index; /* ... and kill switches */
-    struct local_switches *local_switches;
-    uint64_t switches_version; /* of them */
-    uint64_t flags_change;     /* counts both */
-    bool was_switch;           /* the newest of those changes */
-    bool ready;                /* was the cluster, at the last turn? */
-    bool sending;
-    struct batch batch;
-    uint64_t again_ms;
-    uint64_t current_ms, doubted_ms; /* when it last had no old reports; until when reports may be old */
-    uint64_t first_deadline_ms, expired_ms; /* no wait ends earlier; the last walk over all of them */
-};
 
 #define OF_LINK(link, member) ((struct heard *)(void *)((char *)(link)-offsetof(struct heard, member)))
 
-static struct heard *find(const struct hosts *self, uint64_t hash, const char *host_id)
+struct heard *hosts_find(const struct hosts *self, uint64_t hash, const char *host_id)
 {
     struct heard *host = self->buckets[hash % BUCKETS];
     while (host != NULL && (host->hash != hash || (host_id != NULL && strcmp(host->host_id, host_id) != 0)))
@@ -95,7 +40,7 @@ static struct heard *find(const struct hosts *self, uint64_t hash, const char *h
 static struct heard *meet(struct hosts *self, const char *host_id)
 {
     const uint64_t hash = span_hash(span_text(host_id));
-    struct heard *host = find(self, hash, host_id);
+    struct heard *host = hosts_find(self, hash, host_id);
     if (host != NULL)
         return host;
     host = memory_zero(1, sizeof *host);
@@ -142,7 +87,7 @@ static void end_waits(struct hosts *self, struct link *list)
         end_wait(self, OF_LINK(list->next, waiting));
 }
 
-static void look_at_switches(struct hosts *self)
+void hosts_look_at_switches(struct hosts *self)
 {
     const uint64_t version = local_switches_version(self->local_switches);
     if (version == self->switches_version)
@@ -187,7 +132,7 @@ void hosts_touched(void *context, uint64_t index, const struct fsm_records *reco
         wake_shared_tokens(self, &self->paused);
     }
     for (uint32_t i = 0; i < records->host_count; i++) {
-        struct heard *host = find(self, records->hosts[i], NULL);
+        struct heard *host = hosts_find(self, records->hosts[i], NULL);
         if (host == NULL) {
             self->unknown_index = index;
             continue;
@@ -434,7 +379,7 @@ static void refuse_twin(struct hosts *self, struct heard *host, const struct ser
 
 static void hear_stream(struct hosts *self, const struct service_call *call, const struct host_report *agent)
 {
-    struct heard *host = find(self, span_hash(span_text(agent->host_id)), agent->host_id);
+    struct heard *host = hosts_find(self, span_hash(span_text(agent->host_id)), agent->host_id);
     const bool is_known = host != NULL && agent->incarnation && strcmp(host->agent, agent->incarnation) == 0;
     if (is_known && call->number > host->number) {
         host->number = call->number;
@@ -453,7 +398,7 @@ static void hear_stream(struct hosts *self, const struct service_call *call, con
 
 static void end_dismissed(struct hosts *self, const struct service_call *call, const char *host_id)
 {
-    struct heard *host = find(self, span_hash(span_text(host_id)), host_id);
+    struct heard *host = hosts_find(self, span_hash(span_text(host_id)), host_id);
     if (host != NULL && !link_is_empty(&host->waiting) && service_call_is_dismissed(&host->call))
         end_wait_with(self, host, ERROR_TIMEOUT, "its client has gone");
     streams_end_dismissed(self->streams, host_id);
@@ -527,7 +472,7 @@ void hosts_hear(void *context, const struct service_call *call)
     struct arena arena;
     struct error error = {0};
     arena_init(&arena, REPORT_ARENA_BYTES);
-    look_at_switches(self);
+    hosts_look_at_switches(self);
     if (call->report == NULL &&
         schema_unpack(&host_report_schema, call->command, &arena, &report, &error) != ERROR_OK)
         answer(self, call, ERROR_INVALID, error.message);
@@ -579,18 +524,13 @@ void hosts_note_contact(struct hosts *self, const char *host_id, uint64_t contac
 
 bool hosts_ask(struct hosts *self, const char *host_id, uint64_t age_ms)
 {
-    struct heard *host = find(self, span_hash(span_text(host_id)), host_id);
+    struct heard *host = hosts_find(self, span_hash(span_text(host_id)), host_id);
     if (host == NULL)
         return false;
     if (host->fresh_ms != 0 && clock_now_ms(&self->service->clock) - host->fresh_ms <= age_ms)
         return host->is_recorded && host->touched_index <= host->call.index;
     end_wait_with(self, host, ERROR_TIMEOUT, "a wait has asked for a new report");
     return false;
-}
-
-static bool has_twin(const struct heard *host, uint64_t now_ms)
-{
-    return host->twin_ms != 0 && now_ms < host->twin_ms + GONE_MS;
 }
 
 static void forget(struct heard *host)
@@ -618,107 +558,6 @@ void hosts_forget(struct hosts *self, const char *host_id, uint64_t before_ms)
                 self->unknown_index = host->touched_index;
             forget(host);
         }
-}
-
-/* --- who has all flags --- */
-
-/* A leader also has entries for hosts that have never asked here. */
-static bool has_left(const struct heard *host, uint64_t now_ms)
-{
-    if (host->has_moved || host->heard_ms == 0)
-        return true;
-    return link_is_empty(&host->waiting) &&
-           (host->sent_away_ms != 0 ? host->sent_away_ms + MOVED_MS : host->heard_ms + GONE_MS) < now_ms;
-}
-
-struct reach {
-    uint64_t now_ms;
-    bool all_behind;
-    json_int_t count, behind;
-    json_t *lagging;
-    json_t *heard; /* NULL: no names are wanted */
-};
-
-static void add_to_reach(const struct hosts *self, const struct heard *host, struct reach *reach)
-{
-    if (host == NULL)
-        return;
-    const bool twin_lags = has_twin(host, reach->now_ms) && host->twin_change != self->flags_change;
-    if (has_left(host, reach->now_ms) && !twin_lags)
-        return;
-    reach->count++;
-    if (reach->heard != NULL)
-        json_array_append_new(reach->heard, json_string(host->host_id));
-    if (!twin_lags &&
-        (!host->wants_flags || (host->flags_change == self->flags_change && !reach->all_behind)))
-        return;
-    if (++reach->behind <= BEHIND_NAMED_MAX)
-        json_array_append_new(reach->lagging, json_string(host->host_id));
-}
-
-void hosts_reach_run(struct operation *operation)
-{
-    struct hosts *self = operation_room(operation);
-    const char *only = json_string_value(json_object_get(operation->body, "host"));
-    struct reach reach = {.now_ms = clock_now_ms(&operation->service->clock),
-                          .all_behind = json_is_true(json_object_get(operation->body, "all_behind")),
-                          .lagging = json_array(),
-                          .heard =
-                              json_is_true(json_object_get(operation->body, "names")) ? json_array() : NULL};
-    look_at_switches(self);
-    if (only != NULL)
-        add_to_reach(self, find(self, span_hash(span_text(only)), only), &reach);
-    for (uint32_t i = 0; only == NULL && i < BUCKETS; i++)
-        for (const struct heard *host = self->buckets[i]; host != NULL; host = host->next)
-            add_to_reach(self, host, &reach);
-    operation_answer(operation, 200,
-                     json_pack("{s:I, s:I, s:o, s:o, s:I}", "hosts", reach.count, "hosts_behind",
-                               reach.behind, "lagging", reach.lagging, "heard",
-                               reach.heard != NULL ? reach.heard : json_array(), "index",
-                               (json_int_t)operation->service->applied_index));
-}
-
-static bool can_confirm(const struct heard *host, uint64_t now_ms)
-{
-    return host != NULL && host->wants_flags && host->call.test_switch != UINT64_MAX &&
-           (!link_is_empty(&host->waiting) || now_ms < host->heard_ms + MOVED_MS);
-}
-
-static void sample_hosts(const struct hosts *self, json_t *names)
-{
-    const uint64_t now_ms = clock_now_ms(&self->service->clock);
-    for (uint32_t i = 0; i < BUCKETS; i++)
-        for (const struct heard *host = self->buckets[i]; host != NULL; host = host->next) {
-            if (json_array_size(names) == REACH_SAMPLE_HOSTS)
-                return;
-            if (can_confirm(host, now_ms))
-                json_array_append_new(names, json_string(host->host_id));
-        }
-}
-
-void hosts_test_reach_run(struct operation *operation)
-{
-    const struct hosts *self = operation_room(operation);
-    const uint64_t wanted = (uint64_t)json_integer_value(json_object_get(operation->body, "test_switch"));
-    const json_t *asked = json_object_get(operation->body, "hosts");
-    json_t *names = json_array(), *absent = wanted == 0 && json_array_size(asked) > 0 ? json_array() : NULL;
-    if (wanted == 0)
-        sample_hosts(self, names);
-    for (size_t i = 0; i < json_array_size(asked); i++) {
-        const char *host_id = json_string_value(json_array_get(asked, i));
-        const struct heard *host = find(self, span_hash(span_text(host_id)), host_id);
-        const struct service_call *stream = streams_find(self->streams, host_id);
-        if (wanted == 0 && stream == NULL && !can_confirm(host, clock_now_ms(&self->service->clock)))
-            json_array_append_new(absent, json_string(host_id));
-        if (wanted != 0 &&
-            ((stream != NULL && stream->test_switch >= wanted) ||
-             (host != NULL && host->call.test_switch >= wanted && host->call.test_switch != UINT64_MAX)))
-            json_array_append_new(names, json_string(host_id));
-    }
-    operation_answer(operation, 200,
-                     json_pack("{s:I, s:o, s:o*}", "test_switch",
-                               (json_int_t)local_switches_test(self->local_switches), "hosts", names,
-                               "absent", absent));
 }
 
 /* --- life --- */
@@ -752,7 +591,7 @@ void hosts_turn(struct hosts *self)
 {
     const uint64_t now_ms = clock_now_ms(&self->service->clock);
     const bool ready = status_cluster_ready(self->service);
-    look_at_switches(self);
+    hosts_look_at_switches(self);
     if (ready && !self->ready) /* now hosts get all flags, and not only killed ones */
         hosts_answer_all(self);
     self->ready = ready;

@@ -5,9 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/check.h"
 #include "base/link.h"
 #include "base/logger.h"
+#include "base/semver.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
@@ -81,6 +83,39 @@ static void end_wait(struct hosts *self, struct heard *host)
     end_wait_with(self, host, ERROR_OK, "");
 }
 
+static uint32_t count_streams(const struct link *list)
+{
+    uint32_t count = 0;
+    for (const struct link *link = list->next; link != list; link = link->next)
+        count += OF_LINK(link, waiting)->has_stream;
+    return count;
+}
+
+/* Invariant (7). @return when the syncs hear of a kill switch that was just committed; 0: at once */
+static uint64_t plan_head_start(const struct hosts *self)
+{
+    const bool is_current = self->ready && !self->service->now.stale && self->service->members.count > 1;
+    return is_current && streams_go_first(count_streams(&self->waiting) + count_streams(&self->paused))
+               ? clock_now_ms(&self->service->clock) + STREAMS_HEAD_START_MS
+               : 0;
+}
+
+/* @param at_ms  for hosts with a second stream; 0: now, like the others */
+static void end_waits_at(struct hosts *self, struct link *list, uint64_t at_ms)
+{
+    for (struct link *link = list->next; link != list;) {
+        struct heard *host = OF_LINK(link, waiting);
+        link = link->next;
+        if (at_ms == 0 || !host->has_stream) {
+            end_wait(self, host);
+            continue;
+        }
+        host->follows_streams = true;
+        host->call.deadline_ms = amount_min(host->call.deadline_ms, at_ms);
+        self->first_deadline_ms = amount_min(self->first_deadline_ms, at_ms);
+    }
+}
+
 static void end_waits(struct hosts *self, struct link *list)
 {
     while (!link_is_empty(list))
@@ -112,6 +147,7 @@ static void wake_shared_tokens(struct hosts *self, struct link *list)
 void hosts_touched(void *context, uint64_t index, const struct fsm_records *records)
 {
     struct hosts *self = context;
+    const uint64_t at_ms = records != NULL && records->switches ? plan_head_start(self) : 0;
     streams_touch(self->streams, index, records);
     if (records == NULL)
         self->transfer_index = index;
@@ -119,11 +155,11 @@ void hosts_touched(void *context, uint64_t index, const struct fsm_records *reco
         self->flags_index = index;
         self->flags_change++;
         self->was_switch = records != NULL && records->switches;
-        end_waits(self, &self->waiting);
+        end_waits_at(self, &self->waiting, at_ms);
     }
     if (records == NULL || records->switches) {
         self->switches_index = index;
-        end_waits(self, &self->paused);
+        end_waits_at(self, &self->paused, at_ms);
     }
     if (records == NULL)
         return;
@@ -440,6 +476,7 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
     if (!call->is_repeat) {
         host->contact_ms = host->own_contact_ms = now_ms;
         host->fresh_ms = host->released_ms;
+        host->has_stream = !report->lacks_second && semver_meets(report->agent_version, ">=0.5.0");
     }
     end_wait_with(self, host, ERROR_TIMEOUT, "the host has asked again");
     if (!call->is_repeat || call->differs)
@@ -452,6 +489,7 @@ static void hear(struct hosts *self, const struct service_call *call, struct hos
         report_drop(host);
     }
     host->call = *call;
+    host->follows_streams = false;
     link_append(call->is_paused ? &self->paused : &self->waiting, &host->waiting);
     if (call->deadline_ms > now_ms)
         streams_send_away(self->streams, report, call->number);
@@ -569,7 +607,7 @@ static void expire_waits(struct hosts *self, struct link *list, uint64_t now_ms)
         struct heard *host = OF_LINK(link, waiting);
         link = link->next;
         if (host->call.deadline_ms <= now_ms)
-            end_wait(self, host);
+            end_wait_with(self, host, ERROR_OK, host->follows_streams ? HOSTS_AFTER_STREAMS : "");
         else if (host->call.deadline_ms < self->first_deadline_ms)
             self->first_deadline_ms = host->call.deadline_ms;
     }

@@ -14,12 +14,17 @@
  *       another node, and the two nodes would overwrite each other's reports.
  *   (5) An agent's sync and its second stream (streams.h) never wait at the same node.
  *   (6) A node that was frozen, stale or without a leader for 5 s drops the reports that it holds. Hosts that live repeat theirs.
+ *   (7) Where many hosts wait at a current node, a committed kill switch goes to the second streams first. The syncs of hosts
+ *       that have one follow after STREAMS_HEAD_START_MS, so a host whose second node has failed still gets it in time.
  *
  * Threads: the loop thread. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
+
+/** The message of an outcome that ends a wait by invariant (7). */
+#define HOSTS_AFTER_STREAMS "the second streams have had the kill switch"
 
 struct fsm_records;
 struct hosts;

@@ -30,6 +30,8 @@ struct heard {
     bool faulty;           /* the log didn't take its last one, which goes by itself from then on */
     uint64_t sent_away_ms; /* when this node, being stale, last answered it; 0: it was current then */
     bool wants_flags;
+    bool has_stream;       /* at another node, as far as its report tells */
+    bool follows_streams;  /* its wait has outlasted a kill switch; see invariant (7) */
     uint64_t flags_change; /* it has all flags up to this one; 0: it never had */
     bool has_moved;        /* its second stream says that it asks another node now */
     bool is_reporting,

@@ -24,10 +24,12 @@
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
 #include "node/fleet/lineage.h"
+#include "node/fleet/streams.h"
 
 #define ARENA_BYTES   (16u * 1024u * 1024u)
 #define FILE_AFTER_MS 1000u /* however often flags change, a stream hears of it no more often */
-#define FIRST_FILE_MS 250u  /* after a kill switch, which other hosts must get first */
+/* After a kill switch, which other hosts must get first. The home node may wait that out, and must not seem to owe the file. */
+#define FIRST_FILE_MS (STREAMS_HEAD_START_MS + 250u)
 
 struct host_stops {
     const char *host_id, *incarnation;

@@ -10,6 +10,7 @@
 
 #define BUCKETS         8192u
 #define EXPIRE_AGAIN_MS 100u /* between two walks over all streams */
+#define MANY_SYNCS      250u /* a node answers fewer within some 20 ms */
 
 struct held_stream {
     struct link link;         /* first: in `waiting` or `paused` */
@@ -151,6 +152,11 @@ void streams_expire(struct streams *self, uint64_t now_ms)
     self->first_deadline_ms = UINT64_MAX;
     wake_list(self, &self->waiting, now_ms, false);
     wake_list(self, &self->paused, now_ms, false);
+}
+
+bool streams_go_first(uint32_t sync_count)
+{
+    return sync_count >= MANY_SYNCS;
 }
 
 struct streams *streams_new(void)

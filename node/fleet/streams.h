@@ -11,6 +11,10 @@
 
 #include "node/fleet/hosts.h"
 
+/** Enough to serve 10,000 streams. With a background pass on top, it must stay well below the second after which an agent leaves
+ * a home node that owes it flags. */
+#define STREAMS_HEAD_START_MS 400u
+
 struct fsm_records;
 struct host_report;
 struct service_call;
@@ -18,6 +22,9 @@ struct streams;
 
 struct streams *streams_new(void);
 void streams_free(struct streams *self);
+
+/** Would so many syncs at one node hold up a kill switch on the streams? */
+bool streams_go_first(uint32_t sync_count);
 
 /** Keeps the call until it may have news, or until its deadline. It replaces an older one of the same agent. */
 void streams_hold(struct streams *self, const struct host_report *agent, const struct service_call *call);

@@ -23,16 +23,18 @@
 #include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
+#include "node/fleet/hosts.h"
 #include "node/fleet/lineage.h"
 #include "node/fleet/report_fit.h"
 #include "node/fleet/report_output.h"
 
-#define SYNC_AFTER_MS   250   /* a host that was answered early asks again so soon at the earliest */
-#define OFFER_AFTER_MS  2000  /* one that installs something; its result ends the pause */
-#define FLAGS_AFTER_MS  1000  /* one that got flags: however often they change, it asks no more often */
-#define STALE_SPREAD_MS 1000u /* between the waits of hosts at a stale node */
-#define REST_MS         5000u /* for a receipt; a few orders depend on the time */
-#define BEHIND_MS       2000  /* instead of HOLD_MS, at a node that may only have to catch up */
+#define SYNC_AFTER_MS   250    /* a host that was answered early asks again so soon at the earliest */
+#define OFFER_AFTER_MS  2000   /* one that installs something; its result ends the pause */
+#define FLAGS_AFTER_MS  1000   /* one that got flags: however often they change, it asks no more often */
+#define STALE_SPREAD_MS 1000u  /* between the waits of hosts at a stale node */
+#define REST_MS         5000u  /* for a receipt; a few orders depend on the time */
+#define BEHIND_MS       2000   /* instead of HOLD_MS, at a node that may only have to catch up */
+#define AT_ONCE_BYTES   16384u /* of flags that hold up a kill switch no longer than the killed ones alone */
 #define HOLD_MS                                                                                              \
     5000 /* one that was told nothing: so late, or up to twice as late, that many don't come at once */
 
@@ -67,6 +69,8 @@ struct host_sync {
     char history[HOST_HISTORY_BYTES];
     /* Of this look; NULL: the agent wants no flags, or what is killed goes ahead. */
     struct flag_text *killed, *file;
+    bool follows_streams; /* its wait has just ended with HOSTS_AFTER_STREAMS */
+    bool skips_killed;    /* `file` takes the place of `killed` */
     json_t *staged, *order;
     size_t settled_count; /* of `acts` */
     bool holds_lost_act;  /* one of them is unknown to this node */
@@ -196,23 +200,60 @@ static bool lacks_facts(const struct host_sync *self, uint32_t level)
     return false;
 }
 
+static bool is_node_fresh(const struct host_sync *self)
+{
+    return self->node->cluster_write_ready && self->node->freshness == NODE_CURRENT &&
+           service_caught_up(self->desk.service);
+}
+
+/* @return held once more: all flags, or how they differ from the host's */
+static struct flag_text *shorten_file(const struct host_sync *self)
+{
+    flag_text_hold(self->file);
+    return self->takes_differences
+               ? evaluator_shorten_file(self->desk.evaluator, self->file,
+                                        self->flags_base != NULL ? self->flags_base : self->flags)
+               : self->file;
+}
+
+/* The second stream has most likely brought the killed flags, so one answer will do. But that stream may have failed: all flags
+ * take their place only if they go out now, and are short. */
+static void try_skipping_killed(struct host_sync *self)
+{
+    if (self->file == NULL)
+        return;
+    struct flag_text *text = shorten_file(self);
+    self->skips_killed = text->bytes <= AT_ONCE_BYTES && strcmp(self->file->tag, self->flags) != 0 &&
+                         !self->has_local_switch && self->lineage.since_ms == 0 && is_node_fresh(self) &&
+                         service_now_ms(self->desk.service) >= self->pause_ends_ms;
+    flag_text_release(text);
+    if (self->skips_killed)
+        return;
+    flag_text_release(self->file);
+    self->file = NULL;
+}
+
 static enum error_code read_flags(struct host_sync *self, struct view *view, struct error *error)
 {
     struct evaluator *evaluator = self->desk.evaluator;
     self->switches = local_switches_version(self->desk.switches);
     self->has_local_switch = local_switches_any_holds(self->desk.switches, view_reader(view));
     self->file = self->killed = NULL;
+    self->skips_killed = false;
     if (self->flags == NULL)
         return ERROR_OK;
     const uint64_t since_ms = self->flags[0] != '\0' ? self->lineage.since_ms : 0;
     enum error_code code = evaluator_killed_since(evaluator, view, since_ms, &self->killed, error);
     /* All flags may take a while. An agent that doesn't say what it has seen would get nothing else for ever. */
-    if (code == ERROR_OK &&
-        (self->flags_seen == NULL || !lacks_killed(self) || self->lineage.lost[0] != '\0'))
+    const bool needs_file = code == ERROR_OK && (self->flags_seen == NULL || !lacks_killed(self) ||
+                                                 self->lineage.lost[0] != '\0');
+    if (needs_file || (code == ERROR_OK && self->follows_streams))
         code = evaluator_file(evaluator, view,
                               evaluator_place(evaluator, self->report.labels, self->report.label_count),
                               &self->file, error);
     self->file = evaluator_adapt_file(evaluator, view, &self->report, self->file);
+    if (!needs_file)
+        try_skipping_killed(self);
     if (code == ERROR_OK && self->file != NULL && (self->takes_staged || self->lineage.lost[0] != '\0')) {
         const struct host_told *had[STAGED_CHANGES_MAX];
         self->staged_count = report_find_staged(&self->report, had);
@@ -454,11 +495,11 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
         .time_is_up = service_now_ms(service) >= wait_ends_ms(self),
         .is_pausing = service_now_ms(service) < self->pause_ends_ms,
         .wants_flags = self->flags != NULL,
-        .all_flags_known = self->file != NULL && (self->flags_seen == NULL || !lacks_killed(self)),
+        .all_flags_known =
+            self->file != NULL && (self->flags_seen == NULL || self->skips_killed || !lacks_killed(self)),
         .has_all_flags = has_all_flags(self),
         .lacks_killed = self->killed != NULL && lacks_killed(self),
-        .node_is_fresh = self->node->cluster_write_ready && self->node->freshness == NODE_CURRENT &&
-                         service_caught_up(service)};
+        .node_is_fresh = is_node_fresh(self)};
     *hold = find_hold(self);
     facts.follows = !self->node->copy && !self->lineage.is_refused;
     facts.is_ahead = *hold != NULL && *hold == self->obstacle && self->report.followed != NULL;
@@ -593,11 +634,9 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
         return;
     json_object_set(out->json, "order", self->order);
     json_object_set_new(out->json, "flags_killed_only", json_boolean(next->flags == SYNC_FLAGS_KILLED));
-    out->flags = next->flags == SYNC_FLAGS_ALL ? self->file : self->killed;
-    flag_text_hold(out->flags);
-    if (next->flags == SYNC_FLAGS_ALL && self->takes_differences)
-        out->flags = evaluator_shorten_file(self->desk.evaluator, out->flags,
-                                            self->flags_base != NULL ? self->flags_base : self->flags);
+    out->flags = next->flags == SYNC_FLAGS_ALL ? shorten_file(self) : self->killed;
+    if (next->flags == SYNC_FLAGS_KILLED)
+        flag_text_hold(out->flags);
     if (out->flags->is_empty && out->flags->test_switch != 0 &&
         next->orders != SYNC_ORDERS_NONE) /* a test must not delay a real switch */
         json_object_set_new(out->json, "sync_after_ms", json_integer(1));
@@ -733,6 +772,7 @@ enum host_sync_step host_sync_advance(struct host_sync *self, const struct outco
     struct service_status node;
     service_status(self->desk.service, &node);
     self->node = &node;
+    self->follows_streams = self->is_heard && strcmp(outcome->message, HOSTS_AFTER_STREAMS) == 0;
     self->step = look(self, out);
     self->node = NULL;
     if (self->step == HOST_SYNC_HEAR)

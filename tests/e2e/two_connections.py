@@ -35,7 +35,10 @@ def note_arrivals(clients: Watchers, marker: bytes, times: MutableSequence[float
 
 
 class Syncs(Hosts):
-    """After a kill switch, each host asks for all flags, which competes with the switch on its way to others."""
+    """A host that gets only the killed flags asks for all of them, which competes with the switch on its way to others."""
+
+    def report(self, number: int, **tags: object) -> Any:
+        return {**super().report(number, **tags), "agent_version": "0.6.0"}
 
     def serve(self, orders: Connection, times: MutableSequence[float]) -> None:
         orders.send(None)

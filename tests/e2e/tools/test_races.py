@@ -18,7 +18,8 @@ from watchers import FlagChanges, Hosts, Streams, Watches, activate_switch, ask,
 TURNS = int(os.environ.get("RACE_TURNS", "5"))
 WATCHERS = int(os.environ.get("RACE_WATCHERS", "10000"))
 ARCHIVE_MIB = int(os.environ.get("RACE_ARCHIVE_MIB", "200"))  # the nodes' rate is in proportion; 200 gives their default
-FROZEN = os.environ.get("RACE_FROZEN", "follower")
+FROZEN = os.environ.get("RACE_FROZEN", "follower,leader").split(",")
+PROMISED_MS = 2000  # from a kill switch's acknowledgement to the last host
 PATIENT_MS = 2000  # an election timeout that outlasts thousands of handshakes on shared cores
 ROOMY = "  connections: 18000\n  connections_per_address: 0\n"
 
@@ -103,14 +104,20 @@ def test_push():
 
 def test_frozen():
     """The same hosts with TLS and a token. The node stays frozen until all of them have the switch."""
-    with contextlib.ExitStack() as stack:
-        system = Autonomy(stack, api=ROOMY, secure=True)
-        agents = Agents(stack, system, WATCHERS)
-        for role in "no node", FROZEN:
-            leader = system.cluster.wait_leader()
-            frozen = {"no node": None, "follower": system.cluster.nodes[leader.number % 3], "leader": leader}[role]
-            sent_ms, acknowledged_ms = agents.time_switch_ms(f"stop{next(NUMBERS):03}", frozen)
-            print(f"# {role} frozen, {WATCHERS} hosts: {sent_ms:.0f} ms from the request, {acknowledged_ms:.0f} ms from its acknowledgement")
+    def time_ms(role):
+        leader = system.cluster.wait_leader()
+        frozen = {"no node": None, "follower": system.cluster.nodes[leader.number % 3], "leader": leader}[role]
+        sent_ms, acknowledged_ms = agents.time_switch_ms(f"stop{next(NUMBERS):03}", frozen)
+        print(f"# {role} frozen, {WATCHERS} hosts: {sent_ms:.0f} ms from the request, {acknowledged_ms:.0f} ms from its acknowledgement")
+        return acknowledged_ms
+
+    times_ms = []
+    for faulty in FROZEN:
+        with contextlib.ExitStack() as stack:
+            system = Autonomy(stack, api=ROOMY, secure=True)
+            agents = Agents(stack, system, WATCHERS)
+            times_ms += [time_ms("no node"), time_ms(faulty)]
+    assert max(times_ms) < PROMISED_MS, "promise 4 is broken"
 
 
 def test_environments():

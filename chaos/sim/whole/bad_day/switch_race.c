@@ -1,7 +1,10 @@
 /* The scenario `switch-race`: activations and resets follow each other closely through two nodes, while the third has a short fault.
- * Its answers then reach hosts late. hosts/agent_flags.c checks each answer, and this checks where the hosts end up. */
+ * Its answers then reach hosts late. hosts/agent_flags.c checks each answer, and this checks where the hosts end up.
+ * In two runs of three, the nodes take their few hosts for a crowd, whose second streams get a head start. */
 #include "chaos/sim/whole/fleet.h"
 #include "chaos/sim/whole/scenarios.h"
+#include "chaos/sim/whole/wrap.h"
+#include "node/fleet/streams.h"
 
 #define ROUNDS_A_MINUTE 3u
 #define PROMISED_MS     2000u
@@ -13,6 +16,14 @@ enum race_fault { CUT_FROM_HOSTS, UNPLUGGED, ISOLATED, FROZEN, HUNG_DISK, DEAD, 
 
 static struct alarm fault_end;
 static struct process *victim;
+static bool is_crowded;
+
+WRAP(streams_go_first, bool, uint32_t sync_count)
+{
+    if (is_crowded)
+        world_note("head-start", WORLD_OUTSIDE, sync_count, 0);
+    return is_crowded || REAL(streams_go_first)(sync_count);
+}
 
 static void set_fault(enum race_fault fault)
 {
@@ -105,6 +116,7 @@ void play_switch_race(void)
 {
     bool is_on = false;
     world.first_level = world_chance(25) ? LEVEL_4 : 0;
+    is_crowded = world.options.seed % 3 != 0;
     world_form(3);
     (void)world_do("PUT", "/v1/flags/" FLEET_FLAG "/definition",
                    "{'type': 'bool', 'default': true, 'safe': false}");

@@ -8,7 +8,7 @@
 
 #include "fsm/view.h"
 
-enum memo_kind { MEMO_AUDIT_HASH, MEMO_SWITCHES_HASH, MEMO_PLAN_HAS_ENDED };
+enum memo_kind { MEMO_AUDIT_HASH, MEMO_SWITCHES_HASH, MEMO_PLAN_HAS_ENDED, MEMO_PREFETCHED_ARTIFACTS };
 
 /** @param self  NULL: nothing is kept  @param key  no longer than a name */
 bool view_recall(struct view *self, enum memo_kind kind, struct span key, uint64_t *out);

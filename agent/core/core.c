@@ -13,6 +13,7 @@ const char *const unit_action_names[UNIT_ACTION_COUNT] = {"rest",
                                                           "write the settings",
                                                           "sweep",
                                                           "fetch",
+                                                          "fetch ahead",
                                                           "check",
                                                           "ask `hold`",
                                                           "run a hook",
@@ -46,7 +47,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
         TO_WATCH | TO(SWEEPING) | TO(NOTING) | TO(CLEARING) | TO(FETCHING) |
         TO(CONFIRMING) | TO(ASKING_HOLD) | TO_TURN | TO(BEGINNING) | TO_FAIL |
         TO(LOADING_BACK) | TO(RESTART_ASKING) | TO_RESTART | TO(RESTART_LOADING) | TO(RESTART_ENDING) |
-        TO(LEAVE_LOADING) | TO(TAKING_SETTINGS)},
+        TO(LEAVE_LOADING) | TO(TAKING_SETTINGS) | TO(PREFETCHING)},
     [STATE_WATCHING] = {"watching", after_watching, ACTION_LOOK, STEP_RESTING, 0,
         TO(RESTING) | TO(NOTING) | TO(RECORDING) | TO(LOADING_PREVIOUS) | TO(BEGINNING_BACK) |
         TO(LOADING_DRAINER) | TO(RESTART_LOADING) | TO(RESTART_RETURNING) | TO(RESTART_ENDING)},
@@ -68,6 +69,8 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
         TO(BEGINNING_BACK) | TO(RECORDING)},
     [STATE_TAKING_SETTINGS] = {"taking settings", after_taking_settings, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
         TO(RESTING) | TO(AWAY)},
+    [STATE_PREFETCHING] = {"prefetching", after_prefetching, ACTION_PREFETCH, STEP_RESTING, IF_UNWANTED,
+        TO_WATCH},
 
     [STATE_CLEARING] = {"clearing", offer_fetch, ACTION_SWEEP, STEP_RESTING, 0,
         TO(FETCHING) | TO_CONFIRM},
@@ -183,6 +186,8 @@ bool core_is_wanted(const struct unit_core *self, const struct unit_wishes *wish
 {
     if (wishes->is_stopping || wishes->leave != LEAVE_NONE)
         return false;
+    if (self->state == STATE_PREFETCHING)
+        return prefetch_may_run(self, wishes);
     if (self->offer.name[0])
         return wishes_have_first(wishes, &self->offer) && (!self->offer.is_retry || self->report.wants_retry);
     return !wishes->is_held && !wishes_first(wishes) &&
@@ -377,7 +382,11 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
         self->journal.on_trial && (self->has_no_way_back || event->wishes->has_no_way_back);
     self->journal.is_immediate |= is_hurried(&self->journal, event->wishes);
     self->journal.was_serving &= !event->wishes->offer.is_final; /* also if that comes during the switch */
+    if (before != STATE_PREFETCHING) /* its result belongs to the wish that it began with */
+        prefetch_follow_wish(self, event->wishes);
     self->state = from->take_result(self, event);
+    if (unit_states[self->state].action == ACTION_SWEEP)
+        self->prefetch.former[0] = '\0';
     self->interrupts = 0;
     if (unit_states[self->state].action != ACTION_WRITE_SETTINGS) /* else they are yet to be written */
         revision_note_report(self);

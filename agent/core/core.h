@@ -35,6 +35,7 @@ enum unit_state {
     STATE_UNDRAINING,
     STATE_LOADING_PREVIOUS,
     STATE_TAKING_SETTINGS,
+    STATE_PREFETCHING,
     /* An offer, up to its switch: */
     STATE_CLEARING,
     STATE_FETCHING,
@@ -101,8 +102,9 @@ enum unit_action_kind {
     ACTION_WRITE_JOURNAL, /* -> may_be_switching */
     ACTION_WRITE_RESTART,
     ACTION_WRITE_SETTINGS, /* the core's `revisions`, and the values of one that a node has given -> revisions */
-    ACTION_SWEEP,          /* removes versions that the journal doesn't name, and downloads */
-    ACTION_FETCH, /* verifies, downloads and unpacks `release`, unless it is on disk -> release, failure */
+    ACTION_SWEEP, /* removes versions that the journal doesn't name, and downloads; but not the core's `prefetch` */
+    ACTION_FETCH,    /* verifies, downloads and unpacks `release`, unless it is on disk -> release, failure */
+    ACTION_PREFETCH, /* the same for the core's `prefetch`, in one try, and without making room; ERROR_UNAVAILABLE: worth another */
     ACTION_CHECK, /* its links, its `check`, and a canary's `compare`; ERROR_CONFLICT: `check` didn't pass -> output */
     ACTION_HOLD, /* runs `command`; ERROR_BUSY: it says so, and why */
     ACTION_HOOK, /* runs `command`, for its version's `hooks_within` if `seconds` is 0; ERROR_CONFLICT: it didn't pass -> output */
@@ -181,6 +183,13 @@ struct unit_event {
     bool may_be_switching; /* after a failed write: the journal on disk says so, or can't be read */
 };
 
+struct prefetch {
+    struct prefetch_wish wish;
+    char former[SHA256_TEXT_BYTES]; /* an earlier wish, which may be on disk until the next sweep; "": none */
+    uint64_t retry_at_ms;           /* UINT64_MAX: it is on disk, or given up */
+    uint32_t failures;
+};
+
 /** A driver fills the first group, leaves the rest zero, and calls unit_core_start(). */
 struct unit_core {
     const struct edge_settings *settings;
@@ -199,6 +208,7 @@ struct unit_core {
     bool is_offer_dealt;
     struct release prepared; /* of that offer, or of the one that waits */
     bool is_prepared;        /* it is checked, and on disk */
+    struct prefetch prefetch;
     struct hold hold;
     struct lease lease;
     struct stuck_reader stuck_reader;

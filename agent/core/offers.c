@@ -114,7 +114,9 @@ static enum unit_state unlock_files(struct unit_core *self, const struct unit_ev
 /** What was unpacked for an offer that waited, also before the agent's start, is of use to one that names its digest. */
 static bool has_useless_version(const struct unit_core *self)
 {
-    const char *sha256 = self->offer.release.sha256;
+    const char *sha256 = self->offer.release.sha256, *prefetched = self->prefetch.former;
+    if (prefetched[0] && strcmp(sha256, prefetched) != 0 && !self->offer.remove && !find_kept(self))
+        return true; /* it must not cost a kept version its place */
     return sha256[0] ? self->report.hold.id[0] && strcmp(sha256, self->prepared.sha256) != 0
                      : self->needs_sweep;
 }

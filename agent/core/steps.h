@@ -78,6 +78,13 @@ step_fn offer_begin, offer_fetch, offer_confirm, after_fetching, after_checking,
 /** A person on this host has chosen this version, so neither the last offer counts, nor one that waits. */
 void offer_overrule(struct unit_core *self, const struct unit_wishes *wishes, const char *version);
 
+/* --- prefetch.c --- */
+
+step_fn after_prefetching;
+void prefetch_follow_wish(struct unit_core *self, const struct unit_wishes *wishes);
+/** May the prefetch begin, or continue? */
+bool prefetch_may_run(const struct unit_core *self, const struct unit_wishes *wishes);
+
 /* --- hold.c --- */
 
 enum hold_verdict { HOLD_IS_OVER, HOLD_WAITS, HOLD_MUST_ASK };

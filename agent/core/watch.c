@@ -30,6 +30,8 @@ enum unit_state after_resting(struct unit_core *self, const struct unit_event *e
         self->needs_sweep = false;
         return watch_sweep(self, event);
     }
+    if (event->now_ms >= self->prefetch.retry_at_ms && prefetch_may_run(self, wishes))
+        return STATE_PREFETCHING;
     return self->is_idle ? watch_begin(self, event) : restart_follow(self, event);
 }
 

@@ -21,6 +21,13 @@ static bool is_same_offer(const struct offer *a, const struct offer *b)
 void wishes_take_answer(struct unit_wishes *self, const struct offer *offer, bool is_held,
                         const char *dealt_id, uint64_t now_ms)
 {
+    if (offer || !is_held)
+        self->prefetch = (struct prefetch_wish){0};
+    if (offer && offer->is_prefetch) {
+        self->prefetch.release = offer->release;
+        memcpy(self->prefetch.url, offer->url, sizeof offer->url);
+        offer = NULL;
+    }
     self->is_held = is_held;
     if (!is_held)
         self->heard_ms = now_ms;

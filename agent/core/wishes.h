@@ -28,16 +28,23 @@ struct offer {
     char from[ARTIFACT_VERSION_BYTES_MAX + 1]; /* the host's version on record; "": not given */
     bool is_immediate;                         /* a rollback that neither drains nor returns */
     bool is_final;                             /* a rollback that doesn't return */
-    bool has_run;  /* the destination of a rollback has been healthy on this host */
-    bool is_retry; /* the answer to the report's `wants_retry` */
-    bool is_blind; /* the answer to a report without facts, which names only a healthy version */
-    bool aborts;   /* only the news that `release`, which the host is switching to, was rolled back */
-    bool remove;   /* no version at all */
-    bool restart;  /* the worker of the version in use, and nothing else is wanted; only from this host */
+    bool has_run;     /* the destination of a rollback has been healthy on this host */
+    bool is_retry;    /* the answer to the report's `wants_retry` */
+    bool is_blind;    /* the answer to a report without facts, which names only a healthy version */
+    bool aborts;      /* only the news that `release`, which the host is switching to, was rolled back */
+    bool is_prefetch; /* no offer: only the news that a plan will offer `release`; it has no id */
+    bool remove;      /* no version at all */
+    bool restart;     /* the worker of the version in use, and nothing else is wanted; only from this host */
     uint64_t unlock_seconds; /* files may be changed for so long, and nothing else is wanted; likewise */
     char reason[201];
     struct lease_terms lease;
     bool despite_drain, despite_window;
+};
+
+/** A version that may be downloaded ahead of its offer; see prefetch.c. */
+struct prefetch_wish {
+    struct release release; /* its digest is "": there is none */
+    char url[OFFER_URL_BYTES];
 };
 
 /** See leave.c. */
@@ -49,8 +56,9 @@ enum leave_wish {
 
 /** Times are by the steady clock. */
 struct unit_wishes {
-    struct offer command; /* from this host; it comes first */
-    struct offer offer;   /* from the control plane */
+    struct offer command;          /* from this host; it comes first */
+    struct offer offer;            /* from the control plane */
+    struct prefetch_wish prefetch; /* it comes last */
     struct restart_order restart;
     struct revision_wish revision;
     enum leave_wish leave;                        /* it comes before all of these */

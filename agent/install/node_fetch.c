@@ -61,8 +61,9 @@ static enum error_code fetch_chunks(struct transfer *self, const char *base, CUR
 {
     char url[AGENT_URL_BYTES_MAX];
     for (long status = 0; !is_turn_over(self, curl); self->offset += self->chunk.length) {
-        (void)text_print(url, sizeof url, "%s/v1/artifacts/%s/files/%s?offset=%" PRIu64, base,
-                         self->source->artifact, self->sha256, self->offset);
+        (void)text_print(url, sizeof url, "%s/v1/artifacts/%s/files/%s?offset=%" PRIu64 "%s", base,
+                         self->source->artifact, self->sha256, self->offset,
+                         self->source->is_prefetch ? "&prefetch=true" : "");
         curl_easy_setopt(curl, CURLOPT_URL, url);
         bytes_done(&self->chunk);
         bytes_init(&self->chunk, UPLOADED_CHUNK_BYTES);

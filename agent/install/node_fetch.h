@@ -25,6 +25,7 @@ struct node_source {
     void (*find_access)(void *context,
                         struct node_access *out); /* asked for each try: a token may be renewed */
     void *context;
+    bool is_prefetch; /* nodes refuse it while other transfers need them */
 };
 
 /** Asks each node in turn for the rest, from `offset` on.

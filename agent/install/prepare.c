@@ -20,9 +20,9 @@
 #define FRESH        ".new"          /* no digest, so it is no version */
 #define MARGIN_BYTES (1024u * 1024u) /* for what an archive doesn't tell, such as folders and the seal */
 
-/** An agent with keys runs nothing that none of them has signed. The agent is unconfined, so its copies have keys of their own. */
-static enum error_code check_signature(const struct unit *self, const struct release *release,
-                                       struct error *error)
+/** The agent is unconfined, so its copies have keys of their own. */
+enum error_code prepare_check_signature(const struct unit *self, const struct release *release,
+                                        struct error *error)
 {
     const struct edge_settings *settings = self->owner.settings;
     const struct signed_artifact signed_one = {self->name, release->version, release->sha256};
@@ -78,20 +78,35 @@ static enum error_code sync_all(const char *folder, struct error *error)
     return code;
 }
 
-/** The version's folder appears whole, by one rename. */
-static enum error_code unpack(struct unit *self, const char *archive, const struct release *release,
-                              const struct tarball_bounds *bounds, struct error *error)
+static struct tarball_bounds find_bounds(struct unit *self, const struct release *release,
+                                         uint64_t free_bytes)
 {
+    const struct edge_limits *limits = &self->owner.settings->limits;
+    return (struct tarball_bounds){.bytes = limits->unpacked_bytes,
+                                   .files = limits->files,
+                                   .free_bytes = free_bytes,
+                                   .links_to = self->owner.settings->links_to,
+                                   .links_to_count = self->owner.settings->links_to_count,
+                                   .name = self->name,
+                                   .version = release->version,
+                                   .go_on = unit_may_continue,
+                                   .context = self};
+}
+
+enum error_code prepare_unpack(struct unit *self, const char *archive, const struct release *release,
+                               const char *name, uint64_t free_bytes, struct error *error)
+{
+    const struct tarball_bounds bounds = find_bounds(self, release, free_bytes);
     char fresh[PATH_TEXT_BYTES], final[PATH_TEXT_BYTES], seal[PATH_TEXT_BYTES];
     struct error ignored = {0};
     path_join(fresh, self->versions, FRESH);
     path_join(seal, self->seals, release->sha256);
-    path_join(final, self->versions, release->sha256);
+    path_join(final, self->versions, name);
     enum error_code code = disk_remove(fresh, error);
     if (code == ERROR_OK && mkdir(fresh, 0755) != 0)
         code = path_error(error, fresh);
     if (code == ERROR_OK)
-        code = tarball_unpack(archive, fresh, bounds, error);
+        code = tarball_unpack(archive, fresh, &bounds, error);
     if (code == ERROR_OK)
         code = check_manifest(self, fresh, release, false, error);
     if (code == ERROR_OK)
@@ -225,7 +240,7 @@ static enum error_code fetch(struct unit *self, const struct offer *offer, struc
     const struct fetch wanted = {
         .url = offer->url,
         .path = archive,
-        .nodes = {self->owner.settings, self->name, self->owner.find_access, self->owner.context},
+        .nodes = {self->owner.settings, self->name, self->owner.find_access, self->owner.context, false},
         .sha256 = release->sha256,
         .bytes_max = limits->archive_bytes,
         .free_bytes = limits->free_bytes,
@@ -251,19 +266,11 @@ static uint64_t bytes_to_come(const char *archive, uint64_t whole_bytes)
 static enum error_code unpack_with_room(struct unit *self, const char *archive, const struct release *release,
                                         struct error *error)
 {
-    const struct edge_limits *limits = &self->owner.settings->limits;
-    const struct tarball_bounds bounds = {.bytes = limits->unpacked_bytes,
-                                          .files = limits->files,
-                                          .free_bytes = limits->free_bytes,
-                                          .links_to = self->owner.settings->links_to,
-                                          .links_to_count = self->owner.settings->links_to_count,
-                                          .name = self->name,
-                                          .version = release->version,
-                                          .go_on = unit_may_continue,
-                                          .context = self};
+    const uint64_t free_bytes = self->owner.settings->limits.free_bytes;
+    const struct tarball_bounds bounds = find_bounds(self, release, free_bytes);
     struct error unmeasured = {0};
     uint64_t bytes;
-    enum error_code code = unpack(self, archive, release, &bounds, error);
+    enum error_code code = prepare_unpack(self, archive, release, release->sha256, free_bytes, error);
     if (code != ERROR_NO_SPACE)
         return code;
     if (tarball_measure(archive, &bounds, &bytes, &unmeasured) != ERROR_OK) {
@@ -271,7 +278,7 @@ static enum error_code unpack_with_room(struct unit *self, const char *archive, 
         return error->code;
     }
     while (code == ERROR_NO_SPACE && make_room(self, bytes))
-        code = unpack(self, archive, release, &bounds, error);
+        code = prepare_unpack(self, archive, release, release->sha256, free_bytes, error);
     return code;
 }
 
@@ -308,6 +315,7 @@ static enum error_code bring(struct unit *self, const struct offer *offer, struc
     char archive[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
     if (unit_make_folders(self, error) != ERROR_OK)
         return error->code;
+    prefetch_adopt(self, release);
     archive_path(self, offer, release, archive);
     enum error_code code = is_unpacked(self, release, version)
                                ? ERROR_OK
@@ -389,7 +397,7 @@ void prepare_fetch(struct unit *self, struct unit_event *result)
     if (launched_owns(self->name) && text_same(release->version, OWN_COPY_INSTALLED))
         result->failure =
             own_copy_make_installed(self, release, &error) == ERROR_OK ? FAILURE_NONE : FAILURE_DOWNLOAD;
-    else if (check_signature(self, release, &error) != ERROR_OK)
+    else if (prepare_check_signature(self, release, &error) != ERROR_OK)
         result->failure = FAILURE_VERIFICATION;
     else if (!journal_find(&self->core.journal, release->version, release->sha256) &&
              bring(self, offer, release, &error) != ERROR_OK)
@@ -430,7 +438,7 @@ static void sweep_version(void *context, const char *name)
     const struct sweep *sweep = context;
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
-    if (is_kept(&sweep->unit->core.journal, name))
+    if (is_kept(&sweep->unit->core.journal, name) || prefetch_owns(sweep->unit, name))
         return;
     path_join(path, sweep->folder, name);
     if (disk_remove(path, &error) != ERROR_OK)
@@ -443,7 +451,8 @@ static void sweep_file(void *context, const char *name)
     const struct unit *self = context;
     char path[PATH_TEXT_BYTES];
     const char *end = strrchr(name, '.'), *waits_for = current_waits_for(name);
-    if (waits_for ? is_kept(&self->core.journal, waits_for) : !end || strcmp(end, DOWNLOAD) != 0)
+    if (waits_for ? is_kept(&self->core.journal, waits_for)
+                  : !end || strcmp(end, DOWNLOAD) != 0 || prefetch_owns(self, name))
         return;
     path_join(path, self->folder, name);
     (void)unlink(path);

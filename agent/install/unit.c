@@ -184,6 +184,7 @@ static action_fn *const actions[UNIT_ACTION_COUNT] = {
     [ACTION_WRITE_SETTINGS] = revision_write,
     [ACTION_SWEEP] = prepare_sweep,
     [ACTION_FETCH] = prepare_fetch,
+    [ACTION_PREFETCH] = prefetch_version,
     [ACTION_CHECK] = check_version,
     [ACTION_HOLD] = activate_ask_hold,
     [ACTION_HOOK] = activate_run_hook,

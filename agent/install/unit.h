@@ -9,6 +9,7 @@
  *   worker/, check/   see keeper.h           journal  see journal.h
  *   SHA256.part       a download             data/    the worker's own; never touched
  *   archives/SHA256   what it came from      seals/SHA256  what its files were
+ *   versions/SHA256.ahead/  see prefetch.c
  *   restart           see restart.h          settings/  see revision_files.h
  *
  * Threads: the functions here may be called from any; they wait for no disk and no worker, but for unit_open(),

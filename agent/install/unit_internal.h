@@ -8,7 +8,8 @@
 #include "agent/worker/hang.h"
 #include "base/archive/artifact.h"
 
-#define DOWNLOAD ".part" /* how the name of a download ends */
+#define DOWNLOAD ".part"  /* how the name of a download ends */
+#define AHEAD    ".ahead" /* likewise, a version in versions/ that has had no offer */
 
 /** What `compare` has printed before a switch. */
 struct compare_baseline {
@@ -76,11 +77,25 @@ void unit_amend(struct unit *self);
 /* --- prepare.c --- */
 
 action_fn prepare_fetch, prepare_check, prepare_sweep;
+/** An agent with keys runs nothing that none of them has signed. */
+enum error_code prepare_check_signature(const struct unit *self, const struct release *release,
+                                        struct error *error) MUST_USE;
+/** The version's folder appears whole, by one rename. @param name  of that folder  @param free_bytes  to leave on the disk */
+enum error_code prepare_unpack(struct unit *self, const char *archive, const struct release *release,
+                               const char *name, uint64_t free_bytes, struct error *error) MUST_USE;
 bool prepare_may_have_download(const struct unit *self);
 /** See enum room. */
 bool prepare_room(struct unit *self, enum room kind);
 /** What could go that way. */
 uint64_t prepare_spare_bytes(const struct unit *self);
+
+/* --- prefetch.c --- */
+
+action_fn prefetch_version;
+/** For an offer: gives a prefetched version its real name, if there is one. */
+void prefetch_adopt(const struct unit *self, const struct release *release);
+/** Does this name in one of the artifact's folders belong to the prefetch? */
+bool prefetch_owns(const struct unit *self, const char *name);
 
 /* --- activate.c --- */
 

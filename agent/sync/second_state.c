@@ -175,7 +175,7 @@ static bool lacks_rollback(const struct second_notice *notice, const struct seco
     for (uint32_t i = 0; i < host->last->offer_count; i++) {
         const struct offer *offer = &host->last->offers[i];
         known += has_hash(notice->rollbacks, notice->rollback_count, offer->offer_id);
-        if (offer->direction != DIRECTION_ROLLBACK && !offer->is_retry &&
+        if (offer->direction != DIRECTION_ROLLBACK && !offer->is_retry && !offer->is_prefetch &&
             has_hash(notice->withdrawn, notice->withdrawn_count, offer->name))
             return true;
     }

@@ -44,8 +44,8 @@ struct answer_record {
     struct seen seen;
     const char *hold;
     uint64_t sync_after_ms;
-    struct offer_record *offers;
-    size_t offer_count;
+    struct offer_record *offers, *prefetches;
+    size_t offer_count, prefetch_count;
     struct restart_order_record *restarts;
     size_t restart_count;
     struct revision *settings;
@@ -94,6 +94,15 @@ static const struct field offer_fields[] = {
 };
 static const struct schema offer_schema = SCHEMA("offer", struct offer_record, offer_fields);
 
+static const struct field prefetch_fields[] = {
+    ROW(offer_record, name, FIELD_NAME, .required = true),
+    ROW(offer_record, version, FIELD_TEXT, .required = true, .max = ARTIFACT_VERSION_BYTES_MAX),
+    ROW(offer_record, url, FIELD_TEXT, .required = true, .max = OFFER_URL_BYTES - 1),
+    ROW(offer_record, sha256, FIELD_BLOB, .required = true, .min = DIGEST_BYTES, .max = DIGEST_BYTES),
+    ROW(offer_record, signature, FIELD_TEXT, .max = SIGNATURE_TEXT_BYTES - 1),
+};
+static const struct schema prefetch_schema = SCHEMA("prefetch", struct offer_record, prefetch_fields);
+
 static const struct field restart_fields[] = {
     ROW(restart_order_record, restart_id, FIELD_TEXT, .required = true, .max = OFFER_ID_BYTES - 1),
     ROW(restart_order_record, name, FIELD_NAME, .required = true),
@@ -134,6 +143,8 @@ static const struct field answer_fields[] = {
     ROW(answer_record, sync_after_ms, FIELD_U64, .max = AFTER_MS_MAX),
     ROW(answer_record, offers, FIELD_LIST, .schema = &offer_schema,
         .count_offset = offsetof(struct answer_record, offer_count), .max = OFFERS_MAX),
+    ROW(answer_record, prefetches, FIELD_LIST, .schema = &prefetch_schema,
+        .count_offset = offsetof(struct answer_record, prefetch_count), .max = OFFERS_MAX),
     ROW(answer_record, relay_orders, FIELD_LIST, .schema = &relay_order_schema,
         .count_offset = offsetof(struct answer_record, relay_order_count), .max = RELAY_ORDERS_MAX),
     ROW(answer_record, flags, FIELD_TEXT, .max = FLAG_FILE_BYTES_MAX),
@@ -258,6 +269,22 @@ static void offer_of(const struct offer_record *record, struct offer *out)
         hex_encode(record->sha256.data, record->sha256.bytes, out->release.sha256);
 }
 
+/* An artifact with an offer gets none. */
+static void take_prefetches(const struct answer_record *record, struct sync_answer *out)
+{
+    out->prefetch_count = 0;
+    for (size_t i = 0; i < record->prefetch_count && !record->hold && out->offer_count < OFFERS_MAX; i++) {
+        bool is_taken = false;
+        for (uint32_t j = 0; j < out->offer_count; j++)
+            is_taken |= strcmp(out->offers[j].name, record->prefetches[i].name) == 0;
+        if (is_taken)
+            continue;
+        offer_of(&record->prefetches[i], &out->offers[out->offer_count]);
+        out->offers[out->offer_count++].is_prefetch = true;
+        out->prefetch_count++;
+    }
+}
+
 static void take_restarts(const struct answer_record *record, struct sync_answer *out)
 {
     out->revisions = record->settings;
@@ -339,6 +366,7 @@ enum error_code sync_read_with_base(struct span text, struct flags_base *base, s
             offer_of(&record.offers[i], &out->offers[out->offer_count++]);
     for (uint32_t i = 0; i < out->offer_count; i++)
         out->offers[i].is_blind = out->node_level < LEVEL_5 && record.node_level >= LEVEL_5;
+    take_prefetches(&record, out);
     take_restarts(&record, out);
     take_bearings(&record, out);
     out->node_level = record.node_level;

@@ -37,6 +37,7 @@ struct sync_answer {
     uint64_t sync_after_ms;
     struct offer offers[OFFERS_MAX];
     uint32_t offer_count;
+    uint32_t prefetch_count; /* of those, with `is_prefetch` */
     struct agent_restart restarts[OFFERS_MAX];
     uint32_t restart_count;
     const struct revision *revisions; /* of settings */

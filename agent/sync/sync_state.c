@@ -112,7 +112,7 @@ uint32_t sync_count_waiting(const struct sync_answer *last, const struct unit_re
     if (last->node_level < LEVEL_3 || !report->hold.told[0])
         return 0;
     for (uint32_t i = 0; i < last->offer_count; i++)
-        count += strcmp(last->offers[i].name, report->name) == 0 &&
+        count += !last->offers[i].is_prefetch && strcmp(last->offers[i].name, report->name) == 0 &&
                  strcmp(last->offers[i].offer_id, report->hold.id) == 0;
     for (uint32_t i = 0; i < last->restart_count; i++)
         count += strcmp(last->restarts[i].name, report->name) == 0 &&
@@ -126,7 +126,7 @@ void sync_find_unoffered(const struct sync_answer *last, const struct unit_repor
     if (!report->is_switching || report->doing == UNIT_RETURNING)
         return;
     for (uint32_t i = 0; i < last->offer_count; i++)
-        if (strcmp(last->offers[i].name, report->name) == 0 &&
+        if (!last->offers[i].is_prefetch && strcmp(last->offers[i].name, report->name) == 0 &&
             strcmp(last->offers[i].release.version, report->next_version) == 0)
             return;
     (void)text_print(out->name, sizeof out->name, "%s", report->name);
@@ -176,7 +176,8 @@ struct sync_timing sync_begin_request(struct sync_state *self, const struct sync
     patience_note_request(&self->patience, now_ms);
     const uint64_t left_ms = patience_left_ms(&self->patience, is_visit ? VISIT_MS : SYNC_ANSWER_MS, now_ms);
     const struct sync_timing timing = {
-        .wait_s = wait_s(self, last->offer_count + last->restart_count > waiting, now_ms),
+        .wait_s =
+            wait_s(self, last->offer_count + last->restart_count > waiting + last->prefetch_count, now_ms),
         .pause_ms = take_pause_ms(self, now_ms),
         /* Grows with each failure: a fleet that comes back at once, and gives up at once, would never get in. */
         .connect_ms =

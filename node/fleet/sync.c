@@ -18,6 +18,7 @@
 #include "fsm/moment.h"
 #include "fsm/result.h"
 #include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/view/prefetch_view.h"
 #include "node/flags/evaluator.h"
 #include "node/flags/flag_text.h"
 #include "node/flags/host_flags.h"
@@ -579,6 +580,18 @@ static void add_ahead(const struct host_sync *self, const struct sync_next *next
         json_object_set_new(answer, "flags_to_compare", json_true());
 }
 
+/* Nobody is woken for this list, so hosts begin one by one, as their waits end. */
+static void add_prefetches(const struct host_sync *self, json_t *answer)
+{
+    struct error ignored = {0};
+    struct view *view;
+    if (!semver_meets(self->report.agent_version, ">=0.7.0") ||
+        service_view(self->desk.service, &view, &ignored) != ERROR_OK)
+        return;
+    json_object_set_new(answer, "prefetches", view_host_prefetches(view, self->report.host_id));
+    service_view_close(self->desk.service, view);
+}
+
 /* @param orders  taken over */
 static void answer(const struct host_sync *self, const struct sync_next *next, const char *hold,
                    const struct host_orders *orders, struct host_sync_result *out)
@@ -617,6 +630,8 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
                             json_string(maintenance_order_names[orders->maintenance]));
     if (next->orders == SYNC_ORDERS_ALL && hold == NULL)
         json_object_set(out->json, "settings", orders->settings);
+    if (next->orders == SYNC_ORDERS_ALL && hold == NULL)
+        add_prefetches(self, out->json);
     json_decref(orders->settings);
     if (orders->canary_of != NULL)
         json_object_set_new(out->json, "canary_of", orders->canary_of);

@@ -65,6 +65,14 @@ void lane_free(struct lane *self)
     free(self);
 }
 
+uint32_t lane_count(struct lane *self)
+{
+    pthread_mutex_lock(&self->lock);
+    const uint32_t count = self->count;
+    pthread_mutex_unlock(&self->lock);
+    return count;
+}
+
 bool lane_push(struct lane *self, lane_job_fn *job, void *context)
 {
     pthread_mutex_lock(&self->lock);

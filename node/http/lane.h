@@ -12,6 +12,7 @@
 #pragma once
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #define LANE_JOBS_MAX 64u
 
@@ -33,5 +34,7 @@ typedef void lane_job_fn(void *context);
 struct lane *lane_new(void) __attribute__((returns_nonnull));
 /** Ends the thread; nothing may wait any more. */
 void lane_free(struct lane *self);
+/** How many jobs wait. */
+uint32_t lane_count(struct lane *self);
 /** @return false: full, and `job` will not run */
 bool lane_push(struct lane *self, lane_job_fn *job, void *context);

@@ -149,7 +149,8 @@ static void check_answer(struct span text, struct arena *arena)
     CHECK(answer->restart_count <= (answer->hold ? 0 : OFFERS_MAX), "%u restarts", answer->restart_count);
     for (uint32_t i = 0; i < answer->offer_count; i++) {
         const struct offer *offer = &answer->offers[i];
-        CHECK(name_valid(offer->name) && offer->offer_id[0], "an offer for \"%s\"", offer->name);
+        CHECK(name_valid(offer->name) && (offer->is_prefetch ? offer->release.sha256[0] : offer->offer_id[0]),
+              "an offer for \"%s\"", offer->name);
         CHECK(offer->direction == DIRECTION_ROLLBACK || !answer->hold, "something new in spite of: %s",
               answer->hold);
         CHECK(strspn(offer->release.sha256, "0123456789abcdef") == strlen(offer->release.sha256),

@@ -456,6 +456,7 @@ TEXTS["edge"] = {
         "asked": 8,
         "members": ["https://a", "https://b", "http://c"], "members_tag": "3", "flags": '{"flags":{"f":{"metadata":{"killSwitch":"k"}}}}',
         "order": {"index": 9, "at_ms": 5, "local": {"a1": {"name": "k", "at_ms": 4, "flags": ["f"], "prefix": "g"}}, "settled": ["a0"]}}),
+    "answer-prefetch": "o" + SYNC.replace('"y":{}', '"prefetches":[' + OFFER + "," + OFFER.replace("app", "db") + "]"),
     "answer-odd": 'o{"cluster_id":"c","offers":[{}]}',
     "counter": 'na_total{x="}\\""} 12.5 17\na_total 1e3\nb 7\na_total -1\na_total NaN\n',
     "selector": 'nc{x=~`^(?:5\\d{2}|[^a-c\\]]+?)$`, y!="\\n"}\nc{x="503",y=""} 2\n',

@@ -5,6 +5,14 @@
 struct fleet fleet;
 const char *const fleet_program_names[SIM_PROGRAMS] = {"web", "app"};
 
+const char *fleet_name_file(uint32_t number)
+{
+    if (world.options.seed % 2 == 0)
+        return "";
+    return text_of(", 'url': 'http://127.0.0.1:9/web', 'sha256': '%s'",
+                   release_of(text_of("1.%u", number)).sha256);
+}
+
 uint32_t fleet_number(const char *version)
 {
     uint64_t number = 0;

@@ -99,6 +99,8 @@ extern struct fleet fleet;
 /** Starts hosts that run web 1.0, and waits until all are on record. */
 void fleet_open(uint32_t count);
 void fleet_add_host(void);
+/** More members for the `artifact` of a plan. In every second run, they let hosts fetch that version of PROGRAM_WEB ahead. */
+const char *fleet_name_file(uint32_t number);
 uint32_t fleet_number(const char *version);
 uint32_t fleet_count_running(const char *version);
 

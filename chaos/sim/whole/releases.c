@@ -16,9 +16,9 @@ struct reply post_release(const char *path, uint32_t version)
         (struct question){.method = "POST",
                           .path = path,
                           .json = text_of("{'plan_id': 'h%" PRIu64
-                                          "', 'artifact': {'name': 'web', 'version': '1.%u'}, 'publish': "
+                                          "', 'artifact': {'name': 'web', 'version': '1.%u'%s}, 'publish': "
                                           "true, 'stages': [{}], 'guard': {'prove_seconds': %u}}",
-                                          fleet.shipped, version, PROVE_S)});
+                                          fleet.shipped, version, fleet_name_file(version), PROVE_S)});
 }
 
 void start_release(uint32_t version)

@@ -8,6 +8,7 @@
 #include "base/schema/shape.h"
 #include "fsm/access/roles.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/view/prefetch_view.h"
 #include "node/api/answers.h"
 #include "node/api/routes.h"
 #include "node/files/file_jobs.h"
@@ -16,16 +17,20 @@
 #include "node/http/problem.h"
 #include "node/http/server_internal.h"
 
-#define BYTES_TYPE "application/octet-stream"
-#define CHUNKS_MAX 64u /* in memory, on their way to clients */
-#define CROWDED_MS 10u /* in the queue: half of what a chunk takes */
+#define BYTES_TYPE     "application/octet-stream"
+#define CHUNKS_MAX     64u   /* in memory, on their way to clients */
+#define CROWDED_MS     10u   /* in the queue: half of what a chunk takes */
+#define PREFETCHES_MAX 16u   /* in the queue, ahead of the first chunk of an offer */
+#define YIELD_MS       1000u /* after a chunk of any other transfer, no prefetch is served */
 
 struct question {
     struct file_id id;
     uint64_t total_bytes, offset;
+    bool is_prefetch;
 };
 
 static _Atomic uint32_t chunks_in_memory;
+static _Atomic uint64_t yield_until_ms;
 
 static const struct field upload_fields[] = {
     SHAPE_COUNT("received", .help = "bytes; the next chunk begins there"),
@@ -50,6 +55,9 @@ static enum error_code read_question(struct request *request, struct error *erro
     if (route_takes(request->route, "bytes") &&
         query_u64(request, "bytes", &question->total_bytes, error) != ERROR_OK)
         return error->code;
+    if (route_takes(request->route, "prefetch") &&
+        query_bool(request, "prefetch", &question->is_prefetch, error) != ERROR_OK)
+        return error->code;
     return route_takes(request->route, "offset") ? query_u64(request, "offset", &question->offset, error)
                                                  : ERROR_OK;
 }
@@ -64,6 +72,15 @@ static void answer_state(struct request *request, struct file_state state, struc
                           "copied_bytes", (json_int_t)job.copied_bytes, "detail", job.failure));
 }
 
+/* All transfers share one rate. */
+static void keep_pace(struct request *request, uint64_t bytes)
+{
+    const struct question *question = request->parsed;
+    files_keep_pace(server_files(request->server), bytes);
+    if (!question->is_prefetch)
+        yield_until_ms = clock_monotonic_ms() + YIELD_MS;
+}
+
 /* --- uploading --- */
 
 /* Behind a load balancer, the chunks before this one may have gone to other nodes. */
@@ -73,7 +90,7 @@ static void store_chunk(struct request *request)
     struct files *files = server_files(request->server);
     struct error error = {0};
     struct file_state state;
-    files_keep_pace(files, request->body.length);
+    keep_pace(request, request->body.length);
     if (files_should_catch_up(files, &question->id, question->offset))
         file_jobs_catch_up(files_jobs(files), &question->id, question->total_bytes, question->offset);
     if (files_append(files, &question->id, question->total_bytes, question->offset,
@@ -152,7 +169,7 @@ static void send_chunk(struct request *request, bool may_be_partial)
         problem_error(request, &error);
         return;
     }
-    files_keep_pace(files, length);
+    keep_pace(request, length);
     bytes_init(&no_head, 0);
     answer_shared(request, BYTES_TYPE, &no_head, span_of(chunk, length), free_chunk, chunk);
 }
@@ -174,30 +191,56 @@ static void share_chunk(struct request *request)
     request_lane(request, LANE_FILES, send_received_chunk);
 }
 
-/* An archive may hold secrets, so a host gets only artifacts that a plan has offered to it.
- * A withdrawn offer counts: a host that is down may need its earlier version again. */
-static enum error_code check_host(struct request *request, const char *artifact, struct error *error)
+static bool may_prefetch(struct view *view, const char *host_id, const struct file_id *id)
 {
+    json_t *list = view_host_prefetches(view, host_id);
+    bool is_listed = false;
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        const json_t *one = json_array_get(list, i);
+        is_listed |= strcmp(json_string_value(json_object_get(one, "name")), id->artifact) == 0 &&
+                     strcmp(json_string_value(json_object_get(one, "sha256")), id->sha256) == 0;
+    }
+    json_decref(list);
+    return is_listed;
+}
+
+/* A withdrawn offer counts: a host that is down may need its earlier version again. */
+static bool was_offered(struct view *view, const char *host_id, const char *artifact, struct arena *arena)
+{
+    const struct host_artifact *row = host_read_artifact(view_reader(view), host_id, artifact, arena);
+    /* A drain drops an open offer, and the host may still be told to retry a version. */
+    return row != NULL && (row->offer_id != NULL || row->offered_ms != 0);
+}
+
+/* An archive may hold secrets, so a host gets only artifacts that a plan has offered to it, or the file that one will offer. */
+static enum error_code check_host(struct request *request, struct error *error)
+{
+    const struct question *question = request->parsed;
     struct view *view;
     if (!principal_is_host(request->prover) || service_view(request->service, &view, error) != ERROR_OK)
         return error->code;
-    const struct host_artifact *row = host_read_artifact(
-        view_reader(view), request->prover + strlen(PRINCIPAL_HOST), artifact, &request->decoded);
+    const char *host_id = request->prover + strlen(PRINCIPAL_HOST), *artifact = question->id.artifact;
+    const bool is_allowed = question->is_prefetch ? may_prefetch(view, host_id, &question->id)
+                                                  : was_offered(view, host_id, artifact, &request->decoded);
     service_view_close(request->service, view);
-    /* A drain drops an open offer, and the host may still be told to retry a version. */
-    return row != NULL && (row->offer_id != NULL || row->offered_ms != 0)
-               ? ERROR_OK
-               : error_set(error, ERROR_DENIED, "no plan has offered %s to %s", artifact, request->prover);
+    return is_allowed ? ERROR_OK
+                      : error_set(error, ERROR_DENIED, "no plan %s %s to %s",
+                                  question->is_prefetch ? "is about to offer this file of" : "has offered",
+                                  artifact, request->prover);
 }
 
 static void download_chunk(struct request *request)
 {
     const struct question *question = request->parsed;
+    const enum lane_kind lane = request->is_agent ? LANE_DOWNLOADS : LANE_FILES;
     struct error error = {0};
-    if (check_host(request, question->id.artifact, &error) != ERROR_OK)
+    if (question->is_prefetch && (clock_monotonic_ms() < yield_until_ms ||
+                                  lane_count(server_lane(request->server, lane)) >= PREFETCHES_MAX))
+        problem_answer(request, 503, "busy", "other transfers go first");
+    else if (check_host(request, &error) != ERROR_OK)
         problem_error(request, &error);
     else
-        request_lane(request, request->is_agent ? LANE_DOWNLOADS : LANE_FILES, send_stored_chunk);
+        request_lane(request, lane, send_stored_chunk);
 }
 
 static void download_for_promotion(struct request *request)
@@ -216,8 +259,8 @@ const struct route files_routes[] = {
         ANSWERS(&upload_shape)),
     /* Not fuzzed as "GET /v1/artifacts/{artifact}/files/{sha256}": needs a file store; see test_uploads.py */
     ACT("GET", "/v1/artifacts/{artifact}/files/{sha256}", download_chunk, .prepare = read_question,
-        .permission = PERMISSION_REPORT, .query = "offset", .content = BYTES_TYPE, .id = "download_file",
-        .about = "One chunk of an uploaded archive; empty at its end."),
+        .permission = PERMISSION_REPORT, .query = "offset prefetch", .content = BYTES_TYPE,
+        .id = "download_file", .about = "One chunk of an uploaded archive; empty at its end."),
     /* Not fuzzed as "GET /v1/artifacts/{artifact}/archives/{sha256}": needs a file store; see test_environments.py */
     ACT("GET", "/v1/artifacts/{artifact}/archives/{sha256}", download_for_promotion, .prepare = read_question,
         .permission = PERMISSION_WRITE_PLANS, .query = "offset", .content = BYTES_TYPE,

@@ -7,8 +7,8 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from edge import Host, text_of
-from harness import BIN, main, wait_for
+from edge import Archive, Host, add_file, text_of
+from harness import BIN, cli, cli_env, main, wait_for
 from released import last_released
 from rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
 from rollout.test_downloads import MIB, download, downloading_fleet, upload
@@ -18,6 +18,7 @@ from watchers import FlagChanges, Hosts, Streams, Watches, activate_switch, ask,
 TURNS = int(os.environ.get("RACE_TURNS", "5"))
 WATCHERS = int(os.environ.get("RACE_WATCHERS", "10000"))
 ARCHIVE_MIB = int(os.environ.get("RACE_ARCHIVE_MIB", "200"))  # the nodes' rate is in proportion; 200 gives their default
+TURN_MB = int(os.environ.get("RACE_TURN_MB", "500"))
 FROZEN = os.environ.get("RACE_FROZEN", "follower,leader").split(",")
 PROMISED_MS = 2000  # from a kill switch's acknowledgement to the last host
 PATIENT_MS = 2000  # an election timeout that outlasts thousands of handshakes on shared cores
@@ -156,6 +157,47 @@ def test_archive():
     old = measure_rate("0.4.0, agents list three nodes", 3, [last_released(name, "0.4.0", "release") for name in ("autonomyd", "edged")])
     assert measure_rate("agents list three nodes", 3) > 2 * old
     assert measure_rate("agents list one node", 1) > 2 * old
+
+
+def test_turn():
+    """A service goes to a canary, and then to two hosts, one after the other. The canary's watch ends once both have fetched
+    the version, and at the latest after its default five minutes."""
+    def count_serving(version):
+        return sum(host.about("web").get("version") == version and host.about("web")["well"] for host in hosts)
+
+    def publish(version, megabytes, stages):
+        def fill(tar):
+            add_file(tar, "serve", b"#!/bin/sh\nexec sleep 3600\n", 0o755)
+            add_file(tar, "content", os.urandom(10**6) * megabytes)
+        archive = Archive(cluster.folder, {"name": "web", "version": version, "worker": {"command": ["serve"]}}, fill, "w")
+        cli(cli_env(cluster), "artifact", "upload", str(archive.path), timeout_s=180)
+        sha256 = archive.sha256
+        artifact = {"name": "web", "version": version, "url": f"cluster://{sha256}", "sha256": sha256}
+        ask(node, "POST", "/v1/rollouts", {"plan_id": f"web-{version}", "artifact": artifact, "stages": stages, "publish": True})
+        return sha256
+
+    def wait_activated(version, count):
+        wait_for("the hosts' turns", lambda: count_serving(version) == count, 300)
+
+    def time_turn_s(version, megabytes):
+        canary = {"stage_id": "canary", "target": {"nodes": ["web-0"]}, "gates": [{"kind": "manual"}], "healthy_seconds": 1}
+        sha256 = publish(version, megabytes, [canary, {"stage_id": "rest", "max_parallel": 1, "healthy_seconds": 1}])
+        wait_activated(version, 1)
+        began = time.monotonic()
+        wait_for("the downloads", lambda: all((host.artifact("web") / f"versions/{sha256}.ahead").exists() for host in hosts[1:]), 300)
+        fetched = time.monotonic()
+        ask(node, "POST", f"/v1/rollouts/web-{version}/stages/canary/gates/approve", {"reason": "a race"})
+        wait_activated(version, 3)
+        turn_s = (time.monotonic() - fetched) / 2
+        print(f"# {megabytes} MB: {turn_s:.1f} s for a turn; the hosts had it {fetched - began:.0f} s after the canary served")
+        return turn_s
+
+    with downloading_fleet(3, 3, 25 * MIB, limits={"crash_seconds": 1}) as (cluster, hosts):
+        node = cluster.nodes[0]
+        publish("1", 0, [{"stage_id": "all", "healthy_seconds": 1}])
+        wait_activated("1", 3)
+        empty_s = time_turn_s("2", 0)
+        assert time_turn_s("3", TURN_MB) < empty_s + 2
 
 
 def changes_a_second(system, at_leader):

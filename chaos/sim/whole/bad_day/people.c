@@ -92,9 +92,9 @@ bool people_release(struct sim_version version, bool is_guarded)
     world_note("release", WORLD_OUTSIDE, number, version.flaw);
     return send_command("POST", "/v1/rollouts",
                         text_of("{'plan_id': 'h%u', 'artifact': {'name': 'web', 'version': '1.%u', "
-                                "'no_rollback': %s}, 'publish': true, %s%s}",
-                                number, number, version.no_rollback ? "true" : "false", pace,
-                                day.has_one_per ? ", 'one_per': 'site'" : ""));
+                                "'no_rollback': %s%s}, 'publish': true, %s%s}",
+                                number, number, version.no_rollback ? "true" : "false",
+                                fleet_name_file(number), pace, day.has_one_per ? ", 'one_per': 'site'" : ""));
 }
 
 void people_release_next(void)

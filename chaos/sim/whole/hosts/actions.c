@@ -115,6 +115,15 @@ static void fetch_version(struct sim_program *self, struct unit_event *result)
             ERROR_IO, "the download has failed", result);
 }
 
+static void prefetch_version(struct sim_program *self, struct unit_event *result)
+{
+    const struct release *release = &self->core.prefetch.wish.release;
+    fail_if(self->host->is_offline || world_chance(20), ERROR_UNAVAILABLE, "other transfers go first",
+            result);
+    fail_if(self->host->is_disk_full || program_version(self, release->version).is_lost, ERROR_IO,
+            "the download has failed", result);
+}
+
 static void write_link(struct sim_program *self, struct unit_event *result)
 {
     (void)result;
@@ -219,6 +228,8 @@ uint64_t actions_begin(struct sim_program *self)
     switch (self->action.kind) {
     case ACTION_FETCH:
         return is_on_disk(self) ? 0 : world_draw(5, 800);
+    case ACTION_PREFETCH:
+        return random_scale(&world.random, 5, MINUTE_MS); /* long enough for anything to interrupt it */
     case ACTION_CHECK:
         return world_draw(5, 200) + (self->action.skips_command
                                          ? 0
@@ -246,6 +257,7 @@ void actions_finish(struct sim_program *self, struct unit_event *result)
         [ACTION_WRITE_RESTART] = write_restart,
         [ACTION_WRITE_SETTINGS] = write_settings,
         [ACTION_FETCH] = fetch_version,
+        [ACTION_PREFETCH] = prefetch_version,
         [ACTION_CHECK] = run_check,
         [ACTION_HOLD] = ask_hold,
         [ACTION_HOOK] = run_hook,

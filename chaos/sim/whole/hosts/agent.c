@@ -24,7 +24,7 @@ static void take_offer(struct sim_program *program, const struct sync_answer *an
             offer = &answer->offers[i];
     if (offer != NULL)
         program_open(program);
-    if (offer != NULL && offer->direction != DIRECTION_ROLLBACK &&
+    if (offer != NULL && offer->direction != DIRECTION_ROLLBACK && !offer->is_prefetch &&
         !report_is_waiting(&program->core.report, offer) && fleet.watch_action == NULL)
         REQUIRE(answer->seen.index >= program->host->asked_index, "fleet",
                 "%s gets version %s from a state that is older than its request", program->host->name,
@@ -324,7 +324,8 @@ static void start_agent(void *context)
     memcpy(host->sync.history, last.history, sizeof last.history);
     flags_state_note_reference(&host->flags, (struct span){0}, false);
     host->answer.is_ahead = false;
-    host->answer.node_level = host->answer.offer_count = host->answer.restart_count = 0;
+    host->answer.node_level = host->answer.offer_count = host->answer.prefetch_count =
+        host->answer.restart_count = 0;
     host->is_down = false;
     host->started_ms = world.now_ms;
     host->incarnation++;

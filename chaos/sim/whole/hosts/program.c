@@ -131,6 +131,8 @@ void program_wake(struct sim_program *self)
         actions_look(self, &look);
         unit_note_look(&self->core, &look);
         publish_report(self);
+        if (unit_must_cancel(&self->core, &self->wishes))
+            alarm_set(&self->action_end, 0, end_action, self);
     }
 }
 

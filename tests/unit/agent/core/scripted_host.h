@@ -141,6 +141,17 @@ static inline bool run_hook(struct unit_event *event)
     return true;
 }
 
+static inline bool run_prefetch(struct unit_event *event)
+{
+    const char *version = host.core.prefetch.wish.release.version;
+    if (!run_command("prefetch", version, event))
+        return false;
+    if (is_among(host.broken, "busy", version))
+        event->error.code = ERROR_UNAVAILABLE;
+    note_deed(event->error.code == ERROR_CLOSED ? "cancel" : "prefetch", version);
+    return true;
+}
+
 /* @return false: it is still running */
 static inline bool carry_out_action(struct unit_event *event)
 {
@@ -150,6 +161,8 @@ static inline bool carry_out_action(struct unit_event *event)
         event->release = *release;
         event->failure = FAILURE_DOWNLOAD;
         return run_command("fetch", release->version, event);
+    case ACTION_PREFETCH:
+        return run_prefetch(event);
     case ACTION_CHECK:
         return run_command("check", release->version, event);
     case ACTION_HOOK:

@@ -87,9 +87,10 @@ static void change_wishes(struct walk *self)
         snprintf(offer.offer_id, sizeof offer.offer_id, "%u", (unsigned)self->now_ms);
     else if (what < 7)
         offer = wishes->offer;
+    offer.is_prefetch = what == 7 && chance(self, 70);
     if (what < 8) {
-        wishes_take_answer(wishes, what < 7 && offer.name[0] ? &offer : NULL, chance(self, 15),
-                           self->core.report.offer_id, self->now_ms);
+        wishes_take_answer(wishes, (what < 7 || offer.is_prefetch) && offer.name[0] ? &offer : NULL,
+                           chance(self, 15), self->core.report.offer_id, self->now_ms);
         wishes->is_canary = chance(self, 50);
         draw_revision(self, wishes->revision.id);
         wishes->revision.answer++;
@@ -162,7 +163,8 @@ static void act_on_disk(struct walk *self, struct unit_event *event)
 
 static void take_step(struct walk *self)
 {
-    static const enum error_code errors[] = {ERROR_IO, ERROR_CONFLICT, ERROR_BUSY, ERROR_CLOSED};
+    static const enum error_code errors[] = {ERROR_IO, ERROR_CONFLICT, ERROR_BUSY, ERROR_CLOSED,
+                                             ERROR_UNAVAILABLE};
     struct unit_event event = {.wishes = &self->wishes,
                                .failure = FAILURE_DOWNLOAD,
                                .look.worker = {.worker = 7, .began_ms = 1, .started_ms = 1}};
@@ -175,7 +177,7 @@ static void take_step(struct walk *self)
     event.look.worker.exits = goes_wrong(self) ? 3 : 0;
     event.look.is_healthy = event.probe.passed = !goes_wrong(self);
     if (goes_wrong(self))
-        event.error.code = errors[random_between(&self->random, 0, 3)];
+        event.error.code = errors[random_between(&self->random, 0, 4)];
     if (unit_must_cancel(&self->core, &self->wishes) && chance(self, 80))
         event.error.code = ERROR_CLOSED;
     act_on_disk(self, &event);

@@ -1,0 +1,108 @@
+/* Downloads and unpacks a version ahead of its offer (agent/core/prefetch.c).
+ *
+ * Its folder is versions/SHA256.ahead, so nothing takes it for a version, not even a journal that is rebuilt. Its archive keeps the
+ * name of a download. The offer takes both over, or resumes the download. */
+#include <string.h>
+#include <unistd.h>
+
+#include "agent/install/fetch.h"
+#include "agent/install/unit_internal.h"
+#include "base/disk/disk.h"
+
+#define NAME_BYTES (SHA256_TEXT_BYTES + sizeof AHEAD)
+
+struct attempt {
+    struct unit *unit;
+    struct error failure; /* of the first try, which is the only one */
+};
+
+static void make_path(const char *folder, const struct release *release, const char *ending,
+                      char out[PATH_TEXT_BYTES])
+{
+    char name[NAME_BYTES];
+    (void)text_print(name, sizeof name, "%s%s", release->sha256, ending);
+    path_join(out, folder, name);
+}
+
+static void note_failure(void *context, const char *why)
+{
+    struct attempt *self = context;
+    (void)error_set(&self->failure, ERROR_UNAVAILABLE, "%s", why);
+}
+
+static bool may_continue(void *context)
+{
+    struct attempt *self = context;
+    return self->failure.code == ERROR_OK && unit_may_continue(self->unit);
+}
+
+static enum error_code download(struct unit *self, const char *archive, uint64_t free_bytes,
+                                struct error *error)
+{
+    const struct prefetch_wish *wish = &self->core.prefetch.wish;
+    const struct edge_settings *settings = self->owner.settings;
+    struct attempt attempt = {.unit = self};
+    char sha256[SHA256_TEXT_BYTES];
+    uint64_t whole_bytes;
+    const struct fetch wanted = {
+        .url = wish->url,
+        .path = archive,
+        .nodes = {settings, self->name, self->owner.find_access, self->owner.context, true},
+        .sha256 = wish->release.sha256,
+        .bytes_max = settings->limits.archive_bytes,
+        .free_bytes = free_bytes,
+        .seconds = settings->limits.fetch_seconds,
+        .retries = note_failure,
+        .go_on = may_continue,
+        .context = &attempt};
+    const enum error_code code = fetch_file(&wanted, sha256, &whole_bytes, error);
+    if (attempt.failure.code == ERROR_OK)
+        return code;
+    *error = attempt.failure;
+    return error->code;
+}
+
+/* Twice the usual reserve stays free, so that another artifact's offer needn't make room because of this. */
+static enum error_code bring_ahead(struct unit *self, const char *archive, struct error *error)
+{
+    const struct release *release = &self->core.prefetch.wish.release;
+    const uint64_t free_bytes = 2 * self->owner.settings->limits.free_bytes;
+    char ahead[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
+    make_path(self->versions, release, AHEAD, ahead);
+    make_path(self->versions, release, "", version);
+    if (disk_exists(ahead) || disk_exists(version))
+        return ERROR_OK;
+    if (prepare_check_signature(self, release, error) != ERROR_OK ||
+        unit_make_folders(self, error) != ERROR_OK || download(self, archive, free_bytes, error) != ERROR_OK)
+        return error->code;
+    return prepare_unpack(self, archive, release, strrchr(ahead, '/') + 1, free_bytes, error);
+}
+
+void prefetch_version(struct unit *self, struct unit_event *result)
+{
+    char archive[PATH_TEXT_BYTES];
+    struct error error = {0};
+    make_path(self->folder, &self->core.prefetch.wish.release, DOWNLOAD, archive);
+    if (bring_ahead(self, archive, &error) == ERROR_OK)
+        return;
+    result->error = error;
+    if (error.code != ERROR_CLOSED && error.code != ERROR_UNAVAILABLE)
+        (void)unlink(archive);
+}
+
+/* If the rename fails, the offer unpacks the archive again. */
+void prefetch_adopt(const struct unit *self, const struct release *release)
+{
+    char ahead[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
+    struct error ignored = {0};
+    make_path(self->versions, release, AHEAD, ahead);
+    make_path(self->versions, release, "", version);
+    if (release->sha256[0] && disk_exists(ahead))
+        (void)!disk_move(ahead, version, &ignored);
+}
+
+bool prefetch_owns(const struct unit *self, const char *name)
+{
+    const char *sha256 = self->core.prefetch.wish.release.sha256;
+    return sha256[0] && strncmp(name, sha256, strlen(sha256)) == 0;
+}

@@ -70,14 +70,14 @@ struct host_sync {
     char history[HOST_HISTORY_BYTES];
     /* Of this look; NULL: the agent wants no flags, or what is killed goes ahead. */
     struct flag_text *killed, *file;
-    bool follows_streams; /* its wait has just ended with HOSTS_AFTER_STREAMS */
-    bool skips_killed;    /* `file` takes the place of `killed` */
     json_t *staged, *order;
     size_t settled_count; /* of `acts` */
     bool holds_lost_act;  /* one of them is unknown to this node */
     size_t staged_count;  /* that the host has */
     uint64_t switches;
     bool has_local_switch; /* that isn't on record: another node might turn its flags on again */
+    bool follows_streams;  /* its wait has just ended with HOSTS_AFTER_STREAMS */
+    bool skips_killed;     /* `file` takes the place of `killed` */
 };
 
 static const struct field sync_fields[] = {

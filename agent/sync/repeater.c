@@ -142,6 +142,11 @@ void repeater_confirm(struct repeater *self)
     self->is_remembered = self->request != NULL;
 }
 
+void repeater_expect_confirmation(struct repeater *self)
+{
+    self->is_remembered = self->is_short;
+}
+
 void repeater_done(struct repeater *self)
 {
     json_decref(self->request);

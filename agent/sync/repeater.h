@@ -26,3 +26,5 @@ enum repeater_end { REPEATER_ANSWERED, REPEATER_ASK_AGAIN };
 /** @param status,answer  of HTTP; a 204 becomes the 200 that it stands for */
 enum repeater_end repeater_finish(struct repeater *self, long *status, struct bytes *answer);
 void repeater_confirm(struct repeater *self);
+/** The last request was sent, and its answer won't be read. If it was short, the next one is too, at the risk of a 412. */
+void repeater_expect_confirmation(struct repeater *self);

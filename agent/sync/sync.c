@@ -13,6 +13,7 @@
 #include "agent/sync/pinned.h"
 #include "agent/sync/repeater.h"
 #include "agent/sync/second.h"
+#include "agent/sync/spare.h"
 #include "agent/sync/sync_request.h"
 #include "agent/sync/sync_state.h"
 #include "agent/sync/token_renewal.h"
@@ -52,6 +53,7 @@ struct sync {
     struct pinned renewal_pinned;
     struct sync_answer answer;
     struct repeater repeater;
+    struct spare spare;
     char said[ERROR_MESSAGE_BYTES];   /* what was last complained about: it is said once */
     char unread[ERROR_MESSAGE_BYTES]; /* the same of answers that were read in part */
 };
@@ -146,6 +148,7 @@ static void renew_if_due(struct sync *self)
     set_trust(self, &self->renewal_pinned, &call);
     token_renewal_begin(&self->renewal, call);
     self->renewal_pinned.curl = self->renewal.curl;
+    curl_easy_setopt(self->renewal.curl, CURLOPT_FORBID_REUSE, 1L); /* syncs have their own connections */
 }
 
 static void note_progress(struct sync *self, CURL *curl)
@@ -169,7 +172,8 @@ static bool advance_requests(struct sync *self, CURL *curl, CURLcode *result)
         if (message->easy_handle == curl) {
             *result = message->data.result;
             over = true;
-        } else if (!second_finish(self->second, message->easy_handle, message->data.result)) {
+        } else if (!spare_finish(&self->spare, message->easy_handle) &&
+                   !second_finish(self->second, message->easy_handle, message->data.result)) {
             token_renewal_finish(&self->renewal, message->data.result);
         }
     if (self->state.is_history_unsaved)
@@ -181,20 +185,32 @@ static bool advance_requests(struct sync *self, CURL *curl, CURLcode *result)
 
 static bool is_replaced(const struct sync *self, uint64_t changes)
 {
-    return agent_changes(self->agent) != changes && sync_may_replace(&self->state, clock_monotonic_ms());
+    return agent_changes(self->agent) != changes && !self->spare.is_busy &&
+           sync_may_replace(&self->state, clock_monotonic_ms());
 }
 
 /** Until it is answered, its report isn't true any more, or its token is renewed. */
-static enum outcome perform(struct sync *self, CURL *curl, uint64_t changes, CURLcode *result)
+static enum outcome perform(struct sync *self, struct sync_call *call, uint64_t changes, CURLcode *result)
 {
     const uint64_t token_changes = self->token.changes;
-    bool over;
-    CHECK(curl_multi_add_handle(self->multi, curl) == CURLM_OK, "libcurl doesn't take a request");
-    while (!(over = advance_requests(self, curl, result)) && self->token.changes == token_changes &&
-           !agent_is_stopping(self->agent) && !is_replaced(self, changes) && !self->must_ask)
-        await_events(self, self->renewal.report.ends_ms != 0 ? TURN_MS : SYNC_ANSWER_MS);
-    (void)curl_multi_remove_handle(self->multi, curl);
-    if (!over || self->token.changes != token_changes)
+    spare_send(&self->spare, call, self->state.route);
+    while (!advance_requests(self, call->curl, result)) {
+        if (self->token.changes != token_changes || agent_is_stopping(self->agent) || self->must_ask) {
+            spare_close(&self->spare); /* a path that has lost one connection may have lost both */
+            return OUTCOME_GIVEN_UP;
+        }
+        spare_turn(&self->spare, call);
+        if (is_replaced(self, changes)) {
+            if (spare_leave(&self->spare, call))
+                repeater_expect_confirmation(&self->repeater);
+            return OUTCOME_GIVEN_UP;
+        }
+        const uint64_t max_ms = self->renewal.report.ends_ms != 0 ? TURN_MS : SYNC_ANSWER_MS;
+        await_events(self, spare_next_turn_ms(&self->spare, max_ms));
+    }
+    if (*result != CURLE_OK)
+        spare_close(&self->spare);
+    if (self->token.changes != token_changes)
         return OUTCOME_GIVEN_UP;
     return *result == CURLE_OK ? OUTCOME_ANSWERED : OUTCOME_FAILED;
 }
@@ -250,38 +266,38 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
 {
     const char *base = sync_url(&self->state);
     struct pinned pinned = {0};
-    struct bytes body;
+    struct sync_call request = {0};
     CURLcode result = CURLE_OK;
     long status = 0;
     const uint64_t changes = agent_changes(self->agent);
     self->contact = (struct contact){0};
     http_call_show(base, self->contact.url);
-    bytes_init(&body, 0);
+    bytes_init(&request.body, 0);
     const struct sync_timing timing = begin_request(self);
-    write_request(self, &body);
+    write_request(self, &request.body);
     const char *pause = timing.pause_ms > 0 ? arena_printf(&self->arena, "&pause=%ums", timing.pause_ms) : "";
-    struct curl_slist *headers = NULL;
-    http_call_header(&headers, "Content-Type: application/json");
-    http_call_header(&headers, "Accept:");
-    http_call_header(&headers, NODE_ROUTE_HEADER, self->settings->name, self->state.route);
+    http_call_header(&request.headers, "Content-Type: application/json");
+    http_call_header(&request.headers, "Accept:");
+    http_call_header(&request.headers, NODE_ROUTE_HEADER, self->settings->name, self->state.route);
     if (shows_token(self))
-        http_call_header(&headers, "Authorization: Bearer %s", host_token_text(&self->token));
+        http_call_header(&request.headers, "Authorization: Bearer %s", host_token_text(&self->token));
     struct http_call call = {.url = arena_printf(&self->arena, "%s/v1/hosts/%s/sync?wait=%us%s", base,
                                                  self->settings->name, timing.wait_s, pause),
                              .agent = "edged/" AUTONOMY_VERSION,
-                             .headers = headers,
-                             .body = bytes_span(&body),
+                             .headers = request.headers,
+                             .body = bytes_span(&request.body),
                              .proxy = true,
                              .connect_ms = timing.connect_ms,
                              .timeout_ms = timing.timeout_ms,
                              .answer = answer};
     set_trust(self, &pinned, &call);
-    CURL *curl = pinned.curl = http_call_prepare(NULL, &call);
+    CURL *curl = request.curl = pinned.curl = http_call_prepare(NULL, &call);
     curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* else giving up waits for a name server that hangs */
     curl_easy_setopt(curl, CURLOPT_MAXLIFETIME_CONN, CONNECTION_S);
     curl_easy_setopt(curl, CURLOPT_LOW_SPEED_LIMIT, 0L); /* else libcurl wakes up every second to measure */
-    enum outcome outcome = perform(self, curl, changes, &result);
-    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    enum outcome outcome = perform(self, &request, changes, &result);
+    if (outcome == OUTCOME_ANSWERED)
+        curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     if (outcome == OUTCOME_ANSWERED &&
         repeater_finish(&self->repeater, &status, answer) == REPEATER_ASK_AGAIN)
         outcome = OUTCOME_GIVEN_UP;
@@ -300,9 +316,7 @@ static enum outcome ask(struct sync *self, struct bytes *answer, struct error *e
                               : status == 409                ? CONTACT_NAME
                                                              : CONTACT_GOOD;
     }
-    curl_easy_cleanup(curl);
-    curl_slist_free_all(headers);
-    bytes_done(&body);
+    sync_call_done(&request, self->multi);
     return outcome;
 }
 
@@ -528,6 +542,7 @@ void sync_run(struct agent *agent)
     recall_seen(self);
     self->multi = curl_multi_init();
     CHECK(self->multi, "libcurl doesn't start");
+    self->spare.multi = self->multi;
     host_token_init(&self->token, self->settings);
     self->renewal = (struct token_renewal){.agent = agent, .token = &self->token, .multi = self->multi};
     host_token_reload(&self->token);
@@ -543,6 +558,7 @@ void sync_run(struct agent *agent)
             pause_for(self, 3600000, agent_changes(agent));
     }
     second_close(self->second);
+    spare_done(&self->spare);
     json_decref(self->answer.logs);
     repeater_done(&self->repeater);
     token_renewal_done(&self->renewal);

@@ -115,6 +115,8 @@ static bool send_report(struct repeater *agent, struct repeats *node, const json
                          outcome == REPEAT_UNKNOWN ? REPEATER_ASK_AGAIN : REPEATER_ANSWERED);
     if (!loses_answer && outcome == REPEAT_REMEMBERED)
         repeater_confirm(agent);
+    if (loses_answer && outcome != REPEAT_UNKNOWN)
+        repeater_expect_confirmation(agent);
     json_decref(meant);
     json_decref(understood);
     return outcome != REPEAT_UNKNOWN;
@@ -168,6 +170,20 @@ static void node_understands_every_request_that_it_takes(void **state)
     }
     assert_in_range(small_count, 1500, 3000);
     assert_in_range(refused_count, 50, 500);
+}
+
+static void request_after_an_unread_answer_is_short_only_after_a_short_one(void **state)
+{
+    struct world *world = *state;
+    struct bytes *body = world->bodies;
+    for (int turn = 0; turn < 4; turn++) {
+        bytes_clear(body);
+        assert_true(json_text(world->report, JSON_COMPACT, body));
+        repeater_shorten(&world->agent, 0, 0, body);
+        assert_int_equal(world->agent.is_short, turn > 1);
+        assert_int_equal(deliver_body(world->nodes[0], "web-1", body, 0, NULL), REPEAT_REMEMBERED);
+        (turn == 1 ? repeater_confirm : repeater_expect_confirmation)(&world->agent);
+    }
 }
 
 static void only_the_changed_artifact_is_sent(void **state)
@@ -235,6 +251,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(node_understands_every_request_that_it_takes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(request_after_an_unread_answer_is_short_only_after_a_short_one,
+                                        set_up, tear_down),
         cmocka_unit_test_setup_teardown(only_the_changed_artifact_is_sent, set_up, tear_down),
         cmocka_unit_test_setup_teardown(balancer_that_alternates_costs_few_extra_requests, set_up, tear_down),
         cmocka_unit_test_setup_teardown(full_table_takes_new_hosts_once_old_ones_have_gone, set_up,

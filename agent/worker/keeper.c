@@ -76,6 +76,7 @@ struct keeper {
     const char *kind;      /* as on its command line */
     char *const *about;    /* of a hook: from, to and direction; else NULL */
     bool alone;            /* nothing descends from this process */
+    bool may_find_strays;  /* of an earlier keeper, or that couldn't be killed */
     int result;
 };
 
@@ -315,9 +316,14 @@ static void become_probe(void *context, int output, pid_t runner)
 }
 
 /** @return false: some can't be killed */
-static bool kill_processes(const struct keeper *self)
+static bool kill_processes(struct keeper *self)
 {
+    if (!self->may_find_strays && processes_are_gone(&self->group)) {
+        group_remove(&self->group);
+        return true;
+    }
     const uint32_t left = processes_end(self->run, getpid());
+    self->may_find_strays = left > 0;
     if (left > 0)
         log_error("keeper", "processes of a worker can't be killed", "count=%u folder=%s", left, self->run);
     return left == 0;
@@ -647,6 +653,8 @@ static void run(struct keeper *self)
         tell_changes(self);
     }
     const bool alone = kill_processes(self);
+    if (!alone && self->result == EXIT_CLEAN)
+        self->result = KEEPER_EXIT_STRAYS;
     keeper_probe_done(&self->probe);
     struct error error = {0};
     if (keeper_answers_close(&self->answers, self->run, &error) != ERROR_OK) {
@@ -755,9 +763,10 @@ int keeper_main(int argc, char **argv)
     self.kind = argc > 2 ? argv[2] : "";
     self.once = choose_command(&self.artifact, self.kind);
     self.stopping = strcmp(self.kind, "after_stop") == 0;
+    self.may_find_strays = self.stopping || strcmp(self.kind, "worker") == 0;
     self.about = argc == 8 ? argv + 5 : NULL;
     if (argc < 4 || strlen(argv[1]) > 1024 || strlen(argv[3]) != SHA256_TEXT_BYTES - 1 ||
-        (!self.once && !self.stopping && strcmp(self.kind, "worker") != 0)) {
+        (!self.once && !self.may_find_strays && strcmp(self.kind, "next-worker") != 0)) {
         fputs("edged keep FOLDER KIND SHA256 [SECONDS [FROM TO DIRECTION]]: the agent starts it\n", stderr);
         return EXIT_USAGE;
     }

@@ -3,6 +3,7 @@
  * It starts the worker from versions/SHA256, waits for it, starts it again when it ends, and keeps how it ended
  * and what it said. It lives on while the agent is restarted or upgraded. KIND is `worker`, or a command that runs once:
  * check, hold, compare, before, apply, drain or undrain.
+ * `next-worker` is `worker` where the agent knows that earlier keepers have left no process. It also makes sure of that before a command.
  * With `after_stop` it starts no worker: it only runs that command for a keeper that was killed.
  *
  *     agent --start, SIGTERM--> keeper --fork--> worker
@@ -76,7 +77,9 @@ struct keeper_status {
     char revision[REVISION_ID_BYTES]; /* of the settings that it has started with; "": none */
 };
 
-/** `edged keep ...`. @return the exit code; of a check 0: it passed */
+#define KEEPER_EXIT_STRAYS 4 /* as 0, but some processes can't be killed */
+
+/** `edged keep ...`. @return the exit code; 0: no process is left, and a check has passed */
 int keeper_main(int argc, char **argv);
 
 /** The variables that are also available as ${NAME}, up to a NULL key. @param folder  of the artifact */

@@ -71,22 +71,27 @@ static enum error_code start(const struct keepers *self, const char *kind, const
     return spawn(arguments, sockets, out, error);
 }
 
-/** Whoever ended leaves nothing behind. */
-static void reap(pid_t *child)
+/** Reaps the worker's keeper, and learns whether it has left processes behind. */
+static void reap(struct keepers *self)
 {
-    if (*child > 0 && waitpid(*child, NULL, WNOHANG) != 0)
-        *child = 0;
+    int how = -1;
+    if (self->child > 0 && waitpid(self->child, &how, WNOHANG) != 0) {
+        self->child = 0;
+        self->is_worker_gone = how == 0;
+    }
 }
 
 enum error_code keepers_start(struct keepers *self, const char *sha256, struct error *error)
 {
-    reap(&self->child);
+    reap(self);
     if (self->child > 0 || (self->started_ms > 0 && clock_monotonic_ms() < self->started_ms + AGAIN_MS))
         return ERROR_OK; /* it is on its way, or will be */
     self->started_ms = clock_monotonic_ms();
     if (keeper_pid(self->worker) == 0)
         keeper_status_clear(self->worker); /* an earlier keeper's */
-    const enum error_code code = start(self, "worker", sha256, NULL, &self->sockets, &self->child, error);
+    const char *kind = self->is_worker_gone ? "next-worker" : "worker";
+    self->is_worker_gone = false;
+    const enum error_code code = start(self, kind, sha256, NULL, &self->sockets, &self->child, error);
     if (code == ERROR_OK)
         sockets_close(&self->sockets); /* the keeper's, from here on */
     return code;
@@ -94,9 +99,10 @@ enum error_code keepers_start(struct keepers *self, const char *sha256, struct e
 
 bool keepers_look(struct keepers *self, const char *sha256, struct keeper_status *out)
 {
-    reap(&self->child);
-    if (keeper_pid(self->worker) > 0 && keeper_status_read(self->worker, out) &&
-        strcmp(out->sha256, sha256) == 0)
+    reap(self);
+    const pid_t keeper = keeper_pid(self->worker);
+    self->is_worker_gone &= keeper == 0; /* an earlier agent may have started one just before it exited */
+    if (keeper > 0 && keeper_status_read(self->worker, out) && strcmp(out->sha256, sha256) == 0)
         return true;
     *out = (struct keeper_status){0};
     return false;
@@ -122,16 +128,17 @@ void keepers_restart_hung(const struct keepers *self, pid_t worker)
         process_signal(keeper, KEEPER_HANG_SIGNAL, is_keeper, self->worker);
 }
 
-/** Signals a keeper until it is gone. @param child  on its way, maybe @return false: it stays */
-static bool end_keeper(const char *run, pid_t *child, int signal, uint64_t patience_ms)
+/** Signals a keeper until it is gone. The worker's may still be on its way. @return false: it stays */
+static bool end_keeper(struct keepers *self, const char *run, int signal, uint64_t patience_ms)
 {
     const uint64_t end_ms = clock_monotonic_ms() + patience_ms;
     pid_t told = 0;
     for (;;) {
-        reap(child);
+        reap(self);
         const pid_t keeper = keeper_pid(run);
-        if (keeper == 0 && *child == 0)
+        if (keeper == 0 && (run == self->check || self->child == 0))
             return true;
+        *(run == self->check ? &self->is_check_gone : &self->is_worker_gone) = false;
         if (keeper > 0 && keeper != told)
             process_signal(keeper, signal, is_keeper, run);
         told = keeper;
@@ -167,39 +174,44 @@ static void catch_up_after_stop(struct keepers *self, const char *likely)
     after_stop_read(self->worker, likely, &state);
     if (!state.owed[0])
         return;
+    self->is_worker_gone = false;
     if (start(self, "after_stop", state.owed, NULL, &(struct sockets){0}, &self->child, &error) != ERROR_OK)
         log_warn("keeper", "after_stop failed", "folder=%s why=\"%s\"", self->folder, error.message);
-    else if (!end_keeper(self->worker, &self->child, 0, promised_ms(self, state.owed) + MARGIN_MS))
-        (void)end_keeper(self->worker, &self->child, SIGKILL, MARGIN_MS);
+    else if (!end_keeper(self, self->worker, 0, promised_ms(self, state.owed) + MARGIN_MS))
+        (void)end_keeper(self, self->worker, SIGKILL, MARGIN_MS);
 }
 
 enum error_code keepers_stop(struct keepers *self, struct error *error)
 {
-    struct processes_held held;
+    struct processes_held held = {0};
     struct keeper_status status = {0};
     (void)keeper_status_read(self->worker, &status);
     const int mailbox = sockets_expect(self->worker);
-    processes_hold(self->worker, keeper_pid(self->worker), &held);
+    const pid_t keeper = keeper_pid(self->worker);
+    if (keeper != 0 || !self->is_worker_gone)
+        processes_hold(self->worker, keeper, &held);
     const bool ended =
-        end_keeper(self->worker, &self->child, SIGTERM, promised_ms(self, status.sha256) + MARGIN_MS) ||
-        end_keeper(self->worker, &self->child, SIGKILL, MARGIN_MS);
+        end_keeper(self, self->worker, SIGTERM, promised_ms(self, status.sha256) + MARGIN_MS) ||
+        end_keeper(self, self->worker, SIGKILL, MARGIN_MS);
     sockets_receive(mailbox, self->worker, &self->sockets);
     processes_end_held(&held); /* a keeper of an earlier release leaves what has cleared its environment */
     if (!ended)
         return error_set(error, ERROR_TIMEOUT, "the keeper in %s can't be ended", self->worker);
     self->started_ms = 0;
     catch_up_after_stop(self, status.sha256);
-    const uint32_t left = processes_end(self->worker, 0);
+    const uint32_t left = self->is_worker_gone ? 0 : processes_end(self->worker, 0);
+    self->is_worker_gone = left == 0;
     return left == 0
                ? ERROR_OK
                : error_set(error, ERROR_TIMEOUT, "%" PRIu32 " processes of the worker can't be killed", left);
 }
 
-bool keepers_end_check(const struct keepers *self)
+bool keepers_end_check(struct keepers *self)
 {
-    pid_t child = 0;
-    return !disk_exists(self->check) ||
-           (end_keeper(self->check, &child, SIGKILL, MARGIN_MS) && processes_end(self->check, 0) == 0);
+    self->is_check_gone =
+        !disk_exists(self->check) || (end_keeper(self, self->check, SIGKILL, MARGIN_MS) &&
+                                      (self->is_check_gone || processes_end(self->check, 0) == 0));
+    return self->is_check_gone;
 }
 
 enum error_code keepers_run(struct keepers *self, const struct keeper_command *command,
@@ -224,7 +236,8 @@ enum error_code keepers_run(struct keepers *self, const struct keeper_command *c
         }
         clock_sleep(PAUSE_MS);
     }
-    if (!stopped && WIFEXITED(how) && WEXITSTATUS(how) == 0)
+    self->is_check_gone = how == 0;
+    if (!stopped && WIFEXITED(how) && (WEXITSTATUS(how) == 0 || WEXITSTATUS(how) == KEEPER_EXIT_STRAYS))
         return ERROR_OK;
     if (WIFSIGNALED(how))
         (void)keepers_end_check(self);

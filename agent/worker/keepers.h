@@ -19,6 +19,8 @@ struct keepers {
     pid_t child;            /* the worker's keeper, when it was started here; 0: none */
     uint64_t started_ms;    /* one that ends at once isn't started all the time */
     struct sockets sockets; /* from a keeper that has ended, for the next one */
+    /* No keeper and no process is left in that run folder. Known only in memory, so a new agent looks for itself. */
+    bool is_worker_gone, is_check_gone;
 };
 
 /** @param folder  must outlive it */
@@ -45,4 +47,4 @@ struct keeper_command {
 enum error_code keepers_run(struct keepers *self, const struct keeper_command *command,
                             bool (*go_on)(void *context), void *context, struct error *error) MUST_USE;
 /** Ends a check that nobody waits for, with all that it has started. @return false: something stays */
-bool keepers_end_check(const struct keepers *self);
+bool keepers_end_check(struct keepers *self);

@@ -1,12 +1,15 @@
 #include "agent/worker/processes.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/pidfd.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "agent/worker/group.h"
@@ -18,6 +21,7 @@
 /* Not fuzzed. Input: names in /proc */
 
 #define ENVIRONMENT_BYTES_MAX (8u * 1024u * 1024u) /* Linux allows 6 */
+#define LISTED_BYTES_MAX      (256u * 1024u) /* of pids; the whole of /proc takes no longer than so many */
 #define KILL_ROUNDS           200u
 #define KILL_PAUSE_MS         20u
 #define ANCESTORS_MAX         4096u /* a chain that is longer was read while it changed */
@@ -26,6 +30,7 @@ struct search {
     const char *run;
     pid_t keeper; /* 0: none */
     struct group group;
+    bool reads_all; /* of /proc, also while there is a keeper */
 };
 
 /* --- which are the worker's --- */
@@ -94,22 +99,110 @@ static int belongs(const void *context, pid_t pid)
            (group_has(&self->group, pid) || descends(pid, self->keeper) || has_mark(pid, self->run));
 }
 
+/* --- lists of them --- */
+
+static pid_t pid_at(const struct bytes *list, size_t at)
+{
+    pid_t pid;
+    memcpy(&pid, list->data + at, sizeof pid);
+    return pid;
+}
+
+/** Appends a kernel's file of numbers. @return false: it can't be read */
+static bool list_file(const char *path, struct bytes *list)
+{
+    struct bytes text;
+    char *rest;
+    uint64_t pid;
+    bytes_init(&text, 0);
+    const bool is_read = file_read_up_to(path, LISTED_BYTES_MAX, &text, NULL) == ERROR_OK;
+    bytes_append(&text, "", 1);
+    for (char *word = strtok_r((char *)text.data, " \n", &rest); word; word = strtok_r(NULL, " \n", &rest))
+        if (parse_u64(word, INT32_MAX, &pid))
+            bytes_append(list, &(pid_t){(pid_t)pid}, sizeof(pid_t));
+    bytes_done(&text);
+    return is_read;
+}
+
+/** Each thread has its own. @return false: the process has exited or is hidden, or the kernel doesn't list children */
+static bool list_children(pid_t parent, struct bytes *list)
+{
+    char path[96];
+    uint64_t thread;
+    bool is_listed = false;
+    snprintf(path, sizeof path, "/proc/%d/task", (int)parent);
+    DIR *threads = opendir(path);
+    for (const struct dirent *entry; threads && (entry = readdir(threads));)
+        if (parse_u64(entry->d_name, INT32_MAX, &thread)) {
+            snprintf(path, sizeof path, "/proc/%d/task/%d/children", (int)parent, (int)thread);
+            is_listed |= list_file(path, list);
+        }
+    if (threads)
+        closedir(threads);
+    return is_listed;
+}
+
+static bool list_descendants(pid_t keeper, struct bytes *list)
+{
+    bool is_listed = list_children(keeper, list);
+    for (size_t at = 0; is_listed && at < list->length; at += sizeof(pid_t))
+        is_listed = list_children(pid_at(list, at), list) && list->length < LISTED_BYTES_MAX;
+    return is_listed;
+}
+
+static bool is_in_list(const struct bytes *list, pid_t pid)
+{
+    for (size_t at = 0; at < list->length; at += sizeof pid)
+        if (pid_at(list, at) == pid)
+            return true;
+    return false;
+}
+
+static bool adopts_orphans(void)
+{
+    int adopts = 0;
+    return prctl(PR_GET_CHILD_SUBREAPER, &adopts) == 0 && adopts != 0; /* an emulator may refuse */
+}
+
+/** A list of children can skip some while others exit, so it counts only if a second reading agrees.
+ * @return false: all of /proc has to be read */
+static bool list_kept(const struct search *self, struct bytes *list)
+{
+    pid_t members[GROUP_LISTED_MAX];
+    struct bytes again;
+    if (self->reads_all || self->keeper <= 0 || (self->keeper == getpid() && !adopts_orphans()))
+        return false;
+    bytes_init(&again, 0);
+    const bool is_listed = list_descendants(self->keeper, list) && list_descendants(self->keeper, &again) &&
+                           span_equal(bytes_span(list), bytes_span(&again));
+    bytes_done(&again);
+    for (uint32_t i = is_listed ? group_list(&self->group, members) : 0; i-- > 0;)
+        if (!is_in_list(list, members[i]))
+            bytes_append(list, &members[i], sizeof members[i]);
+    return is_listed;
+}
+
+static void list_from_all(const struct search *self, struct bytes *list)
+{
+    uint64_t pid;
+    bytes_clear(list);
+    DIR *all = opendir("/proc");
+    for (const struct dirent *entry; all && (entry = readdir(all));)
+        if (parse_u64(entry->d_name, INT32_MAX, &pid) && belongs(self, (pid_t)pid))
+            bytes_append(list, &(pid_t){(pid_t)pid}, sizeof(pid_t));
+    if (all)
+        closedir(all);
+}
+
 /** Lists all processes before it visits one: a child that is started in response to a signal must not get that signal. */
 static void each(const struct search *self, void (*visit)(void *context, pid_t pid), void *context)
 {
     struct bytes found;
-    uint64_t pid;
     bytes_init(&found, 0);
-    DIR *all = opendir("/proc");
-    for (const struct dirent *entry; all && (entry = readdir(all));)
-        if (parse_u64(entry->d_name, INT32_MAX, &pid) && belongs(self, (pid_t)pid))
-            bytes_append(&found, &pid, sizeof pid);
-    if (all)
-        closedir(all);
-    for (size_t at = 0; at < found.length; at += sizeof pid) {
-        memcpy(&pid, found.data + at, sizeof pid);
-        visit(context, (pid_t)pid);
-    }
+    if (!list_kept(self, &found))
+        list_from_all(self, &found);
+    for (size_t at = 0; at < found.length; at += sizeof(pid_t))
+        visit(context, pid_at(&found, at));
     bytes_done(&found);
 }
 
@@ -151,25 +244,39 @@ static void send_to(void *context, pid_t pid)
     self->count += origin_of(pid).state != 'Z'; /* its parent has yet to ask how it ended */
 }
 
+static uint32_t signal_each(const struct search *search, int signal)
+{
+    struct sending sending = {search, signal, 0};
+    each(search, send_to, &sending);
+    return sending.count;
+}
+
 uint32_t processes_signal(const char *run, pid_t keeper, int signal)
 {
     const struct search search = search_for(run, keeper);
-    struct sending sending = {&search, signal, 0};
-    each(&search, send_to, &sending);
-    return sending.count;
+    return signal_each(&search, signal);
+}
+
+bool processes_are_gone(const struct group *group)
+{
+    char events[128];
+    siginfo_t child;
+    group_read(group, "cgroup.events", events, sizeof events);
+    return adopts_orphans() && waitid(P_ALL, 0, &child, WEXITED | WNOHANG | WNOWAIT | __WALL) != 0 &&
+           errno == ECHILD && strstr(events, "populated 1") == NULL;
 }
 
 uint32_t processes_end(const char *run, pid_t keeper)
 {
-    struct group group;
-    group_find(run, &group);
-    group_kill(&group); /* also those that have become another user's */
-    uint32_t left = processes_signal(run, keeper, SIGKILL);
+    struct search search = search_for(run, keeper);
+    search.reads_all = true;
+    group_kill(&search.group); /* also those that have become another user's */
+    uint32_t left = signal_each(&search, SIGKILL);
     for (uint32_t round = 0; left > 0 && round < KILL_ROUNDS; round++) {
         clock_sleep(KILL_PAUSE_MS);
-        left = processes_signal(run, keeper, SIGKILL);
+        left = signal_each(&search, SIGKILL);
     }
-    group_remove(&group);
+    group_remove(&search.group);
     return left;
 }
 

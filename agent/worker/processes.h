@@ -5,12 +5,17 @@
  *   - what descends from its keeper, which adopts whatever loses its parent;
  *   - those with EDGED_RUN=<run folder> in their environment: what a killed keeper left where there is no group.
  *
+ * Only a look at every process of the machine finds the last kind, and the service is down meanwhile. So processes_end() does that,
+ * and is called only if something may be left. The other functions ask the keeper's children and the group.
+ *
  * Threads: any. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
+
+struct group;
 
 #define PROCESSES_MARK     "EDGED_RUN"
 #define PROCESSES_KEEPER   "edged-keep" /* the name of a keeper's process */
@@ -20,6 +25,8 @@
 bool processes_include(const char *run, pid_t keeper, pid_t pid);
 /** Sends the signal to all of them but the caller. @param keeper  0: it is gone @return how many there are */
 uint32_t processes_signal(const char *run, pid_t keeper, int signal);
+/** For a keeper: whether it has no descendant, and its group is empty. */
+bool processes_are_gone(const struct group *group);
 /** Kills them until none is left. @return 0, or how many can't be killed */
 uint32_t processes_end(const char *run, pid_t keeper);
 

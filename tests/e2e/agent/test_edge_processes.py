@@ -177,6 +177,45 @@ def test_worker_of_many_processes_ends_in_good_order() -> None:
         assert (host.artifact("web") / "data/saved").read_text() == "1\n" and not host.processes()
 
 
+def test_switch_looks_at_no_other_process() -> None:
+    """Unless a keeper was killed: then only the environment tells what it has left."""
+    if not shutil.which("strace") or not os.path.exists(f"/proc/self/task/{os.getpid()}/children"):
+        raise Skip("NOT CHECKED: no strace, or the kernel doesn't list children")
+    with Host([]) as host:
+        def activate(version: str) -> None:
+            about = {**manifest("web", version, check=["/bin/true"]), "worker": {"command": ["/bin/sh", "-c", "sleep 1000 & exec sleep 999"]}}
+            edgectl(host, "activate", str(Archive(host.folder, about).path))
+            wait_for("both processes", lambda: len(host.processes()) == 2)
+
+        def count_looks() -> int:
+            return trace.read_text().count(f'"/proc/{os.getpid()}/environ"')
+        host.stop()
+        trace = host.folder / "trace"
+        host.start({"ASAN_OPTIONS": "detect_leaks=0"}, through=("strace", "-Dfq", "-e", "trace=openat", "-o", str(trace)))
+        activate("1")
+        before = count_looks()
+        activate("2")
+        activate("3")
+        assert count_looks() == before
+        left = set(host.processes())
+        os.kill(host.processes("keeper")[0], signal.SIGKILL)
+        wait_for("the next worker alone", lambda: len(now := set(host.processes())) == 2 and not now & left)
+        assert count_looks() > before
+
+
+def test_child_of_a_thread_is_asked_to_exit() -> None:
+    """The kernel lists the children of each thread separately. This one has no mark, and its parent waits for it."""
+    child = 'trap "echo saved >$0/saved; exit" TERM; touch $0/up; while :; do sleep 0.1; done'
+    parent = ("import os, signal, subprocess, sys, threading; signal.signal(signal.SIGTERM, lambda *_: None); "
+              "threading.Thread(target=subprocess.run, args=(['env', '-i', '/bin/sh', '-c', sys.argv[1], os.environ['EDGED_DATA']],)).start()")
+    about = {**manifest("web", "1"), "worker": {"command": ["/usr/bin/python3", "-c", parent, child], "stop_after": "20s"}}
+    with Host([]) as host:
+        edgectl(host, "activate", str(Archive(host.folder, about).path))
+        wait_for("its trap", (host.artifact("web") / "data/up").exists)
+        edgectl(host, "uninstall", "web")
+        assert (host.artifact("web") / "data/saved").exists()
+
+
 def test_killed_check_leaves_nothing() -> None:
     """What it had forked has no keeper any more. The agent lives on, or was killed, too, and starts again."""
     checks = ["/bin/sh", "-c", "sleep 1000 & exec sleep 999"]

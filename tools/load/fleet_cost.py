@@ -1,4 +1,4 @@
-"""tools/bench fleet: what a real fleet costs its nodes and its links, beside 0.5.0. docs/benchmarks.md has the method."""
+"""tools/bench fleet: what a real fleet costs its nodes and its links, beside 0.6.0. docs/benchmarks.md has the method."""
 import argparse
 import asyncio
 import asyncio.sslproto
@@ -92,7 +92,8 @@ async def measure_fleets(programs: dict[str, pathlib.Path], options: argparse.Na
             await fleet.wait_for_agent()
             await fleet.stack.aclose()
     return [{"side": fleet.side, "hosts": fleet.size, "version": fleet.shared.version, "flag_differences": fleet.shared.takes_differences,
-             "short_requests": fleet.shared.takes_repeats, "windows": windows} for windows, fleet in zip(results, fleets)]
+             "short_requests": fleet.shared.takes_repeats, "spare_connections": fleet.shared.keeps_spare,
+             "windows": windows} for windows, fleet in zip(results, fleets)]
 
 
 def divide(above: float | None, below: float | None) -> float | None:
@@ -161,7 +162,7 @@ def find_programs(options: argparse.Namespace) -> dict[str, pathlib.Path]:
         subprocess.run(["bash", "-ec", build, "bench"], cwd=ROOT, stdout=sys.stderr, check=True)
         options.bin = ROOT / "build/release/bin"
     if "released" in options.sides and not options.released_bin:
-        options.released_bin = released.last_released("edged", "0.5.0", "release").parent
+        options.released_bin = released.last_released("edged", "0.6.0", "release").parent
     return {side: options.bin if side == "tree" else options.released_bin for side in options.sides}
 
 

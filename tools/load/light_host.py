@@ -3,7 +3,6 @@
 Unlike an agent, it never moves to another node. tools/bench agents compares the two. Any refusal ends the measurement.
 """
 import asyncio
-import contextlib
 import dataclasses
 import functools
 import hashlib
@@ -19,6 +18,7 @@ Json = dict[str, Any]
 WAIT_S = 30
 AT_ONCE = 50  # new connections; more would overflow a listener's queue
 STEP_S = 0.1  # from a request to the change on the host that outdates it
+SPARE_KEEP_S = 30  # as in agent/sync/spare.h
 REMEMBERED_BYTES_MAX = 1024  # of an answer that a short request may name
 
 
@@ -70,6 +70,7 @@ class Shared:
     takes_differences: bool = False
     takes_repeats: bool = False
     takes_streams: bool = False
+    keeps_spare: bool = False  # as agents do from 0.7.0 on
     hurries: bool = True  # no pauses, and no report before an offer's result
     spreads: bool = False  # the wait after a flag change is random, so that idle hosts don't ask in step
     answers: int = 0
@@ -77,8 +78,34 @@ class Shared:
     handshakes: asyncio.Semaphore = dataclasses.field(default_factory=lambda: asyncio.Semaphore(AT_ONCE))
 
 
+@dataclasses.dataclass
+class Spare:
+    """A connection whose request was left behind."""
+    reader: asyncio.StreamReader
+    writer: asyncio.StreamWriter
+    answer: asyncio.Task[tuple[int, bytes, bool]]
+    closing: asyncio.TimerHandle
+
+
+async def receive(reader: asyncio.StreamReader, what: str, tolerated: int) -> tuple[int, bytes, bool]:
+    """The status, the body, and whether events follow."""
+    try:
+        head = await reader.readuntil(b"\r\n\r\n")
+    except EOFError as error:
+        raise RuntimeError(f"the node closed the connection during {what}") from error
+    length = re.search(rb"content-length: (\d+)", head.lower())
+    status, text = int(head[9:12]), await reader.readexactly(int(length[1]) if length else 0)
+    if status >= 300 and status != tolerated:
+        raise RuntimeError(f"{what} was answered with {status}: {text[:400].decode()}")
+    return status, text, b"text/event-stream" in head
+
+
+def add_times(path: str, wait_ms: int, pause_ms: int) -> str:
+    return f"{path}?wait={wait_ms}ms" + (f"&pause={pause_ms}ms" if pause_ms else "")
+
+
 class Link:
-    """One connection to a node, with one request at a time."""
+    """One connection to a node, with one request at a time, and sometimes a spare."""
 
     def __init__(self, shared: Shared, node: int, token: str, route: str = "") -> None:
         self.shared, self.port = shared, shared.ports[node % len(shared.ports)]
@@ -90,6 +117,7 @@ class Link:
         self.sent = self.answer = b""
         self.due_s = float("inf")
         self.has_events = False  # the answer under way
+        self.spare: Spare | None = None
 
     async def __aenter__(self) -> "Link":
         self.reader, self.writer = await asyncio.open_connection("127.0.0.1", self.port, ssl=self.shared.tls, limit=1 << 20)
@@ -97,20 +125,24 @@ class Link:
 
     async def __aexit__(self, *_: object) -> None:
         self.writer.transport.abort()
+        if self.spare:
+            self.spare.answer.cancel()
+            self.spare.writer.transport.abort()
 
-    async def call(self, method: str, path: str, body: bytes, tolerated: int = 0) -> tuple[int, bytes]:
+    def send(self, method: str, path: str, body: bytes) -> None:
         self.sent = body
         self.writer.write(f"{method} {path} HTTP/1.1\r\n{self.headers}Content-Length: {len(body)}\r\n\r\n".encode() + body)
-        try:
-            head = await self.reader.readuntil(b"\r\n\r\n")
-        except EOFError as error:
-            raise RuntimeError(f"the node closed the connection during {method} {path}") from error
-        self.has_events = b"text/event-stream" in head
-        length = re.search(rb"content-length: (\d+)", head.lower())
-        status, text = int(head[9:12]), await self.reader.readexactly(int(length[1]) if length else 0)
-        if status >= 300 and status != tolerated:
-            raise RuntimeError(f"{method} {path} was answered with {status}: {text[:400].decode()}")
+
+    async def call(self, method: str, path: str, body: bytes, tolerated: int = 0) -> tuple[int, bytes]:
+        self.send(method, path, body)
+        status, text, self.has_events = await receive(self.reader, f"{method} {path}", tolerated)
         return status, text
+
+    def can_shorten(self, request: Json) -> bool:
+        return bool(self.remembered) and self.remembered.keys() <= request.keys()
+
+    def encode_whole(self, request: Json) -> bytes:
+        return encode({**request, "repeats": ""} if self.shared.takes_repeats else request)
 
     def shorten(self, request: Json) -> Json:
         short: Json = {"repeats": digest(self.sent)[:16]}
@@ -122,13 +154,13 @@ class Link:
         return short
 
     async def poll(self, path: str, request: Json, wait_ms: int, pause_ms: int = 0) -> Json:
-        path += f"?wait={wait_ms}ms" + (f"&pause={pause_ms}ms" if pause_ms else "")
+        path = add_times(path, wait_ms, pause_ms)
         self.due_s = time.monotonic() + wait_ms / 1000
         status = 412
-        if self.remembered and self.remembered.keys() <= request.keys():
+        if self.can_shorten(request):
             status, text = await self.call("POST", path, encode(self.shorten(request)), tolerated=412)
         if status == 412:
-            status, text = await self.call("POST", path, encode({**request, "repeats": ""} if self.shared.takes_repeats else request))
+            status, text = await self.call("POST", path, self.encode_whole(request))
         if self.has_events:
             self.answer = b""
             return {}
@@ -141,13 +173,34 @@ class Link:
         return answer
 
     async def abandon(self, path: str, request: Json, wait_ms: int, pause_ms: int) -> None:
-        """An agent with news drops its request, and so its connection. The next request is whole."""
-        with contextlib.suppress(asyncio.TimeoutError):
-            await asyncio.wait_for(self.poll(path, request, wait_ms, pause_ms), STEP_S)
-        self.remembered = {}
+        """Sends a request that a change on the host outdates. An older agent closes its connection then, and its next request is whole."""
+        is_short = self.can_shorten(request)
+        self.send("POST", add_times(path, wait_ms, pause_ms), encode(self.shorten(request)) if is_short else self.encode_whole(request))
+        answer = asyncio.create_task(receive(self.reader, f"POST {path}", 412))
+        await asyncio.wait([answer], timeout=STEP_S)
+        self.remembered = request if is_short and (answer.done() or self.shared.keeps_spare) else {}
         self.shared.answers += 1
+        if answer.done():
+            answer.result()
+        elif self.shared.keeps_spare:
+            await self.take_spare(answer)
+        else:
+            answer.cancel()
+            async with self.shared.handshakes:
+                await self.__aexit__()
+                await self.__aenter__()
+
+    async def take_spare(self, answer: asyncio.Task[tuple[int, bytes, bool]]) -> None:
+        writer = self.writer
+        closing = asyncio.get_running_loop().call_later(SPARE_KEEP_S, lambda: writer.close() if answer.done() else None)
+        old, self.spare = self.spare, Spare(self.reader, writer, answer, closing)
+        if old:
+            old.closing.cancel()
+            await old.answer
+        if old and not old.writer.is_closing():
+            self.reader, self.writer = old.reader, old.writer
+            return
         async with self.shared.handshakes:
-            await self.__aexit__()
             await self.__aenter__()
 
     async def listen(self, path: str, request: Json, wait_ms: int) -> AsyncIterator[Json]:

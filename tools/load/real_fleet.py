@@ -52,6 +52,7 @@ class Fleet:
         stack.enter_context(self.cluster)
         self.pids = [node.process.pid for node in self.cluster.nodes]
         self.shared = Shared([node.port for node in self.cluster.nodes], self.cluster.security.context(), version)
+        self.shared.keeps_spare = [int(number) for number in re.findall(r"\d+", version)] >= [0, 7]
         self.hosts: list[LightHost] = []
         self.tasks: list[asyncio.Task[None]] = []
         self.newest: collections.Counter[str] = collections.Counter()
@@ -168,7 +169,7 @@ class Fleet:
         before = await asyncio.to_thread(self.read_sockets)
         figures = await work
         after = await asyncio.to_thread(self.read_sockets)
-        if not before or before.keys() != after.keys():
+        if not after or not after.keys() <= before.keys():  # an idle spare may have been closed
             self.say("the agent has changed its connections, so its bytes are unknown")
             return figures
         received, sent, *packets = (sum(after[one].get(name, 0) - before[one].get(name, 0) for one in after)

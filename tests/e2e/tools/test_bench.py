@@ -14,6 +14,7 @@ import urllib.request
 
 from harness import BIN, PRESET, ROOT, Cluster, Skip, main, wait_for
 from network import free_port
+from released import last_released, releases
 
 WORKLOADS = ("flag-set", "plan-create", "read", "stale-read", "mixed")
 
@@ -170,11 +171,29 @@ def test_compare_prints_ratios():
     need_etcd()
     run = bench("compare", "--clients", "4", "--pairs", "txn,put,read,stale-read", "--rounds", "1", "--duration", "500ms", "--output", "json")
     rows = json.loads(run.stdout)["rows"]
-    assert {(r["pair"], r["connections"]) for r in rows} == {(p, 4) for p in ("txn", "put", "read", "stale-read")}, rows
+    assert {(r["pair"], r["connections"], r["sockets"]) for r in rows} == {(p, 4, 4) for p in ("txn", "put", "read", "stale-read")}, rows
     for row in rows:
         assert row["autonomy"]["errors"] == 0 and row["etcd"]["errors"] == 0, row
         for ratio in ("ops", "p50", "p99", "server_cpu"):
             assert row["ratios"][ratio] > 0, row
+
+
+def test_compare_shows_each_shape_beside_the_last_release():
+    need_etcd()
+    last_released()
+    run = bench("compare", "--released", "--clients", "6", "--sockets", "3,6", "--pairs", "txn", "--rounds", "1", "--duration", "300ms",
+                "--output", "json")
+    rows = json.loads(run.stdout)["rows"]
+    assert [row["sockets"] for row in rows] == [3, 6], rows
+    for row in rows:
+        assert row["released"]["label"] == releases()[-1].name and row["released"]["errors"] == 0, row
+        assert row["released_ratios"]["ops"] == row["autonomy"]["ops_per_s"] / row["released"]["ops_per_s"], row
+
+
+def test_downtime_is_measured():
+    last_released("edged", "0.6.0")
+    lines = bench("downtime", "--processes", "20", "--switches", "1").stdout.splitlines()
+    assert len(lines) == 3 and all(float(word) > 0 for line in lines[1:] for word in line.split()[-3:]), lines
 
 
 def test_compare_with_zookeeper():

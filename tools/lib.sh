@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
-# The preset that the scripts build. Link-time optimisation takes minutes, so only packages, benchmarks and the gate use `release`.
+# The preset that the scripts build; tools/up has a quicker one. Link-time optimisation takes minutes, so only packages, benchmarks and the gate use `release`.
 # shellcheck disable=SC2034 # the scripts use it
 default_preset=${AUTONOMY_PRESET:-optimised}
 

@@ -35,7 +35,7 @@ UNHURRIED = {"election_timeout_ms": 1500}
 LEAD = "lead@example.com"  # who approves
 PEOPLE = ("tester@example.com", "oncall@example.com", LEAD)  # who asks in tests
 SEED = int(os.environ.get("AUTONOMY_SEED") or random.randrange(10**6))  # of what tests draw; tools/test takes it from the base
-PRESET = BIN.parent.name if BIN.parent.name in ("optimised", "release") else "dev"
+PRESET = BIN.parent.name if BIN.parent.name in ("quick", "optimised", "release") else "dev"
 UP_BUILD = "--checked" if PRESET == "dev" else f"--{PRESET}"  # makes tools/up start the build under test
 SECURE = os.environ.get("AUTONOMY_SECURITY") == "on"  # the same tests with encryption and proven identities
 

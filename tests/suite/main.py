@@ -144,7 +144,8 @@ def print_status() -> None:
 def choose_run(options: argparse.Namespace) -> tuple[str, Run]:
     named_tiers = (*ORDINARY, *(tier for tier in RELEASE_TIERS if tier != "containers"), "benchmarks")
     if options.quick:
-        return "quick", Run(("quick",), preset="optimised", only=options.only)
+        preset = os.environ.get("AUTONOMY_PRESET", "quick")  # as in tools/up
+        return "quick", Run(("quick",), preset=preset, fast=preset, only=options.only)
     if options.part:
         return options.part, PARTS[options.part]._replace(only=options.only, slow=options.slow_calls)
     if options.stress:

@@ -150,33 +150,36 @@ def type_commands(where: Machine, commands: list[str]) -> list[str]:
     return ended.stdout.splitlines()
 
 
-def follow_the_readme(codename: str) -> None:
+def follow_the_readme(codename: str, preset: str = "") -> None:
     up, quick = re.findall(r"^```sh\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S)[0].splitlines()
+    exports = [f"export AUTONOMY_PRESET={preset}"] if preset else []
     now = time.monotonic()
     base = Minimal(codename)
     try:
         with base.machine("new") as where:
             clone_tree(where)
             now = timed("a minimal root", now)
-            said = type_commands(where, [up])
+            said = type_commands(where, [*exports, up])
             assert len(said) < 40, "the first command's output doesn't fit on a screen"
             assert "backports" not in shell(where, "apt-get indextargets"), "a source was left behind"
             advice = [line.strip() for line in said[said.index(""):] if line.startswith("  ")]
             assert advice[0].startswith(f". {ROOT}/run/env"), advice
-            said = type_commands(where, [*advice, quick])
+            said = type_commands(where, [*exports, *advice, quick])
             assert re.fullmatch(r"[1-9]\d* passed, 0 failed, 0 skipped", said[-1]), said[-1]
             now = time.monotonic()
             assert not where.path("/usr/include/systemd").exists(), "libsystemd-dev can force an upgrade of systemd"
             print(shell(where, "ccache --show-log-stats"), end="")
-            check_tutorial(run_in_tree(where, tutorial_script()))
+            check_tutorial(run_in_tree(where, "\n".join([*exports, tutorial_script()])))
             timed("the tutorial", now)
     finally:
         base.remove()
 
 
 def test_the_readme_and_the_tutorial() -> None:
-    """.ci/run runs this. The machine has this one's Debian release, so that their compilers are the same."""
-    follow_the_readme(mirror()[1])
+    """.ci/run runs this. The machine has this one's Debian release, so that their compilers are the same.
+
+    It builds the merge run's preset, which then compiles nothing twice. The other tests here build the default one."""
+    follow_the_readme(mirror()[1], "optimised")
 
 
 def test_a_container_builds_the_image_and_the_tarball() -> None:

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/check.h"
 #include "chaos/sim/commands.h"
 #include "chaos/sim/fake_disk.h"
@@ -11,6 +12,8 @@
 #include "chaos/sim/whole/wrap.h"
 #include "node/node_internal.h"
 #include "node/split_brain/rejoin.h"
+
+#define SLOW_TICK_MS 500u
 
 static struct machine real_machine;
 
@@ -46,6 +49,22 @@ WRAP(consensus_open, enum error_code, const struct consensus_options *options, s
     return REAL(consensus_open)(&changed, out, error);
 }
 
+/* Only the watch comes later. Work that is due, and news, get their pass as soon as on a real node. */
+WRAP(agenda_next_ms, uint64_t, const struct agenda *agenda)
+{
+    const uint64_t real_ms = REAL(agenda_next_ms)(agenda);
+    if (!world.ticks_slowly || agenda->has_news || agenda->backs_off)
+        return real_ms;
+    return amount_max(real_ms, amount_min(agenda->due_ms, agenda->ended_ms + SLOW_TICK_MS));
+}
+
+WRAP(agenda_begin_pass, bool, struct agenda *self, uint64_t now_ms)
+{
+    const bool is_early = world.ticks_slowly && now_ms < agenda_next_ms(self) &&
+                          now_ms < self->ended_ms + SLOW_TICK_MS - AGENDA_EARLY_MS;
+    return !is_early && REAL(agenda_begin_pass)(self, now_ms);
+}
+
 static void read_settings(struct process *self)
 {
     struct error error = {0};
@@ -54,6 +73,8 @@ static void read_settings(struct process *self)
     bytes_printf(&text, "name: %s\ndata_dir: %s\napi:\n  listen: %s\nwire:\n  listen: 127.0.0.1:%u\n%s%s",
                  self->name, self->data_dir, self->url + strlen("http://"), 7201 + self->number,
                  world.settings != NULL ? world.settings : "", self->settings);
+    if (world.ticks_slowly)
+        bytes_printf(&text, "heartbeat_ms: %u\nelection_timeout_ms: %u\n", SLOW_TICK_MS, 3 * SLOW_TICK_MS);
     bytes_append_text(&text, self->number == 0 ? "bootstrap: true\n" : "join:\n");
     for (uint32_t i = 0; i < self->number; i++)
         bytes_printf(&text, "  - %s\n", world.processes[i].url);

@@ -57,6 +57,7 @@ struct world {
     uint32_t count;
     struct process *starting;
     const char *settings; /* YAML for all nodes; NULL: the defaults */
+    bool ticks_slowly;    /* saves time where one node is alone */
     uint32_t first_level; /* of a new cluster; 0: the newest */
     bool cut[WORLD_NODES_MAX + 1][WORLD_NODES_MAX + 1];
     bool blocked[WORLD_NODES_MAX + 1]

@@ -38,10 +38,10 @@ static void open_day(uint32_t nodes)
     world.report.checks_promises = true;
     if (!day.is_sick)
         world.first_level = world_chance(35) ? LEVEL_4 : levels[world.options.seed % 4];
-    day_form_cluster(nodes != 0                 ? nodes
-                     : world.options.nodes != 0 ? world.options.nodes
-                     : world_chance(25)         ? 3
-                                                : 1);
+    if (nodes == 0)
+        nodes = world.options.nodes != 0 ? world.options.nodes : world_chance(25) ? 3 : 1;
+    world.ticks_slowly = nodes == 1;
+    day_form_cluster(nodes);
     fleet.starts_empty = world_chance(50);
     fleet_open(world_chance(70) ? world_draw(1u + day.is_sick, 3) : world_draw(4, 12));
     day.max_parallel = world_draw(1, 1 + fleet.count / 4);

@@ -75,7 +75,9 @@ static void end_wait_with(struct hosts *self, struct heard *host, enum error_cod
     link_remove(&host->waiting);
     host->released_ms = clock_now_ms(&self->service->clock);
     host->sent_away_ms = self->service->now.stale ? host->released_ms : 0;
-    answer(self, &host->call, code, message);
+    struct outcome outcome = {.error = code, .index = self->service->applied_index, .follows_streams = host->follows_streams && host->call.deadline_ms <= host->released_ms};
+    snprintf(outcome.message, sizeof outcome.message, "%s", message);
+    host->call.done(host->call.context, &outcome);
 }
 
 static void end_wait(struct hosts *self, struct heard *host)
@@ -607,7 +609,7 @@ static void expire_waits(struct hosts *self, struct link *list, uint64_t now_ms)
         struct heard *host = OF_LINK(link, waiting);
         link = link->next;
         if (host->call.deadline_ms <= now_ms)
-            end_wait_with(self, host, ERROR_OK, host->follows_streams ? HOSTS_AFTER_STREAMS : "");
+            end_wait(self, host);
         else if (host->call.deadline_ms < self->first_deadline_ms)
             self->first_deadline_ms = host->call.deadline_ms;
     }

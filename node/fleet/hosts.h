@@ -23,9 +23,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/** The message of an outcome that ends a wait by invariant (7). */
-#define HOSTS_AFTER_STREAMS "the second streams have had the kill switch"
-
 struct fsm_records;
 struct hosts;
 struct local_switches;

@@ -24,7 +24,6 @@
 #include "node/flags/host_flags.h"
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
-#include "node/fleet/hosts.h"
 #include "node/fleet/lineage.h"
 #include "node/fleet/report_fit.h"
 #include "node/fleet/report_output.h"
@@ -76,7 +75,7 @@ struct host_sync {
     size_t staged_count;  /* that the host has */
     uint64_t switches;
     bool has_local_switch; /* that isn't on record: another node might turn its flags on again */
-    bool follows_streams;  /* its wait has just ended with HOSTS_AFTER_STREAMS */
+    bool follows_streams;  /* as in the outcome that has just ended its wait */
     bool skips_killed;     /* `file` takes the place of `killed` */
 };
 
@@ -787,7 +786,7 @@ enum host_sync_step host_sync_advance(struct host_sync *self, const struct outco
     struct service_status node;
     service_status(self->desk.service, &node);
     self->node = &node;
-    self->follows_streams = self->is_heard && strcmp(outcome->message, HOSTS_AFTER_STREAMS) == 0;
+    self->follows_streams = self->is_heard && outcome->follows_streams;
     self->step = look(self, out);
     self->node = NULL;
     if (self->step == HOST_SYNC_HEAR)

@@ -116,7 +116,6 @@ void own_copy_look_at_start(struct unit *self, struct unit_event *result)
     (void)text_print(result->probe.why, sizeof result->probe.why, "%s", error.message);
 }
 
-/** Nodes learn why something is unhealthy only with a worker's sample, so after a fallback this process poses as one. */
 bool own_copy_look(const struct unit *self, struct unit_look *look)
 {
     struct error error = {0};
@@ -126,6 +125,5 @@ bool own_copy_look(const struct unit *self, struct unit_look *look)
                      error.message);
     if (error.code == ERROR_BUSY)
         (void)text_print(look->why, sizeof look->why, "%s", error.message);
-    look->worker.started_ms = self->core.journal.activated_ms;
     return false;
 }

@@ -25,6 +25,9 @@ static void add_artifact(void *context, const struct unit_report *report)
     launched_note_report(report);
     if (!artifact)
         return;
+    if (launched_owns(report->name) && !report->well && report->why[0] &&
+        !report->is_switching) /* it has no worker's sample to say so */
+        json_put(artifact, "detail", json_string(report->why));
     const int failed = json_array_append_new(listing->artifacts, artifact);
     CHECK(failed == 0, "out of memory");
 }

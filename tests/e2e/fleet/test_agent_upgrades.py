@@ -121,11 +121,16 @@ def test_what_cannot_work_is_refused():
         assert f"no agent for web-0. Also give the tarball for {ARCH}" in all_.upgrade(all_.tarball("a", arch="riscv64"), code=1)
         assert "second tarball" in all_.upgrade(good, good, code=1) and "first tarball" in all_.upgrade(good, all_.tarball("b"), code=1)
         assert "isn't a tarball of autonomy" in all_.upgrade(Archive(all_.folder, manifest("web", "1")).path, code=1)
-        assert "agent_keys" in all_.upgrade(all_.tarball("b"), key="release.key", code=8)
+        assert "have a newer agent" in all_.upgrade(all_.tarball("a", version="0.1.0"), code=1)
+        assert "agent_keys" in all_.upgrade(good, key="release.key", code=8)
         unsigned = Archive(all_.folder, {"name": "edged", "version": "9", "agent": True})
         assert "agent_keys" in release(all_.cluster, unsigned, code=8) and all_.builds() == ["installed"]
         hooked = Archive(all_.folder, {"name": "edged", "version": "10", "agent": True, "apply": ["true"]})
         assert "nothing else" in release(all_.cluster, hooked, code=2)
+        all_.upgrade(good)
+        both = good, all_.tarball("a", arch="riscv64")
+        assert "another digest" in all_.upgrade(*both, code=1) and all_.upgrade(*both, "--build", "a b", code=2)
+        assert "+a.2 goes to" in all_.upgrade(*both, "--build", "2", "--dry-run")
         host.stop()
 
         settings = json.loads(host.config.read_text())
@@ -155,6 +160,10 @@ def test_a_later_fallback_shows_in_status_and_can_be_undone():
         assert "it died of signal 9" in said and "rollout undo edged" in edgectl(host, "doctor", code=1), said
         assert all_.builds() == ["installed"] and get(port)
         about.write_text(known)
+        wait_for("the worker", lambda: "newer agent" not in all_.read("status"))
+        edgectl(host, "uninstall", "web")
+        run(all_.cluster, "fleet", "drain", "web-0", "--wait")
+        run(all_.cluster, "fleet", "undrain", "web-0")
         run(all_.cluster, "rollout", "undo", "edged", "--yes", "--wait")
         assert "fell back" not in all_.read("status")
 
@@ -162,6 +171,18 @@ def test_a_later_fallback_shows_in_status_and_can_be_undone():
         host.config.write_text(json.dumps({**json.loads(host.config.read_text()), "agent_keys": []}))
         all_.start(host)
         assert agent_of(host) == host.process.pid and not host.about("edged")
+
+
+def test_hosts_that_are_down_get_no_agent_without_a_canary():
+    with fleet(3) as all_:
+        worker = {"command": ["sleep", "1000"], "probe": {"command": ["sh", "-c", "test ! -e $EDGED_DATA/down"], "every": "200ms"}}
+        release(all_.cluster, Archive(all_.folder, {"name": "web", "version": "1", "worker": worker}))
+        for host in all_.hosts[:2]:
+            (host.artifact("web") / "data/down").touch()
+        wait_for("the outage", lambda: "2 of 3 hosts have a worker" in all_.read("status"))
+        assert "aren't healthy on web-0, web-1" in all_.upgrade(all_.tarball("a"), code=1)
+        all_.upgrade(all_.tarball("a"), "--canary", "web-0", "--wait", "8s", code=11)
+        assert all_.builds() == ["a", "installed", "installed"]
 
 
 if __name__ == "__main__":

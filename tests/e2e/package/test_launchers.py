@@ -120,9 +120,10 @@ class Site:
         self.workers = self.list_workers()
 
     def list_workers(self):
-        script = "pid=$(edgectl status --output json | grep -oE '\"pid\": ?[0-9]+' | grep -oE '[0-9]+' | head -1); echo $pid;" \
-                 "cat /sys/fs/cgroup$(sed -n s/^0:://p /proc/$pid/cgroup)/memory.max || true"
-        return [wait_for("its worker", lambda host=host: host.run("sh", "-c", script, check=False).stdout.split()) for host in self.hosts]
+        def describe(host):
+            pid = wait_for("its worker", lambda: min(host.processes("busybox"), default=None))  # the others answer one request each
+            return shell(host, f"echo {pid}; cat /sys/fs/cgroup$(sed -n s/^0:://p /proc/{pid}/cgroup)/memory.max || true").split()
+        return [describe(host) for host in self.hosts]
 
     def check_service(self):
         assert self.list_workers() == self.workers and all(len(worker) == 1 + self.has_limits for worker in self.workers), self.workers

@@ -2,6 +2,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/archive/agent_copy.h"
 #include "base/levels.h"
 #include "base/limits.h"
 #include "tools/autonomy/cli/command_flags.h"
@@ -70,6 +71,14 @@ static void print_staged(const struct printer *self, const json_t *row)
         arena_printf(&self->cli->arena, "rollout retry %s --reason REASON", quote(self, row, "plan_id")));
 }
 
+static const char *spell_release(const struct printer *self, const char *file, const json_t *row)
+{
+    return member_is(self->cli, row, "artifact", AGENT_COPY_NAME)
+               ? "fleet upgrade TARBALL --sign KEYFILE"
+               : arena_printf(&self->cli->arena, "release %s",
+                              cli_quoted(self->cli, voice_fill(self->cli, file, row)));
+}
+
 static void print_version(const struct printer *self, const json_t *row, bool is_kept)
 {
     struct arena *arena = &self->cli->arena;
@@ -84,10 +93,8 @@ static void print_version(const struct printer *self, const json_t *row, bool is
         return;
     }
     if (!member_is(self->cli, row, "has", HOST_NO_VERSION) && !has(row, "has_plan"))
-        say_command(
-            self, "The cluster has lost its plan and its archive. To bring both back, after adoption",
-            arena_printf(arena, "release %s" WHY,
-                         cli_quoted(self->cli, voice_fill(self->cli, "{artifact}-{has}.tar.gz", row))));
+        say_command(self, "The cluster has lost its plan and its archive. To bring both back, after adoption",
+                    arena_printf(arena, "%s" WHY, spell_release(self, "{artifact}-{has}.tar.gz", row)));
     if (!is_kept || member_is(self->cli, row, "plan_id", ""))
         return;
     if (has(row, "has_plan") && !has(row, "is_withdrawn"))
@@ -101,10 +108,10 @@ static void print_version(const struct printer *self, const json_t *row, bool is
         say_command(self, "To repeat the rollback, after adoption",
                     arena_printf(arena, "rollout undo %s --reason REASON", quote(self, row, "artifact")));
     else
-        say_command(
-            self, "A lost no_rollback may be in the way back. To move the hosts anyway, after adoption",
-            arena_printf(arena, "release %s --despite adopted --reason REASON",
-                         cli_quoted(self->cli, voice_fill(self->cli, "{artifact}-{planned}.tar.gz", row))));
+        say_command(self,
+                    "A lost no_rollback may be in the way back. To move the hosts anyway, after adoption",
+                    arena_printf(arena, "%s --despite adopted --reason REASON",
+                                 spell_release(self, "{artifact}-{planned}.tar.gz", row)));
 }
 
 static void print_switches(const struct printer *self, const json_t *history)

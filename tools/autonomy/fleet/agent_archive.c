@@ -21,10 +21,13 @@
 /* In a tarball: a line with its version and architecture, then one for each folder and file that the agent needs. */
 #define AGENT_LIST "AGENT"
 
+#define BUILD_BYTES_MAX 32u
+
 struct packing {
     struct cli *cli;
     struct agent_archive *archive;
     struct bytes key;
+    const char *build;
     const char *unpacked, *packed; /* temporary folders: one tarball, and the artifact */
 };
 
@@ -137,13 +140,22 @@ static enum error_code pack_agent(struct packing *self, const char *key_path, st
     for (uint32_t i = 0; i < cli->positional_count; i++)
         if (take_tarball(self, cli->positional[i], error) != ERROR_OK)
             return error_prefix(error, "%s", cli->positional[i]);
+    if (self->build != NULL)
+        self->archive->version = arena_printf(&self->cli->arena, "%s%c%s", self->archive->version,
+                                              strchr(self->archive->version, '+') ? '.' : '+', self->build);
     return sign_and_pack(self, key_path, error);
 }
 
-enum cli_exit agent_archive_make(struct cli *cli, const char *key_path, struct agent_archive *out)
+enum cli_exit agent_archive_make(struct cli *cli, const char *key_path, const char *build,
+                                 struct agent_archive *out)
 {
-    struct packing self = {.cli = cli, .archive = out};
+    struct packing self = {.cli = cli, .archive = out, .build = build};
     struct error error = {0}, ignored = {0};
+    if (build != NULL &&
+        (strlen(build) > BUILD_BYTES_MAX ||
+         !semver_is_comparable(arena_printf(&cli->arena, "1.0.0+%s", build)) || !name_valid(build)))
+        return cli_fail(cli, CLI_USAGE, "--build takes up to %u letters and digits, such as 2",
+                        BUILD_BYTES_MAX);
     const enum cli_exit exit = promotion_begin(cli, AGENT_COPY_NAME, &out->files);
     if (exit != CLI_DONE)
         return exit;

@@ -12,5 +12,7 @@ struct agent_archive {
     size_t arch_count;
 };
 
-/** The tarballs are the command's arguments. The same ones and the same key always give the same archive. */
-enum cli_exit agent_archive_make(struct cli *cli, const char *key_path, struct agent_archive *out) MUST_USE;
+/** The tarballs are the command's arguments. The same ones and the same key always give the same archive.
+ * @param build  is added to the version, in a way that leaves its order as it is; may be NULL */
+enum cli_exit agent_archive_make(struct cli *cli, const char *key_path, const char *build,
+                                 struct agent_archive *out) MUST_USE;

@@ -64,9 +64,21 @@ static bool has_labels(const json_t *labels, json_t *wanted)
 }
 
 struct survey {
-    struct host_names taking, left_out, unfit, newer;
+    struct host_names taking, left_out, unfit, newer, sick;
     const char *missing_arch;
 };
+
+static bool has_sick_worker(struct cli *cli, const json_t *host)
+{
+    const json_t *artifact;
+    size_t i;
+    bool has = false;
+    json_array_foreach(json_object_get(host, "artifacts"), i, artifact) has |=
+        !member_is(cli, artifact, "name", AGENT_COPY_NAME) &&
+        json_is_string(json_object_get(json_object_get(artifact, "status"), "version")) &&
+        !member_is(cli, json_object_get(artifact, "status"), "health", "healthy");
+    return has;
+}
 
 static void survey_host(struct cli *cli, const struct agent_archive *archive, const json_t *host,
                         struct survey *self)
@@ -79,6 +91,8 @@ static void survey_host(struct cli *cli, const struct agent_archive *archive, co
         return;
     }
     add_name(cli, &self->taking, name);
+    if (has_sick_worker(cli, host))
+        add_name(cli, &self->sick, name);
     if (!text_is_listed(archive->archs, archive->arch_count, arch)) {
         add_name(cli, &self->unfit, name);
         self->missing_arch = arena_printf(&cli->arena, "%s", arch);
@@ -100,6 +114,16 @@ static enum cli_exit judge_survey(struct cli *cli, const struct survey *self)
         return cli_fail(cli, CLI_FAILED,
                         "nothing was released: there is no agent for %s. Also give the tarball for %s",
                         say_names(cli, &self->unfit), printable(cli, self->missing_arch));
+    if (self->newer.count == self->taking.count)
+        return cli_fail(cli, CLI_FAILED,
+                        "nothing was released: all these hosts have a newer agent. To go back: autonomy "
+                        "rollout undo edged");
+    /* A release spares the last host that serves, and tries all that are down without waiting for a proof. */
+    if (self->sick.count > 0 && self->taking.count < self->sick.count + 2 && !cli_on(cli, "canary"))
+        return cli_fail(cli, CLI_FAILED,
+                        "nothing was released: too few hosts serve to try the agent on one. Workers aren't "
+                        "healthy on %s. Fix them first, or name the first host with --canary",
+                        say_names(cli, &self->sick));
     if (self->left_out.count > 0)
         fprintf(cli->err, "autonomy: warning: left out, because they have no agent_keys: %s\n",
                 say_names(cli, &self->left_out));
@@ -137,7 +161,7 @@ static enum cli_exit check_hosts(struct cli *cli, const struct agent_archive *ar
 static enum cli_exit run_fleet_upgrade(struct cli *cli)
 {
     struct agent_archive archive = {0};
-    enum cli_exit exit = agent_archive_make(cli, cli_value(cli, "sign"), &archive);
+    enum cli_exit exit = agent_archive_make(cli, cli_value(cli, "sign"), cli_value(cli, "build"), &archive);
     if (exit == CLI_DONE)
         exit = check_nodes(cli, archive.version);
     if (exit == CLI_DONE)
@@ -160,6 +184,10 @@ static const struct flag with_upgrade[] = {
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
      .help = "only hosts that have all of these; when absent, all that have opted in"},
+    {.name = "build",
+     .type = FLAG_WORD,
+     .value = "NAME",
+     .help = "release it as VERSION+NAME; needed to repeat a version with another key or architecture"},
     {0}};
 
 const struct command fleet_upgrade_row = {

@@ -75,7 +75,10 @@ static void end_wait_with(struct hosts *self, struct heard *host, enum error_cod
     link_remove(&host->waiting);
     host->released_ms = clock_now_ms(&self->service->clock);
     host->sent_away_ms = self->service->now.stale ? host->released_ms : 0;
-    struct outcome outcome = {.error = code, .index = self->service->applied_index, .follows_streams = host->follows_streams && host->call.deadline_ms <= host->released_ms};
+    struct outcome outcome = {.error = code,
+                              .index = self->service->applied_index,
+                              .follows_streams =
+                                  host->follows_streams && host->call.deadline_ms <= host->released_ms};
     snprintf(outcome.message, sizeof outcome.message, "%s", message);
     host->call.done(host->call.context, &outcome);
 }

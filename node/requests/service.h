@@ -31,8 +31,9 @@ struct outcome {
     uint32_t code;                     /* enum result_code */
     uint64_t index, term, audit_seq;
     bool repeated;
-    bool follows_streams; /* of a host's wait: the second streams have had the kill switch (node/fleet/hosts.h) */
-    struct span body; /* msgpack map; borrowed until `done` returns */
+    bool
+        follows_streams; /* of a host's wait: the second streams have had the kill switch (node/fleet/hosts.h) */
+    struct span body;    /* msgpack map; borrowed until `done` returns */
     /* between nodes (POST /v1/internal/change, confirm) it travels by outcome_encode() and outcome_decode()
      * of node/requests/outcome.h */
     char leader_url[ADDRESS_BYTES_MAX]; /* "" when unknown */

@@ -149,6 +149,7 @@ static int read_arguments(int argc, char **argv, const char **config, bool *chec
 static enum error_code prepare_run_dir(const struct edge_settings *settings, struct error *error)
 {
     char path[PATH_TEXT_BYTES], older[PATH_TEXT_BYTES], text[24];
+    struct error unwritten = {0};
     struct stat status;
     if (disk_folders_make(settings->run_dir, error) != ERROR_OK)
         return error->code;
@@ -164,7 +165,12 @@ static enum error_code prepare_run_dir(const struct edge_settings *settings, str
     }
     path_join(path, settings->run_dir, "pid");
     snprintf(text, sizeof text, "%d\n", (int)(launched_is_on() ? getppid() : getpid()));
-    return file_make(path, span_text(text), 0644, true, error);
+    if (file_make(path, span_text(text), 0644, true, &unwritten) !=
+        ERROR_OK) { /* a full disk mustn't keep the agent from starting */
+        log_warn("agent", "the pid file can't be written", "why=\"%s\"", unwritten.message);
+        (void)unlink(path);
+    }
+    return ERROR_OK;
 }
 
 /** Keepers inherit them. */
@@ -292,8 +298,17 @@ static int run(const struct edge_settings *settings, struct error *error)
     return error->code == ERROR_OK ? EXIT_CLEAN : exit_code_of(error->code);
 }
 
-/** With `agent_keys`, this process becomes the launcher, unless a launcher has started it. */
-static int run_or_launch(const char *given_config, const struct edge_settings *settings, struct error *error)
+static enum error_code load_settings(const char *config, struct arena *arena, struct edge_settings *out,
+                                     struct error *error)
+{
+    return edge_settings_load(config, arena, out, error) == ERROR_OK
+               ? launch_settings_check(config, out, error)
+               : error->code;
+}
+
+/** With `agent_keys`, this process becomes the launcher, unless a launcher has started it. Each agent reads the settings as they are then. */
+static int run_or_launch(const char *given_config, struct edge_settings *settings, struct arena *arena,
+                         struct error *error)
 {
     char config[PATH_MAX];
     int code = LAUNCHER_IN_CHILD;
@@ -310,7 +325,9 @@ static int run_or_launch(const char *given_config, const struct edge_settings *s
         code = launcher_run(config, settings);
     if (code == LAUNCHER_IN_CHILD) {
         launched_init(config);
-        code = run(settings, error);
+        code = is_launcher && load_settings(config, arena, settings, error) != ERROR_OK
+                   ? exit_code_of(error->code)
+                   : run(settings, error);
     }
     if (!launched_is_on() &&
         error->code != ERROR_LOCKED) /* workers keep their limits from one copy to the next */
@@ -341,13 +358,12 @@ int main(int argc, char **argv)
     if (code >= 0)
         return code;
     arena_init(&arena, SETTINGS_MEMORY);
-    if (edge_settings_load(config, &arena, &settings, &error) != ERROR_OK ||
-        launch_settings_check(config, &settings, &error) != ERROR_OK)
+    if (load_settings(config, &arena, &settings, &error) != ERROR_OK)
         code = exit_code_of(error.code);
     else if (check)
         code = print_check(config, &settings);
     else
-        code = run_or_launch(config, &settings, &error);
+        code = run_or_launch(config, &settings, &arena, &error);
     if (error.code != ERROR_OK)
         log_queue_write_last("%sedged: %s", logger_prefix(LOGGER_ERROR), error.message);
     arena_done(&arena);

@@ -137,6 +137,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "{reaches|reach} only one node: {names}", "If that node fails, kill switches arrive late or never. Check `urls`, firewalls and the nodes' connection limits."},
     [HOSTS_CHANGED]         = {"changed", RANK_WAITS, false,
         "had files changed outside a release: {names}", "{why}"},
+    [HOSTS_FELL_BACK]       = {"agent_fell_back", RANK_WAITS, false,
+        "{has|have} given up on the released agent: {names}", "{why} Restart edged there to try it again, or take it back with `autonomy rollout undo edged`."},
     [HOSTS_ADOPTED]         = {"adopted", RANK_WAITS, false,
         "{has|have} kept {its|their} version since the recovery: {names}", "{why}"},
     [HOSTS_RELAY]           = {"relay", RANK_WAITS, false,

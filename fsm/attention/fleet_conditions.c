@@ -85,7 +85,8 @@ struct fleet_survey {
     finding_fn *found;
     void *context;
     struct arena arena; /* a few names and one reason for each trouble */
-    struct trouble silent, changed, foreign, relay, twins, pinned, too_old, leftover, lack_settings, behind;
+    struct trouble silent, changed, fallen_back, foreign, relay, twins, pinned, too_old, leftover,
+        lack_settings, behind;
     struct trouble one_node, flags_unwritten, ahead, adopted, maintenance;
     struct environments environments;
     struct sick_workers {
@@ -193,6 +194,12 @@ static void survey_artifact(struct fleet_survey *self, const struct host *host,
                             const struct host_artifact *row, struct arena *arena)
 {
     const struct verdict verdict = serving_judge(self->view, host, row, self->time);
+    if (host_row_is_agent(host, row)) {
+        if (host_status(host, row).health == ARTIFACT_UNHEALTHY &&
+            count_host(self, &self->fallen_back, host, 0))
+            self->fallen_back.finding.why = quote_row(self, host, row, row->told.detail);
+        return;
+    }
     if ((verdict.state != SERVING_ABSENT || verdict.is_in_maintenance) && self->counts_services)
         count_in_service(self, host, row, &verdict, arena);
     self->late += verdict.is_late && !verdict.is_by_reader;
@@ -567,6 +574,7 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     report_trouble(&self, &self.flags_unwritten, HOSTS_FLAGS_UNWRITTEN);
     report_trouble(&self, &self.one_node, HOSTS_ONE_NODE);
     report_trouble(&self, &self.changed, HOSTS_CHANGED);
+    report_trouble(&self, &self.fallen_back, HOSTS_FELL_BACK);
     report_trouble(&self, &self.foreign, HOSTS_FOREIGN);
     report_trouble(&self, &self.ahead, HOSTS_AHEAD);
     report_trouble(&self, &self.adopted, HOSTS_ADOPTED);

@@ -93,7 +93,7 @@ static void judge_artifact(struct judgement *self, const struct host_artifact *r
     const uint64_t offered_ms = store_wall_ms(reader_meta(view_reader(self->view)), row->offered_ms);
     const bool has_given_up = host_end_of(row, &row->told) == HOST_GAVE_UP;
     const char *name = self->judged = row->told.name;
-    if (verdict.state == SERVING_ABSENT)
+    if (verdict.state == SERVING_ABSENT || host_row_is_agent(self->host, row))
         return;
     if ((row->evidence.ran_count == 0 && host_row_has_nothing(row)) || was_down_before(self, &verdict)) {
         json_array_append_new(self->notes,

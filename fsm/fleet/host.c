@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/archive/agent_copy.h"
 #include "base/host_facts.h"
 #include "base/maintenance.h"
 #include "base/revision.h"
@@ -496,4 +497,12 @@ uint64_t host_moment(const struct apply *apply)
 {
     const uint64_t last_ms = store_meta(apply->store)->moment_ms;
     return apply->time_ms > last_ms ? apply->time_ms : last_ms + 1;
+}
+
+bool host_row_is_agent(const struct host *host, const struct host_artifact *row)
+{
+    for (size_t i = 0; text_same(row->told.name, AGENT_COPY_NAME) && i < host->label_count; i++)
+        if (text_same(host->labels[i].key, AGENT_COPY_SCOPE_LABEL))
+            return true;
+    return false;
 }

@@ -402,6 +402,8 @@ bool host_row_is_changing(const struct host_artifact *row);
 bool host_is_changing(const struct host *host);
 /** Is it the name of a staged flag change, which has a row like an artifact but isn't one for people? */
 bool host_name_is_staged(const char *name);
+/** Is this artifact the host's own agent? That is no service, and no maintenance stops it. */
+bool host_row_is_agent(const struct host *host, const struct host_artifact *row);
 /** Takes those rows out of a record that is only read. */
 void host_hide_staged(struct host *host);
 /** Does its agent know staged changes and needs? */

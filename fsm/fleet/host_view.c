@@ -401,7 +401,8 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
         arena_clear(&one);
     }
     if (known && !orders.is_twin && reader_meta(reader)->level >= LEVEL_6)
-        maintenance_add_order(&host, report, reader_meta(reader)->time_ms, &orders);
+        maintenance_add_order(&host, report, reader_meta(reader)->time_ms, reader_meta(reader)->level,
+                              &orders);
     arena_done(&one);
     arena_done(&arena);
     const enum error_code code = view_result(self, error);

@@ -98,11 +98,13 @@ def test_agents_are_upgraded_and_undone_while_workers_stay():
         assert "nothing new is released" in all_.upgrade(all_.tarball("a"))
         said = all_.upgrade(all_.tarball("crash", "echo $$ >>$(dirname $2)/ran; exit 7"), code=8)
         assert "it exited with code 7" in said and sum((host.folder / "ran").exists() for host in all_.hosts) == 1, said
+        host = all_.hosts[0]
+        host.config.write_text(json.dumps({**json.loads(host.config.read_text()), "labels": {"edited": "later"}}))
         run(all_.cluster, "rollout", "undo", "edged", "--version", f"{all_.version}+a", "--yes", "--wait")
         assert all_.builds() == ["installed"] * 3 and "No problems" in all_.read("status")
         assert [host.processes() for host in all_.hosts] == workers and all(workers)
 
-        host = all_.hosts[0]
+        assert "edited" in all_.read("fleet", "describe", "web-0", "-o", "json")
         assert "it is the agent" in edgectl(host, "uninstall", "edged", code=1)
         edgectl(host, "uninstall", "--all")
         assert not host.processes() and host.about("edged")["version"] == "installed"
@@ -161,9 +163,11 @@ def test_a_later_fallback_shows_in_status_and_can_be_undone():
         assert all_.builds() == ["installed"] and get(port)
         about.write_text(known)
         wait_for("the worker", lambda: "newer agent" not in all_.read("status"))
-        edgectl(host, "uninstall", "web")
-        run(all_.cluster, "fleet", "drain", "web-0", "--wait")
-        run(all_.cluster, "fleet", "undrain", "web-0")
+        run(all_.cluster, "release", "--remove", "web", "--prove", "1s")
+        all_.add_host(agent_keys=[all_.key])
+        for verb in "drain", "undrain":  # the agent has no budget, and is no service that has to come back
+            for name in "web-0", "web-1":
+                run(all_.cluster, "fleet", verb, name, "--wait")
         run(all_.cluster, "rollout", "undo", "edged", "--yes", "--wait")
         assert "fell back" not in all_.read("status")
 

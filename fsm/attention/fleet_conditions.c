@@ -195,8 +195,8 @@ static void survey_artifact(struct fleet_survey *self, const struct host *host,
 {
     const struct verdict verdict = serving_judge(self->view, host, row, self->time);
     if (host_row_is_agent(host, row)) {
-        if (host_status(host, row).health == ARTIFACT_UNHEALTHY &&
-            count_host(self, &self->fallen_back, host, 0))
+        if (verdict_is_sick(&verdict) && !verdict.is_by_reader && !verdict.is_starting &&
+            count_host(self, &self->fallen_back, host, verdict.since_ms))
             self->fallen_back.finding.why = quote_row(self, host, row, row->told.detail);
         return;
     }

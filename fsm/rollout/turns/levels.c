@@ -12,7 +12,8 @@ const struct level_rules *level_rules(uint64_t level)
         [LEVEL_5] = {.has_budget = true},
         [LEVEL_6] = {SINCE_LEVEL_6},
         [LEVEL_7] = {SINCE_LEVEL_6, .awaits_silent = true, .lets_down_first = true, .knows_strangers = true,
-                     .keeps_rescued = true, .notes_crashes = true, .watches_rates = true},
+                     .keeps_rescued = true, .notes_crashes = true, .watches_rates = true,
+                     .knows_agent = true},
     };
     return &rows[level < LEVEL_7 ? level : LEVEL_7];
 }

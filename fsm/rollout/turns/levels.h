@@ -18,6 +18,7 @@ struct level_rules {
     bool keeps_rescued;     /* hosts on their version, while the rollback's destination serves nowhere */
     bool notes_crashes;     /* before a switch, also of a worker that is up at that moment */
     bool watches_rates;     /* of the first host of a rollback or a restart */
+    bool knows_agent;       /* it is no service, so drains pass over its artifact */
 };
 
 const struct level_rules *level_rules(uint64_t level);

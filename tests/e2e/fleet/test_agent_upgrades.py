@@ -166,8 +166,8 @@ def test_a_later_fallback_shows_in_status_and_can_be_undone():
         run(all_.cluster, "release", "--remove", "web", "--prove", "1s")
         all_.add_host(agent_keys=[all_.key])
         for verb in "drain", "undrain":  # the agent has no budget, and is no service that has to come back
-            for name in "web-0", "web-1":
-                run(all_.cluster, "fleet", verb, name, "--wait")
+            run(all_.cluster, "fleet", verb, "web-1", *["--wait"] * (verb == "drain"))
+            run(all_.cluster, "fleet", verb, "web-0", "--wait")
         run(all_.cluster, "rollout", "undo", "edged", "--yes", "--wait")
         assert "fell back" not in all_.read("status")
 
@@ -184,6 +184,7 @@ def test_hosts_that_are_down_get_no_agent_without_a_canary():
         for host in all_.hosts[:2]:
             (host.artifact("web") / "data/down").touch()
         wait_for("the outage", lambda: "2 of 3 hosts have a worker" in all_.read("status"))
+        assert "given up" not in all_.read("status")
         assert "aren't healthy on web-0, web-1" in all_.upgrade(all_.tarball("a"), code=1)
         all_.upgrade(all_.tarball("a"), "--canary", "web-0", "--wait", "8s", code=11)
         assert all_.builds() == ["a", "installed", "installed"]

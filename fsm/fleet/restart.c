@@ -25,11 +25,20 @@ void restart_record_event(struct apply *apply, const struct restart *self, const
                           const char *action, enum audit_outcome outcome, const char *reason)
 {
     const bool is_plain = self->request.revision == NULL;
-    struct field_pair fields[] = {{"carries", "settings"},
-                                  {"failed", apply_number(apply, self->failed.count)},
-                                  {"restart_id", self->restart_id},
-                                  {"restarted", apply_number(apply, self->restarted)},
-                                  {"skipped", apply_number(apply, self->skipped.count)}};
+    const char *labels =
+        is_plain ? NULL : plan_labels_join(self->request.labels, self->request.label_count, apply->arena);
+    const struct field_pair all[] = {
+        {"carries", is_plain ? NULL : "settings"},
+        {"failed", apply_number(apply, self->failed.count)},
+        {"labels", labels != NULL ? audit_value_text(apply->arena, span_text(labels)) : NULL},
+        {"restart_id", self->restart_id},
+        {"restarted", apply_number(apply, self->restarted)},
+        {"skipped", apply_number(apply, self->skipped.count)}};
+    struct field_pair fields[sizeof all / sizeof all[0]];
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+        if (all[i].value != NULL)
+            fields[count++] = all[i];
     apply_record(apply, &(struct audit_record){.category = AUDIT_ROLLOUT,
                                                .outcome = outcome,
                                                .event_name = event_name,
@@ -37,8 +46,8 @@ void restart_record_event(struct apply *apply, const struct restart *self, const
                                                .reason = reason,
                                                .resource_type = "artifact",
                                                .resource = restart_scoped_name(self, apply->arena),
-                                               .fields = fields + is_plain,
-                                               .field_count = sizeof fields / sizeof fields[0] - is_plain});
+                                               .fields = fields,
+                                               .field_count = count});
 }
 
 static bool has_turn_to_give(const struct restart *self)

@@ -35,4 +35,5 @@ def check_tutorial(run):
     assert run.returncode == 0 and run.stdout.count("exit code 8\n") == 2 and "hello 1 for env=prod runs on 2 of 2 hosts" in run.stdout, run
     assert "hello 2 for env=prod was rolled back automatically" in run.stderr and "DATABASE_URL is not set" in run.stderr, run.stderr
     assert "the database refused the password" in run.stderr and "opensesame" not in run.stdout + run.stderr, run
+    assert run.stdout.count("rolled back the settings of hello") == 1, "staging's status doesn't show production's change"
     assert len(re.findall(r"^a\d +failed +canary ", run.stdout, re.M)) == 1 and re.search(r"^hello +1 +3 ", run.stdout, re.M), run.stdout

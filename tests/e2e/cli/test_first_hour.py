@@ -10,7 +10,7 @@ import tempfile
 import threading
 
 from examples import check_tutorial, tutorial_script
-from harness import BIN, ROOT, SECURE, UP_BUILD, Cluster, cli, cli_env, hinted_commands, main, make_records, wait_for
+from harness import BIN, ROOT, UP_BUILD, Cluster, cli, cli_env, hinted_commands, main, make_records, wait_for
 from hosts import Host
 from network import free_base_port, free_port
 from terminal import Terminal

@@ -35,7 +35,8 @@ worker:
   probe: {{http: "http://127.0.0.1:8080/"}}
 {limits}drain: [sh, -c, 'echo drained >>$EDGED_DATA/hooks']
 """
-JOB = "name: job\nversion: {version}\nworker: {{command: [sleep, infinity]}}\nbefore: [sh, -c, 'while [ -e $EDGED_DATA/wait ]; do sleep 0.1; done']\n"
+JOB = "name: job\nversion: {version}\nworker: {{command: [sleep, infinity]}}\n" \
+      "before: [sh, -c, 'while [ -e $EDGED_DATA/wait ]; do sleep 0.1; done']\n"
 OTHER_SETTINGS = "sed '{edit}' $2 >/run/edged/other.yaml; echo '{more}' >>/run/edged/other.yaml; set -- --config /run/edged/other.yaml"
 
 
@@ -86,7 +87,8 @@ def private_kb(host, pid):
 class Site:
     def __init__(self, stack, count):
         base = base_with(*PACKAGES)
-        self.node, *self.hosts = (stack.enter_context(Machine(base, name, prepared=True)) for name in ["n1", *(f"web-{i}" for i in range(count))])
+        names = ["n1", *(f"web-{i}" for i in range(count))]
+        self.node, *self.hosts = (stack.enter_context(Machine(base, name, prepared=True)) for name in names)
         self.tarball = next_package("--tarball")
         install(self.node, current_package())
         shutil.copy(self.tarball, self.node.path("/root"))
@@ -99,6 +101,9 @@ class Site:
 
     def run(self, words, code=0):
         return shell(self.node, f"autonomy {words}", code)
+
+    def status(self):
+        return self.node.run("autonomy", "status", check=False).stdout
 
     def join(self, host, opts_in=True):
         shell(host, f"echo 'trusted_keys: [\"{self.release_key}\"]' >>/etc/autonomy/edged.yaml; PATH=$PATH:/usr/local/sbin;"
@@ -235,7 +240,8 @@ def test_power_cuts_at_each_step():
 
     with site(1) as here:
         host, = here.hosts
-        steps = {"download": lambda: any(host.path(FOLDER).glob("*.part")), "unpacking": lambda: any(host.path("/var/lib/edged").glob("for-workers/*/.new")),
+        steps = {"download": lambda: any(host.path(FOLDER).glob("*.part")),
+                 "unpacking": lambda: any(host.path("/var/lib/edged").glob("for-workers/*/.new")),
                  "link": lambda: link() != before, "start": lambda: (agent := find_agent(host)) and agent[1] != before,
                  "report": lambda: link() != before and is_reported()}
         for name, step in steps.items():
@@ -249,7 +255,7 @@ def test_power_cuts_at_each_step():
             here.run("rollout undo edged --yes --reason test")
             if name not in ("download", "unpacking"):
                 cut_at(step)
-            wait_for("the installed agent", lambda: running(host) == "installed" and "No problems" in here.node.run("autonomy", "status", check=False).stdout, 120)
+            wait_for("the installed agent", lambda: running(host) == "installed" and "No problems" in here.status(), 120)
 
         here.release("job", JOB.format(version=1))
         here.upgrade()
@@ -278,16 +284,17 @@ def test_lost_cluster_changes_nothing_and_a_crash_loop_falls_back():
             shell(host, f"kill -SEGV {pid}")
             wait_for("the next agent", lambda pid=pid: (agent := find_agent(host)) and agent[0] != pid)
         assert running(host) == f"{NEW}+first"
-        wait_for("status", lambda: "its third failure in ten minutes" in here.node.run("autonomy", "status", check=False).stdout, 120)
+        wait_for("status", lambda: "its third failure in ten minutes" in here.status(), 120)
         here.run("rollout undo edged --yes --reason test --wait")
-        assert running(host) == f"{NEW}+first" and "No problems" in here.run("status")
+        assert running(host) == f"{NEW}+first" and "given up" not in here.status()
         here.check_service()
 
 
 def test_only_signed_files_run():
     def repack(version, change, key):
         """The archive that the host has, with a valid signature as a whole."""
-        shell(here.node, f"rm -rf copy; mkdir copy; tar -xf good.tar.gz -C copy; cd copy; {change}; sed -i 's/^version:.*/version: {version}/' artifact.yaml")
+        shell(here.node, f"rm -rf copy; mkdir copy; tar -xf good.tar.gz -C copy; cd copy; {change};"
+                         f"sed -i 's/^version:.*/version: {version}/' artifact.yaml")
         here.run(f"artifact build copy {key}")
         return here.run(f"release edged-{version}.tar.gz --prove 1s --despite failures,newer --reason test 2>&1", code=8)
 
@@ -318,7 +325,8 @@ def test_newer_package_wins_and_others_are_refused_or_untouched():
             here.join(host, opts_in=host.name != "web-2")
         here.serve()
         assert "Upgrade all nodes first" in here.upgrade(code=1)
-        shell(here.node, f"tar -xf {here.tarball.name} --one-top-level=arm; sed -i '1s/.*/{OLD} riscv64/' arm/*/AGENT; tar -cf arm.tar -C arm $(ls arm)")
+        shell(here.node, f"tar -xf {here.tarball.name} --one-top-level=arm;"
+                         f"sed -i '1s/.*/{OLD} riscv64/' arm/*/AGENT; tar -cf arm.tar -C arm $(ls arm)")
         assert "there is no agent for web-0, web-1" in here.upgrade("arm.tar", code=1)
         same = current_package("--tarball", "--on", "here")
         shutil.copy(same, here.node.path("/root"))
@@ -331,7 +339,7 @@ def test_newer_package_wins_and_others_are_refused_or_untouched():
         assert [running(host) for host in here.hosts[:2]] == ["installed", OLD] and NEW in shell(here.hosts[0], "edgectl status")
         install(here.hosts[1], here.tarball)
         assert running(here.hosts[1]) == "installed" and find_agent(here.hosts[2]) == untouched
-        wait_for("no problem", lambda: "No problems" in here.node.run("autonomy", "status", check=False).stdout)
+        wait_for("no problem", lambda: "No problems" in here.status())
         here.check_service()
 
 

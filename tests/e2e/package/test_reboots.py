@@ -137,11 +137,13 @@ def test_ordered_units_outlive_the_drain_and_doctor_names_the_others() -> None:
 
 def test_nightly_job_runs_the_released_files() -> None:
     """The recipe's timer fires every second here."""
-    files = dict(re.findall(r"`(\S+)`:\n```\w+\n(.*?)```", PAGE.split("\n## A nightly job\n")[1].replace("03:00", "*:*:*\nAccuracySec=1ms"), re.S))
+    recipe = PAGE.split("\n## A nightly job\n")[1].replace("03:00", "*:*:*\nAccuracySec=1ms")
+    files = dict(re.findall(r"`(\S+)`:\n```\w+\n(.*?)```", recipe, re.S))
     with site(1, 1, "busybox-static", "iproute2") as (laptop, _, (host,)):
         write_files(host, {path: text for path, text in files.items() if path.startswith("/etc")})
         for version, script, code in ("v1", "echo ran v1", 0), ("v2", "exit 1", 8), ("v3", "echo ran v3", 0):
-            write_files(laptop, {"report/artifact.yaml": files["report/artifact.yaml"].replace("v1", version), "report/bin/report": f"#!/bin/sh\n{script}\n"})
+            write_files(laptop, {"report/artifact.yaml": files["report/artifact.yaml"].replace("v1", version),
+                                 "report/bin/report": f"#!/bin/sh\n{script}\n"})
             shell(laptop, f"chmod -R 755 report; autonomy artifact build report; autonomy release report-{version}.tar.gz --prove 1s", code)
             shell(host, "systemctl reset-failed; systemctl enable --now report.timer")
             wait_for("its run", lambda version=version, code=code: code or f"ran {version}" in shell(host, "journalctl -u report"))

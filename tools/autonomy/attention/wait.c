@@ -363,6 +363,9 @@ static void show_progress(struct cli *cli)
     char *line = arena_printf(&cli->arena, "%.*s", (int)(room - SPINNER_COLUMNS), printable(cli, text));
     utf8_mend(line);
     progress_say(&cli->progress, "%s", line);
+    if (cli->progress.terminal == NULL &&
+        cli->wait->artifact != NULL) /* a change of settings takes as long as a release */
+        release_log_line(cli, text, &cli->wait->log);
 }
 
 static const char *spell_question(struct cli *cli)

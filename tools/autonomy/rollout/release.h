@@ -44,7 +44,9 @@ const char *release_draw_stages(struct cli *cli, const struct json_t *plan);
 const char *release_say_undo(struct cli *cli, const struct json_t *plan);
 /** Redraws the stages in place, with `status` below them. Only for a terminal. */
 void release_draw(struct cli *cli, const struct json_t *plan, const char *status, struct release_log *log);
-/** Draws on a terminal. Elsewhere it prints a line when something has changed, and at least every five minutes for the sake of CI logs. */
+/** Prints the line if it has changed, and at least every five minutes for the sake of CI logs. */
+void release_log_line(struct cli *cli, const char *line, struct release_log *log);
+/** Draws on a terminal, and logs lines elsewhere. */
 void release_log_progress(struct cli *cli, const struct json_t *plan, struct release_log *log);
 /** @param exit  what the plan's outcome means */
 const char *release_say_state(struct cli *cli, const struct json_t *plan, enum cli_exit exit);

@@ -71,6 +71,17 @@ void release_print_prometheus(struct cli *cli, const json_t *found)
                 printable(cli, member_text(cli, found, "unknown")));
 }
 
+void release_log_line(struct cli *cli, const char *line, struct release_log *log)
+{
+    const uint64_t hash = span_hash(span_text(line)), now_ms = clock_monotonic_ms();
+    char time[TIME_TEXT_BYTES];
+    if (*line == '\0' || now_ms < log->printed_ms + (hash == log->line_hash ? LINE_MAX_MS : LINE_MIN_MS))
+        return;
+    *log = (struct release_log){.line_hash = hash, .printed_ms = now_ms};
+    time_format(clock_utc_ms(), time);
+    fprintf(cli->err, "%.8sZ %s\n", time + strcspn(time, "T") + 1, printable(cli, line));
+}
+
 void release_log_progress(struct cli *cli, const json_t *plan, struct release_log *log)
 {
     const json_t *guard = json_object_get(plan, "guard");
@@ -78,19 +89,10 @@ void release_log_progress(struct cli *cli, const json_t *plan, struct release_lo
     const char *line = *harm    ? arena_printf(&cli->arena, "rolling back: %s", harm)
                        : *waits ? arena_printf(&cli->arena, "waiting: %s", waits)
                                 : member_text(cli, guard, "progress");
-    const uint64_t hash = span_hash(span_text(line)), now_ms = clock_monotonic_ms();
-    char time[TIME_TEXT_BYTES];
-    if (cli->progress.terminal != NULL) {
+    if (cli->progress.terminal != NULL)
         release_draw(cli, plan, line, log);
-        return;
-    }
-    if (*line == '\0' || json_is_string(json_object_get(plan, "outcome")) ||
-        now_ms < log->printed_ms + (hash == log->line_hash ? LINE_MAX_MS : LINE_MIN_MS))
-        return;
-    *log = (struct release_log){.line_hash = hash, .printed_ms = now_ms};
-    time_format(clock_utc_ms(), time);
-
-    fprintf(cli->err, "%.8sZ %s\n", time + strcspn(time, "T") + 1, printable(cli, line));
+    else if (!json_is_string(json_object_get(plan, "outcome")))
+        release_log_line(cli, line, log);
 }
 
 static const char *say_done(struct cli *cli, const json_t *plan)

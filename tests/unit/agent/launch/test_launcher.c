@@ -258,7 +258,7 @@ static int set_up(void **state)
 {
     char other_key[SIGNATURE_KEY_TEXT_BYTES];
     struct bytes secret, other_secret;
-    int names[2], never[2];
+    int names[2] = {0}, never[2] = {0};
     (void)state;
     strcpy(world.state, "/tmp/launcher-XXXXXX");
     assert_non_null(mkdtemp(world.state));
@@ -274,8 +274,8 @@ static int set_up(void **state)
     bytes_init(&other_secret, 0);
     signature_keygen(&secret, world.key);
     signature_keygen(&other_secret, other_key);
-    for (char copy = '1'; copy <= ADDED_TO; copy++)
-        make_copy(copy, bytes_span(copy == FOREIGN ? &other_secret : &secret));
+    for (int copy = '1'; copy <= ADDED_TO; copy++)
+        make_copy((char)copy, bytes_span(copy == FOREIGN ? &other_secret : &secret));
     bytes_done(&secret);
     bytes_done(&other_secret);
     return 0;

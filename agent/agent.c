@@ -387,6 +387,8 @@ bool agent_make_room(struct agent *self, uint64_t bytes)
 {
     uint64_t spare_bytes[AGENT_UNITS_MAX], sum = 0;
     bool made = false;
+    if (unit_drop_prefetches(self->settings))
+        return true;
     pthread_mutex_lock(&self->asking);
     pthread_mutex_lock(&self->lock);
     const uint32_t count = self->unit_count;

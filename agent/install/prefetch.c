@@ -1,15 +1,19 @@
 /* Downloads and unpacks a version ahead of its offer (agent/core/prefetch.c).
  *
- * Its folder is versions/SHA256.ahead, so nothing takes it for a version, not even a journal that is rebuilt. Its archive keeps the
- * name of a download. The offer takes both over, or resumes the download. */
+ * Its folder and its archive have AHEAD in their names, so nothing takes it for a version, not even a journal that is rebuilt. The
+ * offer renames both, and resumes the download if need be. Whoever needs the room renames them too, and then removes them. Only one
+ * of these renames succeeds, so no lock is needed. */
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "agent/install/fetch.h"
+#include "agent/install/seal.h"
 #include "agent/install/unit_internal.h"
 #include "base/disk/disk.h"
+#include "base/logger.h"
 
-#define NAME_BYTES (SHA256_TEXT_BYTES + sizeof AHEAD)
+#define NAME_BYTES (SHA256_TEXT_BYTES + sizeof AHEAD DOWNLOAD)
 
 struct attempt {
     struct unit *unit;
@@ -82,7 +86,7 @@ void prefetch_version(struct unit *self, struct unit_event *result)
 {
     char archive[PATH_TEXT_BYTES];
     struct error error = {0};
-    make_path(self->folder, &self->core.prefetch.wish.release, DOWNLOAD, archive);
+    make_path(self->folder, &self->core.prefetch.wish.release, AHEAD DOWNLOAD, archive);
     if (bring_ahead(self, archive, &error) == ERROR_OK)
         return;
     result->error = error;
@@ -90,19 +94,83 @@ void prefetch_version(struct unit *self, struct unit_event *result)
         (void)unlink(archive);
 }
 
-/* If the rename fails, the offer unpacks the archive again. */
+/* If the rename fails, the offer fetches or unpacks it again. */
+static void adopt_in(const char *folder, const struct release *release, const char *ahead_ending,
+                     const char *ending)
+{
+    char ahead[PATH_TEXT_BYTES], adopted[PATH_TEXT_BYTES];
+    struct error ignored = {0};
+    make_path(folder, release, ahead_ending, ahead);
+    make_path(folder, release, ending, adopted);
+    if (disk_exists(ahead))
+        (void)!disk_move(ahead, adopted, &ignored);
+}
+
+/* It may have waited for days, and drift.c watches only the version in use. */
+static bool is_as_unpacked(const struct unit *self, const struct release *release)
+{
+    char ahead[PATH_TEXT_BYTES], seal[PATH_TEXT_BYTES];
+    struct error ignored = {0};
+    struct bytes changed;
+    make_path(self->versions, release, AHEAD, ahead);
+    make_path(self->seals, release, "", seal);
+    bytes_init(&changed, 0);
+    const bool is_same =
+        disk_exists(ahead) && seal_check(ahead, seal, &changed, &ignored) == ERROR_OK && changed.length == 0;
+    bytes_done(&changed);
+    return is_same;
+}
+
 void prefetch_adopt(const struct unit *self, const struct release *release)
 {
-    char ahead[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
-    struct error ignored = {0};
-    make_path(self->versions, release, AHEAD, ahead);
-    make_path(self->versions, release, "", version);
-    if (release->sha256[0] && disk_exists(ahead))
-        (void)!disk_move(ahead, version, &ignored);
+    if (is_as_unpacked(self, release))
+        adopt_in(self->versions, release, AHEAD, "");
+    adopt_in(self->folder, release, AHEAD DOWNLOAD, DOWNLOAD);
 }
 
 bool prefetch_owns(const struct unit *self, const char *name)
 {
     const char *sha256 = self->core.prefetch.wish.release.sha256;
     return sha256[0] && strncmp(name, sha256, strlen(sha256)) == 0;
+}
+
+/* --- giving up its room --- */
+
+struct clearing {
+    const char *folder;
+    bool *has_removed;
+};
+
+static void remove_ahead(void *context, const char *name)
+{
+    const struct clearing *self = context;
+    char ahead[PATH_TEXT_BYTES], gone[PATH_TEXT_BYTES];
+    struct error ignored = {0};
+    path_join(ahead, self->folder, name);
+    (void)text_print(gone, sizeof gone, "%s" DOWNLOAD, ahead);
+    if (!strstr(name, AHEAD) || rename(ahead, gone) != 0 || disk_remove(gone, &ignored) != ERROR_OK)
+        return;
+    log_info("unit", "a download ahead of its turn makes room", "path=%s", ahead);
+    *self->has_removed = true;
+}
+
+static void clear_artifact(void *context, const char *name)
+{
+    const struct clearing *self = context;
+    char folder[PATH_TEXT_BYTES], versions[PATH_TEXT_BYTES];
+    struct error ignored = {0};
+    path_join(folder, self->folder, name);
+    path_join(versions, folder, "versions");
+    (void)!disk_list(folder, remove_ahead, &(struct clearing){folder, self->has_removed}, &ignored);
+    (void)!disk_list(versions, remove_ahead, &(struct clearing){versions, self->has_removed}, &ignored);
+}
+
+bool unit_drop_prefetches(const struct edge_settings *settings)
+{
+    char artifacts[PATH_TEXT_BYTES];
+    struct error ignored = {0};
+    bool has_removed = false;
+    path_join(artifacts, settings->state_dir, "artifacts");
+    (void)!disk_list(artifacts, clear_artifact, &(struct clearing){artifacts, &has_removed}, &ignored);
+    return has_removed;
 }

@@ -193,6 +193,8 @@ static bool make_room(struct unit *self, uint64_t bytes)
     const uint64_t spare_bytes = prepare_spare_bytes(self) + archive_bytes(self, now),
                    wanted_bytes = self->owner.settings->limits.free_bytes + bytes + MARGIN_BYTES;
     uint64_t free_bytes;
+    if (unit_drop_prefetches(self->owner.settings))
+        return true;
     if (disk_free_bytes(self->folder, &free_bytes) && free_bytes + spare_bytes < wanted_bytes)
         return false;
     return prepare_room(self, ROOM_ARCHIVE) || prepare_room(self, ROOM_VERSION) ||

@@ -9,11 +9,11 @@
  *   worker/, check/   see keeper.h           journal  see journal.h
  *   SHA256.part       a download             data/    the worker's own; never touched
  *   archives/SHA256   what it came from      seals/SHA256  what its files were
- *   versions/SHA256.ahead/  see prefetch.c
+ *   versions/SHA256.ahead/, SHA256.ahead.part  see prefetch.c
  *   restart           see restart.h          settings/  see revision_files.h
  *
  * Threads: the functions here may be called from any; they wait for no disk and no worker, but for unit_open(),
- * unit_join(), unit_is_unused(), unit_forget() and unit_take_room(). */
+ * unit_join(), unit_is_unused(), unit_forget(), unit_drop_prefetches() and unit_take_room(). */
 #pragma once
 
 #include <stdbool.h>
@@ -75,6 +75,8 @@ void unit_bar_way_back(struct unit *self, bool is_barred);
 void unit_leave(struct unit *self, enum leave_wish leave);
 /** What somebody on this host wants; it comes first. @return ERROR_BUSY: another such command isn't done yet */
 enum error_code unit_command(struct unit *self, const struct offer *offer, struct error *error) MUST_USE;
+/** On a full disk, what any artifact has fetched ahead of its turn goes first. @return whether something went */
+bool unit_drop_prefetches(const struct edge_settings *settings);
 /** What an artifact is asked when the disk is full: how much could go; then the oldest archive that isn't in use is removed, or
  * the oldest version. */
 enum room { ROOM_NONE, ROOM_SPARE, ROOM_ARCHIVE, ROOM_VERSION };

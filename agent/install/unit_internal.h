@@ -9,7 +9,7 @@
 #include "base/archive/artifact.h"
 
 #define DOWNLOAD ".part"  /* how the name of a download ends */
-#define AHEAD    ".ahead" /* likewise, a version in versions/ that has had no offer */
+#define AHEAD    ".ahead" /* in the names of a version and a download that have had no offer */
 
 /** What `compare` has printed before a switch. */
 struct compare_baseline {

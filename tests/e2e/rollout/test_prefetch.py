@@ -114,5 +114,35 @@ def test_short_disk_costs_neither_a_kept_version_nor_the_release():
         assert versions(hosts) == ["2", "2"]
 
 
+def test_files_that_were_changed_meanwhile_are_unpacked_again():
+    with serving_fleet("eu", "eu") as (cluster, hosts):
+        archive = Archive(cluster.folder, manifest("rules", "2", check=["check"]), lambda tar: add_file(tar, "check", b"#!/bin/sh\n", 0o755))
+        release_to_canary(cluster, hosts, archive)
+        end_waits(cluster)
+        wait_for("the unpacked version", lambda: FETCHED in hosts[1].log())
+        (hosts[1].artifact("rules") / f"versions/{archive.sha256}.ahead/check").write_text("#!/bin/sh\nexit 1\n")
+        approve(cluster)
+        wait_for("its turn", lambda: versions(hosts) == ["2", "2"])
+
+
+def test_it_gives_its_room_to_another_artifact():
+    def pack_other(version, mebibytes):
+        return Archive(cluster.folder, manifest("other", version), lambda tar: add_file(tar, "data", os.urandom(mebibytes << 20)))
+
+    with serving_fleet("eu", "eu") as (cluster, hosts):
+        short = hosts[1]
+        for version in "12":
+            release(cluster, pack_other(version, 1))
+        archive, coming = pack_large(cluster, "2", 5), pack_other("3", 1)
+        release_to_canary(cluster, hosts, archive)
+        end_waits(cluster)
+        wait_for("the unpacked version", lambda: FETCHED in short.log())
+        kept = set(os.listdir(short.artifact("other") / "versions"))
+        set_limits(short, free_bytes=shutil.disk_usage(short.state).total)
+        release(cluster, coming, "--canary", "web-1", code=8)
+        assert "ahead of its turn makes room" in short.log() and not list_files(short, archive)
+        assert set(os.listdir(short.artifact("other") / "versions")) == kept
+
+
 if __name__ == "__main__":
     main(globals())

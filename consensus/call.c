@@ -12,12 +12,11 @@
 #include "base/check.h"
 #include "consensus/consensus_internal.h"
 
-/* Unanswered at one member. At 20 Mbit/s that is a queue of 0.1 s. */
-#define WINDOW_BYTES    (256u * 1024u)
-#define CALL_ROOM_BYTES 256u          /* the least that a call takes of the window */
-#define PIECE_BYTES     (64u * 1024u) /* of an answer in one frame; heartbeats go between them */
-#define CHECK_MS        250u          /* between two questions about one call */
-#define CANCELLED_MS    10000u        /* after which a cancelled call gives up its room anyway */
+/* Unanswered at one member. At 2 Mbit/s, Raft's messages wait 65 ms behind that. */
+#define WINDOW_BYTES    (16u * 1024u)
+#define CALL_ROOM_BYTES 128u   /* the least that a call takes of the window */
+#define CHECK_MS        250u   /* between two questions about one call */
+#define CANCELLED_MS    10000u /* after which a cancelled call gives up its room anyway */
 
 struct consensus_call {
     struct link link;
@@ -37,15 +36,13 @@ struct served_call {
 
 /* --- calling --- */
 
-bool consensus_call_has_room(const struct consensus *self, uint64_t to)
+static bool has_room(const struct consensus *self, uint64_t to, size_t bytes)
 {
-    size_t bytes = 0;
-
     for (const struct link *link = self->calls.made.next; link != &self->calls.made; link = link->next) {
         const struct consensus_call *call = (const struct consensus_call *)link;
         bytes += call->to == to ? call->room_bytes : 0;
     }
-    return bytes < WINDOW_BYTES;
+    return bytes <= WINDOW_BYTES;
 }
 
 struct consensus_call *consensus_call(struct consensus *self, uint64_t to, uint32_t subject, struct span body,
@@ -54,7 +51,8 @@ struct consensus_call *consensus_call(struct consensus *self, uint64_t to, uint3
     struct message message = {.kind = MESSAGE_CALL,
                               .call = {.number = ++self->calls.number, .subject = subject, .data = body}};
 
-    CHECK(body.bytes <= CALL_BYTES_MAX, "a call of %zu bytes", body.bytes);
+    if (body.bytes > 0 && !has_room(self, to, body.bytes))
+        return NULL;
     if (!self->started || self->closing || self->failed || !consensus_send(self, to, &message))
         return NULL;
     struct consensus_call *call = memory_new(sizeof *call);
@@ -169,7 +167,7 @@ void consensus_answer_call(struct consensus *self, struct consensus_caller calle
     if (served != NULL)
         free_served(served);
     while (!self->closing && !message.call.is_last) {
-        const size_t bytes = amount_min(answer.bytes - message.call.offset, PIECE_BYTES);
+        const size_t bytes = amount_min(answer.bytes - message.call.offset, CALL_BYTES_MAX);
         if (bytes > 0)
             message.call.data = span_of((const uint8_t *)answer.data + message.call.offset, bytes);
         message.call.is_last = message.call.offset + bytes == answer.bytes;

@@ -12,7 +12,7 @@
 #include "base/bytes.h"
 #include "consensus/consensus.h"
 
-#define CALL_BYTES_MAX        (COMMAND_BYTES_MAX + 4096u)
+#define CALL_BYTES_MAX        (64u * 1024u) /* in one frame; heartbeats go between the pieces of an answer */
 #define CALL_ANSWER_BYTES_MAX (4u * 1024u * 1024u)
 
 struct consensus_call;
@@ -21,10 +21,9 @@ struct consensus_call;
  * @param answer  borrowed until return; empty: it is lost, and the other member may have acted on the call */
 typedef void consensus_answer_fn(void *context, struct span answer);
 
-/** Raft's messages wait behind calls, so few bytes of them may be unanswered. Ask this before each call that has a body. */
-bool consensus_call_has_room(const struct consensus *self, uint64_t to);
-/** @param body  at most CALL_BYTES_MAX; copied
- * @return NULL: there is no connection, and nothing has left this node */
+/** Raft's messages wait behind calls, so only a few kilobytes may be unanswered. There is always room for a call without a body.
+ * @param body  copied
+ * @return NULL: there is no connection or no room, and nothing has left this node */
 struct consensus_call *consensus_call(struct consensus *self, uint64_t to, uint32_t subject, struct span body,
                                       consensus_answer_fn *done, void *context);
 /** `done` will not run. Only while consensus is open; takes NULL. */

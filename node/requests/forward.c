@@ -13,9 +13,15 @@
 
 /* Fuzzed by: http */
 
+/* A wire that has lost changes may be one that loses large packets. It would lose them again, and Raft's messages with them. */
+#define AVOID_WIRE_MS           30000u
+/* On a full link a large change is likely to lose a packet, and Raft's messages would wait until it is sent again. */
+#define WIRED_COMMAND_BYTES_MAX 4096u
+
 struct trip { /* one request to the leader */
     struct link link;
     struct forwards *forwards;
+    uint64_t to;
     struct consensus_call *wired;        /* by the wire, or ... */
     struct client_call *call;            /* ... by HTTP */
     uint32_t count, holds;               /* who is still waiting for it; one more while they are told */
@@ -25,6 +31,7 @@ struct trip { /* one request to the leader */
 struct forwards {
     struct service *service;
     struct link waiting, trips;
+    uint64_t avoided_id, avoided_until_ms; /* changes for that node go by HTTP, unless that fails too */
 };
 
 struct forwards *forwards_open(struct service *service)
@@ -135,6 +142,7 @@ static void on_answer(void *context, const struct client_answer *answer)
     self->call = NULL;
     self->holds++;
     if (answer->error != ERROR_OK) {
+        self->forwards->avoided_until_ms = 0;
         trip_fail(self, answer->sent ? ERROR_UNKNOWN : ERROR_UNAVAILABLE, answer->message);
     } else if (was_turned_away(answer)) {
         trip_fail(self, ERROR_UNAVAILABLE, "the leader is busy or stopping");
@@ -152,6 +160,8 @@ static void on_wired_answer(void *context, struct span answer)
     self->wired = NULL;
     self->holds++;
     if (answer.bytes == 0) {
+        self->forwards->avoided_id = self->to;
+        self->forwards->avoided_until_ms = clock_now_ms(&self->forwards->service->clock) + AVOID_WIRE_MS;
         trip_fail(self, ERROR_UNKNOWN, WIRED_LOST);
     } else if (trip_read(self, answer, true, &error) != ERROR_OK) {
         error_prefix(&error, "the leader's answer can't be read");
@@ -188,7 +198,7 @@ static void trip_send_by_http(struct trip *trip, struct span commands, uint64_t 
     struct service *service = trip->forwards->service;
     const uint64_t now_ms = clock_now_ms(&service->clock);
     struct error error = {0};
-    const struct client_request request = {.base = member_url(service, service->now.taker_id),
+    const struct client_request request = {.base = member_url(service, trip->to),
                                            .path = trip->count > 1 ? "/v1/internal/changes"
                                                                    : "/v1/internal/change",
                                            .body = trip->count > 1 ? commands : trip->riders[0]->command,
@@ -204,18 +214,28 @@ static void trip_send_by_http(struct trip *trip, struct span commands, uint64_t 
                   request.base[0] ? error.message : leader_missing(service));
 }
 
+static bool may_take_wire(const struct trip *self)
+{
+    const struct forwards *forwards = self->forwards;
+    for (uint32_t i = 0; i < self->count; i++)
+        if (self->riders[i]->command.bytes > WIRED_COMMAND_BYTES_MAX)
+            return false;
+    return self->to != forwards->avoided_id ||
+           clock_now_ms(&forwards->service->clock) >= forwards->avoided_until_ms;
+}
+
 static void trip_begin(struct forwards *self)
 {
     struct service *service = self->service;
     struct trip *trip = memory_new(sizeof *trip);
     struct bytes body;
-    *trip = (struct trip){.forwards = self, .holds = 1};
+    *trip = (struct trip){.forwards = self, .to = service->now.taker_id, .holds = 1};
     link_append(&self->trips, &trip->link);
     bytes_init(&body, 0);
     const uint64_t deadline_ms = trip_board(trip, &body);
     CHECK(trip->count > 0, "a request to the leader without a change");
-    trip->wired =
-        wired_call(service, service->now.taker_id, WIRED_CHANGES, bytes_span(&body), on_wired_answer, trip);
+    if (may_take_wire(trip))
+        trip->wired = wired_call(service, trip->to, WIRED_CHANGES, bytes_span(&body), on_wired_answer, trip);
     if (trip->wired == NULL)
         trip_send_by_http(trip, bytes_span(&body), deadline_ms);
     bytes_done(&body);
@@ -224,6 +244,6 @@ static void trip_begin(struct forwards *self)
 
 void forwards_turn(struct forwards *self)
 {
-    while (!link_is_empty(&self->waiting) && wired_has_room(self->service, self->service->now.taker_id))
+    while (!link_is_empty(&self->waiting))
         trip_begin(self);
 }

@@ -26,7 +26,7 @@ struct forward {
 struct forwards *forwards_open(struct service *service);
 /** After the client was closed; no `done` runs any more. */
 void forwards_close(struct forwards *self);
-/** Sends what waits to the node that takes commands, as far as the wire has room. Call it before the loop sleeps. */
+/** Sends what waits to the node that takes commands. Call it before the loop sleeps. */
 void forwards_turn(struct forwards *self);
 
 /** `done` runs once, never inside this call. */

@@ -8,17 +8,9 @@
 #include "node/requests/internal.h"
 #include "node/requests/several.h"
 
-_Static_assert(SEVERAL_HEAD_BYTES + COMMAND_BYTES_MAX <= CALL_BYTES_MAX &&
-                   SEVERAL_BYTES_MAX <= CALL_BYTES_MAX,
-               "a call takes the changes of one trip");
-_Static_assert(INTERNAL_BODY_MAX <= CALL_ANSWER_BYTES_MAX, "an answer takes their outcomes");
+_Static_assert(INTERNAL_BODY_MAX <= CALL_ANSWER_BYTES_MAX, "an answer takes the outcomes of one trip");
 
 /* --- on a follower --- */
-
-bool wired_has_room(const struct service *self, uint64_t to)
-{
-    return self->consensus == NULL || consensus_call_has_room(self->consensus, to);
-}
 
 struct consensus_call *wired_call(struct service *self, uint64_t to, enum wired_subject subject,
                                   struct span body, consensus_answer_fn *done, void *context)

@@ -1,7 +1,7 @@
 /* Changes and read confirmations that travel by the Raft wire, so that they don't need the leader's API port.
  *
  * A call carries what the routes /v1/internal/changes and /v1/internal/confirm take, and is answered as they are. A follower uses
- * those routes below level 7, and while it has no connection to the leader's wire.
+ * those routes below level 7, and while the wire has no connection to the leader, or no room.
  *
  * Threads: the loop thread. */
 #pragma once
@@ -13,8 +13,6 @@ enum wired_subject { WIRED_CHANGES = 1, WIRED_CONFIRM };
 
 #define WIRED_LOST "the connection to the leader broke before it answered"
 
-/** May changes leave for this node now? Otherwise they wait for the answers to earlier ones. */
-bool wired_has_room(const struct service *self, uint64_t to);
 /** See consensus_call(). @return NULL: nothing was sent; use HTTP */
 struct consensus_call *wired_call(struct service *self, uint64_t to, enum wired_subject subject,
                                   struct span body, consensus_answer_fn *done, void *context);

@@ -66,8 +66,8 @@ def test_each_gets_its_own_answer_by_http_before_the_level_is_raised() -> None:
     check_own_answers(make_level_6_cluster(3), by_http=True)
 
 
-def test_large_changes_wait_for_room_on_the_wire() -> None:
-    """Together they are several times what may be unanswered at the leader."""
+def test_large_changes_go_by_http() -> None:
+    """On the wire, Raft's messages would wait behind them."""
     with Cluster() as cluster:
         leader = cluster.wait_leader()
         follower = next(node for node in cluster.nodes if node is not leader)
@@ -78,6 +78,7 @@ def test_large_changes_wait_for_room_on_the_wire() -> None:
             assert follower.ask("GET", f"/v1/flags/f{number}?consistency=stale").json()["value"] == value
 
         in_parallel(4 * CLIENTS, work)
+        assert 'route="/v1/internal/change' in leader.ask("GET", "/metrics").body.decode()
 
 
 def test_a_generated_id_is_known_after_every_node_was_killed() -> None:

@@ -22,7 +22,7 @@ struct fixture {
     struct bytes body, answer;      /* likewise; of the last that ended */
 };
 
-static const uint8_t large_body[COMMAND_BYTES_MAX];
+static const uint8_t large_body[CALL_BYTES_MAX];
 
 static void serve(void *context, struct consensus_caller caller, uint32_t subject, struct span body)
 {
@@ -74,12 +74,6 @@ static struct consensus_call *call(struct fixture *self, struct span body)
 static void answer(struct fixture *self, struct consensus_caller caller, struct span text)
 {
     consensus_answer_call(cluster_node(self->cluster, self->leader), caller, text);
-}
-
-static bool has_room(struct fixture *self, uint32_t to)
-{
-    return consensus_call_has_room(cluster_node(self->cluster, self->follower),
-                                   cluster_id(self->cluster, to));
 }
 
 static void call_and_wait(struct fixture *self)
@@ -179,20 +173,28 @@ static void removed_member_is_not_served(void **state)
     assert_int_equal(self->served, 0);
 }
 
+static void call_above_the_window_is_refused(void **state)
+{
+    struct fixture *self = *state;
+    assert_null(call(self, span_of(large_body, 16 * 1024 + 1)));
+    cluster_run(self->cluster, LONG_MS);
+    assert_true(self->served == 0 && self->ended == 0);
+}
+
 static void cancelled_call_keeps_its_room_until_it_is_answered(void **state)
 {
     struct fixture *self = *state;
+    const struct span quarter = span_of(large_body, 4096);
     uint32_t count = 0;
-    for (; has_room(self, self->leader) && count < 100; count++)
-        consensus_call_cancel(cluster_node(self->cluster, self->follower),
-                              call(self, span_of(large_body, sizeof large_body)));
+    for (struct consensus_call *made; count < 100 && (made = call(self, quarter)) != NULL; count++)
+        consensus_call_cancel(cluster_node(self->cluster, self->follower), made);
     assert_int_equal(count, 4);
     cluster_run(self->cluster, LONG_MS);
-    assert_false(has_room(self, self->leader));
-    assert_true(has_room(self, (self->leader + 2) % 3));
+    assert_null(call(self, quarter));
     answer(self, self->caller, span_text("yes"));
     cluster_run(self->cluster, 20);
-    assert_true(has_room(self, self->leader));
+    assert_non_null(call(self, quarter));
+    assert_non_null(call(self, (struct span){0}));
     assert_int_equal(self->ended, 0);
 }
 
@@ -227,6 +229,7 @@ int main(void)
         TEST(answer_with_a_gap_is_lost),
         TEST(answer_to_an_earlier_process_is_ignored),
         TEST(removed_member_is_not_served),
+        TEST(call_above_the_window_is_refused),
         TEST(cancelled_call_keeps_its_room_until_it_is_answered),
         TEST(follower_hears_its_leader_during_a_long_answer),
     };

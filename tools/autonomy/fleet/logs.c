@@ -86,7 +86,7 @@ static enum cli_exit ask_once(struct cli *cli, struct logs *self, const char *pa
     return exit;
 }
 
-static enum cli_exit collect_answers(struct cli *cli, struct logs *self)
+static enum cli_exit collect_answers(struct cli *cli, struct logs *self, uint64_t wait_ms)
 {
     uint8_t raw[8];
     char id[2 * sizeof raw + 1];
@@ -95,7 +95,7 @@ static enum cli_exit collect_answers(struct cli *cli, struct logs *self)
     const char *path =
         arena_printf(&cli->arena, "/v1/artifacts/%s/logs?question=%s&lines=%u&previous=%s", self->artifact,
                      id, (unsigned)self->lines, cli_on(cli, "previous") ? "true" : "false");
-    const uint64_t end_ms = clock_monotonic_ms() + cli_duration_ms(cli, "timeout");
+    const uint64_t end_ms = clock_monotonic_ms() + wait_ms;
     for (uint64_t pause_ms = PAUSE_MIN_MS;; pause_ms += PAUSE_MIN_MS) {
         const bool is_last = clock_monotonic_ms() >= end_ms;
         const enum cli_exit exit = ask_once(cli, self, path);
@@ -209,10 +209,12 @@ static enum cli_exit follow_once(struct cli *cli, struct logs *self, json_t *ans
     json_t *before = self->hosts, *row;
     const char *host_id;
     bool has_new_gap = !self->has_asked;
+    /* A silent host mustn't hold up the others' lines. */
+    const uint64_t wait_ms = self->has_asked ? FOLLOW_MS : cli_duration_ms(cli, "timeout");
     self->has_asked = true;
     self->hosts = json_object();
     json_object_foreach(before, host_id, row) add_host(self, host_id);
-    enum cli_exit exit = collect_answers(cli, self);
+    enum cli_exit exit = collect_answers(cli, self, wait_ms);
     json_object_foreach(self->hosts, host_id, row)
     {
         if (!member_is(cli, row, "state", "answered")) {
@@ -238,11 +240,13 @@ static enum cli_exit follow_logs(struct cli *cli, struct logs *self)
     const struct arena outer = cli->arena;
     enum cli_exit exit;
     do {
+        const uint64_t next_ms = clock_monotonic_ms() + FOLLOW_MS;
         arena_init(&cli->arena, CLI_MEMORY_MAX);
         exit = follow_once(cli, self, answered);
         arena_done(&cli->arena);
-        if (exit == CLI_DONE || exit == CLI_UNREACHABLE)
-            clock_sleep(FOLLOW_MS);
+        const uint64_t now_ms = clock_monotonic_ms();
+        if ((exit == CLI_DONE || exit == CLI_UNREACHABLE) && now_ms < next_ms)
+            clock_sleep(next_ms - now_ms);
     } while (exit == CLI_DONE || exit == CLI_UNREACHABLE);
     cli->arena = outer;
     json_decref(answered);
@@ -268,7 +272,7 @@ static enum cli_exit run_logs(struct cli *cli)
     if (exit == CLI_DONE && cli_on(cli, "follow"))
         exit = follow_logs(cli, &self);
     if (exit == CLI_DONE)
-        exit = collect_answers(cli, &self);
+        exit = collect_answers(cli, &self, cli_duration_ms(cli, "timeout"));
     if (exit == CLI_DONE) {
         print_answers(cli, &self);
         exit = explain_gaps(cli, &self);

@@ -58,12 +58,12 @@ static enum cli_exit run_alert_target_add(struct cli *cli)
     if (exit == CLI_DONE)
         exit = cli_call(cli, "PUT", path_of(cli, "targets", ""), body, &answer);
     json_decref(body);
-    if (exit == CLI_DONE && !cli->json) {
+    if (exit == CLI_DONE && !cli->json)
         fprintf(cli->err, "See whether it arrives: autonomy alerts targets test %s\n", cli->positional[0]);
+    if (exit == CLI_DONE && !cli->json && cli->for_people)
         json_object_set_new(answer, "delivered",
                             json_sprintf("future alerts only, from after audit record %s",
                                          member_text(cli, answer, "delivered")));
-    }
     return answer_print(cli, exit, answer);
 }
 

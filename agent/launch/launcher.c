@@ -19,6 +19,8 @@
 #include "base/logger.h"
 #include "base/process/exit_code.h"
 
+/* Not fuzzed. Input: digests of a fixed length, which are only compared */
+
 #define SILENCE_S         30u
 #define PROOF_S           60u
 #define TRIAL_S           90u

@@ -12,8 +12,6 @@
 #include "base/hash.h"
 #include "base/semver.h"
 
-/* Not fuzzed. Input: two words, which semver_meets() and signature_holds() take */
-
 #define DIGEST_TEXT_BYTES (2 * DIGEST_BYTES + 1)
 #define SIGNED_BYTES      (ARTIFACT_VERSION_BYTES_MAX + SIGNATURE_TEXT_BYTES + 2)
 

@@ -16,8 +16,6 @@
 #include "base/semver.h"
 #include "tools/autonomy/cli/output.h"
 
-/* Not fuzzed. Input: lines, which name_valid(), semver_is_comparable() and tarball_path() take */
-
 /* In a tarball: a line with its version and architecture, then one for each folder and file that the agent needs. */
 #define AGENT_LIST "AGENT"
 

@@ -440,6 +440,17 @@ static void worker_recovers_after_twice_the_time_between_its_exits(void **state)
     assert_string_equal(answer_at(self, "items"), "[]");
 }
 
+static void agent_that_fell_back_is_no_sick_service(void **state)
+{
+    struct fixture *self = *state;
+    host_says(self, "x",
+              "\"labels\": {\"edged.upgrades\": \"x86_64\"}, \"artifacts\": [{\"name\": \"edged\", "
+              "\"on\": \"2\", "
+              "\"detail\": \"it keeps crashing\"}]");
+    assert_non_null(strstr(row_says(self, "hosts/agent_fell_back"), "has given up on the released agent: x"));
+    assert_string_equal(answer_at(self, "counts"), "{\"harm\":0,\"waits\":1,\"held\":0}");
+}
+
 static void hosts_that_may_miss_a_switch_have_rows(void **state)
 {
     struct fixture *self = *state;
@@ -699,7 +710,7 @@ static void each_condition_was_seen_and_is_in_the_manual(void **state)
         assert_non_null(section);
         const char *row = strstr(section, arena_printf(arena, "\n| `%s` |", rule->name)),
                    *end = strstr(section, "\n#");
-        if (!seen[i] || row == NULL || row > end)
+        if (!seen[i] || row == NULL || (end != NULL && row > end))
             fail_msg("%s: %s", rule->name,
                      seen[i] ? "docs/reference/status.md doesn't list it under its rank"
                              : "no test has seen it");
@@ -737,6 +748,7 @@ int main(void)
         attention_test(each_trouble_of_hosts_is_one_row),
         attention_test(worker_recovers_after_twice_the_time_between_its_exits),
         attention_test(host_without_a_released_artifact_is_a_problem),
+        attention_test(agent_that_fell_back_is_no_sick_service),
         attention_test(hosts_that_may_miss_a_switch_have_rows),
         attention_test(twins_pins_freezes_and_old_agents_have_rows),
         attention_test(maintenance_is_harm_only_if_no_host_is_left),

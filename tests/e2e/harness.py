@@ -27,7 +27,7 @@ from settings import drop_inherited
 
 drop_inherited()
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-BIN = pathlib.Path(os.environ.get("AUTONOMY_BIN", ROOT / "build/dev/bin"))
+BIN = pathlib.Path(os.environ.get("AUTONOMY_BIN", ROOT / "build/dev/bin")).absolute()
 PATIENCE_S = 60  # for anything that must happen; only a hang takes that long
 DEADLINE_S = int(os.environ.get("AUTONOMY_DEADLINE_S", "0"))  # of the whole program; tools/test sets it
 # A test machine may stand still for a second anywhere: that alone must depose no leader and refuse no write.

@@ -21,7 +21,9 @@ bool switch_restores_data(const struct unit_core *self)
                                  (self->journal.goes_back && !self->journal.next_is_back);
     const bool may_have_data = (self->loaded.has_worker && !self->loaded.is_external) ||
                                self->loaded.says_restores || self->other.says_restores;
-    return !self->loaded.is_readable || (may_have_backup && may_have_data && switch_has_apply(self));
+    const bool has_apply =
+        self->loaded.has_apply || self->other.has_apply; /* one that has failed may have got that far */
+    return !self->loaded.is_readable || (may_have_backup && may_have_data && has_apply);
 }
 
 bool switch_excuse_apply(struct unit_core *self, const struct unit_event *event)

@@ -65,6 +65,16 @@ static void empty_logs(const struct unit *self)
     }
 }
 
+static enum error_code write_with_room(const struct unit *self, const struct revision *given,
+                                       struct error *error)
+{
+    enum error_code code;
+    do
+        code = revision_files_write(self->folder, &self->core.revisions, given, error);
+    while (code == ERROR_NO_SPACE && unit_drop_prefetches(self->owner.settings));
+    return code;
+}
+
 void revision_write(struct unit *self, struct unit_event *result)
 {
     const struct revisions *state = &self->core.revisions;
@@ -83,8 +93,7 @@ void revision_write(struct unit *self, struct unit_event *result)
     if (fault != NULL)
         (void)error_set(&result->error, ERROR_INVALID, "%s", fault);
     else if (!has_it || check_names(self->owner.settings, &given, &result->error) == ERROR_OK)
-        result->error.code =
-            revision_files_write(self->folder, state, has_it ? &given : NULL, &result->error);
+        result->error.code = write_with_room(self, has_it ? &given : NULL, &result->error);
     arena_done(&arena);
     if (result->error.code != ERROR_OK)
         (void)!revision_files_read_state(self->folder, &result->revisions, &(struct error){0});

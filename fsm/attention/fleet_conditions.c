@@ -370,7 +370,11 @@ static void survey_settings(struct fleet_survey *self, const struct host *host,
     trouble->finding.why =
         quote_row(self, host, row, fault != NULL ? fault : "it gets the current ones at its next start");
     const char *remedy =
-        fault != NULL ? advise_on_settings(&need, host, &self->arena)
+        need.obstacle == SETTINGS_AHEAD && row->has_lost_labels
+            ? arena_printf(&self->arena,
+                           "say where it belongs: autonomy fleet label %s KEY=VALUE --reason REASON",
+                           host->host_id)
+        : fault != NULL ? advise_on_settings(&need, host, &self->arena)
         : need.scope.completed != NULL
             ? arena_printf(&self->arena, "restart those workers: autonomy settings apply %s --reason REASON",
                            settings_spell(&need.scope, arena))

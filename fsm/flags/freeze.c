@@ -53,7 +53,8 @@ static bool is_frozen_by(const struct kill_switch *self, const struct freeze_que
     for (size_t i = 0; i < question->despite_count; i++)
         is_frozen &=
             strcmp(question->despite[i], self->name) != 0 || self->activated_ms > question->despite_ms;
-    return is_frozen && self->active && (self->until_ms == 0 || self->until_ms > question->start_ms);
+    return is_frozen && self->active && self->activated_ms >= question->since_ms &&
+           (self->until_ms == 0 || self->until_ms > question->start_ms);
 }
 
 const char *freeze_find(struct reader reader, const struct freeze_question *question, struct arena *arena)

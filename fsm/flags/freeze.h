@@ -22,7 +22,8 @@ struct freeze_question {
     const char *const *despite; /* switches that don't count, */
     size_t despite_count;
     uint64_t despite_ms; /* unless they were activated after this */
-    uint64_t start_ms;   /* nor do those that end by then; both by the wall clock */
+    uint64_t start_ms;   /* nor do those that end by then, */
+    uint64_t since_ms;   /* or were activated before this; all by the wall clock */
 };
 /** @return the name of a switch that freezes it, in the arena; NULL: none does */
 const char *freeze_find(struct reader reader, const struct freeze_question *question, struct arena *arena);

@@ -7,6 +7,8 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/fleet/unheard.h"
 #include "fsm/fsm_internal.h"
 #include "fsm/rollout/commands/commands.h"
@@ -172,6 +174,7 @@ enum error_code adoption_prepare_restore(struct fsm *fsm, struct error *error)
     view_scan(view, &adopted, false, delete_key, batch);
     kv_batch_put(batch, store_key_span(&key), bytes_span(&packed));
     unheard_mark_all(view, batch);
+    restart_prepare_restore(view, batch);
     enum error_code code = view_result(view, error);
     view_close(view);
     if (code == ERROR_OK)
@@ -333,6 +336,7 @@ bool adoption_take_report(struct apply *apply, struct host *host, const struct h
     plan_reach_find(apply_reader(apply), host, add_planned_row, &(struct row_adder){host, apply->arena});
     for (size_t i = 0; i < host->artifact_count; i++) {
         keep_row(&host->artifacts[i], &host->memory, host->ahead_ms);
+        settings_note_recovery(apply, host, &host->artifacts[i]);
         if (is_new)
             pause_plan_left(apply, host, &host->artifacts[i]);
     }

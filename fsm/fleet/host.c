@@ -222,6 +222,7 @@ static const struct field artifact_fields[] = {
     ROW(host_artifact, lease_ms, FIELD_U64, .level = LEVEL_6),
     ROW(host_artifact, harmed, FIELD_NAME, .level = LEVEL_6),
     ROW(host_artifact, gives_way, FIELD_BOOL, .level = LEVEL_6),
+    ROW(host_artifact, has_lost_labels, FIELD_BOOL, .level = LEVEL_7),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);

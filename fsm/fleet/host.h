@@ -277,6 +277,8 @@ struct host_artifact {
     /* another worker that went down during its lease, until that serves again or the version changes */
     const char *harmed;
     bool gives_way; /* it has its offer but no slot, and stops nothing without a lease. Since level 6 */
+    /* After a recovery its settings didn't fit its labels, and nobody has labelled it since. Since level 7 */
+    bool has_lost_labels;
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {

@@ -10,6 +10,8 @@
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/storage/roster.h"
+#include "fsm/rollout/wanted/seat.h"
 
 #define GIVEN_MAX 8u
 
@@ -100,11 +102,44 @@ static bool check_labels(struct apply *apply, const struct host_relabel *request
     return true;
 }
 
+static bool is_barred(struct apply *apply, const struct host *host, const char *artifact)
+{
+    struct roster roster;
+    struct seats seats;
+    roster_open(&roster, apply_reader(apply), artifact);
+    seats_read_for(&roster, &roster.arena, host, NULL, &seats);
+    const bool is = wanted_version(seats.plans, seats.count, &seats.is, false).why == WANTED_NO_ROLLBACK;
+    roster_close(&roster);
+    return is;
+}
+
+/* It would run a version that was never released to its new place, with the secrets of that place. */
+static bool check_barriers(struct apply *apply, const struct host *host, struct field_pair *labels,
+                           size_t count)
+{
+    struct host moved = *host;
+    moved.labels = labels;
+    moved.label_count = count;
+    for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
+         row++)
+        if (is_barred(apply, &moved, row->told.name) && !is_barred(apply, host, row->told.name)) {
+            apply_refuse(apply, RESULT_NEEDS_OVERRIDE,
+                         "%s would take %s %s along, since no_rollback keeps it from the older version of "
+                         "its new place. Release that "
+                         "version there first, or set the host up again",
+                         host->host_id, row->told.name, host_version_on(row));
+            return false;
+        }
+    return true;
+}
+
 static void move_host(struct apply *apply, struct host *host, const struct host_labels *labels)
 {
     struct plan_errands *errands = plan_errands_open(apply);
     plan_host_leaves(apply, host->host_id);
     overlay(&host->labels, &host->label_count, labels->given, labels->given_count, apply->arena);
+    for (size_t i = 0; i < host->artifact_count; i++)
+        host->artifacts[i].has_lost_labels = false;
     host_write(apply, host);
     plan_host_settle_all(apply, host->host_id);
     plan_errands_close(apply, errands);
@@ -132,7 +167,8 @@ static void label_host(struct apply *apply, const void *body)
     struct field_pair *future = request->reset ? self.own : host.labels;
     size_t future_count = request->reset ? self.own_count : host.label_count;
     overlay(&future, &future_count, self.given, self.given_count, apply->arena);
-    if (!settings_permit_move(apply, &host, future, future_count))
+    if (!check_barriers(apply, &host, future, future_count) ||
+        !settings_permit_move(apply, &host, future, future_count))
         return;
     const char *secrets =
         settings_name_left_secrets(apply_reader(apply), &host, future, future_count, apply->arena);

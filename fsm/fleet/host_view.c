@@ -305,7 +305,9 @@ static void add_order_with_settings(struct reader reader, const struct host *hos
                                .agent_version = report->agent_version,
                                .labels = report->labels,
                                .label_count = report->label_count,
-                               .proof = report->proof};
+                               .proof = report->proof,
+                               .artifacts = host->artifacts,
+                               .artifact_count = host->artifact_count};
     if (settings_deliver(reader.view, &asker, row->told.name, now, ordered, has_offer, arena, out) ||
         (ordered == NULL && !(has_offer && has_nothing_installed(now))))
         return;

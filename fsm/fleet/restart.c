@@ -154,13 +154,31 @@ static const char **make_room(const char **names, size_t count, struct arena *ar
     return all;
 }
 
-/* The caller has made room in `out`, and writes the host. */
+static void stop_because(struct apply *apply, struct restart *self, const char *why)
+{
+    self->phase = RESTART_STOPPED;
+    self->why_stopped = why;
+    self->has_stopped_itself = apply->level >= LEVEL_6;
+    restart_record_event(
+        apply, self, self->is_rolled_back ? EVENT_SETTINGS_ROLLED_BACK : EVENT_FLEET_RESTART_FAILED, "stop",
+        AUDIT_FAILURE, apply->level < LEVEL_6 ? why : output_remove(why, apply->arena));
+    restart_recall_orders(apply, self);
+    restart_budget_tell(apply, self, self->out, self->out_count);
+}
+
+/* The caller has made room in `out`, writes the host, and saves the restart. */
 static struct turn claim_slot(struct restart_budget *budget, struct restart *self, const struct host *host,
                               enum turn_asker asker)
 {
     if (!level_rules(budget->apply->level)->has_budget)
         return (struct turn){.verdict = TURN_GO};
-    const struct turn turn = restart_budget_judge(budget, self, host, asker);
+    const char *freeze = settings_find_freeze(apply_reader(budget->apply), self, &budget->arena);
+    const struct turn turn = freeze != NULL ? (struct turn){.verdict = TURN_WAIT}
+                                            : restart_budget_judge(budget, self, host, asker);
+    if (freeze != NULL && self->phase == RESTART_RUNNING)
+        stop_because(
+            budget->apply, self,
+            arena_printf(&budget->arena, "kill switch %s freezes it; resume it once that is off", freeze));
     self->is_blocked |= turn.verdict != TURN_GO;
     if (turn.verdict != TURN_GO)
         return turn;
@@ -229,7 +247,7 @@ static void judge_lease(struct apply *apply, struct host *host, struct host_arti
                          (turn.hosts.count > 0 || apply->time_ms >= row->lease_ms + BUDGET_ANSWER_MS);
     if (turn.verdict == TURN_GO)
         lease_grant(row, apply->time_ms);
-    if (turn.verdict == TURN_GO || row->holds_restart) {
+    if (turn.verdict == TURN_GO || row->holds_restart || self.phase != RESTART_RUNNING) {
         restart_save(apply, &self);
         restart_wake(apply, row->told.name);
     }
@@ -250,18 +268,6 @@ void restart_recall_orders(struct apply *apply, const struct restart *self)
             evidence_ask(apply, self->out[i], artifact);
         apply_part_end(apply, &part);
     }
-}
-
-static void stop_because(struct apply *apply, struct restart *self, const char *why)
-{
-    self->phase = RESTART_STOPPED;
-    self->why_stopped = why;
-    self->has_stopped_itself = apply->level >= LEVEL_6;
-    restart_record_event(
-        apply, self, self->is_rolled_back ? EVENT_SETTINGS_ROLLED_BACK : EVENT_FLEET_RESTART_FAILED, "stop",
-        AUDIT_FAILURE, apply->level < LEVEL_6 ? why : output_remove(why, apply->arena));
-    restart_recall_orders(apply, self);
-    restart_budget_tell(apply, self, self->out, self->out_count);
 }
 
 static void note_failure(struct apply *apply, struct restart *self, const char *host_id, const char *detail)

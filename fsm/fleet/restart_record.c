@@ -143,3 +143,31 @@ void restart_wake(struct apply *apply, const char *artifact)
     }
     apply_part_end(apply, &part);
 }
+
+static bool stop_restored_change(void *batch, struct span key, struct span value)
+{
+    struct restart self = {0};
+    struct error damaged = {0}; /* whoever reads the record next reports that */
+    struct arena arena;
+    struct bytes packed;
+    arena_init(&arena, APPLY_PART_BYTES);
+    bytes_init(&packed, 0);
+    if (schema_unpack(&restart_schema, value, &arena, &self, &damaged) == ERROR_OK &&
+        self.phase == RESTART_RUNNING && self.request.revision != NULL && !self.request.is_undo) {
+        const struct store_key due = restart_due_key(restart_scoped_name(&self, &arena));
+        self.phase = RESTART_STOPPED;
+        self.why_stopped = "the cluster was restored from a backup, and it may have been taken back since";
+        schema_pack(&restart_schema, &self, &packed);
+        kv_batch_put(batch, key, bytes_span(&packed));
+        kv_batch_delete(batch, store_key_span(&due));
+    }
+    bytes_done(&packed);
+    arena_done(&arena);
+    return true;
+}
+
+void restart_prepare_restore(struct view *view, struct kv_batch *batch)
+{
+    const struct store_key all = restart_key("");
+    view_scan(view, &all, false, stop_restored_change, batch);
+}

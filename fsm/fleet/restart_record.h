@@ -87,5 +87,7 @@ bool restart_find(struct reader reader, const struct restart_verb *verb, struct 
 bool restart_read_turn(struct reader reader, const struct host_artifact *row, struct arena *arena,
                        struct restart *out);
 struct restarts restart_read_all(struct reader reader, const char *artifact, struct arena *arena);
+/** Stops each change of settings that ran at the backup, but no undo. */
+void restart_prepare_restore(struct view *view, struct kv_batch *batch);
 /** Has a tick look at the artifact's restarts that wait for the budget. */
 void restart_wake(struct apply *apply, const char *artifact);

@@ -92,6 +92,8 @@ void preview_tell_labels(struct telling *telling)
     if (!host_read(telling->before, request->host_id, telling->arena, &self.before) ||
         !host_read(telling->after, request->host_id, telling->arena, &self.after))
         return;
+    if (self.after.maintenance.state != MAINTENANCE_NONE) /* its versions change when it returns */
+        self.after.maintenance.state = MAINTENANCE_UNDRAINING;
     const struct host_labels earlier = host_labels_read(telling->before, request->host_id, telling->arena);
     if (request->reset && earlier.given_count > 0) { /* as its next report will have them */
         struct host_report report = {

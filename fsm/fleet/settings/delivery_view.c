@@ -80,7 +80,10 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
         !(text_same(ordered, scope.pending) || revisions_are_same(ordered, scope.completed)))
         return false;
     const bool has_secrets = text_same(ordered, scope.pending) ? scope.pends_secrets : scope.has_secrets;
-    if (settings_find_obstacle(reader, &scope, has_secrets, host, NULL, arena) != SETTINGS_UNHINDERED)
+    const enum settings_obstacle obstacle =
+        settings_find_obstacle(reader, &scope, has_secrets, host, NULL, arena);
+    if (obstacle != SETTINGS_UNHINDERED &&
+        obstacle != SETTINGS_AHEAD) /* then its turn was given despite that */
         return false;
     struct revision revision = settings_read_revision(reader, artifact, ordered, arena);
     revision.is_ordered = true;

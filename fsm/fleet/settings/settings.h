@@ -155,6 +155,10 @@ struct settings_need settings_find_need(struct reader reader, const struct host 
 /** @return why the host is skipped; NULL: it isn't */
 const char *settings_hinder_turn(struct reader reader, const struct restart_request *request,
                                  const struct host *host, struct arena *arena);
+/** For a host that is ahead. If the labels that moved it are lost, it must not get the secrets of its earlier scope. */
+void settings_note_recovery(struct apply *apply, const struct host *host, struct host_artifact *row);
+/** @return the kill switch that has frozen this change since it began; NULL: none has, or it is an undo or a plain restart */
+const char *settings_find_freeze(struct reader reader, const struct restart *restart, struct arena *arena);
 /** @param has_returned  the host has reported that it failed */
 void settings_note_turn(struct apply *apply, struct restart *restart, const struct host_artifact *row,
                         bool has_returned);

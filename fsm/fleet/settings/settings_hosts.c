@@ -3,7 +3,9 @@
 
 #include "base/semver.h"
 #include "fsm/apply.h"
+#include "fsm/flags/freeze.h"
 #include "fsm/fleet/host_labels.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/turns/standing.h"
@@ -16,7 +18,8 @@ const char *const settings_obstacle_texts[SETTINGS_OBSTACLES] = {
     [SETTINGS_OLD_AGENT] = "its agent is older than 0.7.0, and takes no settings",
     [SETTINGS_UNPROVEN] = "it has no token of its own, so it gets no secrets",
     [SETTINGS_UNFIXED] = "it has chosen its own labels, so it gets no secrets",
-    [SETTINGS_AHEAD] = "it keeps settings that the cluster has lost in a recovery"};
+    [SETTINGS_AHEAD] =
+        "it keeps settings that the cluster has lost in a recovery, or those of labels that were lost"};
 
 static bool has_fixed_labels(struct reader reader, const struct settings_scope *scope,
                              const struct host *host, struct arena *arena)
@@ -28,9 +31,22 @@ static bool has_fixed_labels(struct reader reader, const struct settings_scope *
                scope->label_count);
 }
 
-static bool is_unknown(struct reader reader, const char *artifact, const struct settings_scope *scope,
-                       const char *held, struct arena *arena)
+void settings_note_recovery(struct apply *apply, const struct host *host, struct host_artifact *row)
 {
+    struct settings_scope scope;
+    const bool has_scope = settings_find_scope(apply_reader(apply), row->told.name, host->labels,
+                                               host->label_count, apply->arena, &scope);
+    row->has_lost_labels = revisions_are_same(row->told.revision, NULL)
+                               ? has_scope && scope.has_secrets && host_version_is_known(host_version_on(row))
+                               : !has_scope || !revisions_share_scope(row->told.revision, scope.id);
+}
+
+static bool is_unknown(struct reader reader, const struct host *host, const char *artifact,
+                       const struct settings_scope *scope, const char *held, struct arena *arena)
+{
+    const struct host_artifact *row = host_artifact(host, artifact);
+    if (row != NULL && row->has_lost_labels && !revisions_share_scope(held, scope->id))
+        return true;
     if (revisions_are_same(held, NULL))
         return false;
     if (!revisions_share_scope(held, scope->id)) {
@@ -59,7 +75,7 @@ enum settings_obstacle settings_find_obstacle(struct reader reader, const struct
                                               struct arena *arena)
 {
     const enum settings_obstacle inability = find_inability(reader, scope, has_secrets, host, arena);
-    return inability == SETTINGS_UNHINDERED && is_unknown(reader, scope->artifact, scope, held, arena)
+    return inability == SETTINGS_UNHINDERED && is_unknown(reader, host, scope->artifact, scope, held, arena)
                ? SETTINGS_AHEAD
                : inability;
 }
@@ -74,7 +90,7 @@ struct settings_need settings_find_need(struct reader reader, const struct host 
     if (revisions_are_same(held, scope->completed))
         return need;
     const bool stays = revisions_share_scope(held, scope->id);
-    if (is_unknown(reader, artifact, scope, held, arena))
+    if (is_unknown(reader, host, artifact, scope, held, arena))
         need.obstacle = SETTINGS_AHEAD;
     if (need.obstacle != SETTINGS_UNHINDERED ||
         (stays && scope->is_unsettled && revision_time_ms(held) > revision_time_ms(scope->completed)))
@@ -110,6 +126,18 @@ const char *settings_hinder_turn(struct reader reader, const struct restart_requ
     const enum settings_obstacle obstacle = settings_find_obstacle(
         reader, &scope, has_secrets, host, host_artifact(host, request->artifact)->told.revision, arena);
     return obstacle == SETTINGS_AHEAD && request->despite_adopted ? NULL : settings_obstacle_texts[obstacle];
+}
+
+/* An earlier freeze was overridden when the change began. */
+const char *settings_find_freeze(struct reader reader, const struct restart *restart, struct arena *arena)
+{
+    const struct freeze_question question = {.artifact = restart->request.artifact,
+                                             .is_guarded = true,
+                                             .since_ms =
+                                                 store_wall_ms(reader_meta(reader), restart->started_ms) + 1};
+    return restart->request.revision == NULL || restart->request.is_undo
+               ? NULL
+               : freeze_find(reader, &question, arena);
 }
 
 /* Hosts may have completed their turns in an earlier restart, which this one continues. */

@@ -20,6 +20,9 @@ static size_t find_barring_label(const struct plan *plan, const struct host *hos
 bool plan_leaves_host(struct reader reader, const struct host *host, const char *artifact,
                       const char **labels, struct arena *arena)
 {
+    const struct host_artifact *row = host_artifact(host, artifact);
+    if (row != NULL && host_row_is_agent(host, row)) /* each host has one, released or not */
+        return false;
     const char *plan_ids[PLAN_STARTED_MAX];
     const uint32_t count = plan_started(reader, artifact, arena, PLAN_STARTED_MAX, plan_ids);
     bool is_barring[PLAN_LABELS_MAX + 1] = {false}, is_covered = false;

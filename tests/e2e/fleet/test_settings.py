@@ -11,7 +11,7 @@ import tarfile
 import threading
 
 import redis_shop
-from edge import get, steady
+from edge import Archive, get, steady
 from harness import ROOT, Cluster, cli, cli_env, main, wait_for
 from redis_shop import NEW, OLD, PROD, WRONG, environment_of
 from released import last_released
@@ -99,6 +99,19 @@ def test_later_failure_waits_for_a_person_and_undo_returns_the_others():
         untouched = shop.pids()[1:]
         as_printed(shop.cluster, re.search(r"autonomy settings undo .*", status)[0] + " --prove 1s")
         assert shop.passwords() == [OLD] * 3 and shop.pids()[1:] == untouched and "settings_unfinished" not in shop.conditions()
+
+
+def test_freeze_stops_a_change_but_no_undo():
+    with redis_shop.shop(2) as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        assert shop.change_user(f">{NEW}")
+        change = pool.submit(shop.set_password, NEW, code=9, prove="6s")
+        wait_for("the canary", lambda: shop.passwords()[0] == NEW, 90)
+        shop.run("kill-switch", "activate", "DISABLE_NEW")
+        assert "DISABLE_NEW freezes it" in change.result() and shop.passwords() == [NEW, OLD]
+        shop.run("settings", "undo", "shop", *PROD, "--prove", "1s")
+        assert shop.passwords() == [OLD] * 2
+        shop.set_password(NEW, "--despite", "DISABLE_NEW")
+        assert shop.passwords() == [NEW] * 2
 
 
 def test_broken_host_vetoes_nothing_and_a_repeated_undo_continues():
@@ -266,11 +279,74 @@ def command_lines():
             yield path.read_bytes()
 
 
+def back_up(cluster):
+    backup = json.loads(cli(cli_env(cluster), "backup", "create", "--output", "json").stdout)
+    return shutil.copytree(backup["path"], cluster.folder / backup["backup_id"])
+
+
+def restore_and_adopt(shop, copy):
+    node = shop.cluster.nodes[0]
+    node.stop()
+    offline(node, "backup", "restore", copy, "--confirm")
+    node.start()
+    wait_for("the hosts that are ahead", lambda: shop.conditions().keys() & {"ahead", "foreign"})
+    wait_differences(shop.cluster, len(shop.hosts))
+    shop.run("fleet", "adopt")
+    wait_followed(shop.cluster)
+
+
+def test_restore_revives_no_change_that_was_taken_back():
+    with redis_shop.shop(2) as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        assert shop.change_user(f">{NEW}")
+        pool.submit(shop.set_password, NEW, prove="8s")
+        wait_for("the canary", lambda: shop.passwords()[0] == NEW, 90)
+        copy = back_up(shop.cluster)
+        shop.run("settings", "undo", "shop", *PROD, "--prove", "1s")
+        restore_and_adopt(shop, copy)
+        assert "restored from a backup" in shop.conditions()["settings_unfinished"] and steady(lambda: shop.passwords() == [OLD] * 2)
+        shop.run("fleet", "restarts", "resume", "shop")
+        wait_for("the change's end", lambda: shop.passwords() == [NEW] * 2, 120)
+
+
+def test_host_whose_label_is_lost_gets_no_other_secret():
+    def move(environment):
+        shop.run("fleet", "drain", "web-1", "--wait")
+        shop.run("fleet", "label", "web-1", f"env={environment}")
+        shop.run("fleet", "undrain", "web-1")
+        wait_for("its worker", lambda: environment_of(shop.hosts[1]))
+
+    with redis_shop.shop(2) as shop:
+        shop.run("settings", "set", "shop", "--labels", "env=staging", "PASSWORD=staging", "--despite", "empty")
+        copy = back_up(shop.cluster)
+        move("staging")
+        wait_for("staging's settings", lambda: shop.passwords() == [OLD, "staging"])
+        restore_and_adopt(shop, copy)
+        assert "labels that were lost" in shop.conditions()["lack_settings"]
+        assert steady(lambda: not find_markers(shop.hosts[1].artifact("shop") / "settings"))
+        move("prod")
+        wait_for("production's settings", lambda: shop.passwords() == [OLD] * 2)
+        assert "lack_settings" not in shop.conditions()
+
+
+def test_drained_host_is_told_its_new_version_and_takes_no_migration_along():
+    with redis_shop.shop(2) as shop:
+        shop.run("fleet", "drain", "web-1", "--wait")
+        shop.run("fleet", "label", "web-1", "env=staging")
+        shop.run("fleet", "undrain", "web-1")
+        for version, more, code, text in (("2", {}, 0, "shop goes from 2 to 1"), ("3", {"no_rollback": True}, 1, "would take shop 3 along")):
+            worker = {"command": ["/bin/sleep", "600"]}
+            release(shop.cluster, Archive(shop.cluster.folder, {"name": "shop", "version": version, "worker": worker, **more}),
+                    "--labels", "env=staging", "--wait")
+            shop.run("fleet", "drain", "web-1", "--wait")
+            said = shop.run("fleet", "label", "web-1", "env=prod", "--dry-run", code=code)
+            assert text in said, said
+            shop.run("fleet", "undrain", "web-1", "--wait")
+
+
 def test_older_backup_serves_a_new_host_after_a_renewal():
     with redis_shop.shop(2) as shop:
         cluster, node = shop.cluster, shop.cluster.nodes[0]
-        backup = json.loads(cli(cli_env(cluster), "backup", "create", "--output", "json").stdout)
-        copy = shutil.copytree(backup["path"], cluster.folder / backup["backup_id"])
+        copy = back_up(cluster)
         assert shop.change_user(f">{NEW}")
         shop.set_password(NEW)
         told = shop.run("access", "renew-authority")
@@ -279,13 +355,7 @@ def test_older_backup_serves_a_new_host_after_a_renewal():
         wait_for("the new authority", lambda: shown.read_text() != cluster.security.authority.read_text())
         shutil.copy(shown, cluster.security.authority)
         before = shop.pids()
-        node.stop()
-        offline(node, "backup", "restore", copy, "--confirm")
-        node.start()
-        wait_for("the hosts that are ahead", lambda: shop.conditions().keys() & {"ahead", "foreign"})
-        wait_differences(cluster, 2)
-        shop.run("fleet", "adopt")
-        wait_followed(cluster)
+        restore_and_adopt(shop, copy)
         shop.add_host("web-2").wait_well("shop")
         assert shop.passwords() == [NEW, NEW, OLD] and get(shop.ports[2]) and shop.pids()[:2] == before
         assert "keeps settings that the cluster has lost" in shop.conditions()["lack_settings"]

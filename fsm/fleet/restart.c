@@ -173,9 +173,10 @@ static struct turn claim_slot(struct restart_budget *budget, struct restart *sel
     if (!level_rules(budget->apply->level)->has_budget)
         return (struct turn){.verdict = TURN_GO};
     const char *freeze = settings_find_freeze(apply_reader(budget->apply), self, &budget->arena);
-    const struct turn turn = freeze != NULL ? (struct turn){.verdict = TURN_WAIT}
-                                            : restart_budget_judge(budget, self, host, asker);
-    if (freeze != NULL && self->phase == RESTART_RUNNING)
+    struct turn turn = {.verdict = TURN_WAIT};
+    if (freeze == NULL)
+        turn = restart_budget_judge(budget, self, host, asker);
+    else if (self->phase == RESTART_RUNNING)
         stop_because(
             budget->apply, self,
             arena_printf(&budget->arena, "kill switch %s freezes it; resume it once that is off", freeze));

@@ -215,7 +215,7 @@ const struct mutant sim_mutants[] = {
     HOOK("local-endless", "a lost node's activation is never settled",
          .caught_by = "stop/reset", .seeds = 100, .scenario = "switch-race", .nodes = 3),
     HOOK("agents-stay", "agents stay at a stale node",
-         .caught_by = "lasting", .seeds = 20, .scenario = "sick-node"),
+         .caught_by = "lasting", .seeds = 60, .scenario = "sick-node"),
     RULE("knows-stale", KNOWS_STALE, "a sick node takes itself for current",
          .caught_by = "lasting", .seeds = 20, .scenario = "sick-node"),
     RULE("adaptive-timeouts", ADAPTIVE_TIMEOUTS, "elections keep their timeout on slow disks",

@@ -206,8 +206,9 @@ struct unit_core {
     bool is_idle, needs_sweep;
     struct offer offer; /* that it works on; name "": none */
     bool is_offer_dealt;
-    struct release prepared; /* of that offer, or of the one that waits */
-    bool is_prepared;        /* it is checked, and on disk */
+    struct release prepared;  /* of that offer, or of the one that waits */
+    bool is_prepared;         /* it is checked, and on disk */
+    struct journal untouched; /* from before the newest switch, which may never begin */
     struct prefetch prefetch;
     struct hold hold;
     struct lease lease;

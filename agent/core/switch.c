@@ -240,6 +240,7 @@ enum unit_state switch_begin(struct unit_core *self, const struct unit_event *ev
     const bool is_offered = offer->offer_id[0] != '\0', is_rollback = offer->direction == DIRECTION_ROLLBACK;
     struct journal *journal = &self->journal;
     journal->kept[0].was_rolled_back |= is_offered && offer_is_urgent(offer);
+    self->untouched = *journal;
     journal->step = STEP_SWITCHING;
     journal->tries = 0;
     journal->next = self->prepared;
@@ -270,7 +271,8 @@ enum unit_state switch_resume(struct unit_core *self, const struct unit_event *e
     return abandon_next(self, FAILURE_START);
 }
 
-/** A write that failed may have reached the disk all the same, so the refusal is written over it. */
+/** A write that failed may have reached the disk all the same, so the refusal is written over it.
+ * The version in use may be on trial, which ends on the terms of its own switch. */
 enum unit_state after_beginning(struct unit_core *self, const struct unit_event *event)
 {
     struct journal *journal = &self->journal;
@@ -278,9 +280,10 @@ enum unit_state after_beginning(struct unit_core *self, const struct unit_event 
         return journal->owes_before ? STATE_RUNNING_BEFORE : STATE_CLAIMING;
     if (--journal->tries > 0)
         return STATE_STALLED;
-    journal->step = STEP_RESTING;
-    report_failure(self, journal->next_offer, FAILURE_VERIFICATION);
-    report_outcome(self, journal->next_offer,
+    memcpy(self->untouched.kept, journal->kept, sizeof journal->kept); /* the driver may have made room */
+    *journal = self->untouched;
+    report_failure(self, self->offer.offer_id, FAILURE_VERIFICATION);
+    report_outcome(self, self->offer.offer_id,
                    "nothing was touched: the journal can't be written; `edgectl doctor` says more");
     return STATE_REFUSING;
 }

@@ -30,6 +30,35 @@ static void version_with_no_rollback_stays_although_it_keeps_exiting(void **stat
     assert_int_equal(host.core.report.failure, FAILURE_CRASH);
 }
 
+static void refuse_on_full_disk(struct offer offer)
+{
+    host.is_disk_full = true;
+    send_offer('1', offer);
+    EXPECT("", true);
+    host.is_disk_full = false;
+}
+
+static void refused_switch_does_not_lift_no_rollback(void **state)
+{
+    (void)state;
+    host.traits[3].no_rollback = true;
+    begin_trial();
+    refuse_on_full_disk((struct offer){0});
+    host.broken = "start3 ";
+    EXPECT("", false);
+}
+
+static void refused_rollback_does_not_change_how_a_trial_ends(void **state)
+{
+    (void)state;
+    begin_trial();
+    host.traits[2].has_apply = true;
+    refuse_on_full_disk((struct offer){.direction = DIRECTION_ROLLBACK});
+    host.broken = "start3 ";
+    EXPECT("stop3 apply2 start2 ", true);
+    assert_string_equal(host.direction, "back");
+}
+
 static void older_version_gets_no_trial(void **state)
 {
     (void)state;
@@ -110,6 +139,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(version_that_keeps_exiting_is_reverted, set_up),
         cmocka_unit_test_setup(version_with_no_rollback_stays_although_it_keeps_exiting, set_up),
+        cmocka_unit_test_setup(refused_switch_does_not_lift_no_rollback, set_up),
+        cmocka_unit_test_setup(refused_rollback_does_not_change_how_a_trial_ends, set_up),
         cmocka_unit_test_setup(older_version_gets_no_trial, set_up),
         cmocka_unit_test_setup(staged_flag_ends_the_trial, set_up),
         cmocka_unit_test_setup(canary_is_reverted_only_after_it_has_lost_contact, set_up),

@@ -32,6 +32,9 @@ PINNED = {
     "restart_behind_a_rescue": "sim-whole --scenario drain-day --minutes 1 --seeds 17988831980277..17988831980277",
     "retry_delays_undrain": "sim-whole --scenario sick-day --minutes 1 --seeds 17988923270623..17988923270623",
     "version_served_while_the_host_was_offline": "sim-whole --scenario sick-day --minutes 1 --seeds 17989039452307..17989039452307",
+    "newer_plan_hides_a_version_that_served": "sim-whole --scenario sick-day --minutes 1 --seeds 17990870930237..17990870930237",
+    "second_sick_host_tries_before_the_last": "sim-whole --scenario sick-day --minutes 1 --seeds 17990870930176..17990870930176",
+    "full_disk_refuses_a_rollback_during_a_trial": "sim-whole --scenario sick-day --minutes 1 --seeds 17990908060234..17990908060234",
     "others_arrive_at_another_version": "sim-whole --scenario sick-day --minutes 1 --seeds 17989066842335..17989066842335",
 }
 FIXED = {

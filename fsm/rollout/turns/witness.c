@@ -90,7 +90,15 @@ static bool is_lacking(const struct host *host, const struct host *peer, const s
            standing_last(host, host_artifact(host, row->told.name)) == STANDING_UP;
 }
 
-/* Once a host has had its try, a rollback waits neither for a worker that was sick before the release, nor for a neighbour that it
+/* After a try has failed, further hosts stay behind for a minute before they have theirs. */
+static bool are_tries_over(const struct census *self)
+{
+    const struct plan_budget *budget = &self->plan->budget;
+    return budget->failed != NULL && !(self->rules->lets_down_first && budget->wary_ms != 0 &&
+                                       budget->sick_tries < BUDGET_FIRST_TRIES_MAX);
+}
+
+/* Once hosts have had their try, a rollback waits neither for a worker that was sick before the release, nor for a neighbour that it
  * hasn't harmed.
  * @param down  `row`, or another worker on the host */
 static bool is_left_out(const struct census *self, const struct host *host, const struct host_artifact *row,
@@ -104,7 +112,7 @@ static bool is_left_out(const struct census *self, const struct host *host, cons
     if (plan == NULL || !plan_is_withdrawn(plan) || host_row_is_changing(row) ||
         !(is_bystander || standing_is_down_since(host, down, plan->stages[0].opened_ms)))
         return false;
-    return plan->budget.failed != NULL || host_row_has_nothing(row) ||
+    return are_tries_over(self) || host_row_has_nothing(row) ||
            strcmp(host_last_status(row).version, plan->artifact.version) != 0;
 }
 

@@ -76,11 +76,21 @@ static bool may_have_served(const struct seats *seats, const struct wanted_plan 
     return plan->ran || (plan->failed_ms != 0 && seat_of(seats, plan)->plan->revert.nodes > 0);
 }
 
-/* A version that a person has kept is also a way up for hosts that never had it. */
+/* The newest version that may have served unseen. One that a person has kept is also a way up for hosts that never had it. */
+static const char *find_newest_way(const struct seats *seats, const char *installed)
+{
+    bool is_newest = true;
+    for (const struct wanted_plan *plan = seats->plans; plan < seats->plans + seats->count; plan++) {
+        if (plan->has && ((is_newest && plan->keeps) || (installed != NULL && may_have_served(seats, plan))))
+            return plan->version;
+        is_newest &= !plan->has;
+    }
+    return NULL;
+}
+
 static struct ways find_ways(const struct seats *seats, const char *installed)
 {
     const struct wanted_host *is = &seats->is;
-    const struct wanted_plan *newest = seats->plans;
     struct ways self = {.seats = seats, .installed = installed};
     if (is->by_hand_ms != 0 || is->is_pinned || is->adopted.version != NULL)
         return self;
@@ -90,11 +100,9 @@ static struct ways find_ways(const struct seats *seats, const char *installed)
         self.count = plan != NULL;
         return self;
     }
-    while (newest < seats->plans + seats->count && !newest->has)
-        newest++;
-    if (newest < seats->plans + seats->count && !text_is_listed(is->ran, is->ran_count, newest->version) &&
-        (newest->keeps || (installed != NULL && may_have_served(seats, newest))))
-        add_way(&self, newest->version);
+    const char *newest = find_newest_way(seats, installed);
+    if (newest != NULL && !text_is_listed(is->ran, is->ran_count, newest))
+        add_way(&self, newest);
     for (size_t i = 0; installed != NULL && i < is->ran_count; i++)
         add_way(&self, is->ran[i]);
     return self;

@@ -51,13 +51,6 @@ static bool is_down_on_destination(struct reader reader, const struct plan *plan
            verdict->began_ms < (moved_ms > plan->ended_ms ? moved_ms : plan->ended_ms) + SUSPECT_BEFORE_MS;
 }
 
-static bool has_failed_to_start(struct reader reader, const struct plan *plan, const struct host *host,
-                                struct arena *arena)
-{
-    struct plan_node node;
-    return plan_node_read(reader, plan, host->host_id, arena, &node) && node.failed_ms != 0 && !node.ran;
-}
-
 /* @return NULL: `release` can't name the plan's hosts */
 static const char *spell_release(struct reader reader, const struct plan *plan, const struct host *host,
                                  struct arena *arena)
@@ -95,7 +88,7 @@ void host_remedies_add(struct host_remedies *self, struct view *view, const stru
     struct plan plan;
     arena_init(&one, PLAN_LINEUP_BYTES);
     if (read_newest_plan(reader, host, verdict->row->told.name, &one, &plan) && may_release_again(&plan) &&
-        is_down_on_destination(reader, &plan, verdict) && !has_failed_to_start(reader, &plan, host, &one))
+        is_down_on_destination(reader, &plan, verdict))
         self->release = spell_release(reader, &plan, host, arena);
     arena_done(&one);
     self->stranded_host = self->release != NULL ? arena_printf(arena, "%s", host->host_id) : NULL;

@@ -35,6 +35,7 @@ PINNED = {
     "newer_plan_hides_a_version_that_served": "sim-whole --scenario sick-day --minutes 1 --seeds 17990870930237..17990870930237",
     "second_sick_host_tries_before_the_last": "sim-whole --scenario sick-day --minutes 1 --seeds 17990870930176..17990870930176",
     "full_disk_refuses_a_rollback_during_a_trial": "sim-whole --scenario sick-day --minutes 1 --seeds 17990908060234..17990908060234",
+    "withdrawn_version_failed_during_an_outage": "sim-whole --scenario sick-day --minutes 1 --seeds 17990913660070..17990913660070",
     "others_arrive_at_another_version": "sim-whole --scenario sick-day --minutes 1 --seeds 17989066842335..17989066842335",
 }
 FIXED = {

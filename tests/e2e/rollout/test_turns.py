@@ -181,7 +181,7 @@ def test_last_host_waits_for_a_person_once_the_others_have_tried():
         with site.keeps_serving(1):
             site.start_release("2")
             site.wait_status("web-2 is the last host that serves")
-        site.follow_advice("retry --despite down")
+        site.follow_advice("retry app-2 --despite down")
         wait_for("the release to complete", lambda: describe(site.cluster, "app-2")["phase"] == "completed", 120)
         assert site.history()[-1] == "--2"
 
@@ -368,7 +368,7 @@ def test_release_that_waits_for_a_down_hosts_window_names_the_override():
         site.set("nostart-1")
         site.clear("crash-web-0")
         site.start_release("2")
-        site.follow_advice("retry --despite window")
+        site.follow_advice("retry app-2 --despite window")
         site.wait_serving("22")
 
 

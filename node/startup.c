@@ -624,7 +624,6 @@ static enum error_code work_start(struct node *self, struct error *error)
     self->service.touched = hosts_touched;
     self->service.hear_context = self->hosts;
     operations_start(self);
-    client_observe(self->service.client, paths_note_answer, self->paths);
     consensus_serve_calls(self->service.consensus, wired_serve, &self->service);
     return ERROR_OK;
 }

@@ -33,8 +33,6 @@ struct client {
     struct tls *tls;
     struct secure_sockets sockets;
     bool is_cut;
-    client_observer_fn *observer; /* may be NULL */
-    void *observer_context;
     CURLM *multi;
     uv_timer_t *timer;
     uv_timer_t *lookup; /* runs while a call waits */
@@ -203,8 +201,6 @@ static void finish_calls(struct client *self)
         describe(call, code, &answer);
         if (answer.status == 0)
             locate_doubt(call->url);
-        if (self->observer != NULL && answer.error == ERROR_OK && answer.status == 200)
-            self->observer(self->observer_context, call->url);
         finish(call, &answer);
     }
 }
@@ -302,12 +298,6 @@ static void call_configure(struct client_call *call, const struct client_request
                                                    .answer = &call->answer,
                                                    .context = call});
     call->secure.once = request->forwarded;
-}
-
-void client_observe(struct client *self, client_observer_fn *observer, void *context)
-{
-    self->observer = observer;
-    self->observer_context = context;
 }
 
 void client_cut(struct client *self, bool cut)

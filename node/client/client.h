@@ -62,9 +62,6 @@ struct client *client_open(struct uv_loop_s *loop, struct tls *tls);
 /** @return ERROR_BUSY at CLIENT_CALLS_MAX, ERROR_INVALID for an unusable URL */
 enum error_code client_send(struct client *self, const struct client_request *request,
                             struct client_call **out, struct error *error) MUST_USE;
-/** Hears of every request that was answered with 200, before its `done`. */
-typedef void client_observer_fn(void *context, const char *url);
-void client_observe(struct client *self, client_observer_fn *observer, void *context);
 /** For a drill: client_send() refuses with ERROR_UNAVAILABLE, unless a request `bypasses_cut`. */
 void client_cut(struct client *self, bool cut);
 /** Whether something of the request may have reached the other side. */

@@ -8,7 +8,6 @@
 
 #include <jansson.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/check.h"
 #include "base/hash.h"
@@ -19,18 +18,16 @@
 
 #define ROUND_MS         400u
 #define FULL_ROUND_MS    5000u
-#define EXCHANGE_MS      1300u /* the pulses of hosts are asked for once a second, and may be a little late */
-#define TIMEOUT_MIN_MS   300u  /* a shorter election timeout doesn't make HTTP faster */
-#define ANSWER_TIMEOUTS  3u    /* election timeouts for one call */
-#define BLOCKED_TIMEOUTS 5u    /* of failing calls */
-#define AGAIN_TIMEOUTS   15u   /* after a handover that failed */
-#define PADDING_BYTES    1500  /* fills a packet in each direction */
+#define TIMEOUT_MIN_MS   300u /* a shorter election timeout doesn't make HTTP faster */
+#define ANSWER_TIMEOUTS  3u   /* election timeouts for one call */
+#define BLOCKED_TIMEOUTS 5u   /* of failing calls */
+#define AGAIN_TIMEOUTS   15u  /* after a handover that failed */
+#define PADDING_BYTES    1500 /* fills a packet in each direction */
 
 struct path {
     uint64_t node_id;
-    uint64_t open_ms;     /* when the last answered call began */
-    uint64_t failing_ms;  /* when the first failed call began; 0: the last call was answered */
-    uint64_t exchange_ms; /* when it last answered a call for the pulses of hosts; 0: never */
+    uint64_t open_ms;    /* when the last answered call began */
+    uint64_t failing_ms; /* when the first failed call began; 0: the last call was answered */
     bool is_blocked;
 };
 
@@ -64,8 +61,7 @@ static void on_answer(void *context, uint32_t place, const struct canvass_answer
     if (is_open) {
         if (path->is_blocked)
             log_info("paths", "a node can be called again", "node=%s", member_name(service, path->node_id));
-        *path = (struct path){
-            .node_id = path->node_id, .open_ms = self->round_ms, .exchange_ms = path->exchange_ms};
+        *path = (struct path){.node_id = path->node_id, .open_ms = self->round_ms};
     } else if (path->failing_ms == 0) {
         path->failing_ms = self->round_ms;
     } else if (!path->is_blocked && clock_now_ms(&service->clock) >=
@@ -94,25 +90,6 @@ static void call_member(struct paths *self, uint32_t place)
     json_decref(body);
 }
 
-void paths_note_answer(void *context, const char *url)
-{
-    struct paths *self = context;
-    const char *leader_url = leader_elsewhere(self->service);
-    if (leader_url == NULL || strncmp(url, leader_url, strlen(leader_url)) != 0 ||
-        strcmp(url + strlen(leader_url), "/v1/internal/pulses") != 0)
-        return;
-    for (uint32_t i = 0; i < NODES_MAX; i++)
-        if (self->to[i].node_id == self->service->now.leader_id)
-            self->to[i].exchange_ms = clock_now_ms(&self->service->clock);
-}
-
-/* A blocked path is then found later, which would delay changes below level 7. Full rounds still send full packets. */
-static bool is_shown_open(const struct paths *self, const struct path *path, uint64_t now_ms)
-{
-    return self->service->level >= LEVEL_7 && path->exchange_ms != 0 &&
-           now_ms < path->exchange_ms + EXCHANGE_MS;
-}
-
 static void begin_round(struct paths *self, bool is_full, uint64_t now_ms)
 {
     const struct consensus_status *now = &self->service->now;
@@ -121,7 +98,7 @@ static void begin_round(struct paths *self, bool is_full, uint64_t now_ms)
     for (uint32_t i = 0; i < now->member_count; i++) {
         const struct consensus_member *member = &now->members[i];
         if (member->node_id != now->node_id && is_alive(member) &&
-            (is_full || (member->node_id == now->leader_id && !is_shown_open(self, &self->to[i], now_ms))))
+            (is_full || member->node_id == now->leader_id))
             call_member(self, i);
     }
 }

@@ -12,6 +12,4 @@ struct service;
 struct paths *paths_open(struct service *service);
 /** Call it in each background pass, after the status is published. */
 void paths_turn(struct paths *self);
-/** A client_observer_fn. An answered call for the pulses of hosts spares the next calls to the leader. */
-void paths_note_answer(void *context, const char *url);
 void paths_close(struct paths *self);

@@ -16,8 +16,6 @@
 struct client {
     uint32_t number;
     bool is_cut;
-    client_observer_fn *observer;
-    void *observer_context;
 };
 
 static struct link calls = {&calls, &calls};
@@ -61,9 +59,6 @@ static void tell_client(struct client_call *call, const struct client_answer *an
                 call->path, answer->message,
                 call->from == WORLD_OUTSIDE ? (int)(answer->body.bytes < 400 ? answer->body.bytes : 400) : 0,
                 answer->body.bytes > 0 ? (const char *)answer->body.data : "");
-    if (call->client != NULL && call->client->observer != NULL && answer->status == 200)
-        call->client->observer(call->client->observer_context,
-                               arena_printf(&call->arena, "%s%s", call->base, call->path));
     done(call->context, answer);
     if (call->from != WORLD_OUTSIDE)
         process_turn(&world.processes[call->from]);
@@ -211,12 +206,6 @@ struct client *client_open(struct uv_loop_s *loop, struct tls *tls)
     return self;
 }
 
-void client_observe(struct client *self, client_observer_fn *observer, void *context)
-{
-    self->observer = observer;
-    self->observer_context = context;
-}
-
 void client_cut(struct client *self, bool cut)
 {
     self->is_cut = cut;
@@ -230,8 +219,6 @@ enum error_code client_send(struct client *self, const struct client_request *re
     if (request->base[0] == '\0')
         return error_set(error, ERROR_INVALID, "the node has no address");
     *out = fake_http_send(self->number, request);
-    (*out)->client = self;
-    (*out)->base = arena_printf(&(*out)->arena, "%s", request->base);
     return ERROR_OK;
 }
 

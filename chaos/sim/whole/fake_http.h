@@ -11,8 +11,7 @@ struct client_call {
     uint32_t from;
     struct process *to; /* NULL: nothing listens there */
     struct arena arena;
-    const struct client *client; /* NULL: the caller is no node */
-    const char *method, *base;
+    const char *method;
     char *path, *query;
     struct call_header {
         const char *name, *value;

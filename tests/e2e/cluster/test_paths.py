@@ -1,6 +1,5 @@
 """API ports that a firewall blocks while Raft works. The nodes have the default election timeout."""
 import contextlib
-import re
 import time
 from collections.abc import Iterator
 
@@ -86,19 +85,6 @@ def test_follower_that_cannot_reach_the_wire_forwards_by_http() -> None:
         with dropping(f"ct mark {third.port} tcp dport {first.wire_port}"):
             change_and_read(third)
         assert first.ask("GET", "/v1/flags/count").json()["version"] == 2
-
-
-def test_calls_for_pulses_spare_the_echoes() -> None:
-    """Each follower asks for pulses once a second. Otherwise it would send more than twice as many echoes."""
-    with fleet_led_by_n1(1) as fleet:
-        def count(route: str) -> int:
-            text = fleet.cluster.nodes[0].ask("GET", "/metrics").body.decode()
-            return sum(map(int, re.findall(rf'^autonomy_http_requests_total\S+route="/v1/internal/{route}",code="200"}} (\d+)', text, re.M)))
-
-        wait_for("the first calls for pulses", lambda: count("pulses") >= 2)
-        pulses, echoes = count("pulses"), count("echo")
-        wait_for("ten more", lambda: count("pulses") >= pulses + 10)
-        assert count("echo") - echoes < count("pulses") - pulses
 
 
 def test_leader_stays_if_no_node_can_be_called() -> None:

@@ -74,7 +74,7 @@ void machine_take_twin(struct apply *apply, struct host *host, const struct host
 
 /* A replaced machine's empty report may be overtaken by its next one. If that names a failure and no version, the version on record
  * may be the old machine's. */
-static bool doubt_versions(struct host *host, const struct host_report *report)
+static bool doubt_versions(uint64_t level, struct host *host, const struct host_report *report)
 {
     bool doubts = false;
     for (size_t i = 0; i < host->artifact_count; i++) {
@@ -82,6 +82,8 @@ static bool doubt_versions(struct host *host, const struct host_report *report)
         const struct host_told *told = host_told_of(report, row->told.name);
         if (row->on == NULL || told == NULL || !told->failed || told->by_hand || evidence_says_up(told) ||
             host_told_same(&row->told, told))
+            continue;
+        if (level >= LEVEL_7 && text_same(told->facts.installed, row->on))
             continue;
         row->on = "unknown";
         doubts = true;
@@ -110,5 +112,5 @@ bool machine_take_report(struct apply *apply, struct host *host, const struct ho
         host->artifacts[i].evidence.ran_count = 0;
         host->artifacts[i].adopted = (struct host_adopted){0};
     }
-    return (has_restarted && doubt_versions(host, report)) || is_new || was_twin;
+    return (has_restarted && doubt_versions(apply->level, host, report)) || is_new || was_twin;
 }

@@ -36,6 +36,7 @@ PINNED = {
     "second_sick_host_tries_before_the_last": "sim-whole --scenario sick-day --minutes 1 --seeds 17990870930176..17990870930176",
     "full_disk_refuses_a_rollback_during_a_trial": "sim-whole --scenario sick-day --minutes 1 --seeds 17990908060234..17990908060234",
     "withdrawn_version_failed_during_an_outage": "sim-whole --scenario sick-day --minutes 1 --seeds 17990913660070..17990913660070",
+    "agent_restarts_into_a_repeated_undo": "sim-whole --scenario bad-day --minutes 2 --seeds 102..102",
     "others_arrive_at_another_version": "sim-whole --scenario sick-day --minutes 1 --seeds 17989066842335..17989066842335",
 }
 FIXED = {

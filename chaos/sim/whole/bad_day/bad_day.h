@@ -10,8 +10,9 @@ struct bad_day {
     struct sim_version versions[DAY_VERSIONS_MAX];
     uint32_t max_parallel; /* of every release and restart */
     bool has_one_per,
-        ignores_one_per; /* every release has `one_per: site`; the operator has overridden that */
-    bool is_sick;        /* hosts are down from the start, and for good; the level is the newest */
+        ignores_one_per;   /* every release has `one_per: site`; the operator has overridden that */
+    bool ignores_failures; /* the operator repeats a release whose canary was replaced */
+    bool is_sick;          /* hosts are down from the start, and for good; the level is the newest */
     uint64_t released_ms[DAY_VERSIONS_MAX];
     uint64_t despite_down_ms;        /* when the operator last gave that override */
     bool is_calm;                    /* nothing breaks */

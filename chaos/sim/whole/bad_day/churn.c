@@ -273,7 +273,8 @@ static uint32_t release_amid_churn(enum sim_flaw flaw)
             REQUIRE(world.now_ms < end_ms, "way-out/no-advice",
                     "the release doesn't end, and `status` has no command");
         }
-    } while (remove_lost_canary() && flaw == FLAW_NONE);
+        day.ignores_failures = remove_lost_canary() && flaw == FLAW_NONE;
+    } while (day.ignores_failures);
     expect_outcome(fleet.shipped, flaw == FLAW_NONE ? "completed" : "rolled_back");
     return (uint32_t)fleet.shipped;
 }

@@ -67,7 +67,10 @@ def new_authority(run: Any) -> None:
         answer = run.cluster.change("POST", "/v1/authority?timeout=10s", {"reason": "chaos"}, 2 * PATIENCE_S)
         if answer[0] != 200:
             raise Violation(f"no new authority: {answer}")
-        # Each is known by the one before, so nobody may miss one.
+        # Each is known by the one before, so nobody may miss one. An agent learns of it with its next connection, which may be ten minutes away.
+        for host in hosts:
+            host.end()
+            host.start()
         wait_for("every host to know the new authority", lambda: all(host.authority() != old for host, old in zip(hosts, before)), PATIENCE_S)
 
 

@@ -70,7 +70,7 @@ def play_outage(trial: Trial) -> None:
 
 
 def play_canary_outage(trial: Trial) -> None:
-    """the database goes down in a canary's first minute, so the agent and the cluster both take it back"""
+    """the database goes down in a canary's first minute, so the release waits for a person, who takes it back"""
     service = trial.service
     trial.start_hosts()
     old = trial.install()
@@ -80,8 +80,9 @@ def play_canary_outage(trial: Trial) -> None:
     with service.operation():
         with service.trouble("outage"):
             said = service.command("wait", "plan", f"{SERVICE}-{version}", "--timeout", f"{2 * PATIENCE_S}s", "--output", "json")
-            trial.judge("green-is-true", "canary-outage", service.check_green(expect_exit(said, ROLLED_BACK, FAILED), old))
+            trial.judge("green-is-true", "canary-outage", service.check_green(expect_exit(said, UNDER_WAY, ROLLED_BACK, FAILED), old))
         trial.judge("comes-back", "canary-outage", service.check_comes_back())
+        trial.judge("green-is-true", "canary-outage", service.check_green(expect_exit(service.undo(version), DONE), old))
     trial.judge("goes-where-said", "canary-outage", service.check_destination(version, old))
 
 
@@ -168,7 +169,7 @@ def play_last_host(trial: Trial) -> None:
     """a release while two of three hosts can't run any version, and then the command that status prints"""
     def find_advice() -> list[str]:
         time.sleep(1)
-        return re.findall(r"autonomy (rollout recover .*)", trial.command("status"))
+        return re.findall(r"autonomy (rollout (?:retry|recover) .*)", trial.command("status"))
     service = trial.service
     trial.start_hosts()
     trial.install()

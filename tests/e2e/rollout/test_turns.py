@@ -492,7 +492,7 @@ def test_stranded_host_returns_after_the_advice_for_a_fix_that_died_late():
         assert steady(lambda: site.history()[-1] == "3", 65)
         site.set("crash-3")
         site.clear("crash-2")
-        site.wait_status("it has failed on too many hosts", 300)
+        site.wait_status("app 3 doesn't start on", 300)
         site.follow_advice("--version 3")
         site.wait_serving("2", 400)
 

@@ -482,7 +482,7 @@ def test_stranded_host_returns_after_a_fix_that_served_for_a_moment():
         site.wait_serving("2", 400)
 
 
-def test_stranded_host_returns_after_the_advice_for_a_fix_that_died_late():
+def test_stranded_host_returns_after_a_fix_that_died_late():
     with open_site(hosts=1) as site:
         reach_last_stage(site)
         site.set("nostart-1", "crash-2")
@@ -492,9 +492,8 @@ def test_stranded_host_returns_after_the_advice_for_a_fix_that_died_late():
         assert steady(lambda: site.history()[-1] == "3", 65)
         site.set("crash-3")
         site.clear("crash-2")
-        site.wait_status("app 3 doesn't start on", 300)
-        site.follow_advice("--version 3")
         site.wait_serving("2", 400)
+        assert describe(site.cluster, "app-3")["phase"] == "rolled_back"
 
 
 def test_no_host_returns_to_a_version_whose_no_rollback_was_overridden():

@@ -215,13 +215,14 @@ def test_node_that_has_just_booted_confirms_no_host_that_it_has_not_heard():
     with cluster_with_switch(1) as (cluster, token), Host([cluster.nodes[0].url], **token) as host:
         node = cluster.nodes[0]
         wait_for("flags on the host", lambda: cart(host) is True)
+        wait_for("the host on record, which may come later", lambda: node.ask("GET", "/v1/hosts").json()["items"])
         with stopped(host):
             node.kill()
             node.start(prefix=("unshare", "--time", "--monotonic", str(2 - int(time.monotonic()))))
             cluster.wait_ready()
             change(cluster, node, "POST", f"{SWITCH}/activate", {"reason": "test"})
-            assert cli(cli_env(cluster), "kill-switch", "status", "STOP", "--wait", "2s", check=False).returncode == 1
-            assert cart(host) is True
+            done = cli(cli_env(cluster), "kill-switch", "status", "STOP", "--wait", "2s", check=False)
+            assert done.returncode == 1 and cart(host) is True, done
 
 
 def test_refused_twin_gets_the_switch_and_counts_until_then():

@@ -114,6 +114,15 @@ def test_freeze_stops_a_change_but_no_undo():
         assert shop.passwords() == [NEW] * 2
 
 
+def test_required_policy_holds_for_settings():
+    with redis_shop.shop(2) as shop:
+        assert shop.change_user(f">{NEW}")
+        shop.run("artifact", "policy", "set", "shop", *PROD, "--required", "--prove", "1h")
+        assert "requires a proof of 3600 s" in shop.set_password(NEW, code=1) and shop.passwords() == [OLD] * 2
+        shop.set_password(NEW, "--despite", "policy")
+        assert shop.passwords() == [NEW] * 2
+
+
 def test_broken_host_vetoes_nothing_and_a_repeated_undo_continues():
     with redis_shop.shop() as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
         assert shop.change_user(f">{NEW}")

@@ -23,6 +23,7 @@ from runbooks import in_a_checkout, unexplained_variables
 GENERATED = {"docs/reference/cli.md"}
 TUTORIAL = {"docs/tutorial.md"}  # starts its own cluster: test_first_hour.py
 RECOVERED = {"docs/runbooks/adopt-hosts.md"}  # needs a cluster that went back in time: test_adoption.py
+SERVICES = {"docs/environments.md", "docs/settings.md"}  # need a running service: test_environments.py and test_settings.py
 # On hosts of their own: test_package.py. For the `on:` blocks of docs/edge.md, see test_edge_package.py and test_edge_control.py.
 MACHINES = {"docs/install.md", "docs/security.md", "docs/runbooks/backup-restore.md", "docs/runbooks/quorum-loss.md",
             "docs/runbooks/skip-entry.md", "docs/provisioning.md"}
@@ -69,7 +70,7 @@ WITH_ROLES = (ROOT / "docs/flags.md", ROOT / "docs/plans.md")
 
 def documents():
     files = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
-    elsewhere = GENERATED | TUTORIAL | RECOVERED | MACHINES | (PLAIN if SECURE else set())
+    elsewhere = GENERATED | TUTORIAL | RECOVERED | SERVICES | MACHINES | (PLAIN if SECURE else set())
     return [f for f in files if str(f.relative_to(ROOT)) not in elsewhere]
 
 

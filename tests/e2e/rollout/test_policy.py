@@ -24,7 +24,7 @@ forward_change forward_changes confirm_leadership offer_authority exchange_scrub
 tell_local_switches forward_hosts exchange_pulses ask_hosts ask_for_logs forward_samples find_file echo
 define_alert_target remove_alert_target test_alert_target define_alert_rule remove_alert_rule
 sync_host await_stops report_sample report_node approve_gates acknowledge_monitor set_policy remove_policy
-invite_hosts revoke_host_invitation set_retention drain_host undrain_host
+invite_hosts revoke_host_invitation set_retention drain_host undrain_host label_host
 """.split()
 # Whatever its body, it gives no host another version.
 HARMLESS = """
@@ -33,6 +33,7 @@ detect_split_brain find_test_switch_reach preview_change preview_rollback try_pr
 import_flags set_flags set_flag define_flag unset_flag delete_flag evaluate_flag evaluate_flags release_flags undo_flag
 define_kill_switch delete_kill_switch activate_kill_switch activate_kill_switch_here reset_kill_switch approve_kill_switch_reset
 open_incident note_incident attach_to_incident close_incident stop_restart resume_restart delete_rollout
+set_settings apply_settings undo_settings
 """.split()
 
 

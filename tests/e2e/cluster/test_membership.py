@@ -7,6 +7,13 @@ from relay import Link
 STANDBY = "stay_standby: true\n"
 
 
+def wait_margin(cluster):
+    """A node that has just started may lack archives, as far as the leader knows."""
+    leader = cluster.wait_leader()
+    wait_for("a voter to spare", lambda: cli(cli_env(cluster), "cluster", "check", "--server", leader.url, check=False).returncode == 0)
+    return leader
+
+
 def roles(cluster):
     """{name: role} as the leader has it."""
     status = cluster.wait_leader().status() or {"members": []}
@@ -26,7 +33,7 @@ def change(cluster, method, name, body, patience_s=60):
 def test_a_demoted_member_stays_standby_until_it_is_promoted():
     with Cluster(3) as cluster:
         env = cli_env(cluster)
-        leader = cluster.wait_leader()
+        leader = wait_margin(cluster)
         name = next(n.name for n in cluster.nodes if n is not leader)
         run = cli(env, "ha", "members", "demote", name, "--reason", "a new disk", "--dry-run")
         assert "Nothing was changed" in run.stdout and f"{name} becomes a standby" in run.stdout, run.stdout
@@ -46,7 +53,7 @@ def test_a_demoted_member_stays_standby_until_it_is_promoted():
 
 def test_a_leader_that_is_taken_out_hands_over_first():
     with Cluster(3) as cluster:
-        leader = cluster.wait_leader()
+        leader = wait_margin(cluster)
         answer = leader.ask("PATCH", f"/v1/ha/members/{leader.name}", {"role": "standby", "reason": "trial"})
         assert answer.status == 200 and answer.json()["role"] == "standby", answer
         next_leader = cluster.wait_leader(other_than=leader)

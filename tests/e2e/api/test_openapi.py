@@ -635,6 +635,7 @@ def use_files(judge):
     path = f"/v1/artifacts/shop/files/{digest}"
     judge.ask("PUT", f"{path}?bytes={len(content)}", content, 200, {"Content-Type": "application/octet-stream"})
     assert judge.until("GET", path, None, 200).body == content
+    assert judge.ask("GET", f"/v1/artifacts/shop/archives/{digest}", status=200).body == content
     judge.ask("POST", f"/v1/internal/files/shop/{digest}", status=200)
     judge.ask("GET", f"/v1/internal/files/shop/{digest}", status=200)
 
@@ -656,6 +657,7 @@ def use_staged_flags_and_pins(judge):
     wait_for("the spare host", lambda: ask("POST", "/v1/hosts/spare/drain", reason).status == 200)
     ask("GET", "/v1/hosts/spare", status=200)
     ask("POST", "/v1/hosts/spare/undrain", reason, 200)
+    ask("PUT", "/v1/hosts/spare/labels", {"labels": {"env": "staging"}, **reason}, 200)
     ask("DELETE", "/v1/hosts/spare", reason, 200)
     ask("PUT", "/v1/hosts/edge-1/pins/shop", reason, 200)
     ask("DELETE", "/v1/hosts/edge-1/pins/shop", reason, 200)
@@ -666,6 +668,16 @@ def use_staged_flags_and_pins(judge):
     ask("PUT", "/v1/retention", {"keep_seconds": 86400, **reason}, 200)
     for query, status in (("", 200), ("?keep_seconds=60", 200), ("?keep_seconds=0", 422)):
         ask("GET", f"/v1/retention{query}", status=status)
+
+
+def use_settings(judge):
+    """No host has the service, so a change ends without a restart."""
+    path, reason = "/v1/settings/cart", {"reason": "r"}
+    judge.ask("POST", path, {"values": [{"name": "POOL", "value": "20"}], **reason}, 201)
+    wait_for("the change to end", lambda: judge.ask("GET", f"{path}?scope=all", status=200).json()["scopes"][0]["revision"] == 1)
+    judge.ask("POST", f"{path}/apply", reason, 201)
+    wait_for("the restart to end", lambda: judge.ask("GET", "/v1/restarts/cart", status=200).json()["phase"] != "running")
+    judge.ask("POST", f"{path}/undo", reason, 201)
 
 
 def use_drills(judge):
@@ -724,6 +736,7 @@ def test_answers_and_refusals_are_as_the_document_says():
         judge = Judge(cluster.wait_leader(), document)
         use_files(judge)
         use_staged_flags_and_pins(judge)
+        use_settings(judge)
         seen |= judge.seen
     with Cluster(3, "drills: on\n", secure=False) as cluster:
         judge = Judge(cluster.wait_leader(), document)

@@ -88,6 +88,9 @@ LET_GO = re.compile(r"/rollout(s|_rows)/([^/]+)/(updated_at|revert/(converged|en
 
 # Earlier releases named a withdrawn version as the destination of this rollback.
 CORRECTED = ["/rollouts/back-unused/revert/version was '1', and is None"]
+# As docs/reference/versions.md says, a release counts hosts that have left its scope with its version, and is named with its labels.
+CORRECTED += ["/rollouts/shop-2/guard/hosts was 0, and is 1"]
+LABELLED = re.compile(r"/rollouts/[^/]+/subject was '(.+)', and is '\1 for site=\w+'")
 # Remedies now say what they cost or need, and print the same commands.
 COSTS = re.compile(", though [^:]*(?=: autonomy )|(?<=continue), once the cause is fixed")
 # Level 5 can do more with a rollback.
@@ -120,7 +123,7 @@ def check(node: Node, release: pathlib.Path, *besides: str, migrated: bool = Fal
     now = json.loads(COSTS.sub("", json.dumps(now)))
     found = list(differences({k: v for k, v in was.items() if k not in ("build", "node", "audit", "printed", "agents", *besides)}, now))
     found = [one for one in found if not (migrated and (one in ADDED or let_go(node, one))) and one not in CORRECTED]
-    found = [one for one in found if not (restored and UNHEARD.fullmatch(one))]
+    found = [one for one in found if not (restored and UNHEARD.fullmatch(one)) and not LABELLED.fullmatch(one)]
     assert not found, "\n".join(found)
     was, now = was["audit"], ask(node, "/v1/audit/verify")
     assert now["valid"] and now["anchor"] == was["anchor"] and now["first_seq"] == was["first_seq"], now

@@ -110,8 +110,9 @@ def test_change_selects_its_subject_within_the_budget():
             assert not [name for name in left_out if name.startswith(subject) and everything[name].properties["COST"] < 60]
             assert count_seconds(job for name, job in ran.items() if not name.startswith(subject)) >= budget.ROTATION_S
     assert {name.split("/")[1] for name in ran} == {name.split("/")[1] for name in set(everything) - quick}, "shared code concerns all"
+    able = name_end_to_end_jobs(plan_jobs("--secure")[0]).keys() & name_end_to_end_jobs(plan_jobs("--release", "ordinary")[0]).keys()
     drawn = ["AUTONOMY_SECURITY=on" in job.properties["ENVIRONMENT"] for seed in range(10)  # one seed's share varies too much
-             for job in name_end_to_end_jobs(plan_jobs("--readme", changed=["base/arena.c"], seed=seed)[0]).values()]
+             for name, job in name_end_to_end_jobs(plan_jobs("--readme", changed=["base/arena.c"], seed=seed)[0]).items() if name in able]
     assert len(drawn) / 10 < sum(drawn) < len(drawn) / 3, (sum(drawn), len(drawn))
     assert spent["docs/edge.md"] < spent[HEADER] / 2
     assert quick <= set(name_end_to_end_jobs(plan_jobs()[0])), "without the clean root, the quick tests run here"

@@ -147,7 +147,7 @@ void restart_wake(struct apply *apply, const char *artifact)
 static bool stop_restored_change(void *batch, struct span key, struct span value)
 {
     struct restart self = {0};
-    struct error damaged = {0}; /* whoever reads the record next reports that */
+    struct error damaged = {0}; /* reported when the record is next read */
     struct arena arena;
     struct bytes packed;
     arena_init(&arena, APPLY_PART_BYTES);

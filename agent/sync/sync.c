@@ -30,7 +30,7 @@
 
 /* Fuzzed by: edge */
 
-#define CONNECTION_S     600L  /* a new one shows who the authority is by now */
+#define CONNECTION_S     540L /* so a host meets a new authority within ten minutes, even after a last poll */
 #define FIRST_LOOK_MS    5000u /* for the workers that ran before this start */
 #define TURN_MS          1000u /* between two looks at a token that has to be renewed */
 #define ANSWER_BYTES_MAX (1024u * 1024u + 2 * FLAG_FILE_BYTES_MAX) /* a text in JSON has more quotes */

@@ -68,6 +68,7 @@ def new_authority(run: Any) -> None:
         if answer[0] != 200:
             raise Violation(f"no new authority: {answer}")
         # Each is known by the one before, so nobody may miss one. An agent learns of it with its next connection, which may be ten minutes away.
+        # test_edge_connections.py waits that long.
         for host in hosts:
             host.end()
             host.start()

@@ -5,12 +5,17 @@ import json
 import socket
 import statistics
 import threading
+import time
 
+from access.test_security import believe
 from agent.test_edge_fleet import enrol, on_record, publish
 from edge import Archive, Host, edgectl, manifest
-from harness import Cluster, main, wait_for
+from flags.test_second_stream import cart, cluster_with_switch, press_and_reset
+from harness import PATIENCE_S, Cluster, cli, cli_env, main, wait_for
 from network import free_port
 from relay import Link
+
+FOLLOWS_S = 600  # by the manual, an agent knows a new authority after this time
 
 
 class CountingLink(Link):
@@ -48,6 +53,26 @@ def test_release_costs_one_handshake_and_its_rollback_none() -> None:
                 rollbacks.append(link.count - before - releases[-1])
     print(f"handshakes for a release: {releases}; for its rollback: {rollbacks}")
     assert statistics.median(releases) <= 1 and statistics.median(rollbacks) == 0
+
+
+def test_running_agent_follows_a_new_authority() -> None:
+    """Nothing closes its connections meanwhile. Had it missed the first renewal, the second would lock it out."""
+    with cluster_with_switch(cluster=Cluster(3, secure=True)) as (cluster, token), Host([cluster.nodes[0].url], **token) as host:
+        wait_for("flags on the host", lambda: cart(host) is True)
+        known = host.state / "authority"
+
+        def renew() -> str:
+            before = known.read_text()
+            believe(cluster, cli(cli_env(cluster), "access", "renew-authority", "--reason", "test", "--yes").stdout)
+            return before
+        first, began = renew(), time.monotonic()
+        wait_for("the agent to know the new authority", lambda: known.read_text() != first, FOLLOWS_S + PATIENCE_S)
+        print(f"# it followed after {time.monotonic() - began:.0f} s")
+        second = renew()
+        host.stop()
+        host.start()
+        press_and_reset(cluster, cluster.wait_leader(), host)
+        assert known.read_text() != second
 
 
 class Balancer(http.server.ThreadingHTTPServer):

@@ -25,7 +25,7 @@ def test_h2load_gets_every_answer() -> None:
 def test_a_small_node_serves_a_crowd_that_connects_at_once() -> None:
     if not shutil.which("h2load"):
         raise Skip("nghttp2-client is not installed")
-    cluster = one_node("connections_per_address: 0", secure=True)
+    cluster = one_node("connections_per_address: 0\n  header_timeout: 5m", secure=True)
     node = cluster.nodes[0]
     node.config.write_text(node.config.read_text() + "memory_bytes: 384MiB\n")
     with cluster:

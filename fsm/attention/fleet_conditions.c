@@ -317,8 +317,10 @@ static void survey_adopted(struct fleet_survey *self, const struct host *host, s
 
 static void survey_leftovers(struct fleet_survey *self, const struct host *host, struct arena *arena)
 {
+    if (!self->has_given_labels || self->leftover_lookups >= SAMPLE_HOSTS)
+        return;
     const struct store_key key = host_labels_key(host->host_id);
-    if (!self->has_given_labels || self->leftover_lookups >= SAMPLE_HOSTS || !reader_has(self->reader, &key))
+    if (!reader_has(self->reader, &key))
         return;
     for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
          row++) {

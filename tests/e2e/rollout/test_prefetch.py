@@ -13,7 +13,8 @@ from rollout.test_release import describe, pack_rules, release, set_limits, vers
 from rollout.test_uploads import pack_large
 from watchers import ask
 
-FETCHED = "unit fetched ahead of its turn"
+FETCHED = "unit fetched ahead of its turn artifact=rules version=2"
+SEAL = ""  # in list_files(), since a seal is named by its digest alone
 
 
 @contextlib.contextmanager
@@ -44,6 +45,11 @@ def end_waits(cluster):
 
 def approve(cluster):
     ask(cluster.nodes[0], "POST", "/v1/rollouts/rules-2/stages/canary/gates/approve", {"reason": "a test"})
+
+
+def roll_back(cluster):
+    ask(cluster.nodes[0], "POST", "/v1/rollouts/rules-2/recover", {"strategy": "rollback", "reason": "a test"})
+    end_waits(cluster)
 
 
 def list_files(host, archive):
@@ -92,8 +98,7 @@ def test_it_yields_to_an_offer_and_goes_with_its_plan():
             {"plan_id": "us", "artifact": artifact, "publish": True, "stages": [{"stage_id": "all", "target": {"labels": {"region": "us"}}}]})
         wait_for("a refusal", lambda: ask_for_chunk(cluster, "web-1", archive.sha256) == 503)
         wait_for("the offered host", lambda: versions(hosts[2:]) == ["2"])
-        ask(cluster.nodes[0], "POST", "/v1/rollouts/rules-2/recover", {"strategy": "rollback", "reason": "a test"})
-        end_waits(cluster)
+        roll_back(cluster)
         wait_for("the download to go", lambda: not list_files(hosts[1], archive))
         wait_for("the end of the permission", lambda: ask_for_chunk(cluster, "web-1", archive.sha256) == 403)
 
@@ -137,11 +142,14 @@ def test_it_gives_its_room_to_another_artifact():
         release_to_canary(cluster, hosts, archive)
         end_waits(cluster)
         wait_for("the unpacked version", lambda: FETCHED in short.log())
+        assert list_files(short, archive) == [SEAL, ".ahead", ".ahead.part"]
         kept = set(os.listdir(short.artifact("other") / "versions"))
         set_limits(short, free_bytes=shutil.disk_usage(short.state).total)
         release(cluster, coming, "--canary", "web-1", code=8)
-        assert "ahead of its turn makes room" in short.log() and not list_files(short, archive)
+        assert "ahead of its turn makes room" in short.log() and list_files(short, archive) == [SEAL]
         assert set(os.listdir(short.artifact("other") / "versions")) == kept
+        roll_back(cluster)
+        wait_for("the seal to go with its plan", lambda: not list_files(short, archive))
 
 
 if __name__ == "__main__":

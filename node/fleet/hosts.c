@@ -570,7 +570,11 @@ bool hosts_ask(struct hosts *self, const char *host_id, uint64_t age_ms)
     struct heard *host = hosts_find(self, span_hash(span_text(host_id)), host_id);
     if (host == NULL)
         return false;
-    if (host->fresh_ms != 0 && clock_now_ms(&self->service->clock) - host->fresh_ms <= age_ms)
+    const bool is_fresh =
+        host->fresh_ms != 0 && clock_now_ms(&self->service->clock) - host->fresh_ms <= age_ms;
+    /* A request that came while an earlier report was on its way to the log proves nothing. Only another request can. */
+    const bool needs_another = !host->is_recorded && host->report == NULL && !host->faulty;
+    if (is_fresh && !needs_another)
         return host->is_recorded && host->touched_index <= host->call.index;
     end_wait_with(self, host, ERROR_TIMEOUT, "a wait has asked for a new report");
     return false;

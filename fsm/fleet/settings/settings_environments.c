@@ -154,6 +154,15 @@ static bool is_reachable(const struct environments *all, const struct settings_k
            environment_of_labels(all, label, 1) != PRODUCTION;
 }
 
+/* A scope whose keys include the label would stay reachable without any environments, but no longer be kept apart. */
+static bool loses_environment(const struct declaration *self, const struct settings_keys *keys,
+                              const struct settings_scope *scope)
+{
+    const uint32_t environment = environment_of_labels(self->before, scope->labels, scope->label_count);
+    return (environment != PRODUCTION && !environments_keep(self->before, self->after, environment)) ||
+           (is_reachable(self->before, keys, scope) && !is_reachable(self->after, keys, scope));
+}
+
 static bool check_scope(void *context, struct span key, struct span value)
 {
     struct declaration *self = context;
@@ -167,12 +176,11 @@ static bool check_scope(void *context, struct span key, struct span value)
         reader_unpack(apply_reader(apply), &settings_scope_schema, value, apply->arena, &scope) &&
         (scope.has_values || scope.pending != NULL || scope.is_unsettled) &&
         settings_read_keys(apply_reader(apply), scope.artifact, apply->arena, &keys);
-    if (is_used && is_reachable(self->before, &keys, &scope) && !is_reachable(self->after, &keys, &scope))
-        self->fault =
-            arena_printf(part.outer,
-                         "%s has settings, which could no longer be changed. Keep that environment, or "
-                         "first remove them: autonomy settings set %s --unset NAME,... --reason REASON",
-                         settings_name(&scope, apply->arena), settings_spell(&scope, apply->arena));
+    if (is_used && loses_environment(self, &keys, &scope))
+        self->fault = arena_printf(part.outer,
+                                   "%s has settings. Keep that environment, or first remove them: "
+                                   "autonomy settings set %s --unset NAME,... --reason REASON",
+                                   settings_name(&scope, apply->arena), settings_spell(&scope, apply->arena));
     if (is_used && self->open == NULL && (scope.has_secrets || scope.pends_secrets) &&
         find_environment_label(self->before, &scope) == NULL)
         self->open = arena_printf(part.outer, "%s", scope.artifact);

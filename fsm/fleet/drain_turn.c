@@ -299,8 +299,7 @@ static void judge_departure(struct hearing *self, const struct host_artifact *ro
     request->peers = (struct peers){.reader = apply_reader(apply),
                                     .host_id = host->host_id,
                                     .plan = stake.plan,
-                                    .restart = &stake.everywhere,
-                                    .fellow = host};
+                                    .restart = &stake.everywhere};
     request->standby = witness_find_standby(&request->peers, apply->arena);
     const struct turn turn = turn_judge(apply, request, apply->arena);
     self->turn.awaits_answers |= turn.verdict == TURN_ASK_AGAIN;

@@ -14,14 +14,18 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
 
-#define RUN_HOSTS 32u /* of one range of keys */
-#define RUNS      4u
+#define RUN_HOSTS   32u  /* of one range of keys */
+#define RUN_FOREIGN 256u /* hosts of other environments, after which a run gives up */
+#define RUNS        4u
 
 struct sample {
     const struct peers *peers;
     peer_fn *visit;
     void *context;
+    struct environments environments; /* none: peers may be in any */
+    uint32_t environment;
     char names[RUNS * RUN_HOSTS][NAME_BYTES_MAX + 1];
+    char last[NAME_BYTES_MAX + 1]; /* that was scanned */
     uint32_t count, scanned;
     size_t head;
 };
@@ -31,23 +35,23 @@ const char *peers_artifact(const struct peers *self)
     return self->restart != NULL ? self->restart->artifact : self->plan->artifact.name;
 }
 
-static bool is_same_environment(struct reader reader, const struct host *a, const struct host *b)
+static void find_environment(struct sample *self, struct arena *arena)
 {
-    struct arena arena;
-    arena_init(&arena, APPLY_PART_BYTES);
-    const struct environments all = environments_read(reader, &arena);
-    const bool is_same = environment_of_labels(&all, a->labels, a->label_count) ==
-                         environment_of_labels(&all, b->labels, b->label_count);
-    arena_done(&arena);
-    return is_same;
+    const struct reader reader = self->peers->reader;
+    struct host host;
+    if (reader_meta(reader)->level < LEVEL_8 || !text_given(self->peers->host_id))
+        return;
+    const struct environments all = environments_read(reader, arena);
+    if (all.count < 2 || !host_read(reader, self->peers->host_id, arena, &host))
+        return;
+    self->environments = all;
+    self->environment = environment_of_labels(&all, host.labels, host.label_count);
 }
 
 static bool is_in_scope(const struct peers *self, const struct host *host)
 {
     const struct candidate who = {
         .node_id = host->host_id, .labels = host->labels, .label_count = host->label_count};
-    if (self->fellow != NULL && !is_same_environment(self->reader, self->fellow, host))
-        return false;
     if (self->restart != NULL)
         return restart_reaches(self->reader, self->restart, host);
     for (size_t stage = 0; stage < self->plan->stage_count; stage++)
@@ -59,14 +63,15 @@ static bool is_in_scope(const struct peers *self, const struct host *host)
 static bool add_name(void *context, struct span key, struct span value)
 {
     struct sample *self = context;
-    char *name = self->names[self->count];
+    char *name = self->last;
     (void)value;
-    (void)text_print(name, sizeof self->names[0], "%.*s", (int)(key.bytes - self->head),
+    (void)text_print(name, sizeof self->last, "%.*s", (int)(key.bytes - self->head),
                      (const char *)key.data + self->head);
     bool is_new = strcmp(name, self->peers->host_id) != 0;
     for (uint32_t i = 0; is_new && i < self->count; i++)
         is_new = strcmp(name, self->names[i]) != 0;
-    self->count += is_new;
+    if (is_new)
+        memcpy(self->names[self->count++], name, sizeof self->last);
     return ++self->scanned < RUN_HOSTS;
 }
 
@@ -81,32 +86,56 @@ static bool should_serve(const struct peers *self, const struct host_artifact *r
                                 : self->restart != NULL || !plan_is_withdrawn(self->plan);
 }
 
-static bool visit_host(const struct sample *self, const char *host_id)
+enum visit { VISIT_CONTINUES, VISIT_ENDS, VISIT_FOREIGN };
+
+static enum visit visit_host(const struct sample *self, const char *host_id)
 {
     struct arena one;
     struct host host;
+    enum visit result = VISIT_CONTINUES;
     arena_init(&one, PLAN_ARENA_BYTES);
-    const struct host_artifact *row = host_read(self->peers->reader, host_id, &one, &host)
-                                          ? host_artifact(&host, peers_artifact(self->peers))
-                                          : NULL;
-    const bool is_peer = row != NULL && should_serve(self->peers, row) && is_in_scope(self->peers, &host);
-    const bool continues = !is_peer || self->visit(self->context, &host, row);
+    if (host_read(self->peers->reader, host_id, &one, &host)) {
+        const struct host_artifact *row = host_artifact(&host, peers_artifact(self->peers));
+        if (environment_of_labels(&self->environments, host.labels, host.label_count) != self->environment)
+            result = VISIT_FOREIGN;
+        else if (row != NULL && should_serve(self->peers, row) && is_in_scope(self->peers, &host) &&
+                 !self->visit(self->context, &host, row))
+            result = VISIT_ENDS;
+    }
     arena_done(&one);
-    return continues;
+    return result;
 }
 
-/* @return whether to continue */
+/* Hosts of other environments give their places in the run to later ones, or they could crowd out every peer.
+ * @return whether to continue */
 static bool visit_run(struct sample *self, struct store_key prefix, const char *first_name)
 {
     const struct store_key limit = store_key_after(&prefix);
-    const uint32_t known = self->count;
+    struct store_key first = prefix;
     self->head = prefix.length;
     self->scanned = 0;
-    store_key_append(&prefix, span_text(first_name));
-    reader_scan_range(self->peers->reader, &prefix, &limit, add_name, self);
-    for (uint32_t i = known; i < self->count; i++)
-        if (!visit_host(self, self->names[i]))
-            return false;
+    store_key_append(&first, span_text(first_name));
+    for (uint32_t foreign = 0; self->scanned < RUN_HOSTS && foreign < RUN_FOREIGN;) {
+        const uint32_t known = self->count;
+        reader_scan_range(self->peers->reader, &first, &limit, add_name, self);
+        const uint32_t found = self->count;
+        const bool has_more = self->scanned == RUN_HOSTS;
+        self->count = known;
+        for (uint32_t i = known; i < found; i++) {
+            const enum visit result = visit_host(self, self->names[i]);
+            if (result == VISIT_ENDS)
+                return false;
+            if (result == VISIT_CONTINUES)
+                memmove(self->names[self->count++], self->names[i], sizeof self->names[0]);
+        }
+        if (!has_more)
+            break;
+        foreign += found - self->count;
+        self->scanned -= found - self->count;
+        first = prefix;
+        store_key_append(&first, span_text(self->last));
+        store_key_append_u8(&first, 0);
+    }
     return true;
 }
 
@@ -131,10 +160,13 @@ static bool visit_plan(struct sample *self, const struct plan *plan)
 void peers_visit(const struct peers *self, peer_fn *visit, void *context)
 {
     struct sample sample = {.peers = self, .visit = visit, .context = context};
-    if (!visit_plan(&sample, self->plan) || !visit_plan(&sample, find_predecessor(self->plan)))
-        return;
-    if (visit_run(&sample, host_key(""), self->host_id))
+    struct arena arena;
+    arena_init(&arena, PLAN_ARENA_BYTES);
+    find_environment(&sample, &arena);
+    if (visit_plan(&sample, self->plan) && visit_plan(&sample, find_predecessor(self->plan)) &&
+        visit_run(&sample, host_key(""), self->host_id))
         (void)visit_run(&sample, host_key(""), "");
+    arena_done(&arena);
 }
 
 static bool count_serving(void *context, const struct host *host, const struct host_artifact *row)

@@ -1,4 +1,5 @@
-/* A host's peers: the other hosts of its scope that have the artifact, or have failed to install it.
+/* A host's peers: the other hosts of its scope that have the artifact, or have failed to install it. Since level 8, they are
+ * also in its environment, even if the scope spans several.
  *
  * A large scope is sampled, so the work doesn't grow with the fleet. The sample begins with the same hosts for all, which lets
  * them share answers. */
@@ -12,10 +13,9 @@ struct restart_request;
 
 struct peers {
     struct reader reader;
-    const char *host_id;
+    const char *host_id;                   /* "": all hosts of the scope, in any environment */
     const struct plan *plan;               /* whose hosts come first; NULL only for a restart */
     const struct restart_request *restart; /* whose labels are the scope; NULL: the plan's stages are */
-    const struct host *fellow;             /* peers must be in its environment; NULL: in any */
 };
 
 /** Both records are gone after the call. @return whether to continue */

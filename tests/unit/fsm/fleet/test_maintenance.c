@@ -17,21 +17,6 @@ static struct host read_host(uint32_t i)
 }
 #define assert_state(i, wanted) assert_int_equal(read_host(i).maintenance.state, wanted)
 
-/* It asks three times, since hosts have to answer first. @return the refusal; "": there was none */
-static const char *ask_turn(uint32_t i, const char *more)
-{
-    const char *refusal = "";
-    for (uint32_t tries = 0; tries < 3 && *refusal == '\0'; tries++) {
-        const struct result result =
-            run(fixture, "host.drain", "{\"host_id\": \"h%u\", \"reason\": \"r\"%s}", i, more);
-        if (result.code != RESULT_OK)
-            assert_true(value_get_text(result.body, "detail", &fixture->arena, &refusal));
-        (void)find_turns();
-    }
-    return refusal;
-}
-#define assert_refused(i, more, words) assert_non_null(strstr(ask_turn(i, more), words))
-
 static void take_out(uint32_t i, const char *more)
 {
     assert_string_equal(ask_turn(i, more), "");

@@ -191,6 +191,21 @@ FIXTURE_FN void restart(void)
                   RESULT_CREATED);
 }
 
+/* A drain asks three times, since hosts have to answer first. @return the refusal; "": there was none */
+FIXTURE_FN const char *ask_turn(uint32_t i, const char *more)
+{
+    const char *refusal = "";
+    for (uint32_t tries = 0; tries < 3 && *refusal == '\0'; tries++) {
+        const struct result result =
+            run(fixture, "host.drain", "{\"host_id\": \"h%u\", \"reason\": \"r\"%s}", i, more);
+        if (result.code != RESULT_OK)
+            assert_true(value_get_text(result.body, "detail", &fixture->arena, &refusal));
+        (void)find_turns();
+    }
+    return refusal;
+}
+#define assert_refused(i, more, words) assert_non_null(strstr(ask_turn(i, more), words))
+
 FIXTURE_FN void lose_second_host(void)
 {
     release(2, 1, "");

@@ -79,6 +79,30 @@ void plan_revert_open_wave(struct plan *plan, uint64_t wave_seconds)
     plan->revert.wave_seconds = wave_seconds == 0 ? PLAN_WAVE_SECONDS_DEFAULT : wave_seconds;
 }
 
+/* A host that went silent in its switch counts against all plans of its undo. */
+static bool holds_up_undo(const struct plan *plan)
+{
+    const struct budget_pool *pool = plan->pool;
+    if (pool == NULL || plan->budget.undo == 0 || plan->budget.slots[SLOT_LOST] == 0)
+        return false;
+    for (const struct plan *other = pool->plans; other < pool->plans + pool->count; other++)
+        if (other->budget.undo == plan->budget.undo && budget_has_waiting(other))
+            return true;
+    return false;
+}
+
+/* The wave's time is up, and all hosts that still owe an answer are silent. They keep their offer, and the rollback runs again when
+ * one of them returns. A paused rollback stays open, since its end would lift the pause. */
+static bool awaits_only_dead_hosts(const struct apply *apply, const struct plan *plan)
+{
+    const struct plan_budget *budget = &plan->budget;
+    const uint64_t owing = plan_sum(plan, NODE_REVERT_OFFERED),
+                   idle = budget->slots[SLOT_AWAY] + budget->slots[SLOT_LOST] + budget->slots[SLOT_EXCUSED];
+    return apply->level >= LEVEL_8 && plan_exposed(plan) == 0 && plan_wave_awaited_until(plan) == 0 &&
+           owing <= budget->silent && owing <= idle && budget_count_switching(plan) == 0 &&
+           !budget->is_paused && !holds_up_undo(plan);
+}
+
 void plan_wave_follow(const struct apply *apply, struct plan *plan)
 {
     struct plan_revert *revert = &plan->revert;
@@ -90,7 +114,11 @@ void plan_wave_follow(const struct apply *apply, struct plan *plan)
         return;
     revert->nodes =
         concerned > revert->nodes ? concerned : revert->nodes; /* some had activated it meanwhile */
-    revert->state = plan_wave_is_answered(plan) ? REVERT_DONE : REVERT_RUNNING;
+    const bool is_answered = plan_wave_is_answered(plan),
+               is_abandoned = !is_answered && awaits_only_dead_hosts(apply, plan);
+    if (is_abandoned && revert->state == REVERT_RUNNING && plan->budget.slots[SLOT_LOST] > 0)
+        plan->budget.look_ms = apply->time_ms; /* a round frees those slots */
+    revert->state = is_answered || is_abandoned ? REVERT_DONE : REVERT_RUNNING;
     plan->budget.is_paused &= revert->state == REVERT_RUNNING || plan->budget.undo != 0;
     if (revert->state == REVERT_RUNNING)
         revert->ended_ms = 0;

@@ -307,6 +307,9 @@ struct destinations destinations_find(struct reader reader, const struct plan *p
 
 static bool hosts_are_leaving(struct reader reader, const struct plan *plan, const struct destinations *where)
 {
+    if (plan->level >= LEVEL_8 && plan->revert.state == REVERT_DONE &&
+        plan_sum(plan, NODE_REVERT_OFFERED) > 0)
+        return false; /* it has ended without its silent hosts */
     const bool may_follow = where->unchecked > 0 && plan_sum(plan, NODE_ACTIVATED) > 0 &&
                             plan_round_waits(reader, plan->artifact.name);
     return where->leaving > 0 || plan_sum(plan, NODE_REVERT_OFFERED) > 0 || may_follow;

@@ -296,7 +296,46 @@ static void failed_canary_is_back_and_sick(void)
     expect_no_success(1, canary);
 }
 
+static bool is_rollback_done(uint32_t number)
+{
+    const json_t *plan = world_do("GET", text_of("/v1/rollouts/h%u?nodes=false", number), NULL);
+    return strcmp(member_text(json_object_get(plan, "revert"), "state"), "done") == 0;
+}
+
+/* A host is cut off for the whole of a rollback, and returns after its end. */
+static void rollback_outlives_a_host(void)
+{
+    open_fleet(1, 3);
+    complete_release((struct sim_version){0});
+    agent_disconnect(&fleet.hosts[2], FOR_LONG_MS);
+    people_undo("staged");
+    for (const uint64_t end_ms = world.now_ms + 15 * MINUTE_MS; !is_rollback_done(1); pass_seconds(10))
+        REQUIRE(world.now_ms < end_ms, "progress", "a dead host keeps the rollback of h1 open");
+    expect_no_success(1, 2);
+    agent_reconnect(&fleet.hosts[2]);
+    await_service(2, "1.0");
+}
+
 /* --- sick fleets --- */
+
+/* The release covers both environments. Production's other host is down, and staging's serves. */
+static void staging_stands_in_for_production(void)
+{
+    open_sick_fleet(3);
+    complete_release((struct sim_version){0});
+    (void)world_do("PUT", "/v1/cluster", "{'environments': 'env=prod,staging', 'reason': 'r'}");
+    (void)world_insist((struct question){.method = "PUT",
+                                         .path = "/v1/hosts/w2/labels",
+                                         .json = "{'labels': {'env': 'staging'}, 'reason': 'r'}"});
+    pass_seconds(90);
+    break_host(1, DAY_VERSIONS_MAX);
+    pass_seconds(30);
+    const pid_t worker = web_of(0)->keeper.status.worker;
+    (void)world_do("POST", "/v1/restarts/web", "{'reason': 'r', 'max_parallel': 1}");
+    pass_seconds(180);
+    REQUIRE(web_of(0)->keeper.status.worker == worker, "stays-up/last-host",
+            "web restarts on w0, the last host that serves in production");
+}
 
 /* The app beside a restarted worker passes some probes before it goes down. */
 static void harm_outlasts_a_restart(void)
@@ -476,6 +515,8 @@ static const struct situation {
     SITUATION(release_meets_a_rollbacks_turn),
     SITUATION(retries_hide_a_stall),
     SITUATION(skip_excuses_no_later_failure),
+    SITUATION(rollback_outlives_a_host),
+    SITUATION(staging_stands_in_for_production),
 };
 /* clang-format on */
 #define SITUATIONS (sizeof situations / sizeof situations[0])

@@ -2,6 +2,8 @@
  * sentence. The values are stored, so new ones go at the end. */
 #pragma once
 
+#include "base/rate.h"
+
 enum artifact_health {
     ARTIFACT_HEALTH_UNKNOWN, /* nothing is installed, it is in the middle of a switch, or it hasn't been looked at */
     ARTIFACT_HEALTHY,
@@ -36,6 +38,3 @@ enum artifact_failure {
 extern const char *const artifact_health_names[ARTIFACT_HEALTH_COUNT];
 extern const char *const artifact_activity_names[ACTIVITY_COUNT];
 extern const char *const artifact_failure_names[FAILURE_COUNT];
-
-/** How much of its requests a worker fails: up to a fifth, more, or over three quarters. */
-enum failing { FAILS_FEW, FAILS_MANY, FAILS_NEARLY_ALL };

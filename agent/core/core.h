@@ -13,7 +13,6 @@
  *   (4) Before a `drain` runs, the `undrain` that it owes is on disk. */
 #pragma once
 
-#include "agent/core/error_watch.h"
 #include "agent/core/report.h"
 #include "agent/core/stuck_reader.h"
 #include "agent/settings.h"
@@ -214,7 +213,7 @@ struct unit_core {
     struct lease lease;
     struct stuck_reader stuck_reader;
     struct version_traits loaded, other;
-    struct error_watch errors;
+    struct rate_meter meter;
     uint64_t revision_answer; /* of the last wish for a revision that was tried */
     bool may_have_backup;     /* as of the last load */
     bool has_no_way_back;     /* a node has said so during this trial */

@@ -117,6 +117,17 @@ static const char *find_obstacle(const struct unit_core *self, const struct unit
     return journal_is_drained(journal) || is_arriving ? "it is starting" : NULL;
 }
 
+/* Counters that can't be read look like zeros, after which the next totals would count as a window. */
+void report_take_sample(struct unit_report *self, struct rate_meter *meter,
+                        const struct worker_sample *sample, uint64_t now_ms)
+{
+    const struct rate_counts totals = {sample->counted.ms, sample->counted.errors, sample->counted.requests};
+    const bool is_blank = sample->unmeasured[0] && totals.requests == 0;
+    self->sample = *sample;
+    self->window =
+        is_blank ? (struct rate_counts){0} : rate_measure(meter, self->worker.started_ms, totals, now_ms);
+}
+
 void unit_note_look(struct unit_core *self, const struct unit_event *event)
 {
     const struct unit_look *look = &event->look;
@@ -126,12 +137,13 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     const bool well = look->is_healthy && self->journal.now.version[0] && !obstacle;
     const bool is_unprobed = look->worker.worker > 0 && !event->loaded.is_external &&
                              (!event->loaded.is_readable || self->journal.owes_apply);
-    const enum failing rate = error_watch_note(&self->errors, look->worker.started_ms, &look->sample.counted,
-                                               event->now_ms),
-                       failing = well ? rate : FAILS_FEW;
+    const bool has_exited = report->worker.exits < look->worker.exits;
+    report->worker = look->worker;
+    report_take_sample(report, &self->meter, &look->sample, event->now_ms);
+    const enum failing failing = well ? rate_grade(report->window) : FAILS_FEW;
     self->has_news |= report->well != well || report->failing != failing ||
-                      report->is_unprobed != is_unprobed || report->worker.exits < look->worker.exits ||
-                      !report->was_looked_at || report->owes_undrain != owes_undrain;
+                      report->is_unprobed != is_unprobed || has_exited || !report->was_looked_at ||
+                      report->owes_undrain != owes_undrain;
     self->loaded = event->loaded;
     report->was_looked_at = true;
     if (report->absence == ABSENCE_ENDING) {
@@ -151,8 +163,6 @@ void unit_note_look(struct unit_core *self, const struct unit_event *event)
     }
     report->is_external = self->loaded.is_external;
     report->unreadable = !self->loaded.is_readable;
-    report->worker = look->worker;
-    report->sample = look->sample;
     SET_TEXT(report->output, "%s", find_tail(event->output, sizeof report->output - 1));
     report->files = well && !self->loaded.has_worker;
     memcpy(report->named, look->named, sizeof report->named);

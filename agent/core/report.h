@@ -70,7 +70,8 @@ struct unit_report {
     bool files;                            /* the version in use has no worker */
     char named[AGENT_READERS_MAX]
               [NAME_BYTES_MAX + 1]; /* its `readers`, or its worker's `start_after`; "": no further one */
-    enum failing failing;           /* while it is well (error_watch.h) */
+    struct rate_counts window;      /* zeros while nothing is counted */
+    enum failing failing;           /* the window's grade, while it is well */
     enum absence absence;
     char drain_failure[DETAIL_BYTES]; /* why it last couldn't leave, until the next try or another version */
     struct hold_report hold;
@@ -88,6 +89,9 @@ struct unit_report {
     char late_folder[KEEPER_REASON_BYTES]; /* that its worker can't read (agent/confine/late_folder.h) */
 };
 
+/** Sets `sample` and `window`. `worker` must be up to date. */
+void report_take_sample(struct unit_report *self, struct rate_meter *meter,
+                        const struct worker_sample *sample, uint64_t now_ms);
 /** Fills `commanded`, `offered` and `waiting_version` in a copy of the core's report. */
 void report_add_wishes(struct unit_report *self, const struct unit_wishes *wishes);
 /** Is the offer prepared, and waiting for the window or a hold? */

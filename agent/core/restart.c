@@ -312,7 +312,7 @@ enum unit_state restart_watch(struct unit_core *self, const struct unit_event *e
     if (revision_causes_errors(self))
         return fail_for_errors(self);
     const bool awaits_rate = record->order.awaits_rate && event->now_ms < restart->well_ms + RATE_MAX_MS &&
-                             report->sample.counted.requests < ERROR_WATCH_REQUESTS_MIN;
+                             report->sample.counted.requests < RATE_REQUESTS_MIN;
     if (restart->well_ms != 0 && report->lease == 0 && !awaits_rate &&
         event->now_ms >= restart->well_ms + record->order.healthy_seconds * 1000)
         return end_order(self, RESTART_DONE, "");

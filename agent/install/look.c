@@ -207,11 +207,12 @@ static bool ask_worker(struct unit *self, struct keeper_status *status, char why
     return false;
 }
 
-/** Not more often than the probe is asked: it may take a while. */
+/** Not more often than the probe is asked, since it may take a while. A new process must not get the counts of the last one. */
 static void take_sample(struct unit *self, const struct keeper_status *status)
 {
     const struct artifact_metrics *metrics = &self->artifact.worker.metrics;
-    if (status->worker > 0 && clock_monotonic_ms() < self->sample_at_ms)
+    if (status->worker > 0 && status->started_ms == self->core.report.worker.started_ms &&
+        clock_monotonic_ms() < self->sample_at_ms)
         return;
     sample_take(self->keepers.worker, status, metrics, &self->falls, &self->sample);
     self->sample.definitions = definitions_make_part(DEFINES_PROCESS, self->artifact.is_external) |

@@ -28,6 +28,13 @@ static void add_usage(json_t *json, const struct worker_sample *sample)
         json_put(json, "is_reversible", json_true());
 }
 
+static void add_window(json_t *json, const struct rate_counts *window)
+{
+    json_put(json, "window_ms", json_integer((json_int_t)window->ms));
+    json_put(json, "window_errors", json_integer((json_int_t)window->errors));
+    json_put(json, "window_requests", json_integer((json_int_t)window->requests));
+}
+
 /** Control characters would take six bytes each between nodes. */
 static void add_output(json_t *json, const struct unit_report *report)
 {
@@ -39,7 +46,7 @@ static void add_output(json_t *json, const struct unit_report *report)
 }
 
 /** What a health monitor judges by; the process is known by when it started. */
-static json_t *sample_json(const struct unit_report *report, uint64_t now_ms)
+static json_t *sample_json(const struct unit_report *report, uint64_t node_level, uint64_t now_ms)
 {
     const struct worker_sample *sample = &report->sample;
     char process[24], why[NAME_BYTES_MAX + 1];
@@ -61,6 +68,8 @@ static json_t *sample_json(const struct unit_report *report, uint64_t now_ms)
     if (sample->unmeasured[0])
         json_put(json, "unmeasured", json_string(sample->unmeasured));
     add_usage(json, sample);
+    if (sample->counts && node_level >= LEVEL_8)
+        add_window(json, &report->window);
     if (sample->definitions != 0)
         json_put(json, "definitions", json_integer((json_int_t)sample->definitions));
     if (report->worker.has_recycled)
@@ -196,7 +205,7 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
         json_put(artifact, "on", json_string(report->now.version));
     if (report->worker.started_ms != 0 && report->now.version[0] &&
         report->doing == UNIT_RESTING) { /* else it is about neither version */
-        json_put(artifact, "sample", sample_json(report, now_ms));
+        json_put(artifact, "sample", sample_json(report, node_level, now_ms));
         add_restarts(artifact, &report->worker);
     } else if (report->well && report->is_switching) { /* a full disk holds the switch up */
         add_restarts(artifact, &report->worker);

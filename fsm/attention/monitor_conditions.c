@@ -75,7 +75,6 @@ static enum condition judge_bad_watch(struct view *view, const struct plan *plan
                                       const struct monitor *monitor)
 {
     const struct monitor_watch *watch = &monitor->watch;
-    const struct monitor_settings *settings = &watch->settings;
     if (watch->phase == MONITOR_ESCALATED && plan->phase == PLAN_PAUSED)
         return RELEASE_ESCALATED;
     if (plan->phase == PLAN_PAUSED || plan_halted(plan))
@@ -87,10 +86,7 @@ static enum condition judge_bad_watch(struct view *view, const struct plan *plan
     if (plan->guard.score.doubt == DOUBT_SIGN || plan->guard.score.detail.old_sick_ms != 0 ||
         signs_are_checked(&plan->guard.score.detail.signs))
         return RELEASE_SUSPECT;
-    return watch->rated && (watch->error_rate_bps > settings->degraded_bps ||
-                            watch->error_rate_bps > settings->error_rate_bps)
-               ? RELEASE_ERRORS
-               : RELEASE_UNHEALTHY;
+    return monitor_watch_has_errors(watch) ? RELEASE_ERRORS : RELEASE_UNHEALTHY;
 }
 
 static const char *say_error_limit(struct reader reader, const struct plan *plan,

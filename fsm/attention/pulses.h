@@ -5,7 +5,7 @@
 
 #include "base/schema/schema.h"
 #include "fsm/environment.h"
-#include "fsm/rollout/health/usage.h"
+#include "fsm/rollout/health/release_score.h"
 #include "fsm/view_pulses.h"
 
 #define PULSE_VERSIONS_EACH 8u /* of one artifact in one environment */
@@ -22,16 +22,13 @@ struct pulse_version {
     uint64_t environment;
 };
 
-/** See serving_rate_errors(). */
-enum error_rating { ERRORS_ACCEPTABLE, ERRORS_MINOR, ERRORS_SERIOUS, ERROR_RATING_COUNT };
-
 struct pulse_worker {
     const char *host, *version, *reason, *output;
     bool is_down;
-    bool is_undated; /* its errors may be much older than `began_ago_ms` */
-    bool is_excused; /* its release has accepted as many errors */
-    uint32_t rating; /* enum error_rating */
-    uint64_t errors, requests;
+    bool is_undated;                    /* its errors may be much older than `began_ago_ms` */
+    bool is_excused;                    /* its release has accepted as many errors */
+    uint32_t rating;                    /* enum error_rating */
+    uint64_t errors, requests;          /* of its window (base/rate.h) */
     uint64_t began_ago_ms, down_ago_ms; /* of this trouble; since it was last down, or 0 if it never was */
     uint64_t heard_ago_ms;
     uint64_t loop_ago_ms;      /* since its first exit, also across switches; 0: it is in no crash loop */

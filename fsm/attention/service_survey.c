@@ -33,10 +33,10 @@ static struct monitor_signal measure_errors(const struct plan *plan, const struc
                                     .value = divide(now->errors, MONITOR_BPS, now->requests),
                                     .baseline = divide(before.errors, MONITOR_BPS, before.requests),
                                     .limit = serving_find_limits(plan).limit_bps};
+    const struct monitor_counts sum = {now->errors, now->requests};
     if (signal.value != SIGNAL_NO_VALUE)
-        signal.verdict = release_is_excess((struct monitor_counts){now->errors, now->requests}, signal.limit)
-                             ? SIGNAL_EXCEEDED
-                             : SIGNAL_FINE;
+        signal.verdict =
+            release_rate_worker(sum, sum, signal.limit) != ERRORS_ACCEPTABLE ? SIGNAL_EXCEEDED : SIGNAL_FINE;
     return signal;
 }
 

@@ -1,5 +1,6 @@
 #include "fsm/attention/serving.h"
 
+#include "base/amount.h"
 #include "base/output.h"
 #include "fsm/access/audience.h"
 #include "fsm/attention/conditions.h"
@@ -8,8 +9,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/wanted.h"
 
-#define LOOP_MAX_MS    60000u /* after so long a run, the record wins over a reading of a crash loop */
-#define ERRORS_MAX_BPS 2000u  /* whatever the baseline, which may date from an outage */
+#define LOOP_MAX_MS 60000u /* after so long a run, the record wins over a reading of a crash loop */
 
 const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors", "unknown",
                                                   "silent", "changing", "healthy"};
@@ -17,11 +17,6 @@ const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors"
 static uint64_t to_wall_ms(struct view *view, uint64_t state_ms)
 {
     return store_wall_ms(reader_meta(view_reader(view)), state_ms);
-}
-
-static bool fails_most(uint64_t errors, uint64_t requests)
-{
-    return 2 * errors > requests;
 }
 
 /* --- the host --- */
@@ -258,7 +253,8 @@ bool verdict_is_up(const struct verdict *self)
 bool verdict_fails_most(const struct verdict *self)
 {
     return verdict_is_up(self) && self->worker != NULL && self->worker->rating != ERRORS_ACCEPTABLE &&
-           fails_most(self->worker->errors, self->worker->requests);
+           rate_fails_most(
+               (struct rate_counts){.errors = self->worker->errors, .requests = self->worker->requests});
 }
 
 bool verdict_is_usable(const struct verdict *self)
@@ -364,22 +360,13 @@ bool serving_is_stalled(const struct serving_counts *self)
 
 /* --- errors --- */
 
-/* Until a version is accepted, its own errors mustn't raise its limit. */
+/* Until a version is accepted, its own errors mustn't raise its limit. No baseline excuses a failing grade, since it may date
+ * from an outage. */
 struct error_limits serving_find_limits(const struct plan *plan)
 {
     struct release_score score = plan->guard.score;
     if (!plan->guard.has_completed)
         score.seen = (struct monitor_counts){0};
     const uint64_t excused_bps = release_score_final_limit_bps(&score);
-    return (struct error_limits){excused_bps < ERRORS_MAX_BPS ? excused_bps : ERRORS_MAX_BPS, excused_bps};
-}
-
-enum error_rating serving_rate_errors(struct monitor_counts worker, struct monitor_counts version,
-                                      uint64_t limit_bps)
-{
-    if (release_is_excess(version, limit_bps) && release_rate_bps(worker) > limit_bps)
-        return ERRORS_SERIOUS;
-    if (!release_is_excess(worker, limit_bps))
-        return ERRORS_ACCEPTABLE;
-    return fails_most(worker.errors, worker.requests) ? ERRORS_SERIOUS : ERRORS_MINOR;
+    return (struct error_limits){amount_min(excused_bps, RATE_FAILING_BPS), excused_bps};
 }

@@ -115,10 +115,6 @@ struct error_limits {
 };
 /** @param plan  the version's newest; all zeros if it has none */
 struct error_limits serving_find_limits(const struct plan *plan);
-/** A worker fails if it is clearly above the limit, or is above it while its version clearly is. That is minor as long as the version
- * stays within the limit, and the worker answers most requests. */
-enum error_rating serving_rate_errors(struct monitor_counts worker, struct monitor_counts version,
-                                      uint64_t limit_bps);
 
 /* --- fleet_conditions.c --- */
 

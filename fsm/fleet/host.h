@@ -29,7 +29,7 @@ struct apply;
     (COMMAND_BYTES_MAX - 4096u)   /* of all of them, packed; the envelope needs some, too */
 #define HOST_OFFER_BYTES      41u /* an offer's id: index and time of the entry that made it */
 #define HOST_DETAIL_BYTES_MAX 1000u
-#define HOST_SAMPLE_BYTES_MAX 1024u
+#define HOST_SAMPLE_BYTES_MAX 1152u
 #define HOST_LETTERS_MAX      16u /* dead letters of its relay that it names; the others are only counted */
 #define HOST_PEERS_MAX        16u /* of its relay */
 #define HOST_RELAY_ORDERS_MAX 16u /* for its relay, without an outcome */

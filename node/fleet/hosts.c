@@ -352,6 +352,8 @@ static void pass_samples(const struct hosts *self, struct host_report *report, b
         struct host_told *told = &report->artifacts[i];
         if (!sample_read(report->host_id, told, arena, &reading))
             continue;
+        if (self->service->level < LEVEL_8) /* an older leader would refuse the reading */
+            reading.window = (struct rate_counts){0};
         (void)monitor_hear(self->monitors, report->host_id, told->name, &reading);
         readings[i] = reading;
         if (is_for_log)

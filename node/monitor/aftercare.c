@@ -193,10 +193,10 @@ static bool find_news(const struct survey *self, struct regression_report *out)
     const struct plan_regression *known = &self->plan->guard.regression;
     const uint64_t found = json_object_size(self->failing),
                    failing = found < self->hosts ? found : self->hosts;
-    const bool canaries_fail =
-                   monitor_above(self->on_canaries.errors, self->on_canaries.requests, self->limit_bps),
-               is_above =
-                   canaries_fail || monitor_above(self->all.errors, self->all.requests, self->limit_bps),
+    const struct release_score *score = &self->plan->guard.score;
+    const bool is_rolled_back = aftercare_follows_rollback(self->plan),
+               canaries_fail = release_score_rejects(score, is_rolled_back, self->on_canaries),
+               is_above = canaries_fail || release_score_rejects(score, is_rolled_back, self->all),
                is_measured = 2 * json_object_size(self->measured) >= self->hosts && !self->awaits_canary;
     *out = (struct regression_report){self->plan->plan_id, is_above ? failing : 0, self->hosts,
                                       self->on_failing};
@@ -206,7 +206,7 @@ static bool find_news(const struct survey *self, struct regression_report *out)
         return is_measured && failing > 0 &&
                (differs_twofold(failing, known->failing) ||
                 differs_twofold(release_rate_bps(self->on_failing), known->error_rate_bps));
-    if (aftercare_follows_rollback(self->plan)) /* once the errors have ended, later ones excuse nothing */
+    if (is_rolled_back) /* once the errors have ended, later ones excuse nothing */
         return self->hosts > 0 &&
                (is_above ? (2 * failing > self->hosts || (canaries_fail && failing > 0 && is_measured)) &&
                                !is_left_to_successor(self)
@@ -227,8 +227,7 @@ static enum look look_at_plan(struct aftercare *self, struct survey *survey, uin
     const bool is_released = !aftercare_follows_rollback(plan);
     const uint64_t check_ms = is_released ? plan->monitor.settings.interval_ms : 0;
     survey->window_ms = CHECKS * (check_ms > CHECK_MS_MIN ? check_ms : CHECK_MS_MIN);
-    survey->limit_bps =
-        is_released ? release_score_final_limit_bps(&guard->score) : release_limit_bps(guard->score.before);
+    survey->limit_bps = release_score_aftercare_limit_bps(&guard->score, !is_released);
     /* A reader's history runs on through the rollback of a flag. */
     if (!guard->has_completed && plan_stages_flags(plan) &&
         store_wall_ms(reader_meta(view_reader(survey->view)), time_ms) < plan->ended_ms + SILENCE_MS)

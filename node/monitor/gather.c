@@ -197,15 +197,18 @@ static bool is_old(const struct walk *walk, const struct kept_reading *kept)
     return is_elsewhere(walk, kept) && view_monitor_has_host(walk->view, walk->task->plan_id, kept->host);
 }
 
+static bool has_got_worse(const struct usage *now, const struct usage *before)
+{
+    return release_has_got_worse((struct monitor_counts){now->errors, now->requests},
+                                 (struct monitor_counts){before->errors, before->requests});
+}
+
 /* A host that was sick before the plan doesn't count as sick, so that a fix can reach it. */
 static void add_witness(struct walk *walk, const struct kept_reading *kept)
 {
     struct canary_check *canary = &walk->out.sums.canary;
     const struct usage *before = &kept->before, lately = past_sum(&kept->past, LATELY_MS);
-    const bool fails =
-        before->requests >= USAGE_REQUESTS_MIN &&
-        release_is_burst((struct monitor_counts){lately.errors, lately.requests},
-                         release_limit_bps((struct monitor_counts){before->errors, before->requests}));
+    const bool fails = before->requests >= USAGE_REQUESTS_MIN && has_got_worse(&lately, before);
     walk->old_heard++;
     walk->old_sick +=
         kept->was_healthy && ((!kept->reading.probe_ok && !kept->reading.has_recycled) || fails);
@@ -230,10 +233,7 @@ static void note_baseline(struct kept_reading *kept, const struct monitor_task *
     }
     kept->before = past_find_baseline(&kept->past, &kept->reading).usage;
     const struct usage lately = past_sum(&kept->past, LATELY_MS);
-    const uint64_t limit_bps =
-        release_limit_bps((struct monitor_counts){kept->before.errors, kept->before.requests});
-    kept->was_healthy = kept->reading.probe_ok &&
-                        !release_is_burst((struct monitor_counts){lately.errors, lately.requests}, limit_bps);
+    kept->was_healthy = kept->reading.probe_ok && !has_got_worse(&lately, &kept->before);
 }
 
 static bool add_old(void *context, struct kept_reading *kept)

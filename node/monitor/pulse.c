@@ -12,6 +12,7 @@
 #define PLACE_MS    15000u /* up to twice as long, so that the hosts of a fleet aren't all read at once */
 #define FRESH_MS    90000u /* three reports of an idle agent */
 #define RATE_MS     20000u
+#define USAGE_MS    2000u /* at least */
 #define WORKERS_MAX 1000u /* of all artifacts together, beyond the first few of each */
 #define WORKERS_MIN 3u
 
@@ -122,6 +123,16 @@ static void place_reading(const struct collector *self, struct kept_reading *kep
     arena_done(&one);
 }
 
+/* Only errors have a window. Slow requests and latency, which nothing here judges, come from the last reports. */
+static struct usage find_recent_usage(const struct kept_reading *kept)
+{
+    struct usage usage = past_sum(&kept->past, USAGE_MS);
+    usage.slow = usage_scale(usage.slow, kept->window.requests, usage.requests);
+    usage.errors = kept->window.errors;
+    usage.requests = kept->window.requests;
+    return usage;
+}
+
 static bool add_reading(void *context, struct kept_reading *kept)
 {
     struct collector *self = context;
@@ -132,13 +143,13 @@ static bool add_reading(void *context, struct kept_reading *kept)
     if (collection == NULL)
         return true;
     place_reading(self, kept);
-    const struct usage lately = is_fresh ? readings_sum_lately(kept) : (struct usage){0};
+    const struct usage lately = is_fresh ? find_recent_usage(kept) : (struct usage){0};
     const struct candidate_worker candidate = {
         .kept = kept,
         .collection = collection,
         .version = is_fresh ? add_usage(self, &collection->pulse, kept, &lately) : PULSE_VERSIONS_MAX,
         .lately = {lately.errors, lately.requests},
-        .inherited = lately.requests < USAGE_REQUESTS_MIN
+        .inherited = lately.requests < USAGE_REQUESTS_MIN && !(is_fresh && kept->reading.window.ms != 0)
                          ? pulses_find_worker(self->inherited, kept->artifact, kept->host, kept->version)
                          : NULL};
     collection->pulse.heard += is_fresh;
@@ -180,9 +191,10 @@ static struct pulse_worker rate_worker(const struct collector *self, const struc
         struct error_limits *limits = &candidate->collection->limits[candidate->version];
         if (limits->limit_bps == 0)
             *limits = read_limits(self->view, kept->artifact, kept->version);
-        worker.rating = serving_rate_errors(
+        worker.rating = release_rate_worker(
             candidate->lately, (struct monitor_counts){all->errors, all->requests}, limits->limit_bps);
-        worker.is_excused = !release_is_excess(candidate->lately, limits->excused_bps);
+        worker.is_excused = release_rate_worker(candidate->lately, (struct monitor_counts){0},
+                                                limits->excused_bps) == ERRORS_ACCEPTABLE;
     }
     return worker;
 }

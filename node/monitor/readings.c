@@ -8,12 +8,9 @@
 #include "fsm/attention/serving.h"
 #include "fsm/rollout/health/release_score.h"
 
-#define BUCKETS       16384u /* a power of 2 */
-#define LATELY_MS     2000u
-#define LONGER_MS     20000u
-#define MANY_REQUESTS 1000u
-#define LOOP_EXITS    3u
-#define QUIET_MS      60000u
+#define BUCKETS    16384u /* a power of 2 */
+#define LOOP_EXITS 3u
+#define QUIET_MS   60000u
 
 struct readings {
     struct kept_reading *buckets[BUCKETS];
@@ -68,34 +65,30 @@ static const char *copy(char out[NAME_BYTES_MAX + 1], const char *text)
     return copy_text(out, NAME_BYTES_MAX + 1, text);
 }
 
-static bool is_burst(const struct usage *usage)
+static bool is_outage(struct rate_counts window)
 {
-    return release_is_burst((struct monitor_counts){usage->errors, usage->requests}, 0);
+    return release_has_got_worse((struct monitor_counts){window.errors, window.requests},
+                                 (struct monitor_counts){0});
 }
 
-/* An early report, as for a wait's question, stands alone only if it leaves no doubt. A handful of requests is no rate either, so
- * older ones are added for as long as some fail. */
-static bool is_enough(const struct usage *sum, uint64_t ms)
+/* Call it before the reading is kept. What was counted across a long gap may be long over. The totals of a sum have no one
+ * start. While counters can't be read, only a bad rate remains, since that is no recovery. */
+static void measure_window(struct kept_reading *kept, const struct monitor_reading *reading, uint64_t now_ms)
 {
-    if (ms >= LONGER_MS)
-        return sum->requests >= USAGE_REQUESTS_MIN || sum->errors == 0;
-    return ms >= LATELY_MS &&
-           (sum->requests >= MANY_REQUESTS || (is_burst(sum) && 2 * sum->errors > sum->requests));
-}
-
-/* What was counted across a long gap between two reports may be long over. */
-struct usage readings_sum_lately(const struct kept_reading *kept)
-{
-    struct usage sum = {0};
-    uint64_t ms = 0;
-    for (uint32_t i = 0; i < kept->past.count && !is_enough(&sum, ms); i++) {
-        const struct past_slice *slice = &kept->past.slices[i];
-        if (slice->to_ms > slice->from_ms + QUIET_MS)
-            break;
-        usage_extend(&sum, &slice->usage);
-        ms += slice->to_ms > slice->from_ms ? slice->to_ms - slice->from_ms : 0;
-    }
-    return ms >= LATELY_MS && (kept->unmeasured[0] == '\0' || is_burst(&sum)) ? sum : (struct usage){0};
+    struct rate_counts totals = monitor_reading_totals(reading);
+    const bool is_other = strcmp(kept->process, reading->process) != 0 ||
+                          (reading->version != NULL && strcmp(kept->version, reading->version) != 0);
+    if (now_ms > kept->heard_ms + QUIET_MS || (is_other && reading->is_sum))
+        kept->meter = (struct rate_meter){0};
+    totals.ms = reading->is_sum ? 0 : totals.ms;
+    if (!monitor_reading_is_blank(reading))
+        kept->window = rate_measure(&kept->meter, span_hash(span_text(reading->process)), totals, now_ms);
+    else if (is_other)
+        kept->window = (struct rate_counts){0};
+    if (reading->window.ms != 0)
+        kept->window = reading->window;
+    if (text_given(reading->unmeasured) && !is_outage(kept->window))
+        kept->window = (struct rate_counts){0};
 }
 
 /* A changed flag makes agents report, so errors that were dated by their report would make a suspect of the flag that ended them.
@@ -117,14 +110,12 @@ static uint64_t date_errors(const struct kept_reading *last, const struct monito
 static void note_trouble(struct kept_reading *kept, uint64_t errors_ms, uint64_t now_ms)
 {
     struct worker_trouble *trouble = &kept->trouble;
-    const struct usage lately = readings_sum_lately(kept);
-    const struct monitor_counts counts = {lately.errors, lately.requests};
-    const uint64_t lowest_limit_bps = release_limit_bps((struct monitor_counts){0});
-    const bool is_down = !kept->reading.probe_ok,
-               is_severe = is_down || release_is_burst(counts, lowest_limit_bps);
+    const struct monitor_counts none = {0}, counts = {kept->window.errors, kept->window.requests};
+    const bool is_down = !kept->reading.probe_ok, is_severe = is_down || is_outage(kept->window);
     if (!is_severe && now_ms > trouble->seen_ms + QUIET_MS)
         *trouble = (struct worker_trouble){0};
-    if (!is_severe && (trouble->is_severe || !release_is_excess(counts, lowest_limit_bps)))
+    if (!is_severe && (trouble->is_severe ||
+                       release_rate_worker(counts, none, release_limit_bps(none)) == ERRORS_ACCEPTABLE))
         return;
     if (trouble->began_ms == 0 || is_severe != trouble->is_severe) {
         const bool outlasts_switch = trouble->began_ms == 0 && trouble->seen_ms != 0 && !is_down;
@@ -177,6 +168,7 @@ static void keep(struct kept_reading *kept, const struct monitor_reading *readin
 {
     const uint64_t errors_ms = date_errors(kept, reading, now_ms);
     note_loop(kept, reading, now_ms);
+    measure_window(kept, reading, now_ms);
     const bool was_failing = kept->trouble.is_severe && kept->trouble.down_ms == 0;
     if (reading->version != NULL && strcmp(kept->version, reading->version) != 0)
         kept->trouble = (struct worker_trouble){.seen_ms = was_failing ? kept->trouble.seen_ms : 0};
@@ -196,7 +188,7 @@ static void keep(struct kept_reading *kept, const struct monitor_reading *readin
     kept->news = true;
     past_add(&kept->past, reading, now_ms);
     note_trouble(kept, errors_ms, now_ms);
-    kept->was_measured |= reading->errors == 0 || reading->seq <= 1 || readings_sum_lately(kept).requests > 0;
+    kept->was_measured |= reading->errors == 0 || reading->seq <= 1 || kept->window.requests > 0;
 }
 
 bool readings_overflow(const struct readings *self, uint64_t now_ms)

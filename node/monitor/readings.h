@@ -5,7 +5,7 @@
 #pragma once
 
 #include "fsm/rollout/health/monitor_reading.h"
-#include "node/monitor/past.h"
+#include "fsm/rollout/health/past.h"
 
 #define READINGS_MAX     20000u  /* hosts times artifacts; the next new one is ignored */
 #define READINGS_KEEP_MS 600000u /* one that wasn't heard of for so long goes */
@@ -50,6 +50,8 @@ struct kept_reading {
     struct usage before;     /* its baseline when that plan began, */
     bool was_healthy;        /* and its health */
     struct past past;
+    struct rate_meter meter;   /* for readings that bring no window */
+    struct rate_counts window; /* of the newest reading's process */
 };
 
 struct readings *readings_open(void);
@@ -62,8 +64,6 @@ uint32_t readings_count(const struct readings *self);
  * @return whether it was kept */
 bool readings_hear(struct readings *self, const struct monitor_reading *reading, bool from_zero, bool beside,
                    uint64_t now_ms);
-/** Since about its previous report. While its counters can't be read, only a bad rate remains: that is no recovery. */
-struct usage readings_sum_lately(const struct kept_reading *kept);
 /** Has it exited three times across switches, and yet to run for 20 s and twice as long as the last time? */
 bool readings_is_looping(const struct kept_reading *kept, uint64_t now_ms);
 /** Was there no room for a host that is watched, lately? Then nobody knows who is silent. */

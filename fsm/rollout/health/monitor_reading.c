@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "base/limits.h"
 
 #define COUNTER(member, text)                                                                                \
@@ -38,6 +39,9 @@ const struct schema monitor_reading_schema =
 
 #define FROM_AGENT(member, text)                                                                             \
     ROW(monitor_reading, member, FIELD_U64, .max = MONITOR_COUNT_MAX, .omit_empty = true, .help = (text))
+#define WINDOW(member, text)                                                                                 \
+    ROW_AS(monitor_reading, window.member, "window_" #member, FIELD_U64, .max = MONITOR_COUNT_MAX,           \
+           .omit_empty = true, .level = LEVEL_8, .help = (text))
 static const struct field heard_fields[] = {
     ROW(monitor_reading, artifact, FIELD_NAME, .required = true),
     READING_ROWS,
@@ -58,6 +62,9 @@ static const struct field heard_fields[] = {
         .help = "the last lines of a worker that is unhealthy or keeps exiting"),
     ROW(monitor_reading, definitions, FIELD_U64, .max = DEFINITIONS_MAX, .omit_empty = true,
         .level = ADDED_LATER, .help = "hashes of how its version defines each signal"),
+    WINDOW(ms, "the length of its recent window; absent: the node measures one between readings"),
+    WINDOW(errors, "in that window"),
+    WINDOW(requests, "likewise"),
 };
 const struct schema monitor_heard_schema = SCHEMA("heard reading", struct monitor_reading, heard_fields);
 static const struct field readings_fields[] = {
@@ -78,6 +85,11 @@ bool monitor_reading_is_blank(const struct monitor_reading *self)
 struct monitor_counts monitor_reading_counts(const struct monitor_reading *self)
 {
     return (struct monitor_counts){self->slow > self->errors ? self->slow : self->errors, self->requests};
+}
+
+struct rate_counts monitor_reading_totals(const struct monitor_reading *self)
+{
+    return (struct rate_counts){self->counted_ms, self->errors, self->requests};
 }
 
 struct usage monitor_reading_usage(const struct monitor_reading *self)

@@ -33,6 +33,7 @@ struct monitor_reading {
     bool is_sum;        /* of the readers of flags or files */
     const char *output; /* the last lines of a worker that is unhealthy or keeps exiting */
     uint64_t definitions;
+    struct rate_counts window; /* as its agent has measured it; zeros: the node has to. Since level 8 */
 };
 struct monitor_readings {
     struct monitor_reading *readings;
@@ -45,6 +46,7 @@ extern const struct schema monitor_reading_schema, monitor_heard_schema, monitor
 /** Its counters, with slow requests as errors. */
 struct monitor_counts monitor_reading_counts(const struct monitor_reading *self);
 
+struct rate_counts monitor_reading_totals(const struct monitor_reading *self);
 struct usage monitor_reading_usage(const struct monitor_reading *self);
 /** Is it unmeasured, without even an agent's estimate? An estimate counts as harm, but lets no stage pass. */
 bool monitor_reading_is_blank(const struct monitor_reading *self);

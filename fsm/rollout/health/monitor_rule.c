@@ -369,6 +369,12 @@ bool monitor_watch_goes_on(const struct monitor_watch *self)
     return self->phase == MONITOR_WATCHING || (self->phase == MONITOR_PASSED && self->adds_up);
 }
 
+bool monitor_watch_has_errors(const struct monitor_watch *self)
+{
+    return self->rated && (self->error_rate_bps > self->settings.degraded_bps ||
+                           self->error_rate_bps > self->settings.error_rate_bps);
+}
+
 bool monitor_watch_lacks_requests(const struct monitor_watch *self, uint64_t now_ms)
 {
     return self->phase == MONITOR_WATCHING && is_over(self, now_ms) && lacks_requests(self);

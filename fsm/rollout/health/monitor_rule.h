@@ -188,6 +188,8 @@ bool monitor_above(uint64_t errors, uint64_t requests, uint64_t bps);
 /** @param settings  resolved; its texts are kept */
 void monitor_watch_begin(struct monitor_watch *self, const struct monitor_settings *settings,
                          uint64_t now_ms);
+/** Was the error rate of its last check above either threshold? */
+bool monitor_watch_has_errors(const struct monitor_watch *self);
 /** Has no host said anything yet? Then a decision is about nothing that was measured. */
 bool monitor_check_is_blind(const struct monitor_check *check);
 /** Are there more checks to come? */

@@ -87,6 +87,23 @@ bool release_is_burst(struct monitor_counts counts, uint64_t limit_bps)
     return release_rate_bps(counts) >= BURST_BPS && release_is_excess(counts, limit_bps);
 }
 
+bool release_has_got_worse(struct monitor_counts now, struct monitor_counts before)
+{
+    return release_is_burst(now, release_limit_bps(before));
+}
+
+enum error_rating release_rate_worker(struct monitor_counts worker, struct monitor_counts version,
+                                      uint64_t limit_bps)
+{
+    if (release_is_excess(version, limit_bps) && release_rate_bps(worker) > limit_bps)
+        return ERRORS_SERIOUS;
+    if (!release_is_excess(worker, limit_bps))
+        return ERRORS_ACCEPTABLE;
+    return rate_fails_most((struct rate_counts){.errors = worker.errors, .requests = worker.requests})
+               ? ERRORS_SERIOUS
+               : ERRORS_MINOR;
+}
+
 bool release_score_is_redefined(const struct release_score *self, uint64_t parts)
 {
     return (definitions_find_changes(self->detail.old_definitions, self->detail.definitions) & parts) != 0;
@@ -129,6 +146,25 @@ uint64_t release_score_final_limit_bps(const struct release_score *self)
     if (self->before.requests + self->seen.requests < REQUESTS_MIN)
         return NO_BASELINE_BPS;
     return amount_min(find_limit_bps(self, DEFINES_ERROR_RATE, self->seen), HOPELESS_BPS);
+}
+
+uint64_t release_score_aftercare_limit_bps(const struct release_score *self, bool is_rolled_back)
+{
+    return is_rolled_back ? release_limit_bps(self->before) : release_score_final_limit_bps(self);
+}
+
+bool release_score_rejects(const struct release_score *self, bool is_rolled_back,
+                           struct monitor_counts counts)
+{
+    return monitor_above(counts.errors, counts.requests,
+                         release_score_aftercare_limit_bps(self, is_rolled_back));
+}
+
+bool release_score_has_early_errors(const struct release_score *self, const struct monitor_watch *watch)
+{
+    return watch->decision == MONITOR_HEALTHY && watch->phase == MONITOR_WATCHING && watch->rated &&
+           watch->error_rate_bps > watch->settings.error_rate_bps &&
+           release_is_excess(self->seen, watch->settings.error_rate_bps);
 }
 
 /* --- one check --- */

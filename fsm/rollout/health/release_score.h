@@ -57,6 +57,15 @@ uint64_t release_limit_bps(struct monitor_counts baseline);
 /** Are there five errors more than the limit allows? A burst also fails a tenth of the requests. */
 bool release_is_excess(struct monitor_counts counts, uint64_t limit_bps);
 bool release_is_burst(struct monitor_counts counts, uint64_t limit_bps);
+/** Is `now` a burst, by the limit that follows from `before`? */
+bool release_has_got_worse(struct monitor_counts now, struct monitor_counts before);
+
+enum error_rating { ERRORS_ACCEPTABLE, ERRORS_MINOR, ERRORS_SERIOUS, ERROR_RATING_COUNT };
+/** A worker's window against its release's limit. It fails if it is clearly above the limit, or is above it while its version clearly is.
+ * That is minor as long as the version stays within the limit, and the worker answers most requests.
+ * @param version  the sum of all its workers' windows; zeros judge the worker alone */
+enum error_rating release_rate_worker(struct monitor_counts worker, struct monitor_counts version,
+                                      uint64_t limit_bps);
 
 /** Did the old version lack these parts of base/definitions.h, or define them differently? Their signal then has no baseline. */
 bool release_score_is_redefined(const struct release_score *self, uint64_t parts);
@@ -81,3 +90,10 @@ const char *release_score_say_hold(const struct release_score *self, struct aren
 void release_score_next_stage(struct release_score *self, bool is_forced);
 /** The limit on errors once the plan has completed. */
 uint64_t release_score_final_limit_bps(const struct release_score *self);
+/** The limit for the watch over a plan that has ended: the final one for its own version, and the baseline's after a rollback. */
+uint64_t release_score_aftercare_limit_bps(const struct release_score *self, bool is_rolled_back);
+bool release_score_rejects(const struct release_score *self, bool is_rolled_back,
+                           struct monitor_counts counts);
+/** The decision stays "healthy" through the first bad check, so that one burst rolls nothing back. Has that check clearly found too
+ * many errors? Then no view may call the version healthy. */
+bool release_score_has_early_errors(const struct release_score *self, const struct monitor_watch *watch);

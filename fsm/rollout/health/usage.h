@@ -4,9 +4,10 @@
 #include <stdint.h>
 
 #include "base/definitions.h"
+#include "base/rate.h"
 #include "base/schema/schema.h"
 
-#define USAGE_REQUESTS_MIN 20u /* fewer say nothing about a rate */
+#define USAGE_REQUESTS_MIN RATE_REQUESTS_MIN
 
 struct usage {
     uint64_t ms; /* by the host's clock; 0: its agent doesn't say */

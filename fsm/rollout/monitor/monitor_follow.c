@@ -85,7 +85,7 @@ static bool has_excess_errors(const struct plan *plan, const struct monitor_chec
 {
     const struct release_score *score = &plan->guard.score;
     return score->detail.applies &&
-           monitor_above(sums->errors, sums->requests, release_limit_bps(score->before));
+           release_score_rejects(score, true, (struct monitor_counts){sums->errors, sums->requests});
 }
 
 static bool roll_back(struct apply *apply, struct plan *plan, const struct monitor_check *sums,

@@ -103,8 +103,5 @@ uint32_t plan_count_checks_to_rollback(struct reader reader, const struct plan *
 
 bool plan_has_early_errors(const struct plan *plan, const struct monitor *monitor)
 {
-    const struct monitor_watch *watch = &monitor->watch;
-    return plan_is_guarded(plan) && watch->decision == MONITOR_HEALTHY && watch->phase == MONITOR_WATCHING &&
-           watch->rated && watch->error_rate_bps > watch->settings.error_rate_bps &&
-           release_is_excess(plan->guard.score.seen, watch->settings.error_rate_bps);
+    return plan_is_guarded(plan) && release_score_has_early_errors(&plan->guard.score, &monitor->watch);
 }

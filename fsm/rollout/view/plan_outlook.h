@@ -18,6 +18,5 @@ struct monitor_signal plan_find_error_limit(struct reader reader, const struct p
  * @return 0: no rollback is in sight at this rate, or no counts are stored */
 uint32_t plan_count_checks_to_rollback(struct reader reader, const struct plan *plan,
                                        const struct monitor *monitor);
-/** A guarded plan's decision stays "healthy" through its first bad check, so that one burst rolls nothing back. Has that check
- * clearly found too many errors? Then no view may call the version healthy. */
+/** release_score_has_early_errors(), for a plan of any rule. */
 bool plan_has_early_errors(const struct plan *plan, const struct monitor *monitor);

@@ -104,7 +104,7 @@ static enum end play_stage(struct fleet *self, uint64_t quota, uint64_t pace)
         self->now_ms += settings.interval_ms;
         watch.next_ms = self->now_ms;
         struct monitor_check check = make_check(self, settings.interval_ms);
-        check.is_old_sick = release_is_burst(check.old, release_limit_bps(self->score.before));
+        check.is_old_sick = release_has_got_worse(check.old, self->score.before);
         play_signs(self, &watch, &check, &canary);
         (void)release_score_take(&self->score, &watch, watch.checks + 1, self->now_ms, &check, &self->arena);
     }

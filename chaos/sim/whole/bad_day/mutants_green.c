@@ -5,11 +5,11 @@
 #include "fsm/attention/service.h"
 #include "node/fleet/hosts.h"
 
-WRAP(serving_rate_errors, enum error_rating, struct monitor_counts worker, struct monitor_counts version,
+WRAP(release_rate_worker, enum error_rating, struct monitor_counts worker, struct monitor_counts version,
      uint64_t limit_bps)
 {
     return mutant_is("errors-unseen") ? ERRORS_ACCEPTABLE
-                                      : REAL(serving_rate_errors)(worker, version, limit_bps);
+                                      : REAL(release_rate_worker)(worker, version, limit_bps);
 }
 
 WRAP(pulses_find_unheard, const struct pulse_host *, const struct pulses *pulses, const char *host_id)

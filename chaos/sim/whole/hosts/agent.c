@@ -178,6 +178,8 @@ static json_t *describe_memory(const struct sim_host *host)
 static json_t *describe_host(struct sim_host *host)
 {
     agent_flags_note_versions(host);
+    EACH_PROGRAM (program, host)
+        program_read_counters(program);
     json_t *body = agent_describe(host);
     agent_flags_report(host, body);
     sync_add_drain(find_drain_progress(host), body);

@@ -218,13 +218,22 @@ bool program_is_busy(const struct sim_program *self)
            alarm_is_set(&self->keeper.next);
 }
 
-/* The counters are read only here, which lets the host sleep. */
+void program_read_counters(struct sim_program *self)
+{
+    const struct worker_sample sample = worker_sample(self);
+    struct unit_report report = self->core.report;
+    if (self->is_open)
+        report_take_sample(&report, &self->core.meter, &sample, world.now_ms);
+}
+
 json_t *program_describe(const struct sim_program *self, uint64_t node_level)
 {
     if (!self->is_open)
         return NULL;
     struct unit_report report = self->core.report;
     report_add_wishes(&report, &self->wishes);
-    report.sample = worker_sample(self);
+    struct rate_meter meter = self->core.meter;
+    const struct worker_sample sample = worker_sample(self);
+    report_take_sample(&report, &meter, &sample, world.now_ms);
     return artifact_report(&report, node_level, false, world.now_ms);
 }

@@ -99,6 +99,8 @@ void program_set_unhealthy(struct sim_program *self, bool is_unhealthy);
 bool program_is_switching(const struct sim_program *self);
 /** Has its agent or its worker something left to do? */
 bool program_is_busy(const struct sim_program *self);
+/** Call it before each request. A real agent reads them at every look, but this one sleeps. */
+void program_read_counters(struct sim_program *self);
 /** @return a new reference; NULL: there is nothing to report */
 json_t *program_describe(const struct sim_program *self, uint64_t node_level);
 

@@ -91,7 +91,7 @@ static void errors_are_rated_by_the_worker_and_its_version(void **state)
                  {{10, 1000}, {900, 9000}, ERRORS_ACCEPTABLE}};
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
-        assert_int_equal(serving_rate_errors(cases[i].worker, cases[i].version, 100), cases[i].rating);
+        assert_int_equal(release_rate_worker(cases[i].worker, cases[i].version, 100), cases[i].rating);
 }
 
 static void newer_reading_wins_while_the_records_are_behind(void **state)

@@ -81,24 +81,33 @@ static void late_reading_of_an_earlier_process_is_dropped(void **state)
     readings_close(readings);
 }
 
+/** @return the window that the node has after this reading */
+static struct rate_counts hear_counts(struct readings *readings, struct monitor_reading *reading,
+                                      uint64_t now_ms)
+{
+    reading->seq = now_ms;
+    assert_true(readings_hear(readings, reading, false, false, now_ms));
+    return readings_find(readings, "e1", "app")->window;
+}
+
 static void few_requests_that_all_fail_add_up(void **state)
 {
     (void)state;
     struct readings *readings = readings_open();
     struct monitor_reading reading = {.host = "e1", .artifact = "app", .process = "a", .probe_ok = true};
-    for (reading.seq = 1; reading.seq <= 8; reading.seq++) {
-        reading.errors = reading.requests = 2 * reading.seq;
-        assert_true(readings_hear(readings, &reading, false, false, 30000 * reading.seq));
+    uint64_t now_ms = 0;
+    for (uint32_t count = 1; count <= 8; count++) {
+        reading.errors = reading.requests += 2;
+        assert_true(hear_counts(readings, &reading, now_ms += 30000).errors >= 8 || count < 5);
     }
-    assert_true(readings_sum_lately(readings_find(readings, "e1", "app")).errors >= 8);
     reading.unmeasured = "answered 500";
-    assert_true(readings_hear(readings, &reading, false, false, 30000 * reading.seq));
-    assert_true(readings_sum_lately(readings_find(readings, "e1", "app")).errors >= 8);
+    assert_true(hear_counts(readings, &reading, now_ms += 30000).errors >= 8);
     reading.unmeasured = NULL;
-    reading.seq++;
-    reading.requests += 2;
-    assert_true(readings_hear(readings, &reading, false, false, 30000 * reading.seq));
-    assert_int_equal(readings_sum_lately(readings_find(readings, "e1", "app")).errors, 0);
+    for (uint32_t count = 1; count <= 8; count++) {
+        reading.requests += 2;
+        (void)hear_counts(readings, &reading, now_ms += 30000);
+    }
+    assert_int_equal(readings_find(readings, "e1", "app")->window.errors, 0);
     readings_close(readings);
 }
 
@@ -107,17 +116,48 @@ static void frequent_reports_do_not_shrink_the_window(void **state)
     (void)state;
     struct readings *readings = readings_open();
     struct monitor_reading reading = {.host = "e1", .artifact = "app", .process = "a", .probe_ok = true};
-    for (reading.seq = 1; reading.seq <= 40; reading.seq++) {
+    for (uint64_t count = 1; count <= 40; count++) {
         reading.errors += 2;
         reading.requests += 25;
-        assert_true(readings_hear(readings, &reading, false, false, 2500 * reading.seq));
-        assert_true(reading.seq < 9 ||
-                    readings_sum_lately(readings_find(readings, "e1", "app")).errors >= 16);
+        assert_true(hear_counts(readings, &reading, 2500 * count).errors >= 8 || count < 5);
     }
     reading.errors += 100;
     reading.requests += 200;
-    assert_true(readings_hear(readings, &reading, false, false, 400000)); /* after a long gap */
-    assert_int_equal(readings_sum_lately(readings_find(readings, "e1", "app")).errors, 0);
+    assert_int_equal(hear_counts(readings, &reading, 400000).errors, 0); /* after a long gap */
+    readings_close(readings);
+}
+
+static void window_has_nothing_of_an_earlier_process(void **state)
+{
+    (void)state;
+    struct readings *readings = readings_open();
+    struct monitor_reading reading = {.host = "e1",
+                                      .artifact = "app",
+                                      .process = "a",
+                                      .errors = 9000,
+                                      .requests = 9000,
+                                      .counted_ms = 90000};
+    assert_int_equal(hear_counts(readings, &reading, 1000).requests, 0); /* totals are no window */
+    reading.errors = reading.requests = 9500;
+    assert_int_equal(hear_counts(readings, &reading, 6000).errors, 500);
+    reading = (struct monitor_reading){.host = "e1", .artifact = "app", .process = "b", .requests = 30};
+    const struct rate_counts window = hear_counts(readings, &reading, 7000);
+    assert_int_equal(window.errors, 0);
+    assert_int_equal(window.requests, 30);
+    readings_close(readings);
+}
+
+static void window_of_the_agent_needs_no_second_reading(void **state)
+{
+    (void)state;
+    struct readings *readings = readings_open();
+    struct monitor_reading reading = {.host = "e1",
+                                      .artifact = "app",
+                                      .process = "a",
+                                      .errors = 700,
+                                      .requests = 900000,
+                                      .window = {.ms = 12000, .errors = 600, .requests = 600}};
+    assert_int_equal(rate_grade(hear_counts(readings, &reading, 1000)), FAILS_NEARLY_ALL);
     readings_close(readings);
 }
 
@@ -147,6 +187,8 @@ int main(void)
                                        cmocka_unit_test(late_reading_of_an_earlier_process_is_dropped),
                                        cmocka_unit_test(few_requests_that_all_fail_add_up),
                                        cmocka_unit_test(frequent_reports_do_not_shrink_the_window),
+                                       cmocka_unit_test(window_has_nothing_of_an_earlier_process),
+                                       cmocka_unit_test(window_of_the_agent_needs_no_second_reading),
                                        cmocka_unit_test(old_ones_go_and_room_has_a_bound)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,28 +7,28 @@
 
 #include <cmocka.h>
 
-#include "agent/core/error_watch.h"
+#include "base/rate.h"
 
-static struct error_watch watch;
-static struct worker_counts counted;
-static uint64_t process, now_ms;
+static struct rate_meter meter;
+static struct rate_counts counted, window;
+static uint64_t process, now_ms = 1000000;
 
 static void start_worker(void)
 {
     process++;
-    counted = (struct worker_counts){0};
+    counted = (struct rate_counts){0};
 }
 
-/* @return the last verdict */
+/* @return the last grade */
 static enum failing serve(uint32_t seconds, uint64_t requests, uint64_t errors)
 {
-    enum failing failing = FAILS_FEW;
     while (seconds-- > 0) {
+        counted.ms += 1000;
         counted.requests += requests;
         counted.errors += errors;
-        failing = error_watch_note(&watch, process, &counted, now_ms += 1000);
+        window = rate_measure(&meter, process, counted, now_ms += 1000);
     }
-    return failing;
+    return rate_grade(window);
 }
 
 static void long_past_hides_neither_errors_nor_their_end(void **state)
@@ -63,11 +63,29 @@ static void little_traffic_takes_longer_and_none_is_no_failure(void **state)
     assert_false(serve(240, 0, 0));
 }
 
+static void totals_of_an_old_process_are_no_window(void **state)
+{
+    (void)state;
+    start_worker();
+    (void)serve(3600, 100, 100);
+    meter = (struct rate_meter){0}; /* its agent restarts */
+    assert_false(serve(1, 100, 0));
+    assert_int_equal(window.requests, 0);
+    assert_false(serve(2, 100, 0));
+    assert_int_equal(window.requests, 200);
+    assert_int_equal(window.ms, 2000);
+
+    meter = (struct rate_meter){0};
+    start_worker();
+    assert_true(serve(1, 20, 20));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(long_past_hides_neither_errors_nor_their_end),
         cmocka_unit_test(new_worker_is_judged_by_its_own_requests),
+        cmocka_unit_test(totals_of_an_old_process_are_no_window),
         cmocka_unit_test(little_traffic_takes_longer_and_none_is_no_failure),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

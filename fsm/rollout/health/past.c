@@ -1,4 +1,4 @@
-#include "node/monitor/past.h"
+#include "fsm/rollout/health/past.h"
 
 #include <string.h>
 
@@ -43,11 +43,11 @@ void past_add(struct past *self, const struct monitor_reading *reading, uint64_t
 
 static bool was_outage(const struct usage *slice, const struct usage *since)
 {
-    const uint64_t errors_bps = release_limit_bps((struct monitor_counts){since->errors, since->requests}),
-                   slow_bps = release_limit_bps((struct monitor_counts){since->slow, since->requests});
     return since->requests >= USAGE_REQUESTS_MIN &&
-           (release_is_burst((struct monitor_counts){slice->errors, slice->requests}, errors_bps) ||
-            release_is_burst((struct monitor_counts){slice->slow, slice->requests}, slow_bps));
+           (release_has_got_worse((struct monitor_counts){slice->errors, slice->requests},
+                                  (struct monitor_counts){since->errors, since->requests}) ||
+            release_has_got_worse((struct monitor_counts){slice->slow, slice->requests},
+                                  (struct monitor_counts){since->slow, since->requests}));
 }
 
 struct baseline past_find_baseline(const struct past *self, const struct monitor_reading *reading)

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/monitor/past.h"
+#include "fsm/rollout/health/past.h"
 
 #define WORKER                                                                                               \
     {                                                                                                        \

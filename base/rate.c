@@ -5,6 +5,7 @@
 #define MARK_MS     10000u
 #define MARK_MAX_MS 120000u
 #define YOUNG_MS    20000u /* the totals of a younger process fit into a window */
+#define START_MS    15000u /* ten seconds of errors are less than three quarters of it */
 #define ERRORS_MIN  10u    /* fewer may be chance */
 
 struct rate_counts rate_measure(struct rate_meter *self, uint64_t process, struct rate_counts totals,
@@ -43,4 +44,9 @@ enum failing rate_grade(struct rate_counts window)
 bool rate_fails_most(struct rate_counts window)
 {
     return 2 * window.errors > window.requests;
+}
+
+bool rate_is_overwhelming(struct rate_counts totals, uint64_t up_ms)
+{
+    return totals.ms >= up_ms + START_MS && totals.errors >= RATE_REQUESTS_MIN && fails_nearly_all(totals);
 }

@@ -35,3 +35,7 @@ struct rate_counts rate_measure(struct rate_meter *self, uint64_t process, struc
 enum failing rate_grade(struct rate_counts window);
 /** Have over half of the requests failed? Views and waits don't say that such a worker serves. */
 bool rate_fails_most(struct rate_counts window);
+/** Has a process failed over three quarters of all its requests, at least RATE_REQUESTS_MIN of them, and had 15 s to do better?
+ * Its window must agree before anything follows from that.
+ * @param up_ms  what `totals.ms` was when it came up */
+bool rate_is_overwhelming(struct rate_counts totals, uint64_t up_ms);

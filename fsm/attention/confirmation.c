@@ -39,7 +39,7 @@ static bool is_newly_asked(const struct search *search, const struct verdict *ve
     return search->now.wall_ms < reported_ms + verdict_recovery_ms(verdict) + CONFIRM_PATIENCE_MS;
 }
 
-/* Without a question, only a sick host speaks against an outcome. An error rate may be from before the host's last move. */
+/* Without a question, only a sick host speaks against an outcome. Errors may outlast the host's last move for a while. */
 static enum bearing weigh_host(const struct confirmation *self, const struct plan_node *node,
                                const struct verdict *verdict, bool is_unheard)
 {
@@ -51,7 +51,7 @@ static enum bearing weigh_host(const struct confirmation *self, const struct pla
                    ? BEARING_OPEN
                    : BEARING_BAD;
     if (verdict_is_usable(verdict))
-        return BEARING_GOOD;
+        return verdict->is_unrated && self->answers != NULL ? BEARING_OPEN : BEARING_GOOD;
     if (!verdict_is_sick(verdict))
         return verdict->state == SERVING_CHANGING && self->answers != NULL ? BEARING_OPEN : BEARING_NONE;
     const bool may_recover = verdict->is_starting ||
@@ -134,13 +134,16 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
         (void)note_host(search, host->host_id,
                         is_silent ? "silent"
                         : owes    ? "doesn't answer"
-                                  : say_trouble(search, node, row, &verdict));
+                        : verdict.is_unrated && self->answers != NULL
+                            ? "has no error rate yet"
+                            : say_trouble(search, node, row, &verdict));
     self->awaited += owes && bearing == BEARING_OPEN;
     if (!counts || (bearing == BEARING_GOOD && needs_answer && !is_chosen))
         return; /* beyond the sample, a good record proves nothing */
     self->hosts[bearing] += !is_absent;
     self->moved[bearing] += may_have_moved(search->plan, node, row) || may_have_begun;
-    self->unhealthy += verdict_is_sick(&verdict) && bearing != BEARING_GOOD;
+    self->unhealthy += (verdict_is_sick(&verdict) || (verdict.is_unrated && bearing == BEARING_OPEN)) &&
+                       bearing != BEARING_GOOD;
 }
 
 /* A host without an agent has no record, and no verdict. */

@@ -57,8 +57,9 @@ static void count_host(void *context, const struct host *host, struct arena *are
         if (state == NULL)
             continue;
         serving_count(&state->counts, &verdict);
-        state->awaits_rate |= state->recorded.hosts > 0 && verdict.state == SERVING_YES &&
-                              awaits_rate(self->view, row->told.name, verdict.version, environment);
+        state->awaits_rate |=
+            state->recorded.hosts > 0 && verdict.state == SERVING_YES &&
+            (verdict.is_unrated || awaits_rate(self->view, row->told.name, verdict.version, environment));
         if (version_same(state->recorded.host_id, host->host_id)) {
             state->has_named_host = verdict.state != SERVING_YES;
             state->is_named_host_changing = verdict.state == SERVING_CHANGING;

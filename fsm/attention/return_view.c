@@ -110,6 +110,8 @@ static void judge_artifact(struct judgement *self, const struct host_artifact *r
                  state);
     else if (verdict.state != SERVING_YES)
         conclude(self, RETURN_WAITING, state);
+    else if (verdict.is_unrated)
+        conclude(self, RETURN_WAITING, arena_printf(self->arena, "%s has no error rate yet", name));
     else if ((host_row_is_changing(row) || host_row_has_offer(row)) && host_waits(row) == NULL)
         conclude(self, RETURN_WAITING, arena_printf(self->arena, "the state of %s is changing", name));
 }

@@ -4,11 +4,14 @@
 #include "base/output.h"
 #include "fsm/access/audience.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/wanted/wanted.h"
 
+#define COMMIT_MS   1000u  /* by which a reading may be older than the record of its report */
+#define PULSE_MS    15000u /* by which it may come later, as after an election */
 #define LOOP_MAX_MS 60000u /* after so long a run, the record wins over a reading of a crash loop */
 
 const char *const serving_names[SERVING_COUNT] = {"down",   "crashing", "errors", "unknown",
@@ -156,6 +159,25 @@ static void date_trouble(struct verdict *self, struct view *view)
         self->began_ms = plan_earlier(self->began_ms, to_wall_ms(view, down_ms));
 }
 
+/* The pulses lag behind the record, so for a moment they have the errors of the worker's last process. */
+static bool has_errors(const struct verdict *self, struct view *view)
+{
+    const uint64_t healthy_ms = self->row->evidence.healthy_ms;
+    return self->worker != NULL && self->worker->rating != ERRORS_ACCEPTABLE &&
+           (healthy_ms == 0 || view_pulses(view)->wall_ms - self->worker->heard_ago_ms + COMMIT_MS >=
+                                   to_wall_ms(view, healthy_ms));
+}
+
+/* A first rate that is bad reaches the record before the pulses. */
+static bool is_unrated(const struct verdict *self, struct view *view, struct attention_time *time)
+{
+    const struct evidence *evidence = &self->row->evidence;
+    const uint64_t until_ms =
+        amount_max(evidence_unrated_until_ms(evidence),
+                   evidence->failing_ms != 0 && !self->has_errors ? evidence->failing_ms + PULSE_MS : 0);
+    return until_ms != 0 && verdict_is_up(self) && time_is_before(time, to_wall_ms(view, until_ms));
+}
+
 /* @return whether the reading is newer than the record */
 static bool add_reading(struct verdict *self, const struct pulses *pulses, uint64_t recorded_ms)
 {
@@ -178,7 +200,7 @@ static bool add_reading(struct verdict *self, const struct pulses *pulses, uint6
         self->state = SERVING_DOWN;
         self->is_late = false;
     }
-    if (self->state == SERVING_YES && worker->rating != ERRORS_ACCEPTABLE) {
+    if (self->state == SERVING_YES && self->has_errors) {
         self->state = SERVING_ERRORS;
         self->is_minor = worker->rating == ERRORS_MINOR;
         self->is_secondary = self->row->told.files; /* their reading is the sum of their readers' */
@@ -203,10 +225,12 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
     self.hides_output =
         self.worker != NULL && !audience_sees_scope(view, row->told.name, host->labels, host->label_count);
     const uint64_t recorded_ms = host->silent_ms != 0 ? host->silent_ms : row->since_ms;
+    self.has_errors = has_errors(&self, view);
     add_loop(&self, view, time);
     const bool is_newer =
         self.worker != NULL && add_reading(&self, view_pulses(view), to_wall_ms(view, recorded_ms));
     date_trouble(&self, view);
+    self.is_unrated = is_unrated(&self, view, time);
     if (is_newer)
         return self;
     const uint64_t silent_ms = serving_silent_ms(view, host);
@@ -252,7 +276,7 @@ bool verdict_is_up(const struct verdict *self)
 
 bool verdict_fails_most(const struct verdict *self)
 {
-    return verdict_is_up(self) && self->worker != NULL && self->worker->rating != ERRORS_ACCEPTABLE &&
+    return verdict_is_up(self) && self->has_errors &&
            rate_fails_most(
                (struct rate_counts){.errors = self->worker->errors, .requests = self->worker->requests});
 }

@@ -53,6 +53,8 @@ struct verdict {
     bool is_minor;                     /* its errors hardly show in those of its version */
     bool is_secondary; /* it has lost no worker of its own: it is files, or a first installation */
     bool is_just_up;   /* for less than SERVING_RECOVERY_MS */
+    bool has_errors;   /* `worker` is of its present process, and has too many */
+    bool is_unrated;   /* it is up, and it is too early to say whether it fails its requests */
     bool is_by_reader;
     bool is_in_maintenance;
     bool hides_output; /* that of `worker`, from this view's audience */

@@ -2,14 +2,15 @@
 
 #include <string.h>
 
+#include "base/amount.h"
 #include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/health/monitor_rule.h"
 
-#define EXITS_MAX    3u
 #define OWN_TRIAL_MS 3600000u /* after which a worker that no plan has proven is no longer "being released" */
 #define RECENT_EXIT_MS 120000u /* a worker that has exited since then counts as failing */
+#define CLOSE_WATCH_MS 60000u  /* of a worker that fails nearly everything; later, other news brings a look */
 #define RECYCLE_MS     60000u  /* in which a worker must be healthy again after a clean exit */
 
 static const struct field evidence_fields[] = {
@@ -36,6 +37,13 @@ static const struct field evidence_fields[] = {
     ROW(evidence, paused_ms, FIELD_U64, .level = ADDED_LATER),
     ROW(evidence, down_ms, FIELD_U64, .level = ADDED_LATER),
     ROW(evidence, failing_ms, FIELD_U64, .level = ADDED_LATER),
+    ROW(evidence, process, FIELD_U64, .level = LEVEL_8),
+    ROW(evidence, counted_up_ms, FIELD_U64, .level = LEVEL_8),
+    ROW(evidence, lacks_rate, FIELD_BOOL, .level = LEVEL_8),
+    ROW(evidence, good_ms, FIELD_U64, .level = LEVEL_8),
+    ROW(evidence, is_sound, FIELD_BOOL, .level = LEVEL_8),
+    ROW(evidence, switched_ms, FIELD_U64, .level = LEVEL_8),
+    ROW(evidence, overwhelmed_ms, FIELD_U64, .level = LEVEL_8),
 };
 const struct schema evidence_schema = SCHEMA("host evidence", struct evidence, evidence_fields);
 
@@ -93,6 +101,93 @@ static bool is_being_released(const struct host_artifact *row, uint64_t now_ms)
 {
     return row->version != NULL && now_ms < row->offered_ms + OWN_TRIAL_MS && row->action == HOST_ACTIVATE &&
            !row->evidence.is_proven;
+}
+
+/* --- the error rate --- */
+
+uint64_t evidence_unrated_until_ms(const struct evidence *self)
+{
+    return self->has_worker && self->lacks_rate && self->healthy_ms != 0
+               ? self->healthy_ms + EVIDENCE_UNRATED_MS
+               : 0;
+}
+
+bool evidence_is_unrated(const struct host_artifact *row, uint64_t now_ms)
+{
+    return now_ms < evidence_unrated_until_ms(&row->evidence);
+}
+
+bool evidence_has_good_rate(const struct host_artifact *row, uint64_t now_ms)
+{
+    return is_up(row) && !evidence_is_unrated(row, now_ms) && row->told.facts.failing == FAILS_FEW;
+}
+
+static bool may_be_overwhelmed(const struct host_artifact *row)
+{
+    return row->evidence.switched_ms != 0 && row->told.facts.failing == FAILS_NEARLY_ALL;
+}
+
+uint64_t evidence_next_look_ms(const struct evidence *self, uint64_t now_ms)
+{
+    if (self->overwhelmed_ms == 0 || now_ms >= self->overwhelmed_ms + CLOSE_WATCH_MS)
+        return 0;
+    return now_ms + EVIDENCE_LOOK_MS - (now_ms - self->overwhelmed_ms) % EVIDENCE_LOOK_MS;
+}
+
+/* A worker that has served well for a while is left alone, or an outage would make a whole fleet report each second. */
+bool evidence_awaits_counts(const struct host_artifact *row, uint64_t now_ms)
+{
+    const struct evidence *self = &row->evidence;
+    return evidence_is_unrated(row, now_ms) ||
+           (may_be_overwhelmed(row) && now_ms < self->failing_ms + CLOSE_WATCH_MS &&
+            rate_fails_most(
+                (struct rate_counts){.errors = self->counted.errors, .requests = self->counted.requests}));
+}
+
+bool evidence_counts_are_news(const struct host_artifact *row, struct rate_counts totals, uint64_t now_ms)
+{
+    const struct evidence *self = &row->evidence;
+    return (evidence_is_unrated(row, now_ms) && totals.requests >= RATE_REQUESTS_MIN) ||
+           (may_be_overwhelmed(row) &&
+            rate_is_overwhelming(totals, self->counted_up_ms) != (self->overwhelmed_ms != 0));
+}
+
+/* A process that exits before it has a rate leaves the question to the next one. A restart may be too quick for any report to show
+ * the worker down, so its health begins again here. */
+static void begin_process(struct evidence *self, const struct host_worker *worker, uint64_t now_ms)
+{
+    const uint64_t changes = definitions_find_changes(self->recent.definitions, worker->recent.definitions);
+    self->lacks_rate = worker->counts && (self->lacks_rate || self->recent.usage.requests > 0);
+    self->is_sound &= worker->counts && (changes & DEFINES_ERROR_RATE) == 0;
+    self->switched_ms = self->is_sound ? now_ms : 0;
+    self->overwhelmed_ms = 0;
+    self->healthy_ms = worker->recent.has_recycled ? self->healthy_ms : 0;
+}
+
+/* Call it while the evidence still has the last report's counters. @return whether plans must look again */
+static bool take_rate(struct host_artifact *row, const struct host_told *told, uint64_t now_ms)
+{
+    struct evidence *self = &row->evidence;
+    const struct evidence before = *self;
+    if (told == NULL || told->worker.process == 0)
+        return false;
+    const struct host_worker *worker = &told->worker;
+    self->lacks_rate &= self->healthy_ms == 0 || evidence_is_unrated(row, now_ms);
+    if (worker->process != self->process && self->process != 0 && self->has_worker)
+        begin_process(self, worker, now_ms);
+    if (worker->process != self->process || self->healthy_ms == 0)
+        self->counted_up_ms = worker->totals.ms;
+    self->process = worker->process;
+    self->lacks_rate &= !is_up(row) || worker->totals.requests < RATE_REQUESTS_MIN;
+    if (is_up(row) && !self->lacks_rate)
+        self->is_sound = worker->counts && told->facts.failing == FAILS_FEW;
+    if (is_up(row) && worker->window.requests >= RATE_REQUESTS_MIN && rate_grade(worker->window) == FAILS_FEW)
+        self->good_ms = amount_above(now_ms, worker->window.ms);
+    if (!may_be_overwhelmed(row) || !rate_is_overwhelming(worker->totals, self->counted_up_ms))
+        self->overwhelmed_ms = 0;
+    else if (self->overwhelmed_ms == 0)
+        self->overwhelmed_ms = now_ms;
+    return self->lacks_rate != before.lacks_rate || self->overwhelmed_ms != before.overwhelmed_ms;
 }
 
 /* --- one worker --- */
@@ -191,7 +286,7 @@ static void judge_version(const struct apply *apply, const struct host *host, st
         if (is_excused || !text_same(row->on, row->version) || evidence_is_switching(worker) ||
             (worker != row && is_being_released(worker, now_ms)))
             continue;
-        self->crashes += self->crashes < EXITS_MAX && !recycles ? exits[i] : 0;
+        self->crashes += self->crashes < EVIDENCE_EXITS_MAX && !recycles ? exits[i] : 0;
         is_blamed |= !is_up(worker);
     }
     self->unhealthy_ms = !is_blamed ? 0 : self->unhealthy_ms != 0 ? self->unhealthy_ms : now_ms;
@@ -229,7 +324,9 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         return;
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
-        exits[i] = take_counters(&row->evidence, host_told_of(report, row->told.name), apply->time_ms);
+        const struct host_told *told = host_told_of(report, row->told.name);
+        changed[i] |= apply->level >= LEVEL_8 && take_rate(row, told, apply->time_ms);
+        exits[i] = take_counters(&row->evidence, told, apply->time_ms);
         if (host_row_is_uninstalled(row)) {
             row->evidence.has_worker = false;
             row->evidence.ran_count = 0;
@@ -275,6 +372,8 @@ void evidence_begin_trial(struct apply *apply, const struct host *host, struct h
     self->culprit = NULL;
     self->crashes = self->unhealthy_ms = self->excused_count = 0;
     self->is_proven = self->expects_recycling = false;
+    self->is_sound &= is_up(row);
+    self->switched_ms = self->overwhelmed_ms = 0;
     self->excused = arena_new(apply->arena, EVIDENCE_EXCUSED_MAX * sizeof *self->excused);
     for (size_t i = 0; i < host->artifact_count && self->excused_count < EVIDENCE_EXCUSED_MAX; i++) {
         const struct host_artifact *worker = &host->artifacts[i];
@@ -317,18 +416,6 @@ void evidence_note_proof(struct apply *apply, const char *host_id, const char *a
         return;
     host_add_artifact(&host, artifact, apply->arena)->evidence.is_proven = true;
     host_write(apply, &host);
-}
-
-const char *evidence_of_harm(const struct host_artifact *row, uint64_t now_ms, uint64_t excused_ms,
-                             struct arena *arena)
-{
-    const struct evidence *self = &row->evidence;
-    if (self->crashes >= EXITS_MAX)
-        return arena_printf(arena, "the worker of %s exited %u times", self->culprit, EXITS_MAX);
-    if (self->unhealthy_ms != 0 && now_ms >= self->unhealthy_ms + EVIDENCE_UNHEALTHY_MS &&
-        now_ms >= excused_ms + EVIDENCE_UNHEALTHY_MS)
-        return arena_printf(arena, "the worker of %s was unhealthy for two minutes", self->culprit);
-    return NULL;
 }
 
 bool evidence_count_requests(const struct host *host, const struct host_artifact *row,

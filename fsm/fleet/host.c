@@ -36,6 +36,9 @@ static const struct field restart_end_fields[] = {
 static const struct schema restart_end_schema =
     SCHEMA("host restart end", struct host_restart_end, restart_end_fields);
 
+#define RATE_COUNT(member, name)                                                                             \
+    ROW_AS(host_worker, member, name, FIELD_U64, .max = MONITOR_COUNT_MAX, .omit_empty = true,               \
+           .level = LEVEL_8)
 static const struct field worker_fields[] = {
     ROW(host_worker, runs, FIELD_BOOL),
     ROW(host_worker, counts, FIELD_BOOL),
@@ -44,6 +47,13 @@ static const struct field worker_fields[] = {
     ROW(host_worker, exits, FIELD_U64, .max = MONITOR_COUNT_MAX),
     ROW(host_worker, recent, FIELD_STRUCT, .schema = &baseline_schema, .omit_empty = true,
         .level = ADDED_LATER),
+    ROW(host_worker, process, FIELD_U64, .omit_empty = true, .level = LEVEL_8),
+    RATE_COUNT(totals.ms, "total_ms"),
+    RATE_COUNT(totals.errors, "total_errors"),
+    RATE_COUNT(totals.requests, "total_requests"),
+    RATE_COUNT(window.ms, "window_ms"),
+    RATE_COUNT(window.errors, "window_errors"),
+    RATE_COUNT(window.requests, "window_requests"),
 };
 static const struct schema worker_schema = SCHEMA("host worker", struct host_worker, worker_fields);
 
@@ -302,6 +312,8 @@ void host_told_limit(struct host_told *told, uint32_t level)
     if (level < LEVEL_8) {
         told->lacks_room = false;
         told->late_folder = NULL;
+        told->worker.process = 0;
+        told->worker.totals = told->worker.window = (struct rate_counts){0};
     }
     host_trim_facts(told);
 }

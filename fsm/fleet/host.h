@@ -13,6 +13,7 @@
 
 #include "base/comparison.h"
 #include "base/limits.h"
+#include "base/rate.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_score.h"
 #include "fsm/rollout/health/usage.h"
@@ -57,12 +58,15 @@ struct host_restart_end {
     const char *detail;
 };
 
-/** The part of a sample that goes into the log along with a report. It never causes one. */
+/** The part of a sample that goes into the log along with a report. It causes one only if evidence_awaits_counts(). */
 struct host_worker {
     bool runs, counts;
     uint64_t exits;
     struct monitor_counts counted;
     struct baseline recent;
+    /* Since level 8: */
+    uint64_t process; /* differs for each one; 0: unknown */
+    struct rate_counts totals, window;
 };
 
 /** See base/host_facts.h. Read them through host_status(): a record has them only if they add something to the other fields. */
@@ -235,6 +239,14 @@ struct evidence {
     uint64_t paused_ms;     /* `healthy_ms` while a worker restarts after one */
     uint64_t down_ms;       /* since when it is down, not counting short runs between crashes */
     uint64_t failing_ms;    /* since when its own worker fails its requests; 0: it doesn't */
+    /* Of its own worker's error rate, since level 8: */
+    uint64_t process;        /* as in its report */
+    uint64_t counted_up_ms;  /* how much time its totals covered when it came up */
+    bool lacks_rate;         /* it has had too few requests, and its predecessor had traffic */
+    uint64_t good_ms;        /* when the newest good window on record began; 0: there was none */
+    bool is_sound;           /* the last process that could be judged was up, and wasn't failing */
+    uint64_t switched_ms;    /* when this process replaced a sound one; 0: it didn't, or before the trial */
+    uint64_t overwhelmed_ms; /* since when such a process has failed nearly all its requests; 0: it hasn't */
 };
 
 /** What a host had of an artifact while it was ahead. */
@@ -457,7 +469,7 @@ uint32_t view_host_ids(struct view *self, const char *after, uint32_t count_max,
 struct host_orders {
     bool differs;       /* the record doesn't say the same, or has to be put right: commit the report */
     bool news;          /* an offer is among them that needs the leader's word that nothing newer is there */
-    uint64_t sample_ms; /* a monitor wants to hear its samples so often; 0: none does */
+    uint64_t sample_ms; /* its samples are wanted so often; 0: they aren't */
     struct json_t *offers; /* [{offer_id, name, version, url, sha256, signature, action}]: a new reference */
     struct json_t *relay_orders; /* [{order_id, segment_id, peer_id, strategy}]: likewise; NULL: none */
     struct json_t *restarts;     /* [{restart_id, name, healthy_seconds}]: likewise */

@@ -7,11 +7,13 @@
 #include "base/clock.h"
 #include "base/log_question.h"
 #include "base/schema/json_text.h"
+#include "base/schema/schema_map.h"
 #include "base/schema/shape.h"
 #include "base/semver.h"
 #include "fsm/answers.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/agents.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/machine.h"
@@ -19,6 +21,7 @@
 #include "fsm/fleet/restart.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/fleet/unheard.h"
+#include "fsm/rollout/health/monitor_reading.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/confined_store.h"
@@ -27,6 +30,7 @@
 #include "fsm/rollout/view/view.h"
 #include "fsm/rollout/wanted/offers.h"
 
+#define COUNTS_MS        1000u /* between two requests of a host whose counts are awaited */
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 
 /* --- what a host should change --- */
@@ -326,6 +330,19 @@ static void add_watching(struct reader reader, const struct host *host, const st
     json_array_append_new(out->canary_of, json_string(row->told.name));
 }
 
+static void await_counts(const struct host *host, const struct host_artifact *row,
+                         const struct host_told *now, uint64_t now_ms, struct arena *arena,
+                         struct host_orders *out)
+{
+    struct monitor_reading reading = {.host = host->host_id, .artifact = row->told.name};
+    if (now == NULL || !evidence_awaits_counts(row, now_ms))
+        return;
+    out->sample_ms = plan_earlier(out->sample_ms, COUNTS_MS);
+    out->differs |= schema_from_map(&monitor_heard_schema, now->sample, arena, &reading) &&
+                    monitor_reading_process(&reading) == row->evidence.process &&
+                    evidence_counts_are_news(row, monitor_reading_totals(&reading), now_ms);
+}
+
 /* An agent returns from a version that crashes in its trial. The first exit is reported at once, so only then need it be told. */
 static void add_no_way_back(struct reader reader, const struct host *host, const struct host_artifact *row,
                             const struct host_told *now, struct host_orders *out)
@@ -388,6 +405,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
         orders.differs |= row->evidence.asked != 0 && report->seen >= row->evidence.asked;
         orders.is_asked |= report->seen < row->evidence.asked && (host.answers || report->seen != 0);
         add_watching(reader, &host, row, now, &one, &orders);
+        await_counts(&host, row, now, reader_meta(reader)->time_ms, &one, &orders);
         add_no_way_back(reader, &host, row, now, &orders);
         arena_clear(&one);
     }

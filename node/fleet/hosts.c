@@ -357,9 +357,7 @@ static void pass_samples(const struct hosts *self, struct host_report *report, b
         (void)monitor_hear(self->monitors, report->host_id, told->name, &reading);
         readings[i] = reading;
         if (is_for_log)
-            told->worker = (struct host_worker){
-                true, reading.counts, reading.exits, monitor_reading_counts(&reading),
-                monitor_find_baseline(self->monitors, report->host_id, told->name, &reading)};
+            told->worker = monitor_describe_worker(self->monitors, report->host_id, told->name, &reading);
     }
     for (size_t i = 0; i < report->artifact_count; i++)
         if (report->artifacts[i].files)

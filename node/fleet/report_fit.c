@@ -4,7 +4,7 @@
 
 #include "fsm/rollout/record/plan.h"
 
-#define NUMBERS_BYTES  48u /* a packed struct host_worker, and the absent fields before it */
+#define NUMBERS_BYTES  96u /* a packed struct host_worker, and the absent fields before it */
 #define TEXT_BYTES_MIN 8u  /* no text is cut to less */
 
 /* Of a sample only a few numbers get there. */

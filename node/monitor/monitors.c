@@ -350,12 +350,20 @@ bool monitor_hear(struct monitors *self, const char *host, const char *artifact,
                          now_ms > reading->age_ms ? now_ms - reading->age_ms : 0);
 }
 
-struct baseline monitor_find_baseline(struct monitors *self, const char *host, const char *artifact,
-                                      const struct monitor_reading *reading)
+struct host_worker monitor_describe_worker(struct monitors *self, const char *host, const char *artifact,
+                                           const struct monitor_reading *reading)
 {
     static const struct past none;
     const struct kept_reading *kept = readings_find(self->readings, host, artifact);
-    return past_find_baseline(kept != NULL ? &kept->past : &none, reading);
+    const bool is_kept = kept != NULL && kept->reading.seq == reading->seq;
+    return (struct host_worker){.runs = true,
+                                .counts = reading->counts,
+                                .exits = reading->exits,
+                                .counted = monitor_reading_counts(reading),
+                                .recent = past_find_baseline(kept != NULL ? &kept->past : &none, reading),
+                                .process = monitor_reading_process(reading),
+                                .totals = monitor_reading_totals(reading),
+                                .window = is_kept ? kept->window : reading->window};
 }
 
 static bool find_artifact(struct operation *operation, const char *plan_id, struct arena *arena,

@@ -11,6 +11,7 @@
 #pragma once
 
 #include "base/error.h"
+#include "fsm/fleet/host.h"
 #include "fsm/rollout/health/monitor_reading.h"
 
 struct monitors;
@@ -26,9 +27,9 @@ void monitors_turn(struct monitors *self);
  * @return false: a newer one is there, or there is no room */
 bool monitor_hear(struct monitors *self, const char *host, const char *artifact,
                   const struct monitor_reading *reading);
-/** The last minutes of the worker whose reading was just heard. */
-struct baseline monitor_find_baseline(struct monitors *self, const char *host, const char *artifact,
-                                      const struct monitor_reading *reading);
+/** What the log gets of the worker whose reading was just heard. */
+struct host_worker monitor_describe_worker(struct monitors *self, const char *host, const char *artifact,
+                                           const struct monitor_reading *reading);
 /** POST /v1/rollouts/{plan_id}/samples, and the same between nodes: many at once. */
 void monitor_sample_run(struct operation *operation);
 void monitor_readings_run(struct operation *operation);

@@ -82,7 +82,7 @@ static void measure_window(struct kept_reading *kept, const struct monitor_readi
         kept->meter = (struct rate_meter){0};
     totals.ms = reading->is_sum ? 0 : totals.ms;
     if (!monitor_reading_is_blank(reading))
-        kept->window = rate_measure(&kept->meter, span_hash(span_text(reading->process)), totals, now_ms);
+        kept->window = rate_measure(&kept->meter, monitor_reading_process(reading), totals, now_ms);
     else if (is_other)
         kept->window = (struct rate_counts){0};
     if (reading->window.ms != 0)

@@ -75,6 +75,7 @@ struct fleet {
     bool poisons_workers;            /* those that start now answer with errors, as after a wrong password */
     bool resets_switches;
     bool reports_usage;                 /* workers have a latency, so releases look for signs */
+    uint64_t request_ms;                /* between two requests to a worker; 0: a hundred come each second */
     uint64_t cold_ms;                   /* for which every worker is slow after its start */
     const struct sim_version *versions; /* by number; NULL: the last digit decides */
     enum sim_outage outage;

@@ -96,6 +96,25 @@ WRAP(evidence_begin_trial, void, struct apply *apply, const struct host *host, s
         row->evidence.excused_count = 0;
 }
 
+WRAP(evidence_unrated_until_ms, uint64_t, const struct evidence *self)
+{
+    return mutant_is("unrated-counts") ? 0 : REAL(evidence_unrated_until_ms)(self);
+}
+
+WRAP(rate_is_overwhelming, bool, struct rate_counts totals, uint64_t up_ms)
+{
+    totals.ms += mutant_is("bad-start-blamed") ? 10000 : 0;
+    return !mutant_is("overwhelming-ignored") && REAL(rate_is_overwhelming)(totals, up_ms);
+}
+
+WRAP(evidence_of_harm, const char *, const struct host_artifact *row, const struct peers *peers,
+     uint64_t now_ms, uint64_t excused_ms, struct arena *arena)
+{
+    if (mutant_is("peers-unheard") && row->evidence.overwhelmed_ms != 0)
+        return "it fails its requests, after its warm_up";
+    return REAL(evidence_of_harm)(row, peers, now_ms, excused_ms, arena);
+}
+
 WRAP(plan_switch, const char *, struct reader reader, const struct plan *plan,
      const struct monitor_settings *settings, struct arena *arena)
 {

@@ -14,6 +14,7 @@
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/aftercare_store.h"
 #include "fsm/rollout/storage/storage.h"
 
 /* A freeze is overridden only for its present activation. */
@@ -230,8 +231,11 @@ void plan_guard_run(struct apply *apply, struct plan *plan)
     if (plan->guard.has_started)
         activate_named_switch(apply, plan, cause);
     const char *stage_id = plan_current_stage_id(plan);
-    if (plan_recover_with(apply, plan, &request,
-                          &verdict)) /* the record that pages, as for a rollback by error rates */
-        plan_record(apply, plan, stage_id, EVENT_MONITOR_DECISION, "decide", request.reason, "plan_id",
-                    plan->plan_id, "stage_id", stage_id, "decision", "rollback", NULL);
+    if (!plan_recover_with(apply, plan, &request, &verdict))
+        return;
+    /* The record that pages, as for a rollback by error rates. */
+    plan_record(apply, plan, stage_id, EVENT_MONITOR_DECISION, "decide", request.reason, "plan_id",
+                plan->plan_id, "stage_id", stage_id, "decision", "rollback", NULL);
+    if (plan->guard.has_failed_requests) /* they may outlast the rollback */
+        aftercare_file(apply, plan);
 }

@@ -87,6 +87,11 @@ struct monitor_counts monitor_reading_counts(const struct monitor_reading *self)
     return (struct monitor_counts){self->slow > self->errors ? self->slow : self->errors, self->requests};
 }
 
+uint64_t monitor_reading_process(const struct monitor_reading *self)
+{
+    return 1 + span_hash(span_text(self->process)) % UINT32_MAX;
+}
+
 struct rate_counts monitor_reading_totals(const struct monitor_reading *self)
 {
     return (struct rate_counts){self->counted_ms, self->errors, self->requests};

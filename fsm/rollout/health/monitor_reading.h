@@ -46,6 +46,8 @@ extern const struct schema monitor_reading_schema, monitor_heard_schema, monitor
 /** Its counters, with slow requests as errors. */
 struct monitor_counts monitor_reading_counts(const struct monitor_reading *self);
 
+/** Its `process` as a number, which is never 0. */
+uint64_t monitor_reading_process(const struct monitor_reading *self);
 struct rate_counts monitor_reading_totals(const struct monitor_reading *self);
 struct usage monitor_reading_usage(const struct monitor_reading *self);
 /** Is it unmeasured, without even an agent's estimate? An estimate counts as harm, but lets no stage pass. */

@@ -14,6 +14,7 @@
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/seat.h"
 
@@ -304,7 +305,8 @@ bool guard_call_host(struct slots *slots, struct seat *seat)
 
 /* --- harm --- */
 
-static const char *find_failure(const struct apply *apply, const struct seats *seats, const struct seat *seat)
+static const char *find_failure(struct apply *apply, const struct seats *seats, const struct seat *seat,
+                                const struct peers *peers)
 {
     const struct plan_node *node = &seat->node;
     if (node->state == NODE_FAILED && node->failed_ms != 0)
@@ -313,10 +315,13 @@ static const char *find_failure(const struct apply *apply, const struct seats *s
         host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP)
         return text_given(seats->row->told.detail) ? seats->row->told.detail
                                                    : "its agent gave up"; /* and couldn't go back */
-    return node->state == NODE_ACTIVATED && node->exposed
-               ? evidence_of_harm(seats->row, apply->time_ms, seat->plan->guard.score.detail.excused_ms,
-                                  apply->arena)
-               : NULL;
+    if (node->state != NODE_ACTIVATED || !node->exposed)
+        return NULL;
+    const char *harm = evidence_of_harm(seats->row, peers, apply->time_ms,
+                                        seat->plan->guard.score.detail.excused_ms, apply->arena);
+    if (harm == NULL)
+        evidence_ask_peers(apply, seats->row, peers);
+    return harm;
 }
 
 /* The first line says what happened, and the last line of the worker's output mostly says why. */
@@ -343,7 +348,8 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct plan *plan = seat->plan;
     struct plan_guard *guard = &plan->guard;
     struct plan_node *node = &seat->node;
-    const char *failure = find_failure(apply, seats, seat);
+    const struct peers peers = {.reader = apply_reader(apply), .host_id = node->node_id, .plan = plan};
+    const char *failure = find_failure(apply, seats, seat, &peers);
     struct monitor_counts counted = {0};
     plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
     guard->has_started |= node->exposed;
@@ -360,6 +366,8 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
         return;
     node->has_failed = seat->changed = true;
     guard->failures++;
+    guard->has_failed_requests |=
+        seats->row != NULL && evidence_is_overwhelming(seats->row, &peers, apply->time_ms, apply->arena);
     failure = shorten_failure(failure, apply->arena);
     if (node->stage == 0)
         guard->harm = arena_printf(plan->arena, "it failed on its canary %s: %s", node->node_id, failure);

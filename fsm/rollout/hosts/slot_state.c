@@ -1,4 +1,5 @@
 /* Follows a host's slot through its switch, and a rollback's canary with it. */
+#include "base/amount.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
@@ -9,9 +10,8 @@
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
-#define RECALL_MS   60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
-#define RATE_MAX_MS 60000u /* for the error rate of a rollback's first host */
-#define WARY_MS     60000u /* in which a short outage ends */
+#define RECALL_MS 60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
+#define WARY_MS   60000u /* in which a short outage ends */
 #define QUICK_LOOK_HOSTS_MAX 1000u /* each look takes a round through all hosts */
 
 /* --- the host --- */
@@ -217,16 +217,33 @@ static void set_canary(struct plan *plan, const char *host_id, uint64_t until_ms
     plan->budget.canary_ms = until_ms;
 }
 
-/* A destination may die just after its start, so serving hosts wait a little longer. */
-static void note_first_arrival(const struct slots *self, struct plan *plan)
+/* A destination may die just after its start, or fail its requests, so serving hosts wait a little longer. */
+static uint64_t find_watch_end_ms(const struct slots *self, const struct plan *plan, uint64_t arrived_ms)
 {
     const uint64_t proof_ms = stage_healthy_seconds(&plan->stages[plan->current]) * 1000;
+    return amount_max(arrived_ms + amount_min(proof_ms, BUDGET_ANSWER_MS),
+                      evidence_unrated_until_ms(&self->seats->row->evidence));
+}
+
+static void watch_first_arrival(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {
+        struct plan_budget *budget = &seat->plan->budget;
+        if (self->apply->level >= LEVEL_8 && seats->row != NULL && has_canary(seat->plan) &&
+            budget->arrived_ms != 0 && budget->canary_ms != 0 &&
+            version_same(budget->canary, seats->host.host_id))
+            budget->canary_ms = find_watch_end_ms(self, seat->plan, budget->arrived_ms);
+    }
+}
+
+static void note_first_arrival(const struct slots *self, struct plan *plan)
+{
     plan->budget.arrived_ms = plan_moment(self->apply);
     plan->budget.failed = NULL;
     set_canary(plan, NULL, 0);
     if (self->seats->row->evidence.has_worker || self->seats->row->told.files)
-        set_canary(plan, self->seats->host.host_id,
-                   self->apply->time_ms + (proof_ms < BUDGET_ANSWER_MS ? proof_ms : BUDGET_ANSWER_MS));
+        set_canary(plan, self->seats->host.host_id, find_watch_end_ms(self, plan, self->apply->time_ms));
     if (plan_sum(plan, NODE_REVERT_FAILED) > 0) /* the round lets them try again */
         plan->revision++;
 }
@@ -236,25 +253,6 @@ static bool has_stayed_as_it_was(const struct slots *self, enum slot to)
 {
     const struct node_budget *own = &self->holder->node.budget;
     return own->had_no_stake ? to != SLOT_NONE : own->was_down && to == SLOT_EXCUSED;
-}
-
-bool slots_await_rate(struct apply *apply, const struct plan *plan)
-{
-    const struct plan_budget *budget = &plan->budget;
-    struct monitor_counts counted = {0};
-    struct plan_node node;
-    struct host host;
-    if (budget->canary == NULL || apply->time_ms >= budget->arrived_ms + RATE_MAX_MS ||
-        !plan_node_read(apply_reader(apply), plan, budget->canary, apply->arena, &node) ||
-        !node.budget.had_requests || !host_read(apply_reader(apply), budget->canary, apply->arena, &host))
-        return false;
-    const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
-    if (row == NULL || !evidence_count_requests(&host, row, &counted) ||
-        counted.requests >= USAGE_REQUESTS_MIN)
-        return false;
-    if (row->evidence.asked == 0)
-        evidence_ask(apply, budget->canary, plan->artifact.name);
-    return true;
 }
 
 static void follow_canary(const struct slots *self, enum slot from, enum slot to)
@@ -481,6 +479,7 @@ struct slots slots_begin(struct apply *apply, struct seats *seats, const char *a
         move_slot(&self, next);
         watch_holder(&self);
     }
+    watch_first_arrival(&self);
     watch_shaky_host(&self);
     survey_host(&self);
     return self;

@@ -2,6 +2,7 @@
  * admitted and nothing is recorded. */
 #pragma once
 
+#include "fsm/fleet/older/rates.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/turns/turn.h"
 #include "fsm/rollout/wanted/seat.h"
@@ -37,9 +38,6 @@ bool slots_must_reenter(const struct slots *self);
 /** Has it let a question go unanswered, or is it silent? Then it takes no slot until it is back. */
 bool slots_is_away(const struct slots *self);
 void slots_ask_host(const struct slots *self);
-
-/** Must a rollback watch its first host for longer, since that has too few requests for a rate? Then the host is asked again. */
-bool slots_await_rate(struct apply *apply, const struct plan *plan);
 
 /* --- slot_lease.c --- */
 

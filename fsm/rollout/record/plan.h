@@ -338,7 +338,8 @@ struct plan_guard {
     bool is_cause_uncertain; /* the errors have outlasted its automatic rollback */
     struct answer_comparison comparison;
     bool comparison_accepted;
-    uint64_t rehearsal; /* enum rehearsal_stage */
+    uint64_t rehearsal;       /* enum rehearsal_stage */
+    bool has_failed_requests; /* one of its `failures` was by overwhelming evidence. Since level 8 */
 };
 
 /** See policy/enforce.h. */

@@ -352,6 +352,7 @@ static const struct field guard_fields[] = {
         .level = ADDED_LATER),
     ROW(plan_guard, comparison_accepted, FIELD_BOOL, .omit_empty = true, .level = ADDED_LATER),
     ROW(plan_guard, rehearsal, FIELD_U64, .max = REHEARSAL_SKIPPED, .omit_empty = true, .level = ADDED_LATER),
+    ROW(plan_guard, has_failed_requests, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8),
 };
 static const struct schema guard_schema = SCHEMA("guard record", struct plan_guard, guard_fields);
 

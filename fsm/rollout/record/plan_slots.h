@@ -41,7 +41,7 @@ struct node_budget {
     bool was_crashing;          /* before this switch, whether up or down at that moment */
     bool was_up;                /* before its turn in a rollback. */
     uint64_t failing;           /* enum failing, at that moment */
-    bool had_requests;          /* it was up, and in use */
+    bool had_requests;          /* it was up, and in use; only level 7 reads this */
     bool is_silent;             /* or gone; only if budget_counts_hosts() */
     bool is_overdue;            /* likewise; see struct host */
     uint32_t list;              /* enum claim */

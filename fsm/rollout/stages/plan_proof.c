@@ -129,6 +129,16 @@ static uint64_t find_failure_ms(const struct apply *apply, const struct plan *pl
     return plan_is_guarded(plan) && evidence->unhealthy_ms != 0 && at_ms > apply->time_ms ? at_ms : 0;
 }
 
+/* When to look again at a worker that is unrated, or may be about to fail a guarded plan; 0: it is neither. */
+static uint64_t find_rate_ms(const struct apply *apply, const struct plan *plan,
+                             const struct evidence *evidence)
+{
+    const uint64_t until_ms = evidence_unrated_until_ms(evidence);
+    if (until_ms > apply->time_ms)
+        return until_ms;
+    return plan_is_guarded(plan) ? evidence_next_look_ms(evidence, apply->time_ms) : 0;
+}
+
 bool plan_proof_weigh(struct apply *apply, struct plan *plan, struct plan_node *node,
                       const struct evidence *evidence)
 {
@@ -142,10 +152,13 @@ bool plan_proof_weigh(struct apply *apply, struct plan *plan, struct plan_node *
     const bool is_healthy = evidence->healthy_ms != 0;
     const bool unheard =
         stage->asked_ms != 0 && (!is_healthy || evidence->answered_ms + FRESH_MS < stage->asked_ms);
-    const bool unproven = unheard || !is_healthy || evidence->answered_ms < due_ms;
+    const bool is_early = unheard || evidence->answered_ms < due_ms;
+    const uint64_t rate_ms = find_rate_ms(apply, plan, evidence);
+    const bool unproven = is_early || !is_healthy || rate_ms != 0;
     const uint64_t look_ms =
-        unproven && is_healthy ? ask_when_due(apply, plan, node, evidence, unheard ? stage->asked_ms : due_ms)
-                               : find_failure_ms(apply, plan, evidence);
+        plan_earlier(rate_ms, is_early && is_healthy ? ask_when_due(apply, plan, node, evidence,
+                                                                    unheard ? stage->asked_ms : due_ms)
+                                                     : find_failure_ms(apply, plan, evidence));
     stage->has_agents = true;
 
     if (node->answers && node->unproven == unproven && node->unheard == unheard && node->proven_ms == look_ms)

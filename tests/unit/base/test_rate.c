@@ -80,12 +80,24 @@ static void totals_of_an_old_process_are_no_window(void **state)
     assert_true(serve(1, 20, 20));
 }
 
+static void overwhelming_takes_time_and_numbers_and_three_quarters(void **state)
+{
+    (void)state;
+    assert_true(rate_is_overwhelming((struct rate_counts){15000, 20, 20}, 0));
+    assert_false(rate_is_overwhelming((struct rate_counts){14999, 900, 900}, 0));
+    assert_false(rate_is_overwhelming((struct rate_counts){34999, 900, 900}, 20000)); /* after a slow start */
+    assert_false(rate_is_overwhelming((struct rate_counts){60000, 19, 19}, 0));
+    assert_false(rate_is_overwhelming((struct rate_counts){60000, 750, 1000}, 0));
+    assert_true(rate_is_overwhelming((struct rate_counts){60000, 751, 1000}, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(long_past_hides_neither_errors_nor_their_end),
         cmocka_unit_test(new_worker_is_judged_by_its_own_requests),
         cmocka_unit_test(totals_of_an_old_process_are_no_window),
+        cmocka_unit_test(overwhelming_takes_time_and_numbers_and_three_quarters),
         cmocka_unit_test(little_traffic_takes_longer_and_none_is_no_failure),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

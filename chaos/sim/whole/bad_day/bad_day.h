@@ -8,7 +8,8 @@
 
 struct bad_day {
     struct sim_version versions[DAY_VERSIONS_MAX];
-    uint32_t max_parallel; /* of every release and restart */
+    uint32_t max_parallel;  /* of every release and restart */
+    uint32_t prove_seconds; /* of every release; 0: five */
     bool has_one_per,
         ignores_one_per;   /* every release has `one_per: site`; the operator has overridden that */
     bool ignores_failures; /* the operator repeats a release whose canary was replaced */

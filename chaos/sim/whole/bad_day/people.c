@@ -84,7 +84,8 @@ bool people_release(struct sim_version version, bool is_guarded)
     const uint32_t number = (uint32_t)++fleet.shipped;
     const char *pace =
         is_guarded
-            ? text_of("'stages': [{}], 'guard': {'prove_seconds': 5, 'max_parallel': %u%s", day.max_parallel,
+            ? text_of("'stages': [{}], 'guard': {'prove_seconds': %u, 'max_parallel': %u%s",
+                      day.prove_seconds != 0 ? day.prove_seconds : 5, day.max_parallel,
                       day.ignores_failures ? ", 'despite': ['failures']}, 'reason': 'r'" : "}")
             : text_of("'stages': [{'max_parallel': %u, 'healthy_seconds': 3, 'gates': [{'kind': 'health'}]}]",
                       day.max_parallel);

@@ -1,5 +1,8 @@
-/* The scenario `rules`: seed N plays row N, a situation in which a host needs a way up, a witness fails its requests, or a failure
- * may have an excuse. The checks of a sick day apply throughout. */
+/* The scenario `rules`: seed N plays row N, a situation in which a host needs a way up, a worker fails its requests or has no rate yet,
+ * or a failure may have an excuse. The checks of a sick day apply throughout. */
+#include <stdlib.h>
+#include <string.h>
+
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
@@ -368,6 +371,143 @@ static void outage_fails_no_migration(void)
     await_serving(2, 3, 5);
 }
 
+/* --- overwhelming evidence --- */
+
+/* @return the canary of a release with the default proof time. Its old worker is stopping */
+static struct sim_program *begin_long_proof(uint32_t hosts)
+{
+    fleet.reports_usage = true;
+    open_fleet(hosts);
+    day.prove_seconds = 300;
+    (void)people_release((struct sim_version){0}, true);
+    AWAIT(first_stopped != NULL, MINUTE_MS, "rules", "no canary begins");
+    return WEB(first_stopped - fleet.hosts);
+}
+
+static bool has_version(const struct sim_program *program, uint32_t version)
+{
+    return fleet_number(program->link.version) == version;
+}
+
+static void expect_quick_return(uint32_t hosts)
+{
+    struct sim_program *canary = begin_long_proof(hosts);
+    worker_fail_requests(canary, true);
+    await_serving(2, 1, 1);
+    for (uint32_t second = 0; !(has_version(canary, 1) && worker_serves(canary)); second++, pass_seconds(1)) {
+        REQUIRE(second < 45, "rules", "the canary has failed all its requests for 45 s");
+        if (has_version(canary, 1))
+            worker_fail_requests(canary, false);
+    }
+    worker_fail_requests(canary, false);
+    expect_outcome(2, "rolled_back");
+    char *plan = json_dumps(world_do("GET", "/v1/rollouts/h2?nodes=false", NULL), 0);
+    REQUIRE(strstr(plan, "warm_up") != NULL, "rules", "the reason doesn't name warm_up: %s", plan);
+    free(plan);
+}
+
+static void canary_that_fails_everything_returns(void)
+{
+    expect_quick_return(3);
+}
+
+static void lone_host_that_fails_everything_returns(void)
+{
+    expect_quick_return(1);
+}
+
+static void expect_no_rollback(void)
+{
+    pass_seconds(60);
+    REQUIRE(!has_ended(2), "rules", "the release was rolled back");
+}
+
+/* The blip is that of tools/zoo: a tenth of a period, after four tenths. */
+static void blip_is_spared(void)
+{
+    struct sim_program *canary = begin_long_proof(1);
+    await_serving(2, 1, 1);
+    pass_seconds(120);
+    worker_fail_requests(canary, true);
+    pass_seconds(30);
+    worker_fail_requests(canary, false);
+    expect_no_rollback();
+}
+
+static void ten_bad_seconds_at_the_start_are_spared(void)
+{
+    struct sim_program *canary = begin_long_proof(1);
+    worker_fail_requests(canary, true);
+    AWAIT(has_version(canary, 2) && canary->keeper.status.worker != 0, MINUTE_MS, "rules",
+          "1.2 doesn't start");
+    pass_seconds(10);
+    worker_fail_requests(canary, false);
+    expect_no_rollback();
+}
+
+static void shared_outage_from_the_switch_on_is_spared(void)
+{
+    (void)begin_long_proof(3);
+    EACH_HOST (host)
+        worker_fail_requests(&host->programs[PROGRAM_WEB], true);
+    pass_seconds(90);
+    EACH_HOST (host)
+        worker_fail_requests(&host->programs[PROGRAM_WEB], false);
+    expect_no_rollback();
+}
+
+/* --- unrated workers --- */
+
+/* A new worker has its twentieth request after 40 s. */
+static void open_quiet_fleet(void)
+{
+    fleet.request_ms = 2000;
+    open_fleet(2);
+    complete_release((struct sim_version){0});
+}
+
+static void unrated_canary_is_not_proven(void)
+{
+    open_quiet_fleet();
+    (void)people_release((struct sim_version){0}, true);
+    await_serving(3, 1, 1);
+    const struct sim_program *canary = WEB(first_stopped - fleet.hosts);
+    while (worker_sample(canary).counted.requests < 20) {
+        REQUIRE(count_serving(2) == 1, "rules", "the release has left a canary that has no error rate");
+        pass_seconds(1);
+    }
+    pass_seconds(15);
+    REQUIRE(count_serving(2) == 0, "rules", "the release still waits for a canary that has its rate");
+}
+
+static void undo_waits_for_the_rate_of_its_first_host(void)
+{
+    open_quiet_fleet();
+    roll_back("");
+    AWAIT(first_stopped != NULL, MINUTE_MS, "rules", "no host goes back");
+    worker_fail_requests(WEB(first_stopped - fleet.hosts), true);
+    pass_seconds(200);
+    REQUIRE(count_serving(2) == 1, "rules", "the undo has spread");
+}
+
+static void undo_is_not_green_before_its_last_rate(void)
+{
+    open_quiet_fleet();
+    roll_back("");
+    await_serving(1, 1, 1);
+    struct sim_program *last = WEB(first_stopped == fleet.hosts);
+    AWAIT(!worker_serves(last), MINUTE_MS, "rules", "the last host doesn't go back");
+    worker_fail_requests(last, true);
+    const char *outcome = "";
+    for (uint32_t second = 0; *outcome == '\0' && second < 200; second++) {
+        pass_seconds(1);
+        outcome = member_text(
+            world_do("GET", text_of("/v1/rollouts/h2?nodes=false&asked_ms=%u", second % 60 * 1000), NULL),
+            "outcome");
+    }
+    REQUIRE(strcmp(outcome, "failed") == 0, "rules", "the wait ends with \"%s\"", outcome);
+}
+
 void play_rules(void)
 {
     static void (*const rows[])(void) = {
@@ -392,6 +532,14 @@ void play_rules(void)
         outage_fails_no_migration,
         failed_fix_returns_to_no_final_version,
         undo_that_fails_more_stops_spreading,
+        canary_that_fails_everything_returns,
+        lone_host_that_fails_everything_returns,
+        blip_is_spared,
+        ten_bad_seconds_at_the_start_are_spared,
+        shared_outage_from_the_switch_on_is_spared,
+        unrated_canary_is_not_proven,
+        undo_waits_for_the_rate_of_its_first_host,
+        undo_is_not_green_before_its_last_rate,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

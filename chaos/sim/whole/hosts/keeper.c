@@ -194,9 +194,10 @@ struct keeper_status worker_status(const struct sim_program *self)
 
 struct worker_sample worker_sample(const struct sim_program *self)
 {
+    const uint64_t request_ms = fleet.request_ms != 0 ? fleet.request_ms : REQUEST_MS;
     const bool counts = self->keeper.status.worker != 0 && !self->host->gets_no_requests;
-    const uint64_t requests = counts ? (world.now_ms - self->keeper.status.began_ms) / REQUEST_MS : 0;
-    const uint64_t failed = counts ? sum_failed_ms(self) / REQUEST_MS : 0;
+    const uint64_t requests = counts ? (world.now_ms - self->keeper.status.began_ms) / request_ms : 0;
+    const uint64_t failed = counts ? sum_failed_ms(self) / request_ms : 0;
     const bool is_sick = program_version(self, self->keeper.version).flaw == FLAW_ERRORS ||
                          self->keeper.is_poisoned || text_same(worker_setting(self), SETTING_ERRORS);
     struct worker_sample sample = {
@@ -204,9 +205,9 @@ struct worker_sample worker_sample(const struct sim_program *self)
         .counted = {.requests = requests, .errors = failed + (is_sick ? (requests - failed) * 2 / 5 : 0)}};
     if (fleet.reports_usage) {
         const struct sim_version version = program_version(self, self->keeper.version);
-        const uint64_t cold = fleet.cold_ms / REQUEST_MS,
+        const uint64_t cold = fleet.cold_ms / request_ms,
                        slow = version.is_slow || requests < cold ? requests : cold;
-        sample.counted.ms = requests * REQUEST_MS;
+        sample.counted.ms = requests * request_ms;
         sample.counted.timed = requests;
         sample.counted.latency_ms = 20 * (requests + 9 * slow);
         sample.is_reversible = !version.has_apply;

@@ -267,11 +267,37 @@ static void calm_outage_ends_with_the_first_good_rate(void **state)
     assert_string_equal(alerts_after(self, 1), WEB_ENDED);
 }
 
+static void report_process(struct fixture *self, unsigned process, unsigned requests)
+{
+    host_says(
+        self, "h7",
+        arena_printf(&self->arena,
+                     "\"seen\": 1000000, \"artifacts\": [{\"name\": \"web\", \"version\": \"1\", \"worker\": "
+                     "{\"runs\": true, \"counts\": true, \"process\": %u, \"total_requests\": %u, "
+                     "\"recent\": {\"usage\": {\"requests\": 900}}}}]",
+                     process, requests));
+}
+
+static void unrated_worker_ends_no_outage(void **state)
+{
+    struct fixture *self = begin(state);
+    crash(self, 0, 0);
+    report_process(self, 1, 900);
+    rate_errors(ERRORS_SERIOUS);
+    assert_string_equal(alerts_after(self, OUTAGE_ERROR_LOOKS), WEB_BEGAN);
+    report_process(self, 2, 19);
+    rate_errors(ERRORS_ACCEPTABLE);
+    assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS + 1), "");
+    report_process(self, 2, 20);
+    assert_string_equal(alerts_after(self, 1), WEB_ENDED);
+}
+
 #define outage_test(name) cmocka_unit_test_setup_teardown(name, fixture_set_up, fixture_tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        outage_test(unrated_worker_ends_no_outage),
         outage_test(spreading_and_flapping_are_one_outage),
         outage_test(outage_that_ends_while_it_spreads_still_alerts),
         outage_test(second_service_on_the_same_hosts_alerts),

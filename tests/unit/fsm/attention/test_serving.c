@@ -3,6 +3,7 @@
 #include "support/attention_fixture.h"
 
 #include "fsm/attention/confirmation.h"
+#include "fsm/attention/return_view.h"
 #include "fsm/attention/service.h"
 #include "fsm/fleet/evidence.h"
 
@@ -181,6 +182,46 @@ static void rollback_waits_for_a_new_error_rate(void **state)
     assert_wait("q", "ab", 0, "null: b (fails requests)");
     pass_time(self, SERVING_RATE_MS);
     assert_wait("q", "ab", 0, "failed: b (fails requests)");
+}
+
+#define WORKER(process, requests)                                                                            \
+    ", \"worker\": {\"runs\": true, \"counts\": true, \"process\": " #process                                \
+    ", \"total_requests\": " #requests ", \"recent\": {\"usage\": {\"requests\": 900}}}"
+
+/* What `fleet undrain --wait` hears of host b. */
+static const char *return_says(struct fixture *self)
+{
+    json_t *json = json_object();
+    struct view *view = open_view(self);
+    return_describe(view, "b", &(struct host_answers){0}, json);
+    view_close(view);
+    const char *text = text_at(self, json, "return.message");
+    json_decref(json);
+    return text;
+}
+
+static void waits_go_by_the_first_rate_of_the_present_process(void **state)
+{
+    struct fixture *self = begin(state);
+    publish(self, "q", "2", "1", OPEN);
+    report_both(self, UP("2") WORKER(1, 900));
+    assert_done(
+        run(self, "rollout.recover", "{\"plan_id\": \"q\", \"strategy\": \"rollback\", \"reason\": \"r\"}"));
+    report_web(self, "a", UP("1") WORKER(2, 20));
+    report_web(self, "b", UP("1") WORKER(2, 19));
+    assert_wait("q", "ab", 0, "null: b (has no error rate yet)");
+    assert_string_equal(return_says(self), "web has no error rate yet");
+    /* The pulses have yet to hear of these errors. */
+    report_web(self, "b", UP("1") WORKER(2, 20) ", \"facts\": {\"installed\": \"1\", \"failing\": 2}");
+    assert_wait("q", "ab", 0, "null: b (has no error rate yet)");
+    struct pulse_worker *worker = hear_worker((struct pulse_worker){
+        .host = "b", .version = "1", .errors = 20, .requests = 20, .rating = ERRORS_SERIOUS});
+    assert_wait("q", "ab", 0, "null: b (fails requests)");
+    pass_time(self, MINUTE_MS);
+    worker->heard_ago_ms = 5000;
+    report_web(self, "b", UP("1") WORKER(3, 20));
+    assert_wait("q", "ab", 0, "rolled_back: null");
+    assert_string_equal(return_says(self), "it serves");
 }
 
 static void earlier_crashes_hide_no_errors_from_a_wait(void **state)
@@ -474,6 +515,7 @@ int main(void)
         serving_test(trouble_before_an_offer_excuses_no_worker),
         serving_test(worker_that_exits_now_and_then_does_not_hold_a_wait),
         serving_test(rollback_waits_for_a_new_error_rate),
+        serving_test(waits_go_by_the_first_rate_of_the_present_process),
         serving_test(earlier_crashes_hide_no_errors_from_a_wait),
         serving_test(files_are_as_sick_as_the_reader_that_they_name),
         serving_test(wait_needs_an_answer_and_names_who_gave_none),

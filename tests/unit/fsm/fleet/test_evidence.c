@@ -35,7 +35,7 @@ static uint64_t read_healthy_since_ms(void)
 
 static const char *read_harm(void)
 {
-    const char *harm = evidence_of_harm(read_files(), fixture->log->wall_ms, 0, &fixture->arena);
+    const char *harm = evidence_of_harm(read_files(), NULL, fixture->log->wall_ms, 0, &fixture->arena);
     return harm != NULL ? harm : "none";
 }
 

@@ -74,6 +74,7 @@ struct fleet {
     bool app_needs_web;              /* and its `start_after` says so */
     bool poisons_workers;            /* those that start now answer with errors, as after a wrong password */
     bool resets_switches;
+    bool sends_no_windows;              /* like an older agent, so the nodes have to measure error rates */
     bool reports_usage;                 /* workers have a latency, so releases look for signs */
     uint64_t request_ms;                /* between two requests to a worker; 0: a hundred come each second */
     uint64_t cold_ms;                   /* for which every worker is slow after its start */

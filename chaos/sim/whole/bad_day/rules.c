@@ -416,6 +416,12 @@ static void lone_host_that_fails_everything_returns(void)
     expect_quick_return(1);
 }
 
+static void canary_returns_although_agents_send_no_windows(void)
+{
+    fleet.sends_no_windows = true;
+    expect_quick_return(3);
+}
+
 static void expect_no_rollback(void)
 {
     pass_seconds(60);
@@ -508,6 +514,12 @@ static void undo_is_not_green_before_its_last_rate(void)
     REQUIRE(strcmp(outcome, "failed") == 0, "rules", "the wait ends with \"%s\"", outcome);
 }
 
+static void undo_is_not_green_although_agents_send_no_windows(void)
+{
+    fleet.sends_no_windows = true;
+    undo_is_not_green_before_its_last_rate();
+}
+
 void play_rules(void)
 {
     static void (*const rows[])(void) = {
@@ -540,6 +552,8 @@ void play_rules(void)
         unrated_canary_is_not_proven,
         undo_waits_for_the_rate_of_its_first_host,
         undo_is_not_green_before_its_last_rate,
+        canary_returns_although_agents_send_no_windows,
+        undo_is_not_green_although_agents_send_no_windows,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -235,5 +235,7 @@ json_t *program_describe(const struct sim_program *self, uint64_t node_level)
     struct rate_meter meter = self->core.meter;
     const struct worker_sample sample = worker_sample(self);
     report_take_sample(&report, &meter, &sample, world.now_ms);
+    if (fleet.sends_no_windows)
+        report.window = (struct rate_counts){0};
     return artifact_report(&report, node_level, false, world.now_ms);
 }

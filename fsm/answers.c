@@ -8,7 +8,7 @@
 #include "fsm/cluster/migration_internal.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/health/monitor_signal.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/rollback/targets.h"

@@ -59,6 +59,7 @@ const struct rooms rooms = {
     .fleet = {.key_is = host_key_is,
               .count = host_count,
               .follow_environments = restart_follow_environments,
+              .permit_raise = restart_permit_raise,
               .permit_environments = settings_permit_environments},
     .preview = {.token = preview_token},
     .rollout = {.count = plan_count,

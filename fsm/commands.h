@@ -59,6 +59,8 @@ struct rooms {
         void (*count)(struct reader reader, uint64_t tally[TALLY_COUNT]);
         bool (*follow_environments)(struct apply *apply, const struct environments *before,
                                     const struct environments *after);
+        /** May the level be raised to 8? @return false after a refusal */
+        bool (*permit_raise)(struct apply *apply);
         /** May the settings be left with this declaration? @return false after a refusal */
         bool (*permit_environments)(struct apply *apply, const struct environments *before,
                                     const struct environments *after);

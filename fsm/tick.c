@@ -6,8 +6,8 @@
 #include "fsm/commands.h"
 #include "fsm/flags/freeze.h"
 #include "fsm/fleet/adoption.h"
+#include "fsm/fleet/older/older.h"
 #include "fsm/fleet/recovery_tick.h"
-#include "fsm/fleet/restart.h"
 #include "fsm/request.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/retention.h"
@@ -35,7 +35,7 @@ static void tick_apply(struct apply *apply, const void *data)
         return;
     freeze_tick(apply);
     plan_tick(apply, body->stuck_after_ms);
-    restart_tick(apply);
+    older_tick(apply);
     credential_tick(apply);
     host_invitations_tick(apply);
     audit_sweep(apply);
@@ -57,8 +57,7 @@ uint64_t view_next_deadline_ms(struct view *self, uint64_t stuck_after_ms)
         return FSM_DEADLINE_SWEEP;
     if (adoption_is_due(view_reader(self)))
         return 0;
-    if (audit_next_deadline_ms(self) != 0 || migration_next_deadline_ms(self) != 0 ||
-        restart_wants_tick(self))
+    if (audit_next_deadline_ms(self) != 0 || migration_next_deadline_ms(self) != 0 || older_wants_tick(self))
         return FSM_DEADLINE_SWEEP;
     const uint64_t plans_ms =
         plan_earlier(plan_next_deadline_ms(self, stuck_after_ms), retention_next_deadline_ms(self));

@@ -6,7 +6,7 @@
 #include "base/output.h"
 #include "fsm/access/roles.h"
 #include "fsm/fleet/host.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/older/older.h"
 #include "fsm/permissions.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
@@ -163,8 +163,8 @@ static void screen_record(struct view *view, const struct schema *schema, void *
                           struct arena *arena)
 {
     struct screening self = {.view = view, .artifact = artifact, .arena = arena};
-    if (schema == &restart_schema) {
-        const struct restart_request *request = &((struct restart *)record)->request;
+    if (schema == &older_schema) {
+        const struct restart_request *request = record;
         self = (struct screening){view, request->artifact, arena, request->labels, request->label_count};
     }
     if (schema == &host_schema)

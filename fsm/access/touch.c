@@ -342,9 +342,11 @@ static const char *restart_beyond(const struct touch *self, const struct restart
 
 static const char *one_restart(const struct touch *self)
 {
+    struct restart_verb which = *(const struct restart_verb *)self->body;
     struct restart found;
-    return restart_find(self->reader, self->body, self->arena, &found) ? restart_beyond(self, &found.request)
-                                                                       : NULL;
+    which.wants_stopped = self->type == &fleet_restart_resume_command;
+    return restart_find(self->reader, &which, self->arena, &found) ? restart_beyond(self, &found.request)
+                                                                   : NULL;
 }
 
 static const char *one_artifact(const struct touch *self)
@@ -373,7 +375,7 @@ static const char *start_beyond(const struct touch *self, const struct restart_r
     for (uint32_t i = 0; i < before.count && beyond == NULL; i++)
         if ((before.all[i].phase == RESTART_STOPPED ||
              (body->is_undo && before.all[i].phase == RESTART_RUNNING)) &&
-            !before.all[i].is_rolled_back && restart_beyond(self, &before.all[i].request) != NULL)
+            before.all[i].stop != STOP_FOR_GOOD && restart_beyond(self, &before.all[i].request) != NULL)
             return arena_printf(self->arena, "this would replace a %s restart of other hosts",
                                 restart_phase_names[before.all[i].phase]);
     return beyond;

@@ -1,7 +1,7 @@
 /* Which actions a plan allows now. Each is one that its handler would accept, and that would change something. Roles aren't looked at. */
 #include "fsm/attention/conditions.h"
 #include "fsm/flags/flag_undo.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/guard.h"

@@ -1,7 +1,7 @@
 /* Restarts that have stopped, and the commands that continue them. */
 #include "base/output.h"
 #include "fsm/attention/conditions.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/peers.h"
@@ -35,33 +35,48 @@ static bool is_overtaken(struct reader reader, const struct restart *restart, st
     return false;
 }
 
+/* It names the id only if the artifact has another restart that the command could mean. */
+static const char *spell_verb(struct reader reader, const struct restart *restart, bool resumes,
+                              struct arena *arena)
+{
+    const struct restarts found = restart_read_all(reader, restart->request.artifact, arena);
+    uint32_t unfinished = 0;
+    for (const struct restart *each = found.all; each < found.all + found.count; each++)
+        unfinished += each->phase == RESTART_RUNNING || restart_can_resume(each);
+    return arena_printf(arena, "autonomy fleet restarts %s %s%s --reason REASON", resumes ? "resume" : "stop",
+                        environment_spell(reader, restart_scoped_name(restart, arena), arena),
+                        unfinished > 1 && reader_meta(reader)->level >= LEVEL_8
+                            ? arena_printf(arena, " --id %s", restart->restart_id)
+                            : "");
+}
+
 const char *restart_spell_stop(struct view *view, const char *artifact, struct arena *arena)
 {
     struct restart restart;
     return artifact != NULL && restart_read(view_reader(view), artifact, arena, &restart) &&
                    restart.phase == RESTART_RUNNING
-               ? arena_printf(arena, "autonomy fleet restarts stop %s --reason REASON",
-                              environment_spell(view_reader(view), artifact, arena))
+               ? spell_verb(view_reader(view), &restart, false, arena)
                : NULL;
 }
 
 static const char *say_purpose(struct reader reader, const struct restart *restart)
 {
-    if (restart->awaits_partner)
+    if (restart->stop == STOP_PARTNER)
         return "continue, once that host is back";
-    if (restart->despite_down_ms + restart->failed.count + restart->excused == 0)
+    if (restart->stop == STOP_UNPROVEN)
+        return "continue without that proof";
+    if (restart->failed.count == 0 && (restart->stop == STOP_BY_PERSON || restart->stop == STOP_PAUSED))
         return "continue, once the cause is fixed";
     const struct peers all = {.reader = reader, .host_id = "", .restart = &restart->request};
-    return restart->despite_down_ms != 0 || peers_have_one_left(&all)
+    return restart->stop == STOP_LAST_HOST || peers_have_one_left(&all)
                ? "continue, once the cause is fixed, though the last serving host may stop"
                : "continue, once the cause is fixed, though another host stops";
 }
 
 const char *restart_spell_resume(struct reader reader, const struct restart *restart, struct arena *arena)
 {
-    return arena_printf(arena, "%s: autonomy fleet restarts resume %s --reason REASON",
-                        say_purpose(reader, restart),
-                        environment_spell(reader, restart_scoped_name(restart, arena), arena));
+    return arena_printf(arena, "%s: %s", say_purpose(reader, restart),
+                        spell_verb(reader, restart, true, arena));
 }
 
 static void report_restart(const struct restart_walk *walk, const struct restart *restart,
@@ -69,37 +84,32 @@ static void report_restart(const struct restart_walk *walk, const struct restart
 {
     const char *name = restart_scoped_name(restart, arena), *why = output_remove(restart->why_stopped, arena);
     const uint64_t since_ms = store_wall_ms(reader_meta(view_reader(walk->view)), restart->updated_ms);
-    if (!restart->has_stopped_itself && !time_is_before(walk->time, since_ms + STOP_STAYS_MS))
+    if (restart->stop == STOP_BY_PERSON && !time_is_before(walk->time, since_ms + STOP_STAYS_MS))
         return;
-    walk->found(walk->context,
-                &(struct finding){.condition = RESTART_IS_STOPPED,
-                                  .id = arena_printf(arena, "restart/%s", name),
-                                  .subject = arena_printf(arena, "The restart of %s", name),
-                                  .artifact = restart->request.artifact,
-                                  .since_ms = since_ms,
-                                  .count = restart->restarted + restart->failed.count,
-                                  .why = words_line(arena_printf(arena, "The reason: %s", why), arena),
-                                  .remedies = {restart_spell_resume(view_reader(walk->view), restart, arena)},
-                                  .remedy_count = 1});
+    walk->found(
+        walk->context,
+        &(struct finding){.condition = RESTART_IS_STOPPED,
+                          .id = restart->request.host_id == NULL
+                                    ? arena_printf(arena, "restart/%s", name)
+                                    : arena_printf(arena, "restart/%s/%s", name, restart->request.host_id),
+                          .subject = arena_printf(arena, "The restart of %s", name),
+                          .artifact = restart->request.artifact,
+                          .since_ms = since_ms,
+                          .count = restart->restarted + restart->failed.count,
+                          .why = words_line(arena_printf(arena, "The reason: %s", why), arena),
+                          .remedies = {restart_spell_resume(view_reader(walk->view), restart, arena)},
+                          .remedy_count = 1});
 }
 
-static bool visit_restart(void *context, struct span key, struct span value)
+static void visit_restart(void *context, const struct restart *restart, struct arena *arena)
 {
     const struct restart_walk *walk = context;
-    struct restart restart;
-    struct arena arena;
-    (void)key;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
-    const bool is_read = view_unpack(walk->view, &restart_schema, value, &arena, &restart);
-    if (is_read && restart.phase == RESTART_STOPPED && restart.why_stopped != NULL &&
-        restart.request.revision == NULL && !is_overtaken(view_reader(walk->view), &restart, &arena))
-        report_restart(walk, &restart, &arena);
-    arena_done(&arena);
-    return is_read;
+    if (restart_can_resume(restart) && restart->why_stopped != NULL && restart->request.revision == NULL &&
+        !is_overtaken(view_reader(walk->view), restart, arena))
+        report_restart(walk, restart, arena);
 }
 
 void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context)
 {
-    const struct store_key all = restart_key("");
-    view_scan(view, &all, false, visit_restart, &(struct restart_walk){view, time, found, context});
+    restart_visit_all(view_reader(view), visit_restart, &(struct restart_walk){view, time, found, context});
 }

@@ -50,7 +50,7 @@ static void report_unfinished(const struct scope_walk *walk, const struct settin
     const bool has_restart = settings_find_restart(reader, scope, arena, &restart);
     if (has_restart && restart.phase == RESTART_RUNNING)
         return;
-    const bool may_resume = has_restart && restart.phase == RESTART_STOPPED && !restart.is_rolled_back;
+    const bool may_resume = has_restart && restart_can_resume(&restart);
     finding.why =
         may_resume
             ? words_line(arena_printf(arena, "The reason: %s", output_remove(restart.why_stopped, arena)),

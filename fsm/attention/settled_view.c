@@ -3,7 +3,7 @@
 
 #include "fsm/attention/search.h"
 #include "fsm/attention/settled.h"
-#include "fsm/fleet/restart.h"
+#include "fsm/fleet/older/older.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/pending.h"
 
@@ -40,38 +40,19 @@ static void list_changing_hosts(struct view *view, struct arena *arena, json_t *
                      joint, search.count > 0 ? words_names(search.names, search.count, arena) : ""));
 }
 
-static bool is_restarting(struct view *view, const struct restart *restart)
-{
-    bool found = false;
-    for (size_t i = 0; restart->phase == RESTART_RUNNING && i < restart->turn_count && !found; i++) {
-        struct arena one;
-        arena_init(&one, PLAN_ARENA_BYTES);
-        const struct host_artifact *row =
-            host_read_artifact(view_reader(view), restart->turns[i], restart->request.artifact, &one);
-        found = row != NULL && host_waits(row) == NULL;
-        arena_done(&one);
-    }
-    return found;
-}
-
-static bool find_restart(void *context, struct span key, struct span value)
+static void find_restart(void *context, const struct restart *restart, struct arena *arena)
 {
     struct search *self = context;
-    struct restart restart;
-    (void)key;
-    arena_clear(self->arena);
-    if (view_unpack(self->view, &restart_schema, value, self->arena, &restart) &&
-        is_restarting(self->view, &restart))
-        (void)note_match(self, restart.request.artifact);
-    return self->count == 0;
+    (void)arena;
+    if (restart->is_at_work && self->count == 0)
+        (void)note_match(self, arena_printf(self->arena, "%s", restart->request.artifact));
 }
 
-/* Clears the arena. @return NULL: no host is restarting anything */
+/* @return NULL: no host is restarting anything */
 static const char *find_restarting_artifact(struct view *view, struct arena *arena)
 {
-    const struct store_key restarts = restart_key("");
     struct search search = {.view = view, .arena = arena};
-    view_scan(view, &restarts, false, find_restart, &search);
+    restart_visit_all(view_reader(view), find_restart, &search);
     return search.names[0];
 }
 
@@ -79,7 +60,7 @@ bool settled_hosts_are_busy(struct view *view)
 {
     struct arena arena;
     arena_init(&arena, PLAN_ARENA_BYTES);
-    const bool are_busy = count_changing(view) > 0 || pending_in_any_plan(view) || restart_wants_tick(view) ||
+    const bool are_busy = count_changing(view) > 0 || pending_in_any_plan(view) || older_wants_tick(view) ||
                           find_restarting_artifact(view, &arena) != NULL;
     arena_done(&arena);
     return are_busy;
@@ -89,7 +70,7 @@ void settled_list_work(struct view *view, json_t *sentences)
 {
     struct arena arena;
     arena_init(&arena, PLAN_ARENA_BYTES);
-    if (pending_in_any_plan(view) || restart_wants_tick(view))
+    if (pending_in_any_plan(view) || older_wants_tick(view))
         json_array_append_new(sentences,
                               json_string("the cluster is working out which hosts a change affects"));
     else if (view_next_deadline_ms(view, 0) == FSM_DEADLINE_SWEEP)

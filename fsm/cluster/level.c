@@ -41,6 +41,8 @@ static bool raise_check(struct apply *apply, const struct level_raise *body)
                      "%s understands level %" PRIu64 " by its last report, not %" PRIu64
                      ": install the newer build there, or if it is gone for good remove it",
                      oldest.name, oldest.level, body->level);
+    else if (apply->level < LEVEL_8)
+        return rooms.fleet.permit_raise(apply);
     return !apply_refused(apply);
 }
 

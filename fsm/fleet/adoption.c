@@ -8,7 +8,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_internal.h"
 #include "fsm/fleet/host_status.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/older/older.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/fleet/unheard.h"
 #include "fsm/fsm_internal.h"
@@ -237,7 +237,7 @@ enum error_code adoption_prepare_restore(struct fsm *fsm, struct error *error)
     kv_batch_delete(batch, store_key_span(&held));
     adoption_each_switch(view, hold_flags, batch);
     unheard_mark_all(view, batch);
-    restart_prepare_restore(view, batch);
+    older_prepare_restore(view, batch);
     enum error_code code = view_result(view, error);
     view_close(view);
     if (code == ERROR_OK)

@@ -258,6 +258,11 @@ static bool is_recycling(const struct evidence *self, const struct evidence *wor
            now_ms < worker->exited_ms + RECYCLE_MS;
 }
 
+static bool runs_its_order(const struct host_artifact *row)
+{
+    return text_same(row->on, row->version) || row->start.given_ms > row->offered_ms;
+}
+
 /* @param exits  of each row, since the last recorded report */
 static void judge_version(const struct apply *apply, const struct host *host, struct host_artifact *row,
                           const uint64_t *exits)
@@ -283,7 +288,7 @@ static void judge_version(const struct apply *apply, const struct host *host, st
         is_healthy &= is_up(worker);
         kept_ms = recycles ? kept_ms : 0;
         self->culprit = worker->told.name;
-        if (is_excused || !text_same(row->on, row->version) || evidence_is_switching(worker) ||
+        if (is_excused || !runs_its_order(row) || evidence_is_switching(worker) ||
             (worker != row && is_being_released(worker, now_ms)))
             continue;
         self->crashes += self->crashes < EVIDENCE_EXITS_MAX && !recycles ? exits[i] : 0;

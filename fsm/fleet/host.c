@@ -220,6 +220,21 @@ static const struct field adopted_fields[] = {
 };
 static const struct schema adopted_schema = SCHEMA("host adopted", struct host_adopted, adopted_fields);
 
+static const struct field start_fields[] = {
+    ARTIFACT_TEXT(host_start, id, .max = HOST_OFFER_BYTES),
+    ROW(host_start, plan_id, FIELD_NAME),
+    ROW(host_start, revision, FIELD_NAME),
+    ROW(host_start, is_urgent, FIELD_BOOL),
+    ROW(host_start, given_ms, FIELD_U64),
+    ROW(host_start, has_ended, FIELD_BOOL),
+    ROW(host_start, ended_ms, FIELD_U64),
+    ROW(host_start, outcome, FIELD_ENUM, .names = restart_outcome_names,
+        .names_count = HOST_RESTART_OUTCOME_COUNT),
+    ARTIFACT_TEXT(host_start, detail, .max = HOST_RESTART_DETAIL_BYTES_MAX),
+    ROW(host_start, refused, FIELD_NAME),
+};
+static const struct schema start_schema = SCHEMA("host start", struct host_start, start_fields);
+
 static const struct field artifact_fields[] = {
     ROW(host_artifact, told, FIELD_STRUCT, .schema = &host_told_schema, .required = true),
     ROW(host_artifact, since_ms, FIELD_TIME),
@@ -242,6 +257,7 @@ static const struct field artifact_fields[] = {
     ROW(host_artifact, harmed, FIELD_NAME, .level = ADDED_LATER),
     ROW(host_artifact, gives_way, FIELD_BOOL, .level = ADDED_LATER),
     ROW(host_artifact, has_lost_labels, FIELD_BOOL, .level = ADDED_LATER),
+    ROW(host_artifact, start, FIELD_STRUCT, .schema = &start_schema, .level = LEVEL_8),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);
@@ -445,7 +461,8 @@ const struct host_artifact *host_read_artifact(struct reader reader, const char 
 
 bool host_restart_has_ended(const struct host_artifact *row, const struct host_told *told)
 {
-    return row->restart_id != NULL && text_same(row->restart_id, told->restart.restart_id);
+    const char *awaited = row->start.id != NULL && !row->start.has_ended ? row->start.id : row->restart_id;
+    return awaited != NULL && text_same(awaited, told->restart.restart_id);
 }
 
 bool host_is_full(const struct host *host, const char *artifact)

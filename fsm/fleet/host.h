@@ -268,6 +268,19 @@ enum lease_state {
 };
 extern const char *const lease_state_names[LEASE_STATE_COUNT];
 
+/** The newest order to restart its worker. Since level 8 */
+struct host_start {
+    const char *id, *plan_id; /* NULL: there was none */
+    const char *revision;     /* that the new worker gets; NULL: the one that the host has */
+    bool is_urgent;           /* it waits for no window or hold */
+    uint64_t given_ms;        /* a moment */
+    bool has_ended;
+    uint64_t ended_ms;
+    uint32_t outcome; /* enum host_restart_outcome */
+    const char *detail;
+    const char *refused; /* a revision that has failed here, although the earlier one serves */
+};
+
 struct host_artifact {
     struct host_told told;
     uint64_t since_ms;   /* it has said so */
@@ -278,7 +291,7 @@ struct host_artifact {
     const char *on;      /* the version that it runs, also while that isn't well; NULL: none */
     uint64_t by_hand_ms; /* the moment since which it has what somebody gave it on the host; 0: it hasn't */
     uint64_t offered_ms; /* the moment of the newest offer */
-    const char *restart_id; /* in which it is the host's turn; NULL: none */
+    const char *restart_id; /* of the order to restart, while the host has it; NULL: none */
     struct evidence evidence;
     const char *pin; /* who has pinned it, and why; NULL: nobody */
     /* The host has no slot for this order, so it gets the order only while it waits with it. */
@@ -291,6 +304,7 @@ struct host_artifact {
     bool gives_way; /* it has its offer but no slot, and stops nothing without a lease */
     /* After a recovery its settings didn't fit its labels, and nobody has labelled it since. */
     bool has_lost_labels;
+    struct host_start start;
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {

@@ -8,7 +8,7 @@
 #include "fsm/fleet/host_labels.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
-#include "fsm/fleet/restart.h"
+#include "fsm/fleet/older/older.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/fleet/unheard.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -178,7 +178,7 @@ static void leave_fleet(struct apply *apply, struct host *host, bool is_by_perso
     else
         record_host(apply, EVENT_HOST_FORGOTTEN, "forget", host->host_id);
     host_relay_drop(apply, host);
-    restart_note_removed(apply, host);
+    older_lose_host(apply, host, true);
     if (find_forget_after_ms(apply, host) != 0)
         keep_forgotten(apply, host);
 }

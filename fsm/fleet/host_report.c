@@ -13,7 +13,7 @@
 #include "fsm/fleet/lease.h"
 #include "fsm/fleet/machine.h"
 #include "fsm/fleet/maintenance.h"
-#include "fsm/fleet/restart.h"
+#include "fsm/fleet/older/older.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -308,6 +308,24 @@ static void take_evidence(struct apply *apply, struct host *host, const struct h
     }
 }
 
+/* An order that was held or recalled may have been begun all the same. */
+static void take_restart_ends(struct apply *apply, struct host *host, const struct host_report *report,
+                              bool *changed)
+{
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        struct host_artifact *row = &host->artifacts[i];
+        const struct host_told *told = host_told_of(report, row->told.name);
+        if (told == NULL || row->start.id == NULL || !host_restart_has_ended(row, told))
+            continue;
+        row->start.has_ended = changed[i] = true;
+        row->start.ended_ms = apply->time_ms;
+        row->start.outcome = told->restart.outcome;
+        row->start.detail = told->restart.detail;
+        row->restart_id = NULL;
+        row->holds_restart = false;
+    }
+}
+
 static void take_report(struct apply *apply, const struct host_report *report, struct noted *noted)
 {
     struct host host;
@@ -345,6 +363,8 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         has_evidence[i] = host.answers && told != NULL && !text_same(row->told.waiting_id, told->waiting_id);
         news[i] = take_told(apply, row, told);
         take_waits(row, told);
+        has_evidence[i] |= apply->level >= LEVEL_8 && (row->told.is_behind != before.is_behind ||
+                                                       !text_same(row->told.revision, before.revision));
         has_evidence[i] |= take_facts(apply, row, &before, told);
         has_evidence[i] |= take_comparison(row, &before, told);
         if (row->told.restarts != 0 && before.restarts == 0)
@@ -357,9 +377,12 @@ static void take_report(struct apply *apply, const struct host_report *report, s
             note_by_hand(apply, report->host_id, row, news[i].had, &noted->changes);
     }
     take_evidence(apply, &host, report, has_evidence);
+    if (apply->level >= LEVEL_8)
+        take_restart_ends(apply, &host, report, has_evidence);
+    else
+        older_hear(apply, &host, report, was_pending);
     for (size_t i = 0; i < count; i++)
         news[i].free = has_evidence[i] ? host.artifacts[i].told.name : news[i].free;
-    restart_hear(apply, &host, report, was_pending);
     bool moved = adoption_take_report(apply, &host, report) || !known || is_back || was_overdue || is_other;
     moved |= maintenance_take_report(apply, &host, report) || is_other_machine;
     drop_empty_rows(&host, report);
@@ -426,7 +449,7 @@ static bool note_one_silent(struct apply *apply, const char *host_id, bool is_ov
                         host.silent_ms == 0;
     if (is_new && !is_overdue) {
         host.silent_ms = apply->time_ms;
-        restart_note_silent(apply, &host);
+        older_lose_host(apply, &host, false);
         host_schedule_leaving(apply, &host);
     }
     if (is_new) {

@@ -232,7 +232,8 @@ static bool add_restart(struct reader reader, const struct host *host, const str
 {
     /* Its turn was that of a host with nothing to lose. The budget decides again once this report is stored. */
     const bool has_recovered = restart_is_pending(row) && now != NULL && text_given(now->version);
-    if ((row->holds_restart || has_recovered) && !waits_with(now, row->restart_id))
+    if (((row->holds_restart || has_recovered) && !waits_with(now, row->restart_id)) ||
+        (row->start.id != NULL && host->followed != NULL))
         return false;
     json_t *order =
         now == NULL || host_restart_has_ended(row, now) ? NULL : restart_order_json(reader, row, arena);
@@ -284,14 +285,11 @@ static void add_order_with_settings(struct reader reader, const struct host *hos
     const struct host_orders before = *out;
     const size_t offers = json_array_size(out->offers), restarts = json_array_size(out->restarts);
     const bool has_labels = host_labels_same(host, report); /* else plans must see its new labels first */
-    struct restart turn;
     if (standing_of(host, NULL) != STANDING_DRAINED && (row->action == HOST_REVERT || has_labels))
         add_order(reader, host, row, now, arena, out);
     const bool has_offer = json_array_size(out->offers) > offers,
                has_restart = json_array_size(out->restarts) > restarts;
-    const char *ordered = row->restart_id != NULL && restart_read_turn(reader, row, arena, &turn)
-                              ? turn.request.revision
-                              : NULL;
+    const char *ordered = restart_find_ordered(reader, row, arena);
     if (ordered != NULL && !has_restart)
         return;
     const bool is_moving = !has_labels && environment_withholds(reader, host->labels, host->label_count,
@@ -317,6 +315,9 @@ static void add_watching(struct reader reader, const struct host *host, const st
                          const struct host_told *now, struct arena *arena, struct host_orders *out)
 {
     const bool has_sample = now != NULL && (now->sample.bytes > 0 || now->files);
+    if (has_sample && row->start.plan_id != NULL)
+        out->sample_ms = plan_earlier(
+            out->sample_ms, plan_find_watching(reader, row->start.plan_id, host->host_id, arena).sample_ms);
     if (row->plan_id == NULL || (!has_sample && row->evidence.asked_ms == 0))
         return;
     const struct plan_watching watching = plan_find_watching(reader, row->plan_id, host->host_id, arena);

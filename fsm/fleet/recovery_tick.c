@@ -6,6 +6,7 @@
 #include "fsm/fleet/unheard.h"
 #include "fsm/recovered.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/commands/start_plans.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -72,6 +73,8 @@ bool recovery_tick(struct apply *apply)
     struct recovered last = recovered_read(apply_reader(apply), apply->arena);
     if (last.after_plan == NULL && last.after_host == NULL)
         return false;
+    if (last.after_plan != NULL && last.after_plan[0] == '\0')
+        start_plans_pause_all(apply, RECOVERED_PAUSE);
     if (last.after_plan != NULL)
         last.after_plan =
             visit_page(apply, plan_phase_key(PLAN_ACTIVE, ""), last.after_plan, TICK_PLANS_MAX, pause_plan);

@@ -1,24 +1,267 @@
 #include "fsm/fleet/restart.h"
 
-#include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "base/output.h"
-#include "fsm/commands.h"
-#include "fsm/fleet/evidence.h"
-#include "fsm/fleet/host_internal.h"
-#include "fsm/fleet/host_status.h"
-#include "fsm/fleet/lease.h"
-#include "fsm/fleet/restart_budget.h"
-#include "fsm/fleet/restart_internal.h"
-#include "fsm/fleet/settings/settings.h"
-#include "fsm/rollout/gates/budget.h"
+#include "fsm/fleet/older/older.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_target.h"
-#include "fsm/rollout/storage/storage.h"
-#include "fsm/rollout/turns/standing.h"
+#include "fsm/rollout/record/record.h"
 
-/* Fuzzed by: route */
+/* --- a plan as a restart --- */
+
+struct restart_request restart_request_of(const struct plan *plan)
+{
+    const struct plan_target *scope = &plan->stages[0].spec.target;
+    return (struct restart_request){.artifact = plan->artifact.name,
+                                    .reason = plan->reason,
+                                    .labels = scope->labels,
+                                    .label_count = scope->label_count,
+                                    .max_parallel = plan->guard.spec.max_parallel,
+                                    .healthy_seconds = plan->guard.spec.prove_seconds,
+                                    .despite_one_per = plan->budget.despite_one_per,
+                                    .host_id = plan->start.host_id,
+                                    .revision = plan->start.revision,
+                                    .is_undo = plan->start.is_undo,
+                                    .despite_adopted = plan->start.despite_adopted};
+}
+
+static uint64_t find_state_ms(struct reader reader, uint64_t plan_ms)
+{
+    return reader.view != NULL ? store_time_ms(reader_meta(reader), plan_ms) : plan_ms;
+}
+
+struct restart restart_of_plan(struct reader reader, const struct plan *plan, bool names, struct arena *arena)
+{
+    const struct plan_start *start = &plan->start;
+    const struct start_census census = start_count_hosts(reader, plan, names, arena);
+    const uint64_t waiting = start->marks[START_MARK_WAITS];
+    return (struct restart){
+        .request = restart_request_of(plan),
+        .restart_id = plan->plan_id,
+        .started_by = plan->created_by,
+        .environment = start->environment,
+        .phase = start->phase,
+        .stop = start->stop,
+        .why_stopped = start->why_stopped,
+        .is_rolled_back = plan->phase == PLAN_ROLLED_BACK,
+        .is_automatic = start->is_automatic,
+        .may_continue = start->phase == RESTART_STOPPED && !start->is_retired && plan_is_offering(plan),
+        .is_at_work = start->phase == RESTART_RUNNING && (waiting == 0 || census.current.count > waiting),
+        .started_ms = find_state_ms(reader, plan->created_ms),
+        .updated_ms = find_state_ms(reader, plan->updated_ms),
+        .restarted = census.restarted,
+        .current = census.current,
+        .failed = census.failed,
+        .skipped = census.skipped};
+}
+
+bool restart_plan_is_idle(const struct plan *plan)
+{
+    return plan->start.is_automatic && plan->start.phase != RESTART_STOPPED &&
+           plan->node_count == plan->outside.state[NODE_PENDING];
+}
+
+const char *restart_scoped_name(const struct restart *self, struct arena *arena)
+{
+    return self->environment == NULL
+               ? self->request.artifact
+               : arena_printf(arena, "%s@%s", self->request.artifact, self->environment);
+}
+
+bool restart_can_resume(const struct restart *self)
+{
+    return self->phase == RESTART_STOPPED && self->stop != STOP_FOR_GOOD;
+}
+
+/* --- finding them --- */
+
+static bool read_by_id(struct reader reader, const char *plan_id, struct arena *arena, struct restart *out)
+{
+    struct plan plan;
+    if (!start_plan_read(reader, plan_id, arena, &plan))
+        return false;
+    *out = restart_of_plan(reader, &plan, false, arena);
+    return true;
+}
+
+bool restart_read_change(struct reader reader, const char *plan_id, struct arena *arena, struct restart *out)
+{
+    struct plan plan;
+    if (!start_plan_read(reader, plan_id, arena, &plan))
+        return false;
+    const struct start_ids group = start_read_ids(reader, start_group_key(plan.start.group), arena);
+    return read_by_id(reader, restart_plan_is_idle(&plan) && group.count > 1 ? group.ids[1] : plan_id, arena,
+                      out);
+}
+
+static void add_newest(struct reader reader, const char *name, struct arena *arena, struct restarts *found)
+{
+    const struct start_ids newest = start_read_ids(reader, start_newest_key(name), arena);
+    for (uint32_t i = 0; i < found->count && newest.count > 0; i++)
+        if (strcmp(found->all[i].restart_id, newest.ids[0]) == 0)
+            return;
+    found->count += newest.count > 0 ? read_by_id(reader, newest.ids[0], arena, &found->all[found->count])
+                                     : older_describe(reader, name, arena, &found->all[found->count]);
+}
+
+struct restarts restart_read_all(struct reader reader, const char *artifact, struct arena *arena)
+{
+    const struct environments environments = environments_read(reader, arena);
+    const struct start_ids busy = start_read_ids(reader, start_busy_key(artifact), arena);
+    struct restarts found = {.all =
+                                 arena_new(arena, (busy.count + environments.count + 1) * sizeof *found.all)};
+    for (size_t i = 0; i < busy.count; i++) {
+        struct plan plan;
+        if (start_plan_read(reader, busy.ids[i], arena, &plan) && !plan.start.is_retired &&
+            plan.start.phase != RESTART_COMPLETED && !restart_plan_is_idle(&plan))
+            found.all[found.count++] = restart_of_plan(reader, &plan, false, arena);
+    }
+    for (uint32_t i = PRODUCTION; i == PRODUCTION || i < environments.count; i++)
+        add_newest(reader, environment_qualify(&environments, i, artifact, arena), arena, &found);
+    return found;
+}
+
+/* Below level 8, the first that isn't completed wins, and production's comes first. */
+static bool is_preferred(struct reader reader, const struct restart *one, const struct restart *other,
+                         bool wants_stopped)
+{
+    const bool is_newer = one->started_ms > other->started_ms;
+    if (reader_meta(reader)->level < LEVEL_8)
+        return other->phase == RESTART_COMPLETED && (one->phase != RESTART_COMPLETED || is_newer);
+    const int stopped = wants_stopped ? 3 : 1,
+              rank = one->phase == RESTART_RUNNING ? 2 : stopped * restart_can_resume(one),
+              other_rank = other->phase == RESTART_RUNNING ? 2 : stopped * restart_can_resume(other);
+    return rank != other_rank ? rank > other_rank : is_newer;
+}
+
+/* @param name  NULL: in any environment */
+static bool choose(struct reader reader, const struct restart_verb *verb, const char *name,
+                   struct arena *arena, struct restart *out)
+{
+    const struct restarts found = restart_read_all(reader, verb->artifact, arena);
+    const struct restart *best = NULL;
+    for (const struct restart *each = found.all; each < found.all + found.count; each++)
+        if ((name == NULL || strcmp(restart_scoped_name(each, arena), name) == 0) &&
+            (verb->restart_id == NULL || strcmp(each->restart_id, verb->restart_id) == 0) &&
+            (best == NULL || is_preferred(reader, each, best, verb->wants_stopped)))
+            best = each;
+    if (best != NULL)
+        *out = *best;
+    return best != NULL;
+}
+
+bool restart_find(struct reader reader, const struct restart_verb *verb, struct arena *arena,
+                  struct restart *out)
+{
+    if (name_valid(verb->restart_id) && read_by_id(reader, verb->restart_id, arena, out))
+        return strcmp(out->request.artifact, verb->artifact) == 0;
+    return choose(reader, verb,
+                  verb->scope_count > 0
+                      ? environment_name_in(reader, verb->artifact, verb->scope, verb->scope_count, arena)
+                      : NULL,
+                  arena, out);
+}
+
+static const char *strip_environment(const char *name, struct arena *arena)
+{
+    return arena_text(arena, name, strcspn(name, "@"));
+}
+
+bool restart_read(struct reader reader, const char *name, struct arena *arena, struct restart *out)
+{
+    return choose(reader, &(struct restart_verb){.artifact = strip_environment(name, arena)}, name, arena,
+                  out);
+}
+
+void restart_name_hosts(struct reader reader, struct restart *self, struct arena *arena)
+{
+    struct plan plan;
+    if (start_plan_read(reader, self->restart_id, arena, &plan))
+        *self = restart_of_plan(reader, &plan, true, arena);
+}
+
+static bool has_same_labels(const struct restart_request *a, const struct restart_request *b)
+{
+    return a->label_count == b->label_count &&
+           candidate_has_labels(&(struct candidate){.labels = a->labels, .label_count = a->label_count},
+                                b->labels, b->label_count);
+}
+
+/* A change of settings meets only those of its scope, and a restart only other restarts. At level 7, all meet. */
+static bool is_rival(struct reader reader, const struct restart_request *request, const struct restart *other,
+                     struct arena *arena)
+{
+    if (reader_meta(reader)->level >= LEVEL_8 &&
+        (request->revision != NULL || other->request.revision != NULL)) {
+        const struct restart_request own = restart_narrow(reader, request, arena),
+                                     its = restart_narrow(reader, &other->request, arena);
+        return request->revision != NULL && other->request.revision != NULL && has_same_labels(&own, &its);
+    }
+    if (reader_meta(reader)->level >= LEVEL_8 && request->host_id != NULL && other->phase == RESTART_STOPPED)
+        return text_same(request->host_id, other->request.host_id);
+    const char *name =
+        environment_name_in(reader, request->artifact, request->labels, request->label_count, arena);
+    return strcmp(restart_scoped_name(other, arena), name) == 0 ||
+           (other->phase != RESTART_COMPLETED &&
+            (restart_reaches_all_environments(reader, request, arena) ||
+             restart_reaches_all_environments(reader, &other->request, arena)));
+}
+
+struct restarts restart_find_rivals(struct reader reader, const struct restart_request *request,
+                                    struct arena *arena)
+{
+    struct restarts found = restart_read_all(reader, request->artifact, arena);
+    const uint32_t count = found.count;
+    found.count = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (is_rival(reader, request, &found.all[i], arena))
+            found.all[found.count++] = found.all[i];
+    return found;
+}
+
+struct store_key restart_names_prefix(struct reader reader)
+{
+    return reader_meta(reader)->level >= LEVEL_8 ? start_newest_key("") : older_key("");
+}
+
+struct walk {
+    struct reader reader;
+    size_t head;
+    void (*visit)(void *context, const struct restart *restart, struct arena *arena);
+    void *context;
+};
+
+static bool visit_name(void *context, struct span key, struct span value)
+{
+    const struct walk *self = context;
+    struct arena arena;
+    (void)value;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    const char *name = arena_text(&arena, (const char *)key.data + self->head, key.bytes - self->head);
+    const struct restarts found = restart_read_all(self->reader, strip_environment(name, &arena), &arena);
+    for (const struct restart *each = found.all; each < found.all + found.count; each++)
+        if (strcmp(restart_scoped_name(each, &arena), name) == 0)
+            self->visit(self->context, each, &arena);
+    arena_done(&arena);
+    return true;
+}
+
+void restart_visit_all(struct reader reader,
+                       void (*visit)(void *context, const struct restart *restart, struct arena *arena),
+                       void *context)
+{
+    const struct store_key all = restart_names_prefix(reader);
+    reader_scan(reader, &all, false, visit_name, &(struct walk){reader, all.length, visit, context});
+}
+
+/* --- their records --- */
+
+void restart_note_newest(struct apply *apply, const struct restart *self)
+{
+    const char *id = self->restart_id;
+    start_write_ids(apply, start_newest_key(restart_scoped_name(self, apply->arena)),
+                    &(struct start_ids){&id, 1});
+}
 
 void restart_record_event(struct apply *apply, const struct restart *self, const char *event_name,
                           const char *action, enum audit_outcome outcome, const char *reason)
@@ -47,583 +290,4 @@ void restart_record_event(struct apply *apply, const struct restart *self, const
                                                .resource = restart_scoped_name(self, apply->arena),
                                                .fields = fields,
                                                .field_count = count});
-}
-
-static bool has_turn_to_give(const struct restart *self)
-{
-    const uint64_t most = self->restarted == 0 ? 1 : self->request.max_parallel;
-    return self->phase == RESTART_RUNNING && !self->all_seen && !self->is_blocked && self->turn_count < most;
-}
-
-static void conclude(struct apply *apply, struct restart *self)
-{
-    if (settings_conclude(apply, self)) {
-        self->phase = RESTART_COMPLETED;
-        restart_record_event(apply, self, EVENT_FLEET_RESTART_COMPLETED, "complete", AUDIT_SUCCESS, NULL);
-        return;
-    }
-    self->phase = RESTART_STOPPED;
-    self->why_stopped = "no host could prove it";
-    restart_record_event(apply, self, EVENT_SETTINGS_ROLLED_BACK, "stop", AUDIT_FAILURE, self->why_stopped);
-}
-
-void restart_save(struct apply *apply, struct restart *self)
-{
-    const char *name = restart_scoped_name(self, apply->arena);
-    const struct store_key key = restart_key(name), due = restart_due_key(name);
-    if (self->phase == RESTART_RUNNING && self->all_seen && self->turn_count == 0)
-        conclude(apply, self);
-    self->updated_ms = apply->time_ms;
-    store_put_record(apply->store, &key, &restart_schema, self);
-    if (has_turn_to_give(self))
-        store_put(apply->store, &due, span_of(NULL, 0));
-    else
-        store_delete(apply->store, &due);
-}
-
-/* --- whom it is about --- */
-
-static bool restart_has_peer(struct reader reader, const struct restart_request *request,
-                             const struct host *host)
-{
-    const struct host_artifact *row = host_artifact(host, request->artifact);
-    return row != NULL && host_version_on(row) != NULL && restart_reaches(reader, request, host);
-}
-
-bool restart_row_lacks(const struct host_artifact *row, const char *revision)
-{
-    return (row->told.is_behind || !revisions_are_same(row->told.revision, revision)) &&
-           !text_same(host_version_on(row), HOST_NO_VERSION);
-}
-
-bool restart_concerns(struct reader reader, const struct restart_request *request, const struct host *host)
-{
-    return restart_has_peer(reader, request, host) &&
-           (request->host_id == NULL || strcmp(request->host_id, host->host_id) == 0) &&
-           (request->revision == NULL ||
-            restart_row_lacks(host_artifact(host, request->artifact), request->revision));
-}
-
-/* Those before 0.3.0 pass the order over, and would never answer. */
-static bool agent_restarts(const char *version)
-{
-    char *rest = NULL;
-    if (!text_given(version) || strspn(version, "0123456789") == 0)
-        return false;
-    return strtoull(version, &rest, 10) > 0 || (rest[0] == '.' && strtoull(rest + 1, NULL, 10) >= 3);
-}
-
-const char *restart_obstacle(const struct host *host)
-{
-    return !agent_restarts(host->agent_version) ? "its agent is older than 0.3.0, and can't restart a worker"
-           : standing_of(host, NULL) == STANDING_DRAINED ? "it is in maintenance"
-           : host->silent_ms != 0 || host->is_overdue    ? "it is silent"
-                                                         : NULL;
-}
-
-void restart_name(struct restart_hosts *hosts, const char *host_id, const char *detail, struct arena *arena)
-{
-    hosts->count++;
-    if (hosts->named_count == RESTART_NAMED_MAX)
-        return;
-    struct restart_named *named = arena_new(arena, (hosts->named_count + 1) * sizeof *named);
-    if (hosts->named_count > 0)
-        memcpy(named, hosts->named, hosts->named_count * sizeof *named);
-    named[hosts->named_count++] = (struct restart_named){arena_printf(arena, "%s", host_id), detail};
-    hosts->named = named;
-}
-
-/* --- slots --- */
-
-void restart_drop_name(const char **names, size_t *count, const char *name)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < *count; i++)
-        if (strcmp(names[i], name) != 0)
-            names[kept++] = names[i];
-    *count = kept;
-}
-
-static const char **make_room(const char **names, size_t count, struct arena *arena)
-{
-    const char **all = arena_new(arena, (RESTART_PARALLEL_MAX + 1) * sizeof *all);
-    if (count > 0)
-        memcpy(all, names, count * sizeof *all);
-    return all;
-}
-
-static void stop_because(struct apply *apply, struct restart *self, const char *why)
-{
-    self->phase = RESTART_STOPPED;
-    self->why_stopped = why;
-    self->has_stopped_itself = true;
-    restart_record_event(apply, self,
-                         self->is_rolled_back ? EVENT_SETTINGS_ROLLED_BACK : EVENT_FLEET_RESTART_FAILED,
-                         "stop", AUDIT_FAILURE, output_remove(why, apply->arena));
-    restart_recall_orders(apply, self);
-    restart_budget_tell(apply, self, self->out, self->out_count);
-}
-
-/* The caller has made room in `out`, writes the host, and saves the restart. */
-static struct turn claim_slot(struct restart_budget *budget, struct restart *self, const struct host *host,
-                              enum turn_asker asker)
-{
-    const char *freeze = settings_find_freeze(apply_reader(budget->apply), self, &budget->arena);
-    struct turn turn = {.verdict = TURN_WAIT};
-    if (freeze == NULL)
-        turn = restart_budget_judge(budget, self, host, asker);
-    else if (self->phase == RESTART_RUNNING)
-        stop_because(
-            budget->apply, self,
-            arena_printf(&budget->arena, "kill switch %s freezes it; resume it once that is off", freeze));
-    self->is_blocked |= turn.verdict != TURN_GO;
-    if (turn.verdict != TURN_GO)
-        return turn;
-    host_artifact(host, self->request.artifact)->holds_restart = false;
-    self->out[self->out_count++] = arena_printf(&budget->arena, "%s", host->host_id);
-    restart_budget_note(budget, host);
-    return turn;
-}
-
-bool restart_is_pending(const struct host_artifact *row)
-{
-    if (row->restart_id == NULL || evidence_says_up(&row->told))
-        return false;
-    return host_has_facts(&row->told) ? row->told.facts.activity != ACTIVITY_RESTARTING
-                                      : host_activity_is_switch(host_last_status(row).activity);
-}
-
-/* A host needs its slot neither while it waits for its window, nor once its new worker serves. One that recovers before its
- * restart has a service to lose again, so it needs the slot of a serving host. */
-static void follow_turn(struct apply *apply, struct host *host, struct host_artifact *row, bool was_pending)
-{
-    const bool waits = host_waits(row) != NULL, is_back = row->evidence.healthy_ms == apply->time_ms &&
-                                                          row->told.facts.activity != ACTIVITY_RESTARTING;
-    struct restart_budget budget;
-    struct restart self;
-    if ((row->holds_restart ? waits : !waits && !is_back) ||
-        !restart_read_turn(apply_reader(apply), row, apply->arena, &self))
-        return;
-    /* An old agent's order is its lease, and a worker that is up again doesn't show that it has begun. */
-    if (!lease_is_known_to(host) && self.phase == RESTART_RUNNING && !waits && !was_pending &&
-        !row->holds_restart)
-        return;
-    const bool had_slot = text_is_listed(self.out, self.out_count, host->host_id);
-    restart_drop_name(self.out, &self.out_count, host->host_id);
-    restart_budget_tell(apply, &self, &host->host_id, 1);
-    row->holds_restart |= was_pending && !waits && self.phase == RESTART_RUNNING;
-    if (!row->holds_restart || self.phase != RESTART_RUNNING) {
-        row->holds_restart |= waits;
-        /* Saving a stopped restart renews its claim on the hosts that it left down. */
-        if (had_slot || self.phase == RESTART_RUNNING)
-            restart_save(apply, &self);
-        return;
-    }
-    self.out = make_room(self.out, self.out_count, apply->arena);
-    restart_budget_init(&budget, apply, &self);
-    (void)claim_slot(&budget, &self, host, TURN_RESTART_SLOT);
-    restart_save(apply, &self);
-    restart_budget_done(&budget);
-}
-
-/* A host that can't have its lease soon gives up its slot, and a tick decides as for any host that waits. */
-static void judge_lease(struct apply *apply, struct host *host, struct host_artifact *row)
-{
-    struct restart_budget budget;
-    struct restart self;
-    if (row->lease != LEASE_ASKING || row->restart_id == NULL || row->holds_restart ||
-        (host_row_has_offer(row) && !row->holds_offer) ||
-        !restart_read_turn(apply_reader(apply), row, apply->arena, &self) || self.phase != RESTART_RUNNING)
-        return;
-    restart_drop_name(self.out, &self.out_count, host->host_id);
-    self.out = make_room(self.out, self.out_count, apply->arena);
-    restart_budget_init(&budget, apply, &self);
-    const struct turn turn = claim_slot(&budget, &self, host, TURN_RESTART_LEASE);
-    row->holds_restart = turn.verdict != TURN_GO &&
-                         (turn.hosts.count > 0 || apply->time_ms >= row->lease_ms + BUDGET_ANSWER_MS);
-    if (turn.verdict == TURN_GO)
-        lease_grant(row, apply->time_ms);
-    if (turn.verdict == TURN_GO || row->holds_restart || self.phase != RESTART_RUNNING) {
-        restart_save(apply, &self);
-        restart_wake(apply, row->told.name);
-    }
-    restart_budget_done(&budget);
-}
-
-/* --- the end of a turn --- */
-
-void restart_recall_orders(struct apply *apply, const struct restart *self)
-{
-    const char *artifact = self->request.artifact;
-    for (size_t i = 0; i < self->out_count && !plan_wrote_enough(apply); i++) {
-        struct apply_part part;
-        struct host host;
-        apply_part_begin(apply, &part);
-        if (host_read(apply_reader(apply), self->out[i], apply->arena, &host) && host.answers &&
-            standing_last(&host, host_artifact(&host, artifact)) == STANDING_UP)
-            evidence_ask(apply, self->out[i], artifact);
-        apply_part_end(apply, &part);
-    }
-}
-
-static void note_failure(struct apply *apply, struct restart *self, const char *host_id, const char *detail)
-{
-    const char *why = arena_printf(apply->arena, "it failed on %s: %s", host_id, detail);
-    restart_name(&self->failed, host_id, detail, apply->arena);
-    if (self->phase == RESTART_RUNNING)
-        stop_because(apply, self, why);
-}
-
-static void count_turn(struct apply *apply, struct restart *self, const char *host_id,
-                       enum host_restart_outcome outcome, const char *detail)
-{
-    restart_drop_name(self->turns, &self->turn_count, host_id);
-    restart_drop_name(self->out, &self->out_count, host_id);
-    restart_budget_tell(apply, self, &host_id, 1);
-    if (outcome == HOST_RESTARTED)
-        self->restarted++;
-    else if (outcome == HOST_RESTART_SKIPPED)
-        restart_name(&self->skipped, host_id, detail, apply->arena);
-    else
-        note_failure(apply, self, host_id, detail);
-    restart_save(apply, self);
-    restart_wake(apply, self->request.artifact);
-}
-
-static void end_turn(struct apply *apply, const struct host *host, struct host_artifact *row,
-                     enum host_restart_outcome outcome, const char *detail)
-{
-    struct apply_part part;
-    struct restart restart;
-    apply_part_begin(apply, &part);
-    if (restart_read_turn(apply_reader(apply), row, apply->arena, &restart)) {
-        const bool has_missed = outcome == HOST_RESTARTED && restart.request.revision != NULL &&
-                                restart_row_lacks(row, restart.request.revision);
-        outcome = has_missed ? HOST_RESTART_FAILED : outcome;
-        settings_note_turn(apply, &restart, row, outcome == HOST_RESTART_FAILED && host->silent_ms == 0);
-        count_turn(apply, &restart, host->host_id, outcome,
-                   has_missed           ? "it has restarted without those settings"
-                   : text_given(detail) ? detail
-                                        : "it gave no reason");
-    }
-    apply_part_end(apply, &part);
-    row->restart_id = NULL;
-    row->holds_restart = false;
-}
-
-/* If all other hosts fail their requests as badly, the restart isn't the cause. */
-static bool fails_alone(struct apply *apply, const struct host *host, const struct host_artifact *row)
-{
-    struct restart self;
-    if (standing_failing_ms(host, row) == 0 ||
-        !restart_read_turn(apply_reader(apply), row, apply->arena, &self))
-        return false;
-    const struct peers peers = {
-        .reader = apply_reader(apply), .host_id = host->host_id, .restart = &self.request};
-    const struct peer_rates rates = peers_find_rates(&peers, NULL, standing_failing(host, row));
-    return rates.any_does_better || !rates.any_is_up;
-}
-
-/* A restart that has stopped for lack of a witness tries again, without the override that a person's `resume` would give. */
-static void resume_with_witness(struct apply *apply, struct restart *self, const struct host *host)
-{
-    if (self->spared == NULL || !restart_has_peer(apply_reader(apply), &self->request, host) ||
-        text_same(self->spared, host->host_id))
-        return;
-    self->phase = RESTART_RUNNING;
-    self->is_blocked = true;
-    self->has_stopped_itself = false;
-    self->why_stopped = self->spared = NULL;
-    self->despite_down_ms = 0;
-    restart_record_event(apply, self, EVENT_FLEET_RESTART_RESUMED, "resume", AUDIT_SUCCESS,
-                         arena_printf(apply->arena, "%s is back", host->host_id));
-    restart_save(apply, self);
-    restart_wake(apply, self->request.artifact);
-}
-
-static void note_return(struct apply *apply, const struct host *host, const struct host_artifact *row)
-{
-    if (row->restart_id != NULL || standing_of(host, row) != STANDING_UP)
-        return;
-    const struct restarts found = restart_read_all(apply_reader(apply), row->told.name, apply->arena);
-    for (uint32_t i = 0; i < found.count; i++)
-        resume_with_witness(apply, &found.all[i], host);
-}
-
-static const char *find_turn_obstacle(struct apply *apply, const struct host *host,
-                                      const struct host_artifact *row)
-{
-    struct restart self;
-    const char *obstacle = restart_obstacle(host);
-    return obstacle == NULL && restart_read_turn(apply_reader(apply), row, apply->arena, &self)
-               ? settings_hinder_turn(apply_reader(apply), &self.request, host, apply->arena)
-               : obstacle;
-}
-
-void restart_hear(struct apply *apply, struct host *host, const struct host_report *report,
-                  const bool *was_pending)
-{
-    for (size_t i = 0; i < host->artifact_count; i++) {
-        struct host_artifact *row = &host->artifacts[i];
-        note_return(apply, host, row);
-        if (row->restart_id == NULL)
-            continue;
-        const struct host_told *told = host_told_of(report, row->told.name);
-        const char *obstacle = find_turn_obstacle(apply, host, row);
-        if (told == NULL)
-            end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it no longer has the artifact");
-        else if (host_restart_has_ended(row, told) && told->restart.outcome == HOST_RESTARTED &&
-                 row->lease == LEASE_HARMFUL && !lease_awaits_switch(host, row))
-            end_turn(apply, host, row, HOST_RESTART_FAILED,
-                     arena_printf(apply->arena, "%s has gone down there since", row->harmed));
-        else if (host_restart_has_ended(row, told) && told->restart.outcome == HOST_RESTARTED &&
-                 fails_alone(apply, host, row))
-            end_turn(apply, host, row, HOST_RESTART_FAILED,
-                     "its new worker passes its probe, but fails over 20 % of its requests");
-        else if (host_restart_has_ended(row, told))
-            end_turn(apply, host, row, told->restart.outcome, told->restart.detail);
-        else if (obstacle != NULL)
-            end_turn(apply, host, row, HOST_RESTART_SKIPPED, obstacle);
-        else
-            follow_turn(apply, host, row, was_pending[i]);
-        judge_lease(apply, host, row);
-    }
-}
-
-/* A host says that it waits no longer before it begins. Any other one may have died of its restart. */
-void restart_note_silent(struct apply *apply, struct host *host)
-{
-    for (size_t i = 0; i < host->artifact_count; i++) {
-        struct host_artifact *row = &host->artifacts[i];
-        if (row->restart_id != NULL &&
-            (host_waits(row) != NULL || row->holds_restart || lease_holds_back(host, row)))
-            end_turn(apply, host, row, HOST_RESTART_SKIPPED, "it fell silent while it waited");
-        else if (row->restart_id != NULL)
-            end_turn(apply, host, row, HOST_RESTART_FAILED, "it fell silent, and its worker may be down");
-    }
-}
-
-void restart_note_removed(struct apply *apply, struct host *host)
-{
-    for (size_t i = 0; i < host->artifact_count; i++)
-        if (host->artifacts[i].restart_id != NULL)
-            end_turn(apply, host, &host->artifacts[i], HOST_RESTART_SKIPPED, "it was removed from the fleet");
-}
-
-/* --- giving turns --- */
-
-struct first_name {
-    char name[SCOPED_NAME_BYTES_MAX + 1];
-    bool found;
-};
-
-static bool take_first_name(void *context, struct span key, struct span value)
-{
-    struct first_name *first = context;
-    (void)value;
-    first->found = key.bytes > 1 && key.bytes <= sizeof first->name;
-    if (first->found)
-        memcpy(first->name, (const char *)key.data + 1, key.bytes - 1);
-    return false;
-}
-
-static struct first_name first_due(struct reader reader)
-{
-    const struct store_key all = restart_due_key("");
-    struct first_name first = {0};
-    reader_scan(reader, &all, false, take_first_name, &first);
-    return first;
-}
-
-static struct first_name find_next_host(struct reader reader, const struct restart *self)
-{
-    const char *after = self->after;
-    const struct store_key all = host_key(""), limit = store_key_after(&all);
-    struct store_key from = host_key(after == NULL ? "" : after);
-    struct first_name first = {0};
-    store_key_append_u8(&from, 0);
-    if (self->request.host_id == NULL)
-        reader_scan_range(reader, &from, &limit, take_first_name, &first);
-    else if (after == NULL)
-        first.found = text_print(first.name, sizeof first.name, "%s", self->request.host_id);
-    return first;
-}
-
-struct meeting {
-    struct turn turn; /* TURN_GO also for a host that gets none */
-    const char *obstacle;
-    bool has_turn;
-};
-
-/* @param host_id  outlives the restart in memory */
-static struct meeting meet_host(struct restart_budget *budget, struct restart *self, const char *host_id,
-                                bool is_early)
-{
-    struct apply *apply = budget->apply;
-    struct apply_part part;
-    struct host host;
-    apply_part_begin(apply, &part);
-    const bool is_new = !text_is_listed(self->early, self->early_count, host_id) &&
-                        host_read(apply_reader(apply), host_id, apply->arena, &host),
-               is_meant = is_new && restart_concerns(apply_reader(apply), &self->request, &host);
-    if (is_new && self->request.revision != NULL)
-        settings_note_exposure(apply, &host, self->request.artifact);
-    struct host_artifact *row = is_meant ? host_artifact(&host, self->request.artifact) : NULL;
-    struct meeting meeting = {.turn.verdict = TURN_GO, .obstacle = is_meant ? restart_obstacle(&host) : NULL};
-    if (is_meant && meeting.obstacle == NULL)
-        meeting.obstacle = settings_hinder_turn(apply_reader(apply), &self->request, &host, apply->arena);
-    if (is_meant && row->restart_id != NULL && !text_same(row->restart_id, self->restart_id))
-        meeting.obstacle = "it has a turn in the restart of the environment that it has left";
-    if (is_meant && meeting.obstacle == NULL && !(is_early && row->evidence.asked != 0)) {
-        meeting.turn = claim_slot(budget, self, &host, TURN_RESTART_SLOT);
-        meeting.has_turn = meeting.turn.verdict == TURN_GO;
-    }
-    if (meeting.has_turn) {
-        row->restart_id = self->restart_id;
-        host_write(apply, &host);
-        self->turns[self->turn_count++] = host_id;
-    }
-    apply_part_end(apply, &part);
-    return meeting;
-}
-
-static bool has_had_turn(const struct restart *self, const char *host_id)
-{
-    return text_is_listed(self->early, self->early_count, host_id) ||
-           (self->after != NULL && strcmp(host_id, self->after) <= 0);
-}
-
-static bool is_silent(struct apply *apply, const char *host_id, const char *artifact)
-{
-    struct host host;
-    return host_read(apply_reader(apply), host_id, apply->arena, &host) &&
-           standing_of(&host, NULL) != STANDING_DRAINED &&
-           evidence_is_overdue(&host, host_artifact(&host, artifact), apply->time_ms, BUDGET_ANSWER_MS);
-}
-
-static bool is_failing(struct apply *apply, const char *host_id, const char *artifact)
-{
-    const struct host_artifact *row =
-        host_read_artifact(apply_reader(apply), host_id, artifact, apply->arena);
-    return row != NULL && row->evidence.failing_ms != 0;
-}
-
-/* The host that is in the way goes first, since a restart may be its cure. Otherwise a person decides. */
-static void clear_way(struct restart_budget *budget, struct restart *self, const char *host_id,
-                      const struct turn *turn)
-{
-    struct apply *apply = budget->apply;
-    uint32_t next = 0;
-    while (next + 1 < turn->hosts.count && has_had_turn(self, turn->hosts.ids[next]))
-        next++;
-    const char *culprit = turn->hosts.ids[next], *why;
-    if (turn->hosts.count == 0 || text_is_listed(self->turns, self->turn_count, culprit))
-        return;
-    if (!has_had_turn(self, culprit) && self->early_count < RESTART_PARALLEL_MAX &&
-        self->turn_count < self->request.max_parallel && meet_host(budget, self, culprit, true).has_turn) {
-        self->early[self->early_count++] = culprit;
-        return;
-    }
-    if (turn->rule == TURN_WITNESS && is_silent(apply, culprit, self->request.artifact)) {
-        self->despite_down_ms = apply->time_ms;
-        self->spared = host_id;
-        why = arena_printf(apply->arena,
-                           "%s doesn't answer, and the next host is the last one that serves; it continues "
-                           "when a host returns. "
-                           "Resuming restarts that host now, so the service is down meanwhile",
-                           culprit);
-    } else if (turn->rule == TURN_WITNESS) {
-        self->despite_down_ms = apply->time_ms;
-        why = arena_printf(
-            apply->arena,
-            "a worker %s on %s, and the next host is the last one that serves; resuming "
-            "restarts it, so the service is down meanwhile",
-            is_failing(apply, culprit, self->request.artifact) ? "fails its requests" : "is down", culprit);
-    } else if (turn->rule == TURN_PARTNERS) {
-        self->awaits_partner = true;
-        why = arena_printf(
-            apply->arena,
-            "%s is down or doesn't answer, and one_per allows only one host of each %s to be out", culprit,
-            turn->label);
-    } else {
-        self->awaits_partner = false;
-        self->excused = budget->down;
-        why = arena_printf(
-            apply->arena,
-            "%s is down after a rollout, and max_parallel allows no more; resuming continues past it",
-            culprit);
-    }
-    stop_because(apply, self, why);
-}
-
-/* Hosts whose wait has ended while there was no slot. */
-static void admit_held_hosts(struct restart_budget *budget, struct restart *self)
-{
-    struct apply *apply = budget->apply;
-    self->is_blocked = false;
-    for (size_t i = 0; i < self->turn_count && !self->is_blocked; i++) {
-        struct turn turn = {.verdict = TURN_WAIT};
-        struct apply_part part;
-        struct host host;
-        apply_part_begin(apply, &part);
-        const struct host_artifact *row = host_read(apply_reader(apply), self->turns[i], apply->arena, &host)
-                                              ? host_artifact(&host, self->request.artifact)
-                                              : NULL;
-        if (row != NULL && row->holds_restart && host_waits(row) == NULL)
-            turn = claim_slot(budget, self, &host, TURN_RESTART_SLOT);
-        if (turn.verdict == TURN_GO)
-            host_write(apply, &host);
-        apply_part_end(apply, &part);
-        clear_way(budget, self, self->turns[i], &turn);
-    }
-}
-
-static void give_turns(struct apply *apply, struct restart *self, uint32_t *looks)
-{
-    struct restart_budget budget;
-    restart_budget_init(&budget, apply, self);
-    *looks -= budget.count < *looks ? budget.count : *looks - 1;
-    self->turns = make_room(self->turns, self->turn_count, apply->arena);
-    self->out = make_room(self->out, self->out_count, apply->arena);
-    self->early = make_room(self->early, self->early_count, apply->arena);
-    self->excused = self->excused < budget.down ? self->excused : budget.down;
-    if (self->is_blocked)
-        admit_held_hosts(&budget, self);
-    for (; *looks > 0 && has_turn_to_give(self) && !plan_wrote_enough(apply); --*looks) {
-        const struct first_name next = find_next_host(apply_reader(apply), self);
-        self->all_seen = !next.found;
-        if (!next.found)
-            continue;
-        const char *host_id = arena_printf(apply->arena, "%s", next.name);
-        const struct meeting meeting = meet_host(&budget, self, host_id, false);
-        if (meeting.obstacle != NULL)
-            restart_name(&self->skipped, host_id, meeting.obstacle, apply->arena);
-        self->after = meeting.turn.verdict == TURN_GO ? host_id : self->after;
-        clear_way(&budget, self, host_id, &meeting.turn);
-    }
-    restart_save(apply, self);
-    restart_budget_done(&budget);
-}
-
-void restart_tick(struct apply *apply)
-{
-    uint32_t budget = RESTART_TICK_HOSTS_MAX;
-    while (budget-- > 1 && !plan_wrote_enough(apply) && !store_failed(apply->store)) {
-        const struct first_name due = first_due(apply_reader(apply));
-        struct apply_part part;
-        struct restart restart;
-        if (!due.found)
-            return;
-        apply_part_begin(apply, &part);
-        if (restart_read(apply_reader(apply), due.name, apply->arena, &restart))
-            give_turns(apply, &restart, &budget);
-        else
-            apply_damaged(apply, "a restart of \"%s\" is due, and there is none", due.name);
-        apply_part_end(apply, &part);
-    }
-}
-
-bool restart_wants_tick(struct view *view)
-{
-    return first_due(view_reader(view)).found;
 }

@@ -1,5 +1,6 @@
 #include "fsm/fleet/restart_budget.h"
 
+#include "fsm/fleet/older/older.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -55,41 +56,6 @@ struct plan *restart_budget_find_grouping(const struct restart_budget *self, con
     return NULL;
 }
 
-struct turn restart_budget_judge(struct restart_budget *self, const struct restart *restart,
-                                 const struct host *host, enum turn_asker asker)
-{
-    struct apply *apply = self->apply;
-    const struct plan *grouping = restart_budget_find_grouping(self, host);
-    struct turn_request request = {.asker = asker,
-                                   .host = host,
-                                   .row = host_artifact(host, restart->request.artifact),
-                                   .peers = {apply_reader(apply), host->host_id,
-                                             self->count > 0 ? self->plans : NULL, &restart->request},
-                                   .limit = restart->request.max_parallel,
-                                   .began_ms = restart->started_ms,
-                                   .despite_down_ms = restart->despite_down_ms,
-                                   .despite[TURN_PARTNERS] = restart->request.despite_one_per,
-                                   .switching = self->switching + restart->out_count,
-                                   .down = self->down > restart->excused ? self->down - restart->excused : 0,
-                                   .down_host = self->down_host};
-    for (uint32_t i = self->count;
-         grouping != NULL && i-- > 0;) { /* the newest plan with that label keeps the timer */
-        request.grouping =
-            version_same(self->plans[i].one_per, grouping->one_per) ? &self->plans[i] : request.grouping;
-        request.is_surveying |= self->plans[i].budget.is_surveying;
-    }
-    struct turn turn = turn_judge(apply, &request, &self->arena);
-    if (turn.has_asked &&
-        request.grouping != NULL) { /* the timer wakes the restart if a partner doesn't answer */
-        request.grouping->budget.look_ms = apply->time_ms + BUDGET_ANSWER_MS;
-        request.grouping->due_ms = plan_earlier(request.grouping->due_ms, request.grouping->budget.look_ms);
-        plan_write(apply, request.grouping);
-    }
-    if (turn.verdict == TURN_ASK_AGAIN || (turn.rule == TURN_WITNESS && request.switching > 0))
-        turn.hosts.count = 0;
-    return turn;
-}
-
 void restart_budget_note(const struct restart_budget *self, const struct host *host)
 {
     const struct plan *plan = restart_budget_find_grouping(self, host);
@@ -98,30 +64,25 @@ void restart_budget_note(const struct restart_budget *self, const struct host *h
                              group_of(host, plan->one_per));
 }
 
-void restart_budget_survey(struct apply *apply, const struct restart *restart)
+struct budget_restarts budget_read_restarts(struct reader reader, const char *artifact, struct arena *arena)
 {
-    struct restart_budget self;
-    const char *label = NULL;
-    restart_budget_init(&self, apply, restart);
-    for (uint32_t i = 0; i < self.count; i++) {
-        struct plan *plan = &self.plans[i];
-        if (plan->one_per == NULL || version_same(plan->one_per, label))
+    if (reader_meta(reader)->level < LEVEL_8)
+        return older_read_budget(reader, artifact, arena);
+    const struct start_ids busy = start_read_ids(reader, start_busy_key(artifact), arena);
+    struct budget_restarts self = {.all = arena_new(arena, (busy.count + 1) * sizeof *self.all)};
+    for (size_t i = 0; i < busy.count; i++) {
+        struct plan plan;
+        if (!start_plan_read(reader, busy.ids[i], arena, &plan))
             continue;
-        label = plan->one_per;
-        plan_begin_survey(apply, plan);
-        plan_write(apply, plan);
+        const struct plan_target *scope = &plan.stages[0].spec.target;
+        struct budget_restart *each = &self.all[self.count++];
+        *each = (struct budget_restart){.switching = budget_count_switching(&plan),
+                                        .down = plan.budget.slots[SLOT_DOWN] + plan.budget.slots[SLOT_LOST],
+                                        .labels = scope->labels,
+                                        .label_count = scope->label_count};
+        each->hosts = arena_new(arena, (each->switching + 1) * sizeof *each->hosts);
+        each->hosts[each->switching] = slot_find_hosts(reader, &plan, SLOT_DOWN, arena).ids[0];
+        self.down += each->down;
     }
-    restart_budget_done(&self);
-}
-
-void restart_budget_tell(struct apply *apply, const struct restart *restart, const char **host_ids,
-                         size_t count)
-{
-    const char *artifact = restart->request.artifact;
-    if (count == 0)
-        return;
-    for (size_t i = 0; apply->errands != NULL && i < count; i++)
-        plan_settle_ask(apply->errands, host_ids[i], artifact);
-    if (apply->errands == NULL && plan_newest(apply_reader(apply), artifact, apply->arena) != NULL)
-        plan_round_join(apply, artifact, host_ids, count);
+    return self;
 }

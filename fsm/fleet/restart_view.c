@@ -7,6 +7,7 @@
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/fleet/host_internal.h"
+#include "fsm/fleet/older/older.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/policy/enforce.h"
@@ -14,21 +15,25 @@
 
 #define VIEW_ARENA_BYTES (16u * 1024u * 1024u)
 
+/* The cluster proves the new worker, so the agent need only see it come up. */
 json_t *restart_order_json(struct reader reader, const struct host_artifact *row, struct arena *arena)
 {
-    struct restart restart;
-    if (row->restart_id == NULL || !restart_read_turn(reader, row, arena, &restart) ||
-        restart.phase != RESTART_RUNNING)
+    const struct older_order order = row->start.id != NULL
+                                         ? (struct older_order){row->restart_id != NULL, row->start.revision,
+                                                                1, false, row->start.is_urgent}
+                                         : older_read_order(reader, row, arena);
+    if (!order.is_due)
         return NULL;
-    const bool awaits_rate = restart.restarted == 0;
-    const struct restart_request *request = &restart.request;
-    const bool is_later = request->revision != NULL && restart.restarted > 0 &&
-                          request->healthy_seconds > SETTINGS_LATER_SECONDS;
     return json_pack("{s:s, s:s, s:I, s:o*, s:s*, s:o*}", "restart_id", row->restart_id, "name",
-                     row->told.name, "healthy_seconds",
-                     (json_int_t)(is_later ? SETTINGS_LATER_SECONDS : request->healthy_seconds),
-                     "awaits_rate", awaits_rate ? json_true() : NULL, "revision", request->revision,
-                     "at_once", request->is_undo ? json_true() : NULL);
+                     row->told.name, "healthy_seconds", (json_int_t)order.healthy_seconds, "awaits_rate",
+                     order.awaits_rate ? json_true() : NULL, "revision", order.revision, "at_once",
+                     order.is_urgent ? json_true() : NULL);
+}
+
+const char *restart_find_ordered(struct reader reader, const struct host_artifact *row, struct arena *arena)
+{
+    return row->restart_id != NULL && row->start.id != NULL ? row->start.revision
+                                                            : older_read_order(reader, row, arena).revision;
 }
 
 /* --- for people --- */
@@ -67,28 +72,16 @@ static json_t *restart_json(struct view *view, const struct restart *self)
                         self->why_stopped, "reason", self->request.reason, "started_by", self->started_by,
                         "started_at", json_of_time(store_wall_ms(meta, self->started_ms)), "updated_at",
                         json_of_time(store_wall_ms(meta, self->updated_ms)), "restarted",
-                        (json_int_t)self->restarted, "current", (json_int_t)self->turn_count, "failed",
+                        (json_int_t)self->restarted, "current", (json_int_t)self->current.count, "failed",
                         (json_int_t)self->failed.count, "skipped", (json_int_t)self->skipped.count));
-    json_object_update_new(json, json_pack("{s:s*, s:s*}", "environment", self->environment, "settings",
+    json_object_update_new(json, json_pack("{s:s*, s:s*, s:s*}", "cause",
+                                           self->stop != STOP_NONE ? restart_stop_names[self->stop] : NULL,
+                                           "environment", self->environment, "settings",
                                            self->request.revision == NULL ? NULL
                                            : self->is_rolled_back         ? "rolled_back"
                                            : self->request.is_undo        ? "undo"
                                                                           : "change"));
     return view_shown(view, json, "restart", self->request.artifact);
-}
-
-static json_t *turns_json(struct reader reader, const struct restart *self)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; i < self->turn_count; i++) {
-        struct arena one;
-        arena_init(&one, VIEW_ARENA_BYTES);
-        const struct host_artifact *row =
-            host_read_artifact(reader, self->turns[i], self->request.artifact, &one);
-        json_array_append_new(list, host_json(self->turns[i], row == NULL ? NULL : host_waits(row)));
-        arena_done(&one);
-    }
-    return list;
 }
 
 enum error_code view_restart(struct view *self, const struct restart_verb *which, json_t **out,
@@ -100,8 +93,9 @@ enum error_code view_restart(struct view *self, const struct restart_verb *which
     json_t *json = NULL;
     arena_init(&arena, VIEW_ARENA_BYTES);
     if (name_valid(artifact) && restart_find(view_reader(self), which, &arena, &restart)) {
+        restart_name_hosts(view_reader(self), &restart, &arena);
         json = restart_json(self, &restart);
-        json_object_set_new(json, "current_hosts", turns_json(view_reader(self), &restart));
+        json_object_set_new(json, "current_hosts", named_json(&restart.current));
         json_object_set_new(json, "failed_hosts", named_json(&restart.failed));
         json_object_set_new(json, "skipped_hosts", named_json(&restart.skipped));
     }
@@ -111,7 +105,8 @@ enum error_code view_restart(struct view *self, const struct restart_verb *which
         return error->code;
     }
     if (json == NULL)
-        return error_set(error, ERROR_NOT_FOUND, "there is no restart of \"%.128s\"", artifact);
+        return error_set(error, ERROR_NOT_FOUND, "there is no restart of \"%.128s\"%s", artifact,
+                         which->restart_id != NULL ? " with that id" : "");
     *out = json;
     return ERROR_OK;
 }
@@ -120,13 +115,17 @@ static json_t *restart_item(void *context, struct view *view, struct span key, s
                             struct arena *arena)
 {
     struct restart restart;
-    (void)context, (void)key;
-    return view_unpack(view, &restart_schema, value, arena, &restart) ? restart_json(view, &restart) : NULL;
+    const size_t head = restart_names_prefix(view_reader(view)).length;
+    (void)context, (void)value;
+    return restart_read(view_reader(view), arena_text(arena, (const char *)key.data + head, key.bytes - head),
+                        arena, &restart)
+               ? restart_json(view, &restart)
+               : NULL;
 }
 
 enum error_code view_restarts(struct view *self, const struct page *page, json_t **out, struct error *error)
 {
-    const struct store_key all = restart_key("");
+    const struct store_key all = restart_names_prefix(view_reader(self));
     return view_page(self, &all, page, restart_item, NULL, out, error);
 }
 
@@ -205,6 +204,8 @@ static const struct field restart_fields[] = {
     SHAPE_TEXT("settings", .help = "if it carries settings: change, undo, or rolled_back", OR_LEFT_OUT),
     SHAPE_WORD("phase", restart_phase_names),
     SHAPE_TEXT("why_stopped", OR_NULL),
+    SHAPE_WORD("cause", restart_stop_names, .help = "of a stop; after for_good, it can't be resumed",
+               OR_LEFT_OUT),
     SHAPE_TEXT("reason"),
     SHAPE_TEXT("started_by"),
     SHAPE_TIME("started_at"),

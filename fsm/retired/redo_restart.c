@@ -1,16 +1,16 @@
 /* Ends a restart where its records say so. Today's rules may give turns later, and would then restart hosts a second time. */
 #include <stdlib.h>
 
+#include "fsm/fleet/older/restart_internal.h"
 #include "fsm/fleet/restart_budget.h"
-#include "fsm/fleet/restart_internal.h"
 #include "fsm/retired/decisions.h"
 
 /* Not fuzzed. Input: numbers in audit records that match their hashes */
 
 /* @return false after a refusal */
-static bool load_restart(struct apply *apply, const struct audit_record *record, struct restart *out)
+static bool load_restart(struct apply *apply, const struct audit_record *record, struct older_restart *out)
 {
-    if (restart_read(apply_reader(apply), record->resource, apply->arena, out))
+    if (older_read(apply_reader(apply), record->resource, apply->arena, out))
         return true;
     apply_refuse(apply, RESULT_RESTART_NOT_FOUND, "there is no restart of \"%s\"", record->resource);
     return false;
@@ -18,7 +18,7 @@ static bool load_restart(struct apply *apply, const struct audit_record *record,
 
 void retired_redo_restart_stop(struct apply *apply, const struct audit_record *record)
 {
-    struct restart restart;
+    struct older_restart restart;
     /* One that has spared a host would resume when another returns. */
     if (!load_restart(apply, record, &restart) ||
         (restart.phase != RESTART_RUNNING && restart.spared == NULL))
@@ -49,7 +49,7 @@ static void end_turn(struct apply *apply, const char *host_id, const char *artif
 
 void retired_redo_restart_end(struct apply *apply, const struct audit_record *record)
 {
-    struct restart restart;
+    struct older_restart restart;
     const char *restarted = audit_field(record, "restarted");
     if (!load_restart(apply, record, &restart) || restart.phase == RESTART_COMPLETED)
         return;

@@ -166,6 +166,10 @@ static const struct argument arguments[] = {
      .path = "/v1/services/{artifact}",
      .type = ARGUMENT_TEXT,
      .help = "KEY=VALUE,...: only hosts and releases with all of these"},
+    {.name = "restart_id",
+     .type = ARGUMENT_TEXT,
+     .help =
+         "which one; by default the one that runs, or else the newest that has stopped, or else the newest"},
     {.name = "scope",
      .type = ARGUMENT_TEXT,
      .help = "KEY=VALUE: the label of one environment, or the labels of a scope of settings"},

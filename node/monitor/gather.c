@@ -115,9 +115,18 @@ static bool is_late(const struct walk *walk, const char *host)
            walk->time_ms >= walk->task->began_ms + walk->silence_ms;
 }
 
+/* A reading names its version. Which settings it has, and whether it has restarted, only the plan knows. */
+static enum monitor_side find_side(const struct walk *walk, const struct kept_reading *kept)
+{
+    return view_monitor_host_side(walk->view, walk->task->plan_id, kept->host);
+}
+
 /* It has left the version, or comes to it: what it counts is another's. */
 static bool is_elsewhere(const struct walk *walk, const struct kept_reading *kept)
 {
+    const enum monitor_side side = find_side(walk, kept);
+    if (walk->task->version == NULL || side == SIDE_OF_OTHER_PLAN)
+        return side != SIDE_NEW;
     return kept->version[0] != '\0' && strcmp(kept->version, walk->task->version) != 0;
 }
 
@@ -174,9 +183,14 @@ static void add_canary(struct walk *walk)
     const struct kept_reading *kept = readings_find(walk->readings, task->canary, task->artifact);
     if (!is_speaking(walk, kept) || !kept->reading.probe_ok || kept->unmeasured[0] != '\0')
         return;
+    const enum monitor_side side = find_side(walk, kept);
+    if (side == SIDE_OF_OTHER_PLAN || (task->version == NULL && side == SIDE_UNKNOWN))
+        return;
     walk->out.sums.canary = (struct canary_check){
         .host = task->canary,
-        .version = kept->version,
+        .version = task->version != NULL ? kept->version
+                   : side == SIDE_NEW    ? task->new_name
+                                         : task->old_name,
         .process = span_hash(span_text(kept->process)) % MONITOR_COUNT_MAX + 1,
         .total = monitor_reading_usage(&kept->reading),
         .counts = kept->reading.counts,
@@ -194,7 +208,10 @@ static bool is_old(const struct walk *walk, const struct kept_reading *kept)
 {
     if (!walk->task->is_guarded)
         return strcmp(kept->version, walk->task->previous_version) == 0;
-    return is_elsewhere(walk, kept) && view_monitor_has_host(walk->view, walk->task->plan_id, kept->host);
+    if (walk->task->version == NULL)
+        return find_side(walk, kept) == SIDE_OLD;
+    return kept->version[0] != '\0' && strcmp(kept->version, walk->task->version) != 0 &&
+           view_monitor_has_host(walk->view, walk->task->plan_id, kept->host);
 }
 
 static bool has_got_worse(const struct usage *now, const struct usage *before)

@@ -79,7 +79,8 @@ bool watched_has(const struct watched *self, const char *artifact, const char *v
 {
     for (size_t i = place_of(self, artifact);
          i < self->count && strcmp(self->rows[i].artifact, artifact) == 0; i++)
-        if (!text_given(version) || strcmp(self->rows[i].version, version) == 0)
+        if (!text_given(version) || !text_given(self->rows[i].version) ||
+            strcmp(self->rows[i].version, version) == 0)
             return true;
     return false;
 }

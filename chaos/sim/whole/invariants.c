@@ -5,7 +5,7 @@
 #include "base/arena.h"
 #include "chaos/sim/whole/world.h"
 #include "fsm/fleet/host.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define HOLDERS_MAX 1024u

@@ -74,15 +74,18 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
     const struct reader reader = view_reader(view);
     struct settings_scope scope;
     if (!settings_find_scope(reader, artifact, host->labels, host->label_count, arena, &scope) ||
-        !(text_same(ordered, scope.pending) || revisions_are_same(ordered, scope.completed)))
+        !(text_same(ordered, scope.pending) || text_same(ordered, scope.withdrawn) ||
+          revisions_are_same(ordered, scope.completed)))
         return false;
-    const bool has_secrets = text_same(ordered, scope.pending) ? scope.pends_secrets : scope.has_secrets;
+    struct revision revision = settings_read_revision(reader, artifact, ordered, arena);
+    bool has_secrets = false;
+    for (size_t i = 0; i < revision.count; i++)
+        has_secrets |= revision.values[i].is_secret;
     const enum settings_obstacle obstacle =
         settings_find_obstacle(reader, &scope, has_secrets, host, NULL, arena);
     if (obstacle != SETTINGS_UNHINDERED &&
         obstacle != SETTINGS_AHEAD) /* then its turn was given despite that */
         return false;
-    struct revision revision = settings_read_revision(reader, artifact, ordered, arena);
     revision.is_ordered = true;
     return add_revision(view, &scope, revision, arena, out);
 }
@@ -96,6 +99,9 @@ bool settings_deliver(struct view *view, const struct host *host, const char *ar
         return (revisions_are_same(held, ordered) && !now->is_behind) ||
                deliver_ordered(view, host, artifact, ordered, arena, out);
     struct settings_need need = settings_find_need(view_reader(view), host, artifact, held, arena);
+    const struct host_artifact *row = host_artifact(host, artifact);
+    if (row != NULL && row->start.refused != NULL && text_same(row->start.refused, need.revision))
+        need.revision = NULL; /* outside a turn, it would have no way back */
     if (!has_offer && (now == NULL || text_same(now->version, HOST_NO_VERSION)))
         need.revision = held != NULL ? REVISION_NONE : NULL;
     const bool is_given =

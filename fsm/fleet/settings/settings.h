@@ -1,4 +1,4 @@
-/* A service's settings and secrets. A change is a restart (fsm/fleet/restart.h) that carries a revision.
+/* A service's settings and secrets. A change is a plan (fsm/rollout/kinds/kinds.h) that brings a revision to a scope.
  *
  *     set, undo -> pending --every host has had its turn--> completed
  *                     `--its first host fails and returns--> rolled back
@@ -12,11 +12,11 @@
  *   'm' "settings/" artifact                   struct settings_keys
  *   'm' "scope/" artifact "/" scope id         struct settings_scope
  *   'm' "revisions/" artifact "/" scope id     struct settings_history
- *   'm' "revision/" artifact "/" revision id   struct revision, for the four that a scope names */
+ *   'm' "revision/" artifact "/" revision id   struct revision, for those that a scope names */
 #pragma once
 
 #include "base/revision.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/restart.h"
 
 #define SETTINGS_SCOPES_MAX    256u /* of one artifact */
 #define SETTINGS_HISTORY_MAX   20u
@@ -40,6 +40,9 @@ struct settings_scope {
     bool has_values, has_secrets; /* in `completed` */
     bool pends_secrets;           /* in `pending` */
     const char *exposed; /* the newest revision that a host outside production was seen with. Since level 8 */
+    const char *
+        withdrawn; /* the unfinished revision that hosts are leaving, in case one has to return. Since level 8 */
+    const char *plan_id; /* its newest plan, which also serves hosts that come late. Since level 8 */
 };
 extern const struct schema settings_scope_schema;
 
@@ -126,7 +129,7 @@ const char *settings_bind(const struct settings_scope *scope, const char *name, 
 const char *settings_name(const struct settings_scope *scope, struct arena *arena);
 /** "shop --labels env=prod" */
 const char *settings_spell(const struct settings_scope *scope, struct arena *arena);
-/** The newest restart of its environment, if that carries this scope's settings. */
+/** Its newest change. At level 7, a later restart in its environment hides that. */
 bool settings_find_restart(struct reader reader, const struct settings_scope *scope, struct arena *arena,
                            struct restart *out);
 
@@ -159,20 +162,20 @@ struct settings_need {
 struct settings_need settings_find_need(struct reader reader, const struct host *host, const char *artifact,
                                         const char *held, struct arena *arena);
 
-/* For restart.c. Each does nothing for a plain restart. */
-
-/** @return why the host is skipped; NULL: it isn't */
+struct settings_scope settings_read_scope_of(struct reader reader, const struct restart_request *request,
+                                             struct arena *arena);
+/** @return why the host is skipped; NULL: it isn't, or the request is a plain restart */
 const char *settings_hinder_turn(struct reader reader, const struct restart_request *request,
                                  const struct host *host, struct arena *arena);
 /** For a host that is ahead. If the labels that moved it are lost, it must not get the secrets of its earlier scope. */
 void settings_note_recovery(struct apply *apply, const struct host *host, struct host_artifact *row);
 /** @return the kill switch that has frozen this change since it began; NULL: none has, or it is an undo or a plain restart */
-const char *settings_find_freeze(struct reader reader, const struct restart *restart, struct arena *arena);
-/** @param has_returned  the host has reported that it failed */
-void settings_note_turn(struct apply *apply, struct restart *restart, const struct host_artifact *row,
-                        bool has_returned);
-/** Every host has had its turn. @return false: none has proven the revision, so it is rolled back */
-bool settings_conclude(struct apply *apply, struct restart *restart);
+const char *settings_find_freeze(struct reader reader, const struct restart_request *request,
+                                 uint64_t started_ms, struct arena *arena);
+/** The change that brings this revision has reached all hosts. Writes the scope. */
+void settings_complete(struct apply *apply, struct settings_scope *scope, const char *revision, bool is_undo);
+/** Gives up the unfinished revision, which hosts keep until their turn. The caller writes the scope. */
+void settings_withdraw(struct apply *apply, struct settings_scope *scope, enum revision_outcome outcome);
 /** For `fleet label`. @return false after a refusal */
 bool settings_permit_move(struct apply *apply, const struct host *host, struct field_pair *labels,
                           size_t count);

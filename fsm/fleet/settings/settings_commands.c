@@ -1,4 +1,4 @@
-/* settings.set, .undo and .apply: each chooses a revision, and starts the restart that carries it. */
+/* settings.set, .undo and .apply: each chooses a revision, and begins the plan that brings it. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +6,7 @@
 #include "base/schema/shape.h"
 #include "fsm/commands.h"
 #include "fsm/flags/freeze.h"
-#include "fsm/fleet/restart_internal.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/policy/enforce.h"
@@ -60,6 +60,8 @@ struct change {
     struct settings_history history;
     struct restart_request restart;
     const char *changes; /* "sets POOL" */
+    uint64_t number;     /* of the revision, and */
+    const char *deed;    /* what completes "Revision 3 of the settings of shop ..." */
 };
 
 static bool overrides(const struct change *self, const char *check)
@@ -92,6 +94,7 @@ static bool begin_change(struct change *self, struct apply *apply, const struct 
 {
     const struct reader reader = apply_reader(apply);
     *self = (struct change){.apply = apply, .request = request};
+    restart_take_over(apply, request->artifact);
     self->scope =
         settings_read_scope(reader, request->artifact, request->labels, request->label_count, apply->arena);
     self->history = settings_read_history(reader, &self->scope, apply->arena);
@@ -366,40 +369,46 @@ static void add_revision(struct change *self, struct revision *revision, uint64_
     settings_write_history(apply, scope, &history);
 }
 
-/* --- its restart --- */
+/* --- its plan --- */
 
-/* @param deed  completes "Revision 3 of the settings of shop ..." */
-static void start_change(struct change *self, uint64_t number, const char *deed)
+static void record_change(void *context, const struct restart *begun)
 {
+    const struct change *self = context;
     struct apply *apply = self->apply;
     const struct environments all = environments_read(apply_reader(apply), apply->arena);
     const char *labels = plan_labels_join(self->scope.labels, self->scope.label_count, apply->arena);
-    struct restart restart;
-    if (settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &restart) &&
-        restart.turn_count > 0)
-        self->scope.is_unsettled = true; /* those hosts finish their turns */
-    settings_write_scope(apply, &self->scope);
-    if (!restart_prepare(apply, &self->restart, &restart))
-        return;
     struct field_pair fields[] = {
-        {"changes", audit_value_text(apply->arena, span_text(deed))},
+        {"changes", audit_value_text(apply->arena, span_text(self->deed))},
         {"labels", labels != NULL ? audit_value_text(apply->arena, span_text(labels)) : "any"},
-        {"restart_id", restart.restart_id},
-        {"revision", apply_number(apply, number)}};
+        {"restart_id", begun->restart_id},
+        {"revision", apply_number(apply, self->number)}};
     apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
-    restart_launch(apply, &restart);
     struct bytes *answer = apply_created(apply);
     value_map(answer, 4);
     value_text(answer, "artifact", self->scope.artifact);
     value_text(answer, "message",
-               arena_printf(apply->arena, "Revision %" PRIu64 " of the settings of %s %s", number,
-                            settings_name(&self->scope, apply->arena), deed));
-    value_text(answer, "restart_id", restart.restart_id);
+               arena_printf(apply->arena, "Revision %" PRIu64 " of the settings of %s %s", self->number,
+                            settings_name(&self->scope, apply->arena), self->deed));
+    value_text(answer, "restart_id", begun->restart_id);
     value_text(answer, "scope",
                all.count == 0
                    ? ""
                    : arena_printf(apply->arena, "%s=%s", all.label,
-                                  restart.environment != NULL ? restart.environment : all.names[PRODUCTION]));
+                                  begun->environment != NULL ? begun->environment : all.names[PRODUCTION]));
+}
+
+static void start_change(struct change *self, uint64_t number, const char *deed)
+{
+    struct apply *apply = self->apply;
+    struct restart last;
+    self->number = number;
+    self->deed = deed;
+    if (apply->level < LEVEL_8 &&
+        settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &last) &&
+        last.current.count > 0)
+        self->scope.is_unsettled = true; /* those hosts finish their turns */
+    settings_write_scope(apply, &self->scope);
+    restart_begin(apply, &self->restart, record_change, self);
 }
 
 /* An environment's first revision starts from what its hosts hold of production's. The plain values stay, and are the way back for an
@@ -476,9 +485,7 @@ static void undo_unfinished(struct change *self)
 {
     struct settings_scope *scope = &self->scope;
     const uint64_t completed = number_of(self, scope->completed);
-    settings_note_outcome(self->apply, scope, scope->pending, REVISION_UNDONE);
-    scope->pending = NULL;
-    scope->is_unsettled = true;
+    settings_withdraw(self->apply, scope, REVISION_UNDONE);
     self->restart.revision = revision_or_none(scope->completed);
     start_change(self, self->history.notes[0].number,
                  completed == 0

@@ -120,8 +120,8 @@ struct settings_need settings_find_need(struct reader reader, const struct host 
 
 /* --- turns --- */
 
-static struct settings_scope read_scope_of(struct reader reader, const struct restart_request *request,
-                                           struct arena *arena)
+struct settings_scope settings_read_scope_of(struct reader reader, const struct restart_request *request,
+                                             struct arena *arena)
 {
     return settings_read_scope(reader, request->artifact, request->labels, request->label_count, arena);
 }
@@ -138,7 +138,7 @@ const char *settings_hinder_turn(struct reader reader, const struct restart_requ
     if (revisions_are_same(request->revision, NULL) &&
         settings_find_shared(reader, host, request->artifact, held, arena, &shared))
         return "it never had them, and keeps production's";
-    const struct settings_scope scope = read_scope_of(reader, request, arena);
+    const struct settings_scope scope = settings_read_scope_of(reader, request, arena);
     const bool has_secrets =
         text_same(request->revision, scope.pending) ? scope.pends_secrets : scope.has_secrets;
     const enum settings_obstacle obstacle =
@@ -147,74 +147,41 @@ const char *settings_hinder_turn(struct reader reader, const struct restart_requ
 }
 
 /* An earlier freeze was overridden when the change began. */
-const char *settings_find_freeze(struct reader reader, const struct restart *restart, struct arena *arena)
+const char *settings_find_freeze(struct reader reader, const struct restart_request *request,
+                                 uint64_t started_ms, struct arena *arena)
 {
-    const struct freeze_question question = {.artifact = restart->request.artifact,
+    const struct freeze_question question = {.artifact = request->artifact,
                                              .is_guarded = true,
-                                             .since_ms =
-                                                 store_wall_ms(reader_meta(reader), restart->started_ms) + 1};
-    return restart->request.revision == NULL || restart->request.is_undo
-               ? NULL
-               : freeze_find(reader, &question, arena);
+                                             .since_ms = store_wall_ms(reader_meta(reader), started_ms) + 1};
+    return request->revision == NULL || request->is_undo ? NULL : freeze_find(reader, &question, arena);
 }
 
-/* Hosts may have completed their turns in an earlier restart, which this one continues. */
-static bool has_proven_nothing(const struct restart *restart)
+void settings_complete(struct apply *apply, struct settings_scope *scope, const char *revision, bool is_undo)
 {
-    return restart->restarted == 0 && restart->started_ms <= revision_time_ms(restart->request.revision);
-}
-
-static void roll_back(struct apply *apply, struct settings_scope *scope, struct restart *restart)
-{
-    settings_note_outcome(apply, scope, scope->pending, REVISION_ROLLED_BACK);
-    scope->pending = NULL;
-    restart->is_rolled_back = true;
+    if (text_same(scope->pending, revision)) {
+        settings_note_outcome(apply, scope, scope->pending, REVISION_COMPLETED);
+        if (is_undo)
+            settings_note_outcome(apply, scope, scope->completed, REVISION_UNDONE);
+        scope->before = scope->completed != NULL ? scope->completed : scope->before;
+        scope->completed = scope->pending;
+        scope->has_values =
+            settings_read_revision(apply_reader(apply), scope->artifact, scope->pending, apply->arena).count >
+            0;
+        scope->has_secrets = scope->pends_secrets;
+        scope->pending = NULL;
+    }
+    scope->is_unsettled = false;
+    scope->withdrawn = NULL;
     settings_write_scope(apply, scope);
 }
 
-void settings_note_turn(struct apply *apply, struct restart *restart, const struct host_artifact *row,
-                        bool has_returned)
+void settings_withdraw(struct apply *apply, struct settings_scope *scope, enum revision_outcome outcome)
 {
-    if (restart->request.revision == NULL)
-        return;
-    struct settings_scope scope = read_scope_of(apply_reader(apply), &restart->request, apply->arena);
-    if (!text_same(scope.pending, restart->request.revision))
-        return;
-    if (!scope.is_unsettled && text_same(row->told.revision, scope.pending)) {
-        scope.is_unsettled = true;
-        settings_write_scope(apply, &scope);
-    } else if (has_returned && has_proven_nothing(restart) && !text_same(row->told.revision, scope.pending)) {
-        roll_back(apply, &scope, restart);
-    }
-}
-
-bool settings_conclude(struct apply *apply, struct restart *restart)
-{
-    const struct restart_request *request = &restart->request;
-    if (request->revision == NULL)
-        return true;
-    struct settings_scope scope = read_scope_of(apply_reader(apply), request, apply->arena);
-    const bool is_new = text_same(scope.pending, request->revision);
-    if (is_new && has_proven_nothing(restart) && restart->failed.count + restart->skipped.count > 0) {
-        scope.is_unsettled = false; /* so a host that was cut off during its turn gives the revision up */
-        roll_back(apply, &scope, restart);
-        return false;
-    }
-    if (is_new) {
-        settings_note_outcome(apply, &scope, scope.pending, REVISION_COMPLETED);
-        if (request->is_undo)
-            settings_note_outcome(apply, &scope, scope.completed, REVISION_UNDONE);
-        scope.before = scope.completed != NULL ? scope.completed : scope.before;
-        scope.completed = scope.pending;
-        scope.has_values =
-            settings_read_revision(apply_reader(apply), scope.artifact, scope.pending, apply->arena).count >
-            0;
-        scope.has_secrets = scope.pends_secrets;
-        scope.pending = NULL;
-    }
-    scope.is_unsettled = false;
-    settings_write_scope(apply, &scope);
-    return true;
+    settings_note_outcome(apply, scope, scope->pending, outcome);
+    if (apply->level >= LEVEL_8 && scope->pending != NULL)
+        scope->withdrawn = scope->pending;
+    scope->pending = NULL;
+    scope->is_unsettled = true;
 }
 
 /* --- hosts that are moved --- */

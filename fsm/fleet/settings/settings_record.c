@@ -32,6 +32,8 @@ static const struct field scope_fields[] = {
     ROW(settings_scope, has_secrets, FIELD_BOOL),
     ROW(settings_scope, pends_secrets, FIELD_BOOL),
     ROW(settings_scope, exposed, FIELD_NAME, .max = REVISION_ID_BYTES - 1, .level = LEVEL_8),
+    ROW(settings_scope, withdrawn, FIELD_NAME, .max = REVISION_ID_BYTES - 1, .level = LEVEL_8),
+    ROW(settings_scope, plan_id, FIELD_NAME, .level = LEVEL_8),
 };
 const struct schema settings_scope_schema = SCHEMA("settings scope", struct settings_scope, scope_fields);
 
@@ -177,10 +179,11 @@ void settings_write_scope(struct apply *apply, const struct settings_scope *scop
     struct settings_scope old;
     if (!reader_get_record(apply_reader(apply), &key, &settings_scope_schema, apply->arena, &old))
         old = (struct settings_scope){0};
-    const char *const had[] = {old.completed, old.before, old.pending, old.exposed};
+    const char *const had[] = {old.completed, old.before, old.pending, old.exposed, old.withdrawn};
     for (size_t i = 0; i < sizeof had / sizeof had[0]; i++)
         if (had[i] != NULL && !text_same(had[i], scope->completed) && !text_same(had[i], scope->before) &&
-            !text_same(had[i], scope->pending) && !text_same(had[i], scope->exposed)) {
+            !text_same(had[i], scope->pending) && !text_same(had[i], scope->exposed) &&
+            !text_same(had[i], scope->withdrawn)) {
             const struct store_key values = make_key("revision/", scope->artifact, had[i]);
             store_delete(apply->store, &values);
         }
@@ -271,6 +274,8 @@ const char *settings_spell(const struct settings_scope *scope, struct arena *are
 bool settings_find_restart(struct reader reader, const struct settings_scope *scope, struct arena *arena,
                            struct restart *out)
 {
+    if (scope->plan_id != NULL)
+        return restart_read_change(reader, scope->plan_id, arena, out);
     return restart_read(
                reader, environment_name_in(reader, scope->artifact, scope->labels, scope->label_count, arena),
                arena, out) &&

@@ -59,6 +59,10 @@ void plan_deadline_follow(struct apply *apply, struct plan *plan);
 
 /** Checks the approvals, the sizes of stages and Prometheus' counters. @return NULL: they are valid */
 const char *plan_guard_find_fault(const struct plan_guard_spec *spec, struct arena *arena);
+/** Gives a plan the stages of its kind, by `guard.spec`. */
+void plan_guard_add_stages(struct plan *plan, struct plan_target scope);
+/** @param given  only its kill switch and its error rate count */
+void plan_guard_add_monitor(struct plan *plan, const struct monitor_settings *given);
 /** Turns a new plan, whose one stage names the scope, into a guarded one. @return false after apply_refuse() */
 bool plan_guard_make(struct apply *apply, struct reader reader, const struct plan_guard_spec *spec,
                      struct plan *plan);

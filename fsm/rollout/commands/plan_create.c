@@ -109,7 +109,7 @@ static bool check_request(struct apply *apply, struct reader reader, const struc
                                   "leave it out: this version has no_rollback");
     if (!check_stages(apply, request))
         return false;
-    if (plan_read(reader, plan_id, apply->arena, &existing)) {
+    if (plan_read_any(reader, plan_id, apply->arena, &existing)) {
         apply_refuse_with(apply, RESULT_PLAN_EXISTS, "phase", plan_phase_names[existing.phase],
                           "there is a plan \"%s\" already; it is %s", plan_id,
                           plan_phase_names[existing.phase]);

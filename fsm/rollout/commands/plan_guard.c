@@ -8,6 +8,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/permissions.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/commands/start_plans.h"
 #include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -143,6 +144,35 @@ static bool may_override(struct apply *apply, struct reader reader)
     return false;
 }
 
+void plan_guard_add_stages(struct plan *plan, struct plan_target scope)
+{
+    const struct plan_kind *kind = plan_kind(plan);
+    const struct plan_guard_spec *spec = &plan->guard.spec;
+    const uint64_t later_seconds = plan_earlier(spec->prove_seconds, kind->later_seconds);
+    struct plan_gate *gates = arena_new(plan->arena, 2 * sizeof *gates);
+    gates[0] = (struct plan_gate){.kind = GATE_SUCCESS_RATIO, .min_percent = kind->proven_percent};
+    gates[1] = (struct plan_gate){.kind = GATE_MANUAL};
+    plan->stage_count = kind->stage_count;
+    plan->stages = arena_new(plan->arena, kind->stage_count * sizeof *plan->stages);
+    for (size_t i = 0; i < kind->stage_count; i++)
+        plan->stages[i].spec =
+            (struct plan_stage_spec){.stage_id = kind->stage_ids[i],
+                                     .target = scope,
+                                     .gates = gates,
+                                     .gate_count = count_approvals(spec, i) > 0 ? 2 : 1,
+                                     .healthy_seconds = i == 0 ? spec->prove_seconds : later_seconds};
+}
+
+void plan_guard_add_monitor(struct plan *plan, const struct monitor_settings *given)
+{
+    plan->guard.score.ceiling_bps = given->error_rate_bps;
+    plan->guard.score.detail.applies = true;
+    plan->guard.score.counts = plan->guard.spec.prometheus.errors != NULL;
+    plan->monitor.gate = PLAN_WATCHED;
+    plan->monitor.settings = release_score_settings(plan->guard.spec.prove_seconds);
+    plan->monitor.settings.kill_switch = given->kill_switch != NULL ? given->kill_switch : MONITOR_NO_SWITCH;
+}
+
 bool plan_guard_make(struct apply *apply, struct reader reader, const struct plan_guard_spec *spec,
                      struct plan *plan)
 {
@@ -156,26 +186,9 @@ bool plan_guard_make(struct apply *apply, struct reader reader, const struct pla
     plan->guard.spec = *spec;
     if (!policy_shape_plan(apply, reader, plan))
         return false;
-    spec = &plan->guard.spec;
-
     const struct monitor_settings given = plan->monitor.settings;
-    struct plan_gate *gates = arena_new(plan->arena, 2 * sizeof *gates);
-    gates[0] = (struct plan_gate){.kind = GATE_SUCCESS_RATIO, .min_percent = GUARD_PROVEN_PERCENT};
-    gates[1] = (struct plan_gate){.kind = GATE_MANUAL};
-    plan->guard.score.ceiling_bps = given.error_rate_bps;
-    plan->guard.score.detail.applies = true;
-    plan->guard.score.counts = spec->prometheus.errors != NULL;
-    plan->stage_count = GUARD_STAGES;
-    plan->stages = arena_new(plan->arena, GUARD_STAGES * sizeof *plan->stages);
-    for (size_t i = 0; i < GUARD_STAGES; i++)
-        plan->stages[i].spec = (struct plan_stage_spec){.stage_id = guard_stage_ids[i],
-                                                        .target = scope,
-                                                        .gates = gates,
-                                                        .gate_count = count_approvals(spec, i) > 0 ? 2 : 1,
-                                                        .healthy_seconds = spec->prove_seconds};
-    plan->monitor.gate = PLAN_WATCHED;
-    plan->monitor.settings = release_score_settings(spec->prove_seconds);
-    plan->monitor.settings.kill_switch = given.kill_switch != NULL ? given.kill_switch : MONITOR_NO_SWITCH;
+    plan_guard_add_stages(plan, scope);
+    plan_guard_add_monitor(plan, &given);
     return true;
 }
 
@@ -228,6 +241,10 @@ void plan_guard_run(struct apply *apply, struct plan *plan)
         .plan_id = plan->plan_id, .strategy = RECOVER_ROLLBACK, .reason = cause, .pace = REVERT_STAGED};
     if (plan->guard.harm == NULL)
         return;
+    if (plan_kind(plan)->way_back == BACK_BY_RETURN) {
+        start_plan_roll_back(apply, plan, plan->guard.harm);
+        return;
+    }
     if (plan->guard.has_started)
         activate_named_switch(apply, plan, cause);
     const char *stage_id = plan_current_stage_id(plan);

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "fsm/environment.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/policy/heritage.h"
@@ -107,6 +107,7 @@ static const char *find_settings_change(struct reader reader, const struct plan 
     for (const struct restart *one = found.all; one < found.all + found.count; one++) {
         const struct restart_request reach = restart_narrow(reader, &one->request, plan->arena);
         if (reach.revision != NULL && one->phase == RESTART_RUNNING &&
+            (one->is_at_work || plan->level < LEVEL_8) &&
             budget_meets_labels(plan, reach.labels, reach.label_count))
             return arena_printf(
                 plan->arena,

@@ -11,6 +11,7 @@
 #include "fsm/flags/freeze.h"
 #include "fsm/recovered.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/commands/start_plans.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/policy/enforce.h"
@@ -105,6 +106,7 @@ static void plan_due(struct apply *apply, struct plan *plan, uint32_t *wave_budg
     if (plan->phase == PLAN_PUBLISHED && plan->start_ms <= apply_wall_ms(apply))
         start_scheduled(apply, plan);
     plan_guard_run(apply, plan);
+    start_plan_sweep(apply, plan, wave_budget);
     plan_lists_run(apply, plan, wave_budget);
     if (plan->phase == PLAN_ACTIVE) {
         plan_leaving_run(apply, plan, wave_budget);
@@ -154,7 +156,8 @@ static void wake(struct apply *apply, const char *plan_id, uint32_t *wave_budget
     struct apply_part part;
     struct plan plan;
     apply_part_begin(apply, &part);
-    if (plan_read_alone(apply_reader(apply), plan_id, apply->arena, &plan))
+    if (plan_read_alone(apply_reader(apply), plan_id, apply->arena, &plan) ||
+        start_plan_read(apply_reader(apply), plan_id, apply->arena, &plan))
         lineup = plan_lineup_open(apply, plan.artifact.name);
     plan_with(apply, plan_id, due_act, wave_budget);
     if (lineup != NULL) {

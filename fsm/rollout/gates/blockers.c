@@ -5,6 +5,7 @@
 #include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/record/plan_table.h"
 
 #define PERSON true
@@ -68,7 +69,7 @@ static bool is_untested(const struct plan *plan, const struct plan_stage *stage)
 {
     const bool is_approved =
         !stage->met && stage->approved && stage->spec.gate_count == 1 && plan->monitor.gate == PLAN_UNWATCHED;
-    return !plan_hosts_known(plan) && !is_approved;
+    return !plan_hosts_known(plan) && !is_approved && !start_plan_has_nothing_to_do(plan);
 }
 
 /* A soak or a monitor needs healthy answers from most hosts. The other gates count them by their own rule. */

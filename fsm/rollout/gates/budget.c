@@ -124,6 +124,11 @@ bool budget_has_waiting(const struct plan *plan)
 
 /* --- the others --- */
 
+const struct plan *budget_pool_plan(const struct budget_pool *pool, uint32_t index)
+{
+    return index < pool->count ? &pool->plans[index] : pool->starts[index - pool->count];
+}
+
 static bool is_same_undo(const struct plan *plan, const struct plan *other)
 {
     return plan->budget.undo != 0 && plan->budget.undo == other->budget.undo && plan_is_withdrawn(other);
@@ -134,6 +139,8 @@ bool budget_is_shared(const struct plan *plan, const struct plan *other)
     const struct budget_pool *pool = plan->pool;
     if (plan == other || is_same_undo(plan, other))
         return true;
+    if (plan_orders_starts(plan) || plan_orders_starts(other))
+        return plans_overlap(plan, other);
     uint8_t *known = &pool->overlaps[(plan - pool->plans) * pool->count + (other - pool->plans)];
     if (*known == 0)
         *known = plans_overlap(plan, other) ? 2 : 1;
@@ -171,7 +178,8 @@ struct budget_others budget_count_others(const struct plan *plan)
         sum.switching += restart->switching;
         sum.down += plan->budget.excused_ms > restart->updated_ms ? 0 : restart->down;
     }
-    for (const struct plan *other = pool->plans; other < pool->plans + pool->count; other++) {
+    for (uint32_t i = 0; i < pool->count + pool->start_count; i++) {
+        const struct plan *other = budget_pool_plan(pool, i);
         const uint64_t switching = budget_count_switching(other), down = other->budget.slots[SLOT_DOWN];
         if (other == plan)
             continue;
@@ -334,4 +342,15 @@ enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms)
     if (is_judged && own->spared != NULL)
         return STALL_LAST_HOST;
     return is_judged && lacks_slots(plan, &others) ? STALL_HOSTS_DOWN : STALL_NONE;
+}
+
+bool budget_restarts_have(const struct budget_restarts *self, const char *host_id, uint64_t excused_ms)
+{
+    for (uint32_t i = 0; i < self->count; i++) {
+        const struct budget_restart *each = &self->all[i];
+        if (text_is_listed(each->hosts, each->switching + (excused_ms > each->updated_ms ? 0 : each->down),
+                           host_id))
+            return true;
+    }
+    return false;
 }

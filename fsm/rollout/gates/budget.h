@@ -1,7 +1,7 @@
 /* One budget for each artifact: a host switches only while fewer than `max_parallel` hosts are out because of us.
  *
- * Each plan counts the slots of the hosts that it has switched (record/plan_slots.h). Plans whose scopes can overlap, the plans of
- * one undo and a restart add up their counts, and each compares the sum with its own limit. */
+ * Each plan counts the slots of the hosts that it has switched (record/plan_slots.h). Plans of any kind whose scopes can overlap, and
+ * the plans of one undo, add up their counts, and each compares the sum with its own limit. */
 #pragma once
 
 #include "fsm/fleet/host.h"
@@ -28,8 +28,10 @@ struct budget_restarts {
 struct budget_pool {
     const struct plan *plans; /* the newest first */
     uint32_t count;
-    uint8_t *overlaps; /* count * count answers of plans_overlap(), plus one; 0: not asked yet */
-    struct budget_restarts restarts;
+    uint8_t *overlaps;          /* count * count answers of plans_overlap(), plus one; 0: not asked yet */
+    struct plan *const *starts; /* its start plans (record/plan_start.h) */
+    uint32_t start_count;
+    struct budget_restarts restarts; /* only at level 7 */
 };
 
 /* --- budget.c: pure --- */
@@ -60,6 +62,8 @@ bool budget_counts_hosts(const struct plan *plan);
 bool budget_is_limited(const struct plan *plan, uint64_t stage);
 /** The label of one_per, unless that is overridden; NULL: none. */
 const char *budget_one_per(const struct plan *plan);
+/** Its releases come first, and then its start plans. */
+const struct plan *budget_pool_plan(const struct budget_pool *pool, uint32_t index);
 /** Do two plans of a pool share their count? */
 bool budget_is_shared(const struct plan *plan, const struct plan *other);
 /** May a host with these labels be in the plan? */
@@ -88,8 +92,5 @@ enum stall {
  * @param now_ms  by the plan's clock; a stall counts only some seconds after `budget.changed_ms`. UINT64_MAX: at once */
 enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms);
 
-/* --- budget_restart.c --- */
-
-struct budget_restarts budget_read_restarts(struct reader reader, const char *artifact, struct arena *arena);
 /** @param excused_ms  a host that was left down before then doesn't count; UINT64_MAX: only one that is switching does */
 bool budget_restarts_have(const struct budget_restarts *self, const char *host_id, uint64_t excused_ms);

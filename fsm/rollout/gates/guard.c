@@ -2,14 +2,15 @@
 
 #include <string.h>
 
+#include "base/amount.h"
 #include "fsm/fleet/host.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/compare_gate.h"
+#include "fsm/rollout/gates/start_gate.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
-
-const char *const guard_stage_ids[GUARD_STAGES] = {"canary", "early", "quarter", "rest"};
 
 static uint64_t or_default(uint64_t given, uint64_t otherwise)
 {
@@ -51,7 +52,7 @@ static uint64_t count_reached(const struct plan_counts *counts)
 }
 
 struct totals {
-    uint64_t reached, switching, called, queued, proven, overtaken;
+    uint64_t reached, switching, called, queued, proven, unproven, overtaken;
     uint64_t lacking; /* of the open stage's quota */
 };
 
@@ -65,14 +66,16 @@ static struct totals add_stages(const struct plan *plan)
         sum.called += counts->called;
         sum.queued += counts->queued;
         sum.proven += counts->state[NODE_ACTIVATED] - counts->unproven;
+        sum.unproven += counts->unproven;
         sum.overtaken += counts->state[NODE_SUPERSEDED];
     }
-    const uint64_t quota = plan_stages_flags(plan) && plan->current == 0
-                               ? PLAN_NODES_MAX /* plan_flags_admits() limits them */
-                               : guard_quota(&plan->guard.spec,
-                                             plan->current + 1 < plan->stage_count ? guard_count_live(plan)
-                                                                                   : guard_count_scope(plan),
-                                             plan->current);
+    const uint64_t quota =
+        plan_stages_flags(plan) && plan->current == 0
+            ? PLAN_NODES_MAX /* plan_flags_admits() limits them */
+            : guard_quota(&plan->guard.spec,
+                          plan->current + 1 < plan->stage_count ? guard_count_live(plan)
+                                                                : guard_count_scope(plan),
+                          plan->current + 1 < plan->stage_count ? plan->current : GUARD_STAGES - 1);
     sum.lacking = quota > sum.reached + sum.called ? quota - sum.reached - sum.called : 0;
     return sum;
 }
@@ -87,7 +90,7 @@ static bool has_too_many_failures(const struct plan *plan, const struct totals *
     const struct plan_counts *open = &plan->stages[plan->current].counts;
     const uint64_t most =
         count_reached(open) + sum->called + (sum->queued < sum->lacking ? sum->queued : sum->lacking);
-    return (open->state[NODE_FAILED] + open->harmed) * 100 > (100 - GUARD_PROVEN_PERCENT) * most;
+    return (open->state[NODE_FAILED] + open->harmed) * 100 > (100 - plan_kind(plan)->proven_percent) * most;
 }
 
 static bool misses_canary(const struct plan *plan)
@@ -98,11 +101,22 @@ static bool misses_canary(const struct plan *plan)
 uint64_t guard_room(const struct plan *plan)
 {
     const struct totals sum = add_stages(plan);
-    const uint64_t most = plan->stages[plan->current].spec.max_parallel, busy = sum.switching + sum.called;
-    if (plan->guard.harm != NULL || plan->guard.score.doubt != DOUBT_NONE || misses_canary(plan) ||
-        has_too_many_failures(plan, &sum) || busy >= most)
+    const uint64_t most = plan->stages[plan->current].spec.max_parallel,
+                   busy = sum.switching + sum.called + (plan_kind(plan)->waits_for_proof ? sum.unproven : 0);
+    if (start_plan_has_trouble(plan) || plan->guard.harm != NULL || plan->guard.score.doubt != DOUBT_NONE ||
+        misses_canary(plan) || has_too_many_failures(plan, &sum) || busy >= most)
         return 0;
     return most - busy < sum.lacking ? most - busy : sum.lacking;
+}
+
+uint64_t guard_room_for_repairs(const struct plan *plan)
+{
+    if (!plan_kind(plan)->hurries_repairs || !plan->start.is_cure || plan->phase != PLAN_ACTIVE ||
+        start_plan_has_trouble(plan))
+        return 0;
+    const struct totals sum = add_stages(plan);
+    return amount_above(plan->stages[plan->current].spec.max_parallel,
+                        amount_max(sum.switching, plan->start.marks[START_MARK_REPAIRED]) + sum.called);
 }
 
 bool guard_stage_is_empty(const struct plan *plan)
@@ -122,6 +136,8 @@ static bool has_enough_hosts(const struct plan *plan, const struct totals *sum, 
 bool guard_stage_is_filled(const struct plan *plan)
 {
     const struct totals sum = add_stages(plan);
+    if (start_plan_has_trouble(plan) || start_plan_has_nothing_to_do(plan))
+        return !start_plan_has_trouble(plan);
     return plan->guard.harm == NULL && !misses_canary(plan) && plan_flags_find_missing(plan) == NULL &&
            sum.called == 0 && (sum.lacking == 0 || sum.queued == 0) &&
            has_enough_hosts(plan, &sum, sum.proven);

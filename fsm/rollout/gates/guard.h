@@ -1,22 +1,18 @@
-/* The rules of a guarded plan, which `autonomy release` creates. Pure.
+/* The rules of a guarded plan, which `autonomy release`, `settings set` and `fleet restart` create. Pure.
  *
  * Only evidence of health promotes it, and only evidence of harm rolls it back. With neither, it waits for a person.
  *
- * Its four stages have the same target, the scope, and each has a quota. Hosts wait in the last stage, and move to the open one when
+ * Its stages have the same target, the scope, and each has a quota. Hosts wait in the last stage, and move to the open one when
  * they get their turn. So a stage consists of hosts that were there, and offline hosts hold nothing up. */
 #pragma once
 
-#include "fsm/rollout/record/plan.h"
+#include "fsm/rollout/kinds/kinds.h"
 
-#define GUARD_STAGES          4u
 #define GUARD_EARLY_PERCENT   5u
 #define GUARD_QUARTER_PERCENT 25u
-#define GUARD_PROVEN_PERCENT  95u
 #define GUARD_MISSES_MAX      12u /* looks in a row without the canary's answer */
 
 struct host;
-
-extern const char *const guard_stage_ids[GUARD_STAGES];
 
 /** How many of so many hosts have the version after this stage. */
 uint64_t guard_quota(const struct plan_guard_spec *spec, uint64_t hosts, uint64_t stage);
@@ -29,6 +25,8 @@ uint64_t guard_count_live(const struct plan *plan);
 uint64_t guard_count_reached(const struct plan *plan);
 /** How many more hosts may get their turn now. */
 uint64_t guard_room(const struct plan *plan);
+/** How many more hosts that have nothing to lose may go ahead of the proof, once the first host has a good rate. */
+uint64_t guard_room_for_repairs(const struct plan *plan);
 /** Does the open stage have all the hosts that it can get, and enough of them? */
 bool guard_stage_is_filled(const struct plan *plan);
 /** Does the open stage add no host? Once it is filled, it is omitted. */

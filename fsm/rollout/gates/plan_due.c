@@ -3,6 +3,7 @@
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/record/record.h"
 
 #define UNSETTLED_AGAIN_MS 5000u
@@ -39,5 +40,6 @@ static uint64_t find_due_ms(const struct plan *plan, uint64_t now_ms)
 
 uint64_t plan_due_ms(const struct plan *plan, uint64_t now_ms)
 {
-    return plan_earlier(find_due_ms(plan, now_ms), plan_earlier(guard_due_ms(plan), budget_due_ms(plan)));
+    return plan_earlier(plan_earlier(find_due_ms(plan, now_ms), start_plan_due_ms(plan, now_ms)),
+                        plan_earlier(guard_due_ms(plan), budget_due_ms(plan)));
 }

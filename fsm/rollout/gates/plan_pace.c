@@ -43,12 +43,13 @@ uint64_t plan_room(const struct plan *plan, uint64_t stage)
 
 bool plan_has_place(const struct plan *plan, uint64_t stage)
 {
-    return plan_phase_terminal(plan->phase) || stage == PLAN_STAGE_NONE || plan_room(plan, stage) > 0;
+    return plan_phase_terminal(plan->phase) || stage == PLAN_STAGE_NONE || plan_room(plan, stage) > 0 ||
+           guard_room_for_repairs(plan) > 0;
 }
 
 bool plan_has_place_again(const struct plan *plan, uint64_t stage)
 {
-    return plan_is_guarded(plan) || plan_has_place(plan, stage);
+    return (plan_is_guarded(plan) && !plan_kind(plan)->hurries_repairs) || plan_has_place(plan, stage);
 }
 
 bool plan_queue_has_room(const struct plan *plan, uint64_t stage)

@@ -243,6 +243,15 @@ static bool is_suspect(const struct release_score *self)
     return find_worst_points(self) >= SUSPECT;
 }
 
+void release_score_begin_again(struct release_score *self)
+{
+    const struct release_detail *old = &self->detail;
+    *self = (struct release_score){
+        .counts = self->counts,
+        .before = self->before,
+        .detail = {.applies = old->applies, .recent = old->recent, .old_definitions = old->old_definitions}};
+}
+
 void release_score_next_stage(struct release_score *self, bool is_forced)
 {
     struct release_detail *detail = &self->detail;

@@ -86,6 +86,8 @@ bool release_score_take(struct release_score *self, struct monitor_watch *watch,
 const char *release_score_say(const struct release_score *self, struct arena *arena);
 /** Why the stage is held apart from its errors, as a clause; NULL: it isn't. */
 const char *release_score_say_hold(const struct release_score *self, struct arena *arena);
+/** Forgets what was seen of the change, and its signs. The baseline stays. */
+void release_score_begin_again(struct release_score *self);
 /** A stage after the first opens. @param is_forced  a person has passed the last one, and so accepts what it has shown */
 void release_score_next_stage(struct release_score *self, bool is_forced);
 /** The limit on errors once the plan has completed. */

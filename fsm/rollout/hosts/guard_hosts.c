@@ -12,6 +12,7 @@
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/hosts/starts.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/turns/peers.h"
@@ -110,7 +111,8 @@ static void set_called(struct apply *apply, struct seat *seat, bool called)
     struct plan *plan = seat->plan;
     if (seat->node.state != NODE_PENDING)
         plan_node_count(apply, plan, &seat->node, NODE_PENDING);
-    plan_node_restage(apply, plan, &seat->node, called ? plan->current : plan->stage_count - 1);
+    plan_node_restage(apply, plan, &seat->node,
+                      called && !plan->start.is_cure ? plan->current : plan->stage_count - 1);
     plan_node_set_called(plan, &seat->node, called);
     seat->node.answers = seat->changed = true;
 }
@@ -163,7 +165,8 @@ static const struct release_score *find_earlier_trial(const struct seats *seats,
     for (size_t i = 0; i < seats->count && seats->row != NULL; i++) {
         const struct plan *other = seats->all[i].plan;
         const struct signs *signs = &other->guard.score.detail.signs;
-        if (other == plan || other->current > 0 || !version_same(signs->host, seats->host.host_id))
+        if (other == plan || !plans_are_of_one_kind(other, plan) || other->current > 0 ||
+            !version_same(signs->host, seats->host.host_id))
             continue;
         const uint64_t known_ms = seats->row->evidence.recent.usage.ms;
         const bool is_just_back = version_same(seats->is.on, signs->old_version) &&
@@ -210,12 +213,14 @@ static bool has_signs_elsewhere(const struct plan *plan, const char *host_id)
 }
 
 /* Neither a withdrawn version nor one that has yet to pass its canary is a baseline. */
-static void take_baseline(const struct apply *apply, const struct seats *seats, struct plan *plan)
+static void take_baseline(const struct apply *apply, const struct seats *seats, struct plan *plan,
+                          bool is_first)
 {
     struct release_detail *detail = &plan->guard.score.detail;
     struct host_artifact change;
     const struct host_artifact *row = find_judged(seats, plan, &change);
-    const bool gets_signs = plan->current == 0 && !has_signs_elsewhere(plan, seats->host.host_id);
+    const bool gets_signs =
+        is_first && plan_kind(plan)->has_signs && !has_signs_elsewhere(plan, seats->host.host_id);
     if (gets_signs)
         detail->signs = (struct signs){.host = NULL};
     const struct release_score *earlier = detail->applies ? find_earlier_trial(seats, plan) : NULL;
@@ -235,10 +240,15 @@ static void take_baseline(const struct apply *apply, const struct seats *seats, 
     if (!gets_signs || (baseline.usage.ms == 0 && plan->guard.spec.prometheus.errors == NULL) ||
         version_same(plan->artifact.version, HOST_NO_VERSION))
         return;
-    const char *old = plan_stages_flags(plan) ? SIGNS_STORED_FLAGS : seats->is.on;
+    const struct plan_kind *kind = plan_kind(plan);
+    const char *old = plan_stages_flags(plan)  ? SIGNS_STORED_FLAGS
+                      : kind->old_name != NULL ? kind->old_name
+                                               : seats->is.on;
     detail->signs = (struct signs){.host = arena_printf(plan->arena, "%s", seats->host.host_id),
                                    .old_version = old != NULL ? arena_printf(plan->arena, "%s", old) : NULL,
-                                   .new_version = old != NULL ? plan->artifact.version : NULL,
+                                   .new_version = old == NULL              ? NULL
+                                                  : kind->new_name != NULL ? kind->new_name
+                                                                           : plan->artifact.version,
                                    .baseline = baseline,
                                    .has_readers = !row->evidence.has_worker,
                                    .neighbours = evidence_count_neighbours(
@@ -246,10 +256,12 @@ static void take_baseline(const struct apply *apply, const struct seats *seats, 
                                    .step_ms = apply->time_ms};
 }
 
-static void begin_turn(const struct apply *apply, const struct seats *seats, struct plan *plan)
+static void begin_turn(const struct apply *apply, const struct seats *seats, const struct seat *seat)
 {
-    take_baseline(apply, seats, plan);
-    if (plan->current > 0)
+    struct plan *plan = seat->plan;
+    const bool is_first = plan->current == 0 && seat->node.stage == 0;
+    take_baseline(apply, seats, plan, is_first);
+    if (!is_first)
         return;
     if (plan_stages_flags(plan))
         plan_flags_add_canary(plan, &seats->host);
@@ -258,10 +270,18 @@ static void begin_turn(const struct apply *apply, const struct seats *seats, str
     plan->guard.misses = 0;
 }
 
+bool guard_hurries_host(const struct slots *slots, const struct seat *seat)
+{
+    return plan_kind(seat->plan)->hurries_repairs && seat->plan->start.is_cure &&
+           (start_host_is_hopeless(slots->seats) || slots_find_claim(slots, seat) != CLAIM_SERVING);
+}
+
 /* A host that is down makes a poor canary, but may be the only one that the budget allows. */
 static bool may_call(struct slots *slots, struct seat *seat)
 {
     const struct plan *plan = seat->plan;
+    if (guard_hurries_host(slots, seat))
+        return slots_admit(slots, seat, guard_room(plan) + guard_room_for_repairs(plan) > 0);
     const bool has_place = guard_room(plan) > 0;
     if (has_place && plan->current == 0 &&
         rank_canary(slots->apply, slots->seats, plan) > plan->guard.searches &&
@@ -288,7 +308,7 @@ bool guard_call_host(struct slots *slots, struct seat *seat)
     if (node->called && evidence->asked == 0) {
         const bool is_admitted = slots_admit(slots, seat, true);
         if (is_admitted)
-            begin_turn(apply, seats, plan);
+            begin_turn(apply, seats, seat);
         else
             set_called(apply, seat, false);
         return is_admitted;
@@ -305,23 +325,36 @@ bool guard_call_host(struct slots *slots, struct seat *seat)
 
 /* --- harm --- */
 
-static const char *find_failure(struct apply *apply, const struct seats *seats, const struct seat *seat,
-                                const struct peers *peers)
+static struct peers find_peers(struct apply *apply, const struct seat *seat)
+{
+    return (struct peers){.reader = apply_reader(apply), .host_id = seat->node.node_id, .plan = seat->plan};
+}
+
+const char *guard_find_harm(struct apply *apply, const struct seats *seats, const struct seat *seat)
+{
+    const struct peers peers = find_peers(apply, seat);
+    if (!seats_blame(seats, seat))
+        return NULL;
+    const char *harm = evidence_of_harm(seats->row, &peers, apply->time_ms,
+                                        seat->plan->guard.score.detail.excused_ms, apply->arena);
+    if (harm == NULL)
+        evidence_ask_peers(apply, seats->row, &peers);
+    return harm;
+}
+
+static const char *find_failure(struct apply *apply, const struct seats *seats, const struct seat *seat)
 {
     const struct plan_node *node = &seat->node;
     if (node->state == NODE_FAILED && node->failed_ms != 0)
         return text_given(node->detail) ? node->detail : "its agent gave up";
+    if (plan_kind(seat->plan)->way_back !=
+        BACK_BY_ROLLBACK) /* start_judge_host() has made a harmed host a failed one */
+        return NULL;
     if (node->exposed && version_same(seats->row->version, seats->is.on) &&
         host_end_of(seats->row, &seats->row->told) == HOST_GAVE_UP)
         return text_given(seats->row->told.detail) ? seats->row->told.detail
                                                    : "its agent gave up"; /* and couldn't go back */
-    if (node->state != NODE_ACTIVATED || !node->exposed)
-        return NULL;
-    const char *harm = evidence_of_harm(seats->row, peers, apply->time_ms,
-                                        seat->plan->guard.score.detail.excused_ms, apply->arena);
-    if (harm == NULL)
-        evidence_ask_peers(apply, seats->row, peers);
-    return harm;
+    return node->state == NODE_ACTIVATED && node->exposed ? guard_find_harm(apply, seats, seat) : NULL;
 }
 
 /* The first line says what happened, and the last line of the worker's output mostly says why. */
@@ -340,7 +373,8 @@ static bool has_stayed_down(const struct apply *apply, const struct seats *seats
 {
     const uint64_t since_ms = apply->time_ms - EVIDENCE_UNHEALTHY_MS;
     return !plan_stages_flags(plan) && standing_is_down_since(&seats->host, seats->row, since_ms) &&
-           seats->row->evidence.unhealthy_ms == 0 && seats->row->offered_ms <= since_ms;
+           seats->row->evidence.unhealthy_ms == 0 && seats->row->offered_ms <= since_ms &&
+           seats->row->start.given_ms <= since_ms;
 }
 
 void guard_judge_host(struct apply *apply, const struct seats *seats, struct seat *seat)
@@ -348,18 +382,20 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct plan *plan = seat->plan;
     struct plan_guard *guard = &plan->guard;
     struct plan_node *node = &seat->node;
-    const struct peers peers = {.reader = apply_reader(apply), .host_id = node->node_id, .plan = plan};
-    const char *failure = find_failure(apply, seats, seat, &peers);
+    const struct peers peers = find_peers(apply, seat);
+    const char *failure = find_failure(apply, seats, seat);
+    const bool is_shielded = node->exposed && !seats_blame(seats, seat);
     struct monitor_counts counted = {0};
     plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
     guard->has_started |= node->exposed;
-    if (node->state == NODE_ACTIVATED)
+    if (node->state == NODE_ACTIVATED && plan->artifact.version != NULL)
         guard_take_comparison(seats, plan);
     guard->score.counts |= node->exposed && evidence_count_requests(&seats->host, seats->row, &counted);
     const bool harmed = (failure != NULL || has_stayed_down(apply, seats, plan)) &&
                         node->state == NODE_ACTIVATED && node->unproven;
     plan->stages[node->stage].counts.harmed += (uint64_t)harmed - node->harmed;
-    seat->changed |= node->harmed != harmed;
+    seat->changed |= node->harmed != harmed || node->is_shielded != is_shielded;
+    node->is_shielded = is_shielded;
     node->harmed = harmed;
     if (failure == NULL || node->has_failed || guard->harm != NULL ||
         guard_excuse_failure(apply, seats, seat))
@@ -371,7 +407,7 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     failure = shorten_failure(failure, apply->arena);
     if (node->stage == 0)
         guard->harm = arena_printf(plan->arena, "it failed on its canary %s: %s", node->node_id, failure);
-    else if (guard->failures >= 2 &&
+    else if (plan_kind(plan)->way_back == BACK_BY_ROLLBACK && guard->failures >= 2 &&
              guard->failures * 100 > (100 - GUARD_PROVEN_PERCENT) * guard_count_reached(plan))
         guard->harm = arena_printf(plan->arena, "it failed on %" PRIu64 " hosts, such as %s: %s",
                                    guard->failures, node->node_id, failure);
@@ -397,13 +433,14 @@ void guard_watch_canary(struct apply *apply, struct plan *plan)
     const struct host_artifact *row = host_add_artifact(&host, plan->artifact.name, apply->arena);
     const struct evidence *evidence = &row->evidence;
     guard->look_ms = apply->time_ms + LOOK_MS;
-    if (evidence->asked != 0 && version_same(row->plan_id, plan->plan_id))
+    if (evidence->asked != 0 && version_same(plan_read_order(plan, &host, row).plan_id, plan->plan_id))
         guard->misses = misses >= GUARD_MISSES_MAX ? misses : is_late ? 0 : misses + 1;
     if (evidence->asked == 0) { /* of several, the look stays on one that owes an answer */
         guard->canary = plan_flags_next_canary(plan);
         evidence_ask(apply, guard->canary, plan->artifact.name);
     }
-    if (guard->misses < GUARD_MISSES_MAX || plan->current > 0 || comes_and_goes(apply, &host))
+    if (guard->misses < GUARD_MISSES_MAX || plan->current > 0 || comes_and_goes(apply, &host) ||
+        plan_kind(plan)->way_back != BACK_BY_ROLLBACK)
         return;
     guard->lost_canary = guard->has_started = true;
     guard->harm =

@@ -7,6 +7,7 @@
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/hosts/starts.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
@@ -72,6 +73,9 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
 static bool fails_on_earlier_version(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
 {
     const struct host_status status = host_last_status(seats->row);
+    if (plan_kind(seat->plan)->way_back !=
+        BACK_BY_ROLLBACK) /* an undo that has no revision of its own is never rolled back */
+        return !seat->plan->start.is_new || !start_host_has_returned(seats, seat, now_ms);
     return applies(seats, seat->plan) && !host_row_has_nothing(seats->row) &&
            !serves_steadily(seats, now_ms) &&
            (status.activity == ACTIVITY_RETURNING ||
@@ -92,9 +96,8 @@ bool guard_excuse_failure(const struct apply *apply, const struct seats *seats, 
 static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
-    const bool has_tried = seat->node.state == NODE_FAILED
-                               ? seat->node.failed_ms > plan->retried_ms
-                               : version_same(seats->is.on, plan->artifact.version);
+    const bool has_tried = seat->node.state == NODE_FAILED ? seat->node.failed_ms > plan->retried_ms
+                                                           : seat_has_arrived(seats, seat);
     return has_tried && was_sick_before(seats, seat) &&
            (plan->current > 0 || may_replace_canary(seats, seat));
 }
@@ -104,7 +107,7 @@ static bool is_absent_canary(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
     struct plan *plan = seat->plan;
-    if (plan->current > 0 || !version_same(seats->is.on, plan->artifact.version) || has_answered(seats, plan))
+    if (plan->current > 0 || !seat_has_arrived(seats, seat) || has_answered(seats, plan))
         return false;
     if (slots_is_away(slots) && seat->there)
         return has_other_hosts(plan) || plan->stages[0].counts.state[NODE_ACTIVATED] > 1;
@@ -124,18 +127,17 @@ void guard_pass_over_host(const struct slots *slots, struct seat *seat)
 {
     const struct seats *seats = slots->seats;
     struct plan *plan = seat->plan;
-    if (!applies(seats, plan) || !seats->plans[seat - seats->all].may_have)
+    if (!applies(seats, plan) || !(seat->is_member || seats->plans[seat - seats->all].may_have))
         return;
     if (seat->node.budget.slot == SLOT_LOST && !has_answered(seats, plan) &&
-        version_same(seats->is.on,
-                     plan->artifact.version)) { /* it had the version, so this plan didn't stop it */
+        seat_has_arrived(seats, seat)) { /* it had the version, so this plan didn't stop it */
         slot_set(slots->apply, plan, &seat->node, SLOT_EXCUSED);
         seat->changed = true;
     }
     if (guard_has_passed_over(seat)) {
-        const bool is_back =
-            has_answered(seats, plan) && standing_last(&seats->host, seats->row) == STANDING_UP &&
-            (seat->node.state != NODE_FAILED || version_same(seats->is.on, plan->artifact.version));
+        const bool is_back = has_answered(seats, plan) &&
+                             standing_last(&seats->host, seats->row) == STANDING_UP &&
+                             (seat->node.state != NODE_FAILED || seat_has_arrived(seats, seat));
         seat->node.budget.passed_over_ms = is_back ? 0 : seat->node.budget.passed_over_ms;
         seat->changed |= is_back;
     } else if ((is_absent_canary(slots, seat) || has_stayed_sick(seats, seat)) && seat->there) {

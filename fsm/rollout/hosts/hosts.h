@@ -20,6 +20,10 @@ void guard_defer_host(const struct slots *slots, struct seat *seat);
 void guard_check_way_back(struct seats *seats, struct seat *seat);
 /** Calls a waiting host if there is room. @return whether it has answered, and gets its offer now */
 bool guard_call_host(struct slots *slots, struct seat *seat);
+/** May it go ahead of the first host's proof, since it has nothing to lose? */
+bool guard_hurries_host(const struct slots *slots, const struct seat *seat);
+/** Why the change has failed on a host that runs it; NULL: it hasn't, or another plan takes the blame. */
+const char *guard_find_harm(struct apply *apply, const struct seats *seats, const struct seat *seat);
 /** May a waiting host be called? */
 bool guard_host_is_available(const struct apply *apply, const struct seats *seats, const struct seat *seat);
 /** Counts a failure of the version on this host, and decides whether that rolls the plan back. */
@@ -83,7 +87,12 @@ void plan_lineup_spend(const struct apply *apply, const struct lineup *self, uin
 const struct roster *plan_lineup_roster(const struct lineup *self);
 /** As seats_read_needed(). */
 bool plan_lineup_read_seats(struct apply *apply, struct lineup *self, const char *host_id, struct seats *out);
-/** Loads all of them, needed or not. */
+/** Adds the seats in the artifact's start plans (record/plan_start.h). */
+void plan_lineup_add_starts(struct apply *apply, struct lineup *self, struct seats *seats);
+/** The host was removed, or is in maintenance. @param drained  NULL: the former */
+void plan_lineup_release_starts(struct apply *apply, struct lineup *self, const char *host_id,
+                                struct seats *drained);
+/** Loads all releases, needed or not. */
 struct plan *plan_lineup_plans(struct lineup *self, uint32_t *count);
 /** The moment of plan_take_over(), if hosts are compared for the first time since; else 0. */
 uint64_t plan_lineup_raised_ms(const struct lineup *self);

@@ -42,7 +42,7 @@ void plan_with(struct apply *apply, const char *plan_id, plan_act *act, void *co
         return;
     }
     apply_part_begin(apply, &part);
-    if (plan_read(apply_reader(apply), plan_id, apply->arena, &plan)) {
+    if (plan_read_any(apply_reader(apply), plan_id, apply->arena, &plan)) {
         act(apply, &plan, context);
         plan_save(apply, &plan);
     }

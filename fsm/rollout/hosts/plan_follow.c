@@ -10,6 +10,7 @@
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/hosts/starts.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -325,7 +326,7 @@ static void renew_offer(struct party *self)
         (void)host_offer(self->apply, self->seats.host.host_id, self->artifact,
                          is_well ? wanted->version : NULL, is_well ? wanted->by->plan_id : NULL,
                          seats_action(&self->seats, wanted));
-        slots_recall(&self->slots);
+        slots_recall(&self->slots, ORDER_OF_VERSION);
     }
 }
 
@@ -392,7 +393,7 @@ static void offer_within_budget(struct party *self)
         slots_take(&self->slots, seat);
     } else if (is_new && row != NULL && host_row_has_offer(row)) {
         (void)host_offer(self->apply, self->seats.host.host_id, self->artifact, NULL, NULL, HOST_ACTIVATE);
-        slots_recall(&self->slots);
+        slots_recall(&self->slots, ORDER_OF_VERSION);
     }
 }
 
@@ -444,6 +445,8 @@ static void note_health(struct party *self, struct seat *seat)
     struct plan_node *node = &seat->node;
     const uint64_t proven_ms = node->proven_ms;
     const bool was_unproven = node->unproven;
+    if (seat->plan->phase == PLAN_COMPLETED && !seats_have_no_later_order(&self->seats, seat))
+        return; /* the worker is on another plan's trial */
     if (is_proven_by_reports(self, seat)) {
         seat->changed |= plan_proof_weigh(self->apply, seat->plan, node, &self->seats.row->evidence);
         return;
@@ -599,15 +602,6 @@ static void seat_idle(struct party *self, struct seat *seat)
     }
 }
 
-/* @return whether that is a change */
-static bool set_overdue(struct plan *plan, struct plan_node *node, bool is_overdue)
-{
-    const bool was_overdue = node->budget.is_overdue;
-    node->budget.is_overdue = is_overdue && budget_counts_hosts(plan) && node->stage != PLAN_STAGE_NONE;
-    plan->budget.overdue += (uint64_t)node->budget.is_overdue - was_overdue;
-    return node->budget.is_overdue != was_overdue;
-}
-
 static void place(struct party *self, size_t i)
 {
     struct seat *seat = &self->seats.all[i];
@@ -631,7 +625,7 @@ static void place(struct party *self, size_t i)
     if (seat->plan->current == 0 && (seat->node.stage != 0 || seat->node.state == NODE_PENDING))
         plan_flags_drop_canary(seat->plan, seat->node.node_id);
     slots_place(&self->slots, seat);
-    seat->changed |= set_overdue(seat->plan, &seat->node, self->seats.host.is_overdue);
+    seat->changed |= plan_node_set_overdue(seat->plan, &seat->node, self->seats.host.is_overdue);
     if (seat->changed)
         plan_node_save(self->apply, seat->plan, &seat->node);
 }
@@ -656,7 +650,7 @@ static void release(struct apply *apply, struct plan *plan, const char *host_id)
         plan_node_count(apply, plan, &node, NODE_SUPERSEDED);
     if (plan_is_guarded(plan))
         plan_node_restage(apply, plan, &node, PLAN_STAGE_NONE);
-    (void)set_overdue(plan, &node, false);
+    (void)plan_node_set_overdue(plan, &node, false);
     plan_node_save(apply, plan, &node);
 }
 
@@ -689,15 +683,19 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
         slots_release(apply, plans, count, host_id, is_host ? &party.seats : NULL);
         for (uint32_t i = 0; i < count; i++)
             release(apply, &plans[i], host_id);
+        plan_lineup_release_starts(apply, lineup, host_id, is_host ? &party.seats : NULL);
         return;
     }
     count = roster->count;
-    for (uint32_t i = 0; i < count; i++)
-        meet(&party, &plans[i]);
+    plan_lineup_add_starts(apply, lineup, &party.seats);
+    for (size_t i = 0; i < party.seats.total; i++)
+        meet(&party, party.seats.all[i].plan);
     forget_adoption(&party);
     party.slots = slots_begin(apply, &party.seats, party.artifact);
     note_refusal(&party);
+    starts_recall(&party.slots);
     slots_judge_lease(&party.slots);
+    starts_recall(&party.slots);
     date_failures(&party);
     stay(&party);
     for (uint32_t i = 0; i < count; i++) {
@@ -710,7 +708,9 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
     decide(&party);
     give_turn(&party);
     offer(&party);
+    starts_give_order(&party.slots);
     for (uint32_t i = 0; i < count; i++)
         place(&party, i);
+    starts_place(&party.slots);
     slots_end(&party.slots);
 }

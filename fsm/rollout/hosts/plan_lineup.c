@@ -5,10 +5,12 @@
 
 #include "base/check.h"
 #include "fsm/fleet/host.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/older/older.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/hosts/starts.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -31,6 +33,9 @@ struct lineup {
     bool waited; /* hosts were still to be compared */
     bool has_fleet;
     struct budget_pool pool;
+    struct plan **starts; /* the pool's: those that are busy, and those that a late host has needed */
+    struct kept *kept_starts;
+    size_t starts_max;
     uint64_t raised_ms; /* hosts are compared for the first time since plan_take_over(); 0: they aren't */
 };
 
@@ -75,6 +80,37 @@ static void keep_plans(struct lineup *self)
     self->pool.overlaps = arena_new(&self->roster.arena, (size_t)count * count);
 }
 
+/* @return NULL: there is no such plan, or no room for it */
+static struct plan *read_start(struct lineup *self, const char *plan_id)
+{
+    struct arena *arena = &self->roster.arena;
+    const uint32_t count = self->pool.start_count;
+    for (uint32_t i = 0; i < count; i++)
+        if (strcmp(self->starts[i]->plan_id, plan_id) == 0)
+            return self->starts[i];
+    if (self->starts == NULL) {
+        self->pool.starts = self->starts = arena_new(arena, self->starts_max * sizeof *self->starts);
+        self->kept_starts = arena_new(arena, self->starts_max * sizeof *self->kept_starts);
+    }
+    struct plan *plan = arena_new(arena, sizeof *plan);
+    if (count == self->starts_max || !start_plan_read(self->roster.reader, plan_id, arena, plan))
+        return NULL;
+    self->kept_starts[count].packed = pack(plan, arena);
+    see_others(self, plan, self->waited);
+    plan->pool = &self->pool;
+    self->starts[self->pool.start_count++] = plan;
+    return plan;
+}
+
+static void read_busy_starts(struct lineup *self)
+{
+    const struct start_ids busy =
+        start_read_ids(self->roster.reader, start_busy_key(self->roster.artifact), &self->roster.arena);
+    self->starts_max = busy.count + SETTINGS_SCOPES_MAX;
+    for (size_t i = 0; i < busy.count; i++)
+        (void)read_start(self, busy.ids[i]);
+}
+
 /* A plan with waiting hosts records what the others take. So it is saved, and falls due, when they free a slot. */
 static void close_budget(struct apply *apply, const struct lineup *self, struct plan *plan)
 {
@@ -112,14 +148,20 @@ struct lineup *plan_lineup_open(struct apply *apply, const char *artifact)
     if (self->raised_ms != 0)
         roster_read_newest(&self->roster, self->roster.line_count);
     keep_plans(self);
-    if (self->pool.count > 0)
-        self->pool.restarts = budget_read_restarts(reader, artifact, &self->roster.arena);
+    read_busy_starts(self);
+    if (self->pool.count > 0 && apply->level < LEVEL_8)
+        self->pool.restarts = older_read_budget(reader, artifact, &self->roster.arena);
     apply->lineup = self;
     return self;
 }
 
 struct plan *plan_lineup_find(struct lineup *self, const char *plan_id)
 {
+    for (uint32_t i = 0; self != NULL && i < self->pool.start_count; i++)
+        if (strcmp(self->starts[i]->plan_id, plan_id) == 0) {
+            self->kept_starts[i].used = true;
+            return self->starts[i];
+        }
     struct plan *plan = self != NULL ? roster_read_plan(&self->roster, plan_id) : NULL;
     if (plan == NULL)
         return NULL;
@@ -133,6 +175,36 @@ bool plan_lineup_read_seats(struct apply *apply, struct lineup *self, const char
     const bool is_host = seats_read_needed(&self->roster, apply->arena, host_id, NULL, out);
     keep_plans(self);
     return is_host;
+}
+
+/* A host that comes late is given the completed revision, and then says that its worker is behind. */
+void plan_lineup_add_starts(struct apply *apply, struct lineup *self, struct seats *seats)
+{
+    const struct host *host = &seats->host;
+    struct settings_scope scope;
+    if (seats->row != NULL && seats->row->told.is_behind &&
+        settings_find_scope(apply_reader(apply), self->roster.artifact, host->labels, host->label_count,
+                            apply->arena, &scope) &&
+        scope.plan_id != NULL)
+        (void)read_start(self, scope.plan_id);
+    seats_add_starts(seats, apply_reader(apply), apply->arena, self->starts, self->pool.start_count);
+}
+
+void plan_lineup_release_starts(struct apply *apply, struct lineup *self, const char *host_id,
+                                struct seats *drained)
+{
+    for (uint32_t i = 0; i < self->pool.start_count; i++) {
+        slots_release(apply, self->starts[i], 1, host_id, drained);
+        if (drained == NULL)
+            starts_forget_host(apply, self->starts[i], host_id);
+    }
+    if (drained == NULL)
+        return;
+    struct slots slots = {
+        .apply = apply, .seats = drained, .artifact = self->roster.artifact, .applies = true};
+    seats_add_starts(drained, apply_reader(apply), apply->arena, self->starts, self->pool.start_count);
+    starts_give_order(&slots);
+    starts_place(&slots);
 }
 
 void plan_lineup_read_scopes(struct lineup *self)
@@ -166,7 +238,7 @@ static bool any_stage_may_have(const struct lineup *self, const struct candidate
 bool plan_lineup_concerns(const struct lineup *self, const struct host *host)
 {
     const struct host_artifact *row = host_artifact(host, self->roster.artifact);
-    if (row != NULL && row->version != NULL)
+    if (row != NULL && (row->version != NULL || self->pool.start_count > 0))
         return true;
     for (uint32_t i = 0; row != NULL && i < self->plan_count; i++)
         if (self->roster.plans[i].one_per != NULL) /* a partner needn't be in the plan */
@@ -192,7 +264,7 @@ void plan_lineup_settle_for(struct apply *apply, struct lineup *lineup, const ch
     apply_part_begin(apply, &part);
     plan_lineup_settle(apply, lineup, host_id);
     apply_part_end(apply, &part);
-    plan_spend(apply, SETTLE_UNITS + lineup->plan_count / 4, before, budget);
+    plan_spend(apply, SETTLE_UNITS + (lineup->plan_count + lineup->pool.start_count) / 4, before, budget);
 }
 
 void plan_lineup_file(struct apply *apply, const struct lineup *self)
@@ -204,7 +276,7 @@ void plan_lineup_file(struct apply *apply, const struct lineup *self)
 /* A running plan is superseded once a later one that covers it has completed. */
 static void end_if_superseded(struct apply *apply, const struct lineup *self, struct plan *plan)
 {
-    if (plan_has_old_rules(plan) || !self->has_fleet)
+    if (plan_has_old_rules(plan) || !self->has_fleet || plan_orders_starts(plan))
         return;
     for (const struct plan *newer = self->roster.plans; newer < plan && !plan_phase_terminal(plan->phase);
          newer++)
@@ -236,8 +308,14 @@ void plan_lineup_close(struct apply *apply, struct lineup *self)
         plan_wave_follow(apply, &self->roster.plans[i]);
         close_budget(apply, self, &self->roster.plans[i]);
     }
+    for (uint32_t i = 0; i < self->pool.start_count; i++)
+        close_budget(apply, self, self->starts[i]);
     if (self->pool.restarts.count > 0)
-        restart_wake(apply, self->roster.artifact);
+        older_wake(apply, self->roster.artifact);
+    for (uint32_t i = 0; i < self->pool.start_count && !store_failed(apply->store); i++)
+        if (settled || self->kept_starts[i].used ||
+            !span_equal(self->kept_starts[i].packed, pack(self->starts[i], &self->roster.arena)))
+            close_plan(apply, self, self->starts[i]);
     for (uint32_t i = 0; i < self->plan_count && !store_failed(apply->store); i++)
         if ((settled && self->roster.lines[i].is_busy) || self->kept[i].used ||
             (plan_stages_flags(&self->roster.plans[i]) && plan_phase_terminal(self->roster.plans[i].phase)) ||
@@ -251,7 +329,7 @@ void plan_lineup_close(struct apply *apply, struct lineup *self)
 
 void plan_lineup_spend(const struct apply *apply, const struct lineup *self, uint32_t *budget)
 {
-    plan_spend(apply, self->plan_count, store_entry_bytes(apply->store), budget);
+    plan_spend(apply, self->plan_count + self->pool.start_count, store_entry_bytes(apply->store), budget);
 }
 
 const struct roster *plan_lineup_roster(const struct lineup *self)

@@ -95,7 +95,8 @@ void slots_judge_lease(struct slots *self)
     end_doubts(self->seats);
     if (row->lease != LEASE_ASKING)
         return;
-    if (!host_row_has_offer(row)) {
+    if (!host_row_has_offer(row) &&
+        (self->holder == NULL || !seat_read_order(self->seats, self->holder).is_open)) {
         judge_rescue(self);
         return;
     }

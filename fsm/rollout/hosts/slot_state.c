@@ -16,25 +16,22 @@
 
 /* --- the host --- */
 
-static bool is_switching(const struct seats *seats)
+static struct order read_order(const struct slots *self)
 {
-    const struct host_artifact *row = seats->row;
-    return host_activity_is_switch(host_last_status(row).activity) ||
-           (row != NULL && row->restart_id == NULL &&
-            (row->lease == LEASE_HELD || lease_awaits_switch(&seats->host, row)));
+    return seat_read_order(self->seats, self->holder);
 }
 
-/* While a plan has the turn, the lease is that plan's, even if a restart is waiting. */
-static bool has_begun_turn(const struct seats *seats, enum slot slot)
+static bool is_switching(const struct slots *self)
 {
-    return is_switching(seats) || ((slot == SLOT_SWITCHING || slot == SLOT_RECALLED) && seats->row != NULL &&
-                                   seats->row->lease == LEASE_HELD);
+    return read_order(self).is_under_way;
 }
 
-/* A host that waits with a restart may begin an offer at once. */
-static bool waits_with_offer(const struct host_artifact *row)
+/* While a plan has the turn, the lease is that plan's, even if another order is waiting. */
+static bool has_begun_turn(const struct slots *self, enum slot slot)
 {
-    return host_waits(row) != NULL && version_same(row->told.waiting_id, row->offer_id);
+    const struct host_artifact *row = self->seats->row;
+    return is_switching(self) ||
+           ((slot == SLOT_SWITCHING || slot == SLOT_RECALLED) && row != NULL && row->lease == LEASE_HELD);
 }
 
 struct neighbour_search {
@@ -69,6 +66,13 @@ static bool has_harmed_neighbour(const struct slots *self)
 {
     const struct host_artifact *row = self->seats->row;
     return row != NULL && row->harmed != NULL && !is_down_everywhere(self, row->harmed);
+}
+
+const char *slots_find_harmed_neighbour(const struct slots *self)
+{
+    return has_harmed_neighbour(self) && !lease_awaits_switch(&self->seats->host, self->seats->row)
+               ? self->seats->row->harmed
+               : NULL;
 }
 
 /* It fails more of its requests than before a rollback's turn, and more than a host that hasn't switched. */
@@ -157,15 +161,14 @@ static bool is_unreachable(const struct slots *self)
 {
     const struct seat *seat = self->holder;
     return is_overdue(self, find_patience_ms(self)) ||
-           (is_silent_in_ordinary_plan(self->seats) &&
-            !has_begun_turn(self->seats, seat->node.budget.slot)) ||
-           (!self->seats->host.answers && host_row_has_offer(self->seats->row) &&
+           (is_silent_in_ordinary_plan(self->seats) && !has_begun_turn(self, seat->node.budget.slot)) ||
+           (!self->seats->host.answers && read_order(self).is_open &&
             self->apply->time_ms >= seat->node.updated_ms + plan_wave_ms(seat->plan));
 }
 
-static bool is_preparing(const struct seats *seats)
+static bool is_preparing(const struct slots *self)
 {
-    return host_row_has_offer(seats->row) && !is_switching(seats) && seats->row->lease != LEASE_ASKING;
+    return read_order(self).is_open && !is_switching(self) && self->seats->row->lease != LEASE_ASKING;
 }
 
 /* A download or a check can take minutes, in which other hosts would keep a bad version. A serving host is safe without its slot,
@@ -174,7 +177,7 @@ static bool gives_way(const struct slots *self)
 {
     const struct seats *seats = self->seats;
     const struct seat *seat = self->holder;
-    return is_preparing(seats) && !is_down(self) && lease_holds_back(&seats->host, seats->row) &&
+    return is_preparing(self) && !is_down(self) && lease_holds_back(&seats->host, seats->row) &&
            budget_is_limited(seat->plan, seat->node.stage) &&
            (seat->node.budget.slot == SLOT_PREPARING ||
             (self->apply->time_ms >= seat->node.updated_ms + BUDGET_ANSWER_MS &&
@@ -189,19 +192,19 @@ static bool is_excused(const struct slots *self)
     const struct node_budget *own = &holder->node.budget;
     const struct evidence *evidence = &seats->row->evidence;
     uint64_t since_ms = own->since_ms != 0       ? own->since_ms
-                        : own->slot != SLOT_NONE ? seats->row->offered_ms
+                        : own->slot != SLOT_NONE ? read_order(self).given_ms
                         : evidence->asked != 0   ? evidence->asked_ms
                                                  : UINT64_MAX;
     if (own->slot == SLOT_SWITCHING && !slots_is_away(self)) {
-        if (!is_preparing(seats))
+        if (!is_preparing(self))
             return false;
         if (is_down(self) && seats->row->since_ms > since_ms) /* it may have been switching until then */
             since_ms = seats->row->since_ms;
     }
-    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->total; seat++)
         if (seat->plan->budget.excused_ms > since_ms && budget_is_shared(seat->plan, holder->plan))
             return true;
-    return seat_is_late(holder) && !is_switching(seats) && !is_down(self);
+    return seat_is_late(holder) && !is_switching(self) && !is_down(self);
 }
 
 /* --- the canary of a rollback --- */
@@ -263,7 +266,7 @@ static void follow_canary(const struct slots *self, enum slot from, enum slot to
     const bool is_canary = version_same(budget->canary, self->seats->host.host_id);
     if (!has_canary(plan) || (budget->arrived_ms != 0 && !is_canary))
         return;
-    if (is_canary && to == SLOT_SWITCHING && is_switching(self->seats))
+    if (is_canary && to == SLOT_SWITCHING && is_switching(self))
         budget->canary_ms = 0;
     if (from == to || to == SLOT_SWITCHING)
         return;
@@ -339,12 +342,12 @@ static enum slot follow_waiting_host(const struct slots *self, enum slot slot)
     const struct host_artifact *row = seats->row;
     if (seats->host.silent_ms != 0)
         return SLOT_AWAY;
-    if (slot == SLOT_AWAY && host_row_has_offer(row) && (row->evidence.asked != 0 || !seats->host.answers))
+    if (slot == SLOT_AWAY && read_order(self).is_open && (row->evidence.asked != 0 || !seats->host.answers))
         return SLOT_AWAY;
-    if (is_switching(seats) && !returns_from_other_version(row) &&
+    if (is_switching(self) && !returns_from_other_version(row) &&
         (!row->holds_offer || host_has_facts(&row->told)))
         return SLOT_SWITCHING;
-    return host_row_has_offer(row) ? SLOT_PARKED : find_final_slot(self);
+    return read_order(self).is_open ? SLOT_PARKED : find_final_slot(self);
 }
 
 static enum slot find_next_slot(const struct slots *self)
@@ -356,11 +359,11 @@ static enum slot find_next_slot(const struct slots *self)
         return SLOT_NONE;
     if (slot == SLOT_PARKED || slot == SLOT_AWAY)
         return follow_waiting_host(self, slot);
-    const bool has_begun = has_begun_turn(seats, slot), has_offer = host_row_has_offer(row);
+    const bool has_begun = has_begun_turn(self, slot), has_offer = read_order(self).is_open;
     const bool is_open = has_begun || has_offer || (slot == SLOT_RECALLED && row->evidence.asked != 0);
     if (!is_open && !is_down(self))
         return SLOT_NONE;
-    if (has_offer && waits_with_offer(row) && (!is_down(self) || self->holder->node.budget.was_down))
+    if (has_offer && read_order(self).is_waiting && (!is_down(self) || self->holder->node.budget.was_down))
         return SLOT_PARKED;
     if (slot == SLOT_PREPARING && has_offer && !has_begun && !is_unreachable(self))
         return gives_way(self) ? slot : SLOT_PARKED; /* it must be admitted again, also if it has gone down */
@@ -369,10 +372,10 @@ static enum slot find_next_slot(const struct slots *self)
     if (slot == SLOT_DOWN && !has_offer && !is_unreachable(self))
         return SLOT_DOWN; /* its agent's own retries are no progress, and must not hide a stall */
     if (!is_unreachable(self))
-        return !is_open || (!has_begun && waits_with_offer(row)) ? find_final_slot(self)
-               : slot == SLOT_RECALLED                           ? slot
-               : gives_way(self)                                 ? SLOT_PREPARING
-                                                                 : SLOT_SWITCHING;
+        return !is_open || (!has_begun && read_order(self).is_waiting) ? find_final_slot(self)
+               : slot == SLOT_RECALLED                                 ? slot
+               : gives_way(self)                                       ? SLOT_PREPARING
+                                                                       : SLOT_SWITCHING;
     if (slot == SLOT_RECALLED)
         return find_slot_after_recall(self, has_begun);
     return has_offer && !has_begun ? SLOT_AWAY : find_silent_slot(self->holder);
@@ -382,35 +385,33 @@ static enum slot find_next_slot(const struct slots *self)
  * before a conversion. A harmed neighbour counts again once it serves elsewhere. */
 static bool must_take_again(const struct slots *self, const struct seat *seat)
 {
-    const struct seats *seats = self->seats;
-    const struct host_artifact *row = seats->row;
+    const struct order order = seat_read_order(self->seats, seat);
     const struct plan *plan = seat->plan;
-    const bool is_its_offer = version_same(row->plan_id, plan->plan_id) && row->action == HOST_ACTIVATE;
-    if (host_row_has_offer(row))
-        return seat->node.state == NODE_REVERT_OFFERED ? row->action == HOST_REVERT
-                                                       : is_its_offer && seat->node.state == NODE_OFFERED;
-    if (version_same(row->plan_id, plan->plan_id) && has_harmed_neighbour(self))
+    const bool is_its_order = version_same(order.plan_id, plan->plan_id) && !order.is_rollback;
+    if (order.is_open)
+        return seat->node.state == NODE_REVERT_OFFERED ? order.is_rollback
+                                                       : is_its_order && seat->node.state == NODE_OFFERED;
+    if (version_same(order.plan_id, plan->plan_id) && has_harmed_neighbour(self))
         return true;
-    if (is_its_offer)
-        return is_switching(seats) ||
+    if (is_its_order)
+        return order.is_under_way ||
                (!plan_phase_terminal(plan->phase) &&
                 (seat->node.state == NODE_ACTIVATED || seat->node.state == NODE_FAILED));
     return plan->revert.state == REVERT_RUNNING &&
            (plan_exposed(plan) > 0 || budget_count_switching(plan) > 0) &&
-           seat->node.state == NODE_REVERTED && row->action == HOST_REVERT &&
-           row->offered_ms > plan->ended_ms;
+           seat->node.state == NODE_REVERTED && order.is_rollback && order.given_ms > plan->ended_ms;
 }
 
 static struct seat *find_holder(const struct slots *self)
 {
     const struct seats *seats = self->seats;
-    for (struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+    for (struct seat *seat = seats->all; seat < seats->all + seats->total; seat++)
         if (seat->there && seat->node.budget.slot != SLOT_NONE)
             return seat;
     if (seats->row == NULL || seats->is.on == NULL || seats->is.ran_count == 0 ||
         host_row_is_by_hand(seats->row) || !(is_down(self) || host_row_has_offer(seats->row)))
         return NULL;
-    for (struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+    for (struct seat *seat = seats->all; seat < seats->all + seats->total; seat++)
         if (seat->there && must_take_again(self, seat))
             return seat;
     return NULL;
@@ -442,7 +443,7 @@ static void watch_shaky_host(const struct slots *self)
     const struct seats *seats = self->seats;
     if (!standing_is_shaky(seats->row, self->apply->time_ms))
         return;
-    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->total; seat++) {
         struct plan_budget *budget = &seat->plan->budget;
         if (self->holder != NULL ? seat != self->holder : seat->plan->one_per == NULL)
             continue;
@@ -455,7 +456,7 @@ static void watch_shaky_host(const struct slots *self)
 static void survey_host(const struct slots *self)
 {
     const struct seats *seats = self->seats;
-    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->total; seat++)
         if (seat->plan->budget.is_surveying && seats->row != NULL && seats->is.on != NULL &&
             seats->host.answers && !slots_is_away(self) &&
             seats->row->evidence.asked_ms < seat->plan->budget.surveyed_ms &&
@@ -468,7 +469,7 @@ struct slots slots_begin(struct apply *apply, struct seats *seats, const char *a
     struct slots self = {.apply = apply,
                          .seats = seats,
                          .artifact = artifact,
-                         .applies = seats->count > 0 && budget_applies(seats->all->plan),
+                         .applies = seats->total > 0 && budget_applies(seats->all->plan),
                          .holds_offer = seats->row != NULL && seats->row->holds_offer};
     if (!self.applies)
         return self;
@@ -488,7 +489,7 @@ struct slots slots_begin(struct apply *apply, struct seats *seats, const char *a
 bool slots_must_reenter(const struct slots *self)
 {
     return self->holder != NULL && self->holder->node.budget.slot == SLOT_PARKED &&
-           !waits_with_offer(self->seats->row);
+           !read_order(self).is_waiting;
 }
 
 static void give_up_slot(struct slots *self, enum slot to)
@@ -545,14 +546,14 @@ void slots_yield(struct slots *self)
     give_up_slot(self, SLOT_PARKED);
 }
 
-void slots_recall(struct slots *self)
+void slots_recall(struct slots *self, enum order_type order)
 {
     const struct seat *seat = self->holder;
-    self->holds_offer = false;
-    if (seat == NULL)
+    self->holds_offer &= order != ORDER_OF_VERSION;
+    if (seat == NULL || plan_kind(seat->plan)->order != order)
         return;
     const enum slot slot = seat->node.budget.slot;
-    const bool has_begun = has_begun_turn(self->seats, slot);
+    const bool has_begun = has_begun_turn(self, slot);
     if (slot >= SLOT_PARKED || (slot == SLOT_EXCUSED && !has_begun && !is_down(self)))
         give_up_slot(self, SLOT_NONE);
     if (slot != SLOT_SWITCHING)

@@ -62,9 +62,9 @@ enum claim slots_find_claim(const struct slots *self, const struct seat *seat)
     return is_dead || host_row_has_nothing(self->seats->row) ? CLAIM_DEAD : CLAIM_OUT;
 }
 
-static bool refuse_host(struct slots *self, const struct seat *seat, enum claim list, uint64_t group)
+static bool refuse_host(struct seat *seat, enum claim list, uint64_t group)
 {
-    self->refusals[self->refusals[0].seat != NULL] = (struct refusal){seat, list, group};
+    seat->refusal = (struct refusal){true, list, group};
     return false;
 }
 
@@ -110,13 +110,13 @@ struct turn slots_judge_turn(const struct slots *self, const struct seat *seat, 
 }
 
 /* No other host serves, so the plan gives turns only to hosts that are down. */
-static bool spare_last_host(struct slots *self, const struct seat *seat)
+static bool spare_last_host(const struct slots *self, struct seat *seat)
 {
     struct plan_budget *budget = &seat->plan->budget;
     if (budget->spared == NULL) /* a round finds the hosts that are down */
         budget->changed_ms = budget->look_ms = self->apply->time_ms;
     budget->spared = arena_printf(seat->plan->arena, "%s", self->seats->host.host_id);
-    return refuse_host(self, seat, CLAIM_SERVING, 0);
+    return refuse_host(seat, CLAIM_SERVING, 0);
 }
 
 bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
@@ -131,7 +131,7 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
     if (!has_place) { /* the stage's queue finds a first installation, unless the budget has stopped it */
         const bool is_ordinary =
             claim == CLAIM_DEAD && budget_room(plan, seat->node.stage, CLAIM_SERVING) > 0;
-        return refuse_host(self, seat, is_ordinary ? CLAIM_SERVING : claim, 0);
+        return refuse_host(seat, is_ordinary ? CLAIM_SERVING : claim, 0);
     }
     if (!plan_is_withdrawn(plan) && seat->node.state == NODE_PENDING && is_in_turn_of_rollback(self) &&
         budget_is_limited(plan, seat->node.stage) &&
@@ -142,9 +142,9 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
     if (!needs_no_slot(self, seat, claim)) {
         const struct turn turn = slots_judge_turn(self, seat, TURN_PLAN_SLOT);
         if (turn.verdict != TURN_GO)
-            return turn.rule == TURN_BUDGET ? refuse_host(self, seat, claim, 0)
+            return turn.rule == TURN_BUDGET ? refuse_host(seat, claim, 0)
                    : turn.rule == TURN_PARTNERS
-                       ? refuse_host(self, seat, CLAIM_PARTNER, group_of(host, plan->one_per))
+                       ? refuse_host(seat, CLAIM_PARTNER, group_of(host, plan->one_per))
                        : spare_last_host(self, seat);
     }
     self->admitted = seat;
@@ -178,8 +178,8 @@ void slots_place(const struct slots *self, struct seat *seat)
     struct plan_node *node = &seat->node;
     if (!self->applies)
         return;
-    struct refusal refusal = self->refusals[self->refusals[1].seat == seat];
-    const bool is_refused = refusal.seat == seat,
+    struct refusal refusal = seat->refusal;
+    const bool is_refused = refusal.is_refused,
                is_queued = plan_is_withdrawn(plan) ? node->exposed : node->queued;
     const bool parked = node->state == NODE_OFFERED && (is_refused || node->budget.slot == SLOT_PARKED);
     /* Hosts that are broken for reasons of their own must not fill a release's early stages. */
@@ -187,7 +187,7 @@ void slots_place(const struct slots *self, struct seat *seat)
         refusal.list == CLAIM_SERVING ||
         (refusal.list == CLAIM_OUT && find_slot(self) != SLOT_DOWN && plan->pool->restarts.down == 0 &&
          plan->budget.spared == NULL && !budget_has_failed_on_down_host(plan));
-    if (!is_refused || (keeps_order && is_queued))
+    if (!is_refused || (keeps_order && is_queued && !guard_hurries_host(self, seat)))
         refusal = (struct refusal){.list = CLAIM_NONE};
     else if (refusal.list == CLAIM_PARTNER && !is_queued)
         refusal.list = CLAIM_PARTNER_LATE;
@@ -239,7 +239,8 @@ static bool is_busy(const struct slots *self)
 /* The first few are enough: one of them will switch, and wake the next when it is done. */
 static void wake_group(struct apply *apply, const struct budget_pool *pool, uint64_t group)
 {
-    for (const struct plan *plan = pool->plans; group != 0 && plan < pool->plans + pool->count; plan++) {
+    for (uint32_t each = 0; group != 0 && each < pool->count + pool->start_count; each++) {
+        const struct plan *plan = budget_pool_plan(pool, each);
         if (plan->one_per == NULL || !budget_has_waiting(plan))
             continue;
         const struct slot_hosts waiting =
@@ -254,7 +255,8 @@ static void tell_partners(struct apply *apply, const struct budget_pool *pool, c
                           const struct slots *slots)
 {
     const char *label = NULL;
-    for (const struct plan *plan = pool->plans; plan < pool->plans + pool->count; plan++) {
+    for (uint32_t each = 0; each < pool->count + pool->start_count; each++) {
+        const struct plan *plan = budget_pool_plan(pool, each);
         if (plan->one_per == NULL || version_same(plan->one_per, label))
             continue;
         label = plan->one_per;

@@ -16,11 +16,6 @@ struct slots {
     struct seat *admitted; /* that has just given it a turn */
     struct seat *yielded;  /* whose slot it has just given up for lack of a lease */
     bool holds_offer;      /* as its record has it now */
-    struct refusal {
-        const struct seat *seat;
-        enum claim list;
-        uint64_t group;
-    } refusals[2]; /* it may wait for a fix and for a rollback */
 };
 
 /* --- slot_state.c --- */
@@ -29,8 +24,10 @@ struct slots {
 struct slots slots_begin(struct apply *apply, struct seats *seats, const char *artifact);
 /** The host has been admitted, and has its offer. */
 void slots_take(struct slots *self, struct seat *seat);
-/** Its offer was withdrawn. */
-void slots_recall(struct slots *self);
+/** Its order of this type was withdrawn. */
+void slots_recall(struct slots *self, enum order_type order);
+/** Another worker that has gone down in the host's turn, and serves elsewhere; NULL: none. */
+const char *slots_find_harmed_neighbour(const struct slots *self);
 /** The host hasn't begun, and must be admitted again. */
 void slots_yield(struct slots *self);
 /** Does it have an offer that it would begin, and no slot for it? */

@@ -3,7 +3,8 @@
 #include <inttypes.h>
 
 #include "fsm/fleet/evidence.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/older/older.h"
+#include "fsm/rollout/commands/start_plans.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -27,7 +28,7 @@ static bool has_open_restart(struct apply *apply, const char *artifact)
     struct restart restart;
     return restart_find(apply_reader(apply), &(struct restart_verb){.artifact = artifact}, apply->arena,
                         &restart) &&
-           restart.phase != RESTART_COMPLETED;
+           restart.phase != RESTART_COMPLETED && (apply->level < LEVEL_8 || restart.stop != STOP_FOR_GOOD);
 }
 
 /* Another host runs the artifact, and none of its plans is moving hosts or would hold a restart up. */
@@ -68,45 +69,17 @@ static void survey_readers(struct apply *apply, const struct plan *plan, const s
     setting->may_restart = has_reader && may_restart;
 }
 
-/* A restart (fleet/restart.h) whose only turn is given already. It is held until a tick finds it a slot in the reader's budget. */
-static void order_restart(struct apply *apply, const struct plan *plan, const struct host *host,
-                          struct host_artifact *row)
-{
-    const struct environments all = environments_read(apply_reader(apply), apply->arena);
-    const char *name = environment_name_in(apply_reader(apply), row->told.name, host->labels,
-                                           host->label_count, apply->arena),
-               *host_id = host->host_id;
-    const struct store_key key = restart_key(name);
-    struct field_pair label = {all.label, all.count > 0 ? all.names[environment_of_name(&all, name)] : NULL};
-    const struct restart restart = {
-        .environment = environment_suffix(name),
-        .request = {.artifact = row->told.name,
-                    .labels = &label,
-                    .label_count = environment_is_named(&all, host->labels, host->label_count),
-                    .reason = arena_printf(apply->arena, "the cross-check of plan %s on %s", plan->plan_id,
-                                           host_id),
-                    .max_parallel = 1,
-                    .healthy_seconds = 1},
-        .restart_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms),
-        .started_by = "system",
-        .started_ms = apply->time_ms,
-        .updated_ms = apply->time_ms,
-        .all_seen = true,
-        .turns = &host_id,
-        .turn_count = 1,
-        .is_blocked = true};
-    row->restart_id = restart.restart_id;
-    row->holds_restart = true;
-    store_put_record(apply->store, &key, &restart_schema, &restart);
-    restart_wake(apply, row->told.name);
-}
-
 static void restart_readers(struct apply *apply, const struct plan *plan, struct host *host)
 {
-    for (size_t i = 0; i < host->artifact_count; i++)
-        if (is_measured_reader(plan, host, &host->artifacts[i]))
-            order_restart(apply, plan, host, &host->artifacts[i]);
-    host_write(apply, host);
+    const char *reason =
+        arena_printf(apply->arena, "the cross-check of plan %s on %s", plan->plan_id, host->host_id);
+    for (struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count; row++)
+        if (is_measured_reader(plan, host, row) && apply->level < LEVEL_8)
+            older_restart_reader(apply, plan, host, row);
+        else if (is_measured_reader(plan, host, row))
+            start_plan_restart_worker(apply, host, row->told.name, reason);
+    if (apply->level < LEVEL_8)
+        host_write(apply, host);
 }
 
 /* --- one check --- */

@@ -42,6 +42,12 @@ const struct schema monitor_request_schema =
 
 /* --- beginning --- */
 
+/* The leader watches plans of all kinds. */
+static bool load_watched(struct apply *apply, const char *plan_id, struct plan *out)
+{
+    return plan_read_any(apply_reader(apply), plan_id, apply->arena, out) || plan_load(apply, plan_id, out);
+}
+
 static bool may_start(struct apply *apply, const struct plan *plan, const char *stage_id)
 {
     const struct plan_stage *stage = &plan->stages[plan->current];
@@ -70,7 +76,7 @@ static void start_monitor(struct apply *apply, const void *data)
     struct monitor self = {0};
     struct error error = {0};
     struct monitor_settings settings = request->settings;
-    if (!plan_load(apply, request->plan_id, &plan) || !may_start(apply, &plan, request->stage_id))
+    if (!load_watched(apply, request->plan_id, &plan) || !may_start(apply, &plan, request->stage_id))
         return;
     if (monitor_read(apply_reader(apply), plan.plan_id, apply->arena, &self) &&
         monitor_current(apply_reader(apply), &plan, &self) && self.watch.phase != MONITOR_ESCALATED) {
@@ -160,7 +166,7 @@ static void take_check(struct apply *apply, const void *data)
     const struct monitor_report *request = data;
     struct plan plan;
     struct monitor self;
-    if (!plan_load(apply, request->plan_id, &plan))
+    if (!load_watched(apply, request->plan_id, &plan))
         return;
     if (!monitor_read(apply_reader(apply), request->plan_id, apply->arena, &self)) {
         apply_refuse(apply, RESULT_MONITOR_NOT_FOUND, "no monitor watches plan \"%s\"", request->plan_id);
@@ -180,7 +186,7 @@ static void take_check(struct apply *apply, const void *data)
         return;
     }
     monitor_write(apply, &self);
-    if (self.watch.checks > before.checks)
+    if (self.watch.checks > before.checks && plan.artifact.version != NULL) /* only releases have charts */
         series_add(apply, &plan, &self.watch, &request->sums);
     const char *switched = NULL;
     if (monitor_follow(apply, &plan, &self, &before, &request->sums, &switched))

@@ -5,6 +5,7 @@
 #include "fsm/flags/kill_switch.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -183,7 +184,11 @@ bool monitor_follow(struct apply *apply, struct plan *plan, const struct monitor
     switch ((enum monitor_phase)self->watch.phase) {
     case MONITOR_ESCALATED:
     case MONITOR_ROLLED_BACK:
-        return act_on_decision(apply, plan, self, sums, switched);
+        if (plan_kind(plan)->way_back == BACK_BY_ROLLBACK)
+            return act_on_decision(apply, plan, self, sums, switched);
+        plan->start.suspicion = self->watch.reason;
+        plan->revision++; /* the first host takes the blame when it is compared */
+        break;
     case MONITOR_PASSED:
         if (!pass(apply, plan, self, before) && !plan_is_guarded(plan))
             return true;

@@ -7,7 +7,7 @@
 #include "fsm/commands.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/host.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/policy/enforce.h"

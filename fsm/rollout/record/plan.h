@@ -31,6 +31,7 @@
 #include "fsm/rollout/health/release_score.h"
 #include "fsm/rollout/record/plan_flags.h"
 #include "fsm/rollout/record/plan_slots.h"
+#include "fsm/rollout/record/plan_start.h"
 #include "fsm/tally.h"
 
 struct arena;
@@ -356,6 +357,9 @@ struct plan_policy {
 
 #define PLAN_STAGE_NONE 0xffffu /* where a stage's index is meant: in no stage's target */
 
+/** Only kinds/ asks for it. */
+enum plan_kind_id { PLAN_KIND_RELEASE, PLAN_KIND_SETTINGS, PLAN_KIND_RESTART, PLAN_KIND_COUNT };
+
 struct plan {
     const char *plan_id;
     struct plan_artifact artifact;
@@ -401,6 +405,8 @@ struct plan {
     struct plan_budget budget;
     const char *one_per; /* a label: of the hosts with one value, only one may be out. NULL: none */
     struct plan_policy policy;
+    uint64_t kind;           /* enum plan_kind_id. Since level 8 */
+    struct plan_start start; /* a plan that has this has no version */
     /* No part of the record, filled by loading for a command: */
     const struct budget_pool *pool; /* NULL outside a lineup */
     const char *frozen_by;          /* a kill switch; NULL: none. Ask plan_is_frozen() */
@@ -438,6 +444,9 @@ struct plan_node {
     struct node_budget budget;
     bool parked;        /* see plan_counts */
     const char *output; /* the last lines of the version, which it has left in a rollback */
+    /* Since level 8: */
+    bool is_shielded; /* another plan had its last turn, and takes the blame */
+    struct node_start start;
 };
 
 extern const struct schema plan_schema, plan_node_schema;

@@ -106,7 +106,7 @@ bool plan_doubted_by(const struct plan *plan, const struct plan *other)
 {
     const uint64_t opened_ms = plan->stages[plan->current].opened_ms;
     return strcmp(plan->plan_id, other->plan_id) != 0 &&
-           strcmp(plan->artifact.version, other->artifact.version) == 0 && other->phase == PLAN_ROLLED_BACK &&
+           text_same(plan->artifact.version, other->artifact.version) && other->phase == PLAN_ROLLED_BACK &&
            other->revert.state != REVERT_KEPT &&
            (!other->guard.spec.skip_promote || other->guard.harm != NULL) &&
            other->ended_ms > (plan->retried_ms > opened_ms ? plan->retried_ms : opened_ms);

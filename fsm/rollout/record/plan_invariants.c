@@ -20,6 +20,8 @@ static const char *stage_unsound(const struct plan *plan, size_t i)
 
 const char *plan_unsound(const struct plan *plan)
 {
+    if ((plan->artifact.version == NULL) == (plan->start.group == NULL))
+        return "it must either bring a version or order starts";
     uint64_t nodes = 0;
     if (plan->stage_count < 1 || plan->stage_count > PLAN_STAGES_MAX || plan->current >= plan->stage_count)
         return "its current stage is none of its stages";

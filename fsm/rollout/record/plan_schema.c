@@ -26,20 +26,27 @@ const char *const revert_state_names[5] = {"none", "running", "done", "kept", "n
 
 /* --- what an operator writes --- */
 
-static const struct field artifact_fields[] = {
-    ROW_AS(plan_artifact, name, "name", FIELD_NAME, .required = true, .help = "what is rolled out"),
-    ROW_AS(plan_artifact, version, "version", FIELD_TEXT, .required = true, .max = PLAN_VERSION_BYTES_MAX),
-    ROW_AS(plan_artifact, url, "url", FIELD_TEXT, .max = PLAN_URL_BYTES_MAX, .help = "where nodes fetch it"),
-    ROW_AS(plan_artifact, sha256, "sha256", FIELD_BLOB, .min = DIGEST_BYTES, .max = DIGEST_BYTES,
-           .omit_empty = true, .help = "64 hex digits"),
-    ROW_AS(plan_artifact, previous_version, "previous_version", FIELD_TEXT, .max = PLAN_VERSION_BYTES_MAX,
-           .help = "the version that a rollback returns to; without it, nodes keep what they run"),
-    ROW_AS(plan_artifact, signature, "signature", FIELD_TEXT, .max = 128, .omit_empty = true,
-           .level = ADDED_LATER,
-           .help = "of the file, as autonomy artifact build prints it; agents with trusted keys need it"),
-    ROW(plan_artifact, no_rollback, FIELD_BOOL, .omit_empty = true, .level = ADDED_LATER,
-        .help = "no rollback goes to a version before this one"),
-};
+#define ARTIFACT_ROWS(needs_version)                                                                         \
+    ROW_AS(plan_artifact, name, "name", FIELD_NAME, .required = true, .help = "what is rolled out"),         \
+        ROW_AS(plan_artifact, version, "version", FIELD_TEXT, .required = (needs_version),                   \
+               .max = PLAN_VERSION_BYTES_MAX),                                                               \
+        ROW_AS(plan_artifact, url, "url", FIELD_TEXT, .max = PLAN_URL_BYTES_MAX,                             \
+               .help = "where nodes fetch it"),                                                              \
+        ROW_AS(plan_artifact, sha256, "sha256", FIELD_BLOB, .min = DIGEST_BYTES, .max = DIGEST_BYTES,        \
+               .omit_empty = true, .help = "64 hex digits"),                                                 \
+        ROW_AS(plan_artifact, previous_version, "previous_version", FIELD_TEXT,                              \
+               .max = PLAN_VERSION_BYTES_MAX,                                                                \
+               .help = "the version that a rollback returns to; without it, nodes keep what they run"),      \
+        ROW_AS(plan_artifact, signature, "signature", FIELD_TEXT, .max = 128, .omit_empty = true,            \
+               .level = ADDED_LATER,                                                                         \
+               .help =                                                                                       \
+                   "of the file, as autonomy artifact build prints it; agents with trusted keys need it"),   \
+        ROW(plan_artifact, no_rollback, FIELD_BOOL, .omit_empty = true, .level = ADDED_LATER,                \
+            .help = "no rollback goes to a version before this one")
+static const struct field artifact_fields[] = {ARTIFACT_ROWS(true)};
+static const struct field stored_artifact_fields[] = {ARTIFACT_ROWS(false)};
+static const struct schema stored_artifact_schema =
+    SCHEMA("artifact record", struct plan_artifact, stored_artifact_fields);
 const struct schema plan_artifact_schema = SCHEMA("artifact", struct plan_artifact, artifact_fields);
 
 static const struct field target_fields[] = {
@@ -358,7 +365,7 @@ static const struct schema guard_schema = SCHEMA("guard record", struct plan_gua
 
 static const struct field plan_fields[] = {
     ROW_AS(plan, plan_id, "plan_id", FIELD_NAME, .required = true),
-    ROW_AS(plan, artifact, "artifact", FIELD_STRUCT, .schema = &plan_artifact_schema, .required = true),
+    ROW_AS(plan, artifact, "artifact", FIELD_STRUCT, .schema = &stored_artifact_schema, .required = true),
     ROW_AS(plan, stages, "stages", FIELD_LIST, COUNT(plan, stage_count), .schema = &stage_schema,
            .required = true, .min = 1, .max = PLAN_STAGES_MAX),
     ROW_AS(plan, reason, "reason", FIELD_TEXT, .max = REASON_BYTES_MAX),
@@ -407,6 +414,8 @@ static const struct field plan_fields[] = {
     ROW_AS(plan, policy.keeps_to_scope, "keeps_to_scope", FIELD_BOOL, .level = ADDED_LATER),
     ROW_AS(plan, policy.filled, "filled", FIELD_U64, .level = LEVEL_8),
     ROW_AS(plan, policy.drops_one_per, "drops_one_per", FIELD_BOOL, .level = LEVEL_8),
+    ROW(plan, kind, FIELD_U64, .max = PLAN_KIND_COUNT - 1, .level = LEVEL_8),
+    ROW(plan, start, FIELD_STRUCT, .schema = &plan_start_schema, .level = LEVEL_8),
 };
 const struct schema plan_schema = SCHEMA("plan record", struct plan, plan_fields);
 
@@ -437,5 +446,7 @@ static const struct field node_fields[] = {
     ROW(plan_node, budget, FIELD_STRUCT, .schema = &node_budget_schema, .level = ADDED_LATER),
     ROW(plan_node, parked, FIELD_BOOL, .level = ADDED_LATER),
     ROW(plan_node, output, FIELD_TEXT, .max = PLAN_DETAIL_BYTES_MAX, .level = ADDED_LATER),
+    ROW(plan_node, is_shielded, FIELD_BOOL, .level = LEVEL_8),
+    ROW(plan_node, start, FIELD_STRUCT, .schema = &node_start_schema, .level = LEVEL_8),
 };
 const struct schema plan_node_schema = SCHEMA("plan node", struct plan_node, node_fields);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
@@ -17,6 +18,8 @@ void plan_record(struct apply *apply, const struct plan *plan, const char *stage
     size_t count = 0;
     bool names_failed_hosts = false;
     va_list pairs;
+    if (plan_orders_starts(plan))
+        return;
     va_start(pairs, reason);
     for (const char *key = va_arg(pairs, const char *); key != NULL; key = va_arg(pairs, const char *)) {
         const char *value = va_arg(pairs, const char *);

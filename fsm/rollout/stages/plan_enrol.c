@@ -1,4 +1,5 @@
 /* Puts nodes into a plan's stages, and keeps the plan's counters in step with them. */
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -67,6 +68,21 @@ void plan_node_set_called(struct plan *plan, struct plan_node *node, bool called
 {
     plan_counts_of(plan, node->stage)->called += (uint64_t)called - node->called;
     node->called = called;
+}
+
+void plan_node_mark(struct plan *plan, struct plan_node *node, enum start_mark mark)
+{
+    plan->start.marks[node->start.mark] -= node->start.mark != START_MARK_NONE;
+    plan->start.marks[mark] += mark != START_MARK_NONE;
+    node->start.mark = mark;
+}
+
+bool plan_node_set_overdue(struct plan *plan, struct plan_node *node, bool is_overdue)
+{
+    const bool was_overdue = node->budget.is_overdue;
+    node->budget.is_overdue = is_overdue && budget_counts_hosts(plan) && node->stage != PLAN_STAGE_NONE;
+    plan->budget.overdue += (uint64_t)node->budget.is_overdue - was_overdue;
+    return node->budget.is_overdue != was_overdue;
 }
 
 void plan_node_set_parked(struct plan *plan, struct plan_node *node, bool parked)

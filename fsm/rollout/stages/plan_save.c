@@ -2,6 +2,7 @@
 #include "fsm/flags/flag_undo.h"
 #include "fsm/flags/staging.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -72,6 +73,8 @@ void plan_save(struct apply *apply, struct plan *plan)
         plan_round_begin(apply, plan->artifact.name);
         plan->unsettled = plan_round_waits(apply_reader(apply), plan->artifact.name);
     }
+    if (plan_orders_starts(plan))
+        start_plan_follow(apply, plan);
     plan->due_ms = plan_due_ms(plan, apply->time_ms);
     plan_write(apply, plan);
     if (has_ended_flags && plan_flags_count_holders(plan) + plan->flags.unserved == 0 &&

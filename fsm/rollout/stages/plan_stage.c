@@ -78,6 +78,20 @@ static void guard_stage_opened(struct plan *plan)
         guard->misses = guard->look_ms = 0;
 }
 
+/* A watch belongs to one run of its stage's clock. */
+void plan_renew_watch(const struct apply *apply, struct plan *plan)
+{
+    struct plan_stage *stage = &plan->stages[plan->current];
+    if (!monitor_watches(plan) || plan_phase_terminal(plan->phase))
+        return;
+    clock_stop(apply, stage);
+    if (plan->phase == PLAN_ACTIVE)
+        clock_start(apply, stage);
+    monitor_stage_opened(plan);
+    release_score_begin_again(&plan->guard.score);
+    plan->start.suspicion = NULL;
+}
+
 void plan_begin_survey(struct apply *apply, struct plan *plan)
 {
     if (plan->one_per == NULL || !plan->started)
@@ -92,7 +106,7 @@ static void open_stage(struct apply *apply, struct plan *plan, size_t index)
     struct plan_stage *stage = &plan->stages[index];
     CHECK(stage->phase == STAGE_PENDING && plan->phase == PLAN_ACTIVE, "stage %zu of %s opens in phase %s",
           index, plan->plan_id, plan_phase_names[plan->phase]);
-    if (!plan->started)
+    if (!plan->started && plan->artifact.version != NULL)
         confined_note_start(apply, plan);
     plan->current = index;
     plan->started = true;
@@ -165,7 +179,7 @@ static void leave_stage(struct apply *apply, struct plan *plan)
     }
     plan_enter(apply, plan, PLAN_EVENT_COMPLETE);
     plan->guard.has_completed = plan_is_guarded(plan);
-    if (plan->guard.score.detail.applies)
+    if (plan->guard.score.detail.applies && plan->artifact.version != NULL)
         aftercare_file(apply, plan);
     plan_move(apply, plan);
     plan_tell_all_nodes(apply, plan);

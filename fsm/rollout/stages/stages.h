@@ -17,6 +17,8 @@ void plan_enter(struct apply *apply, struct plan *plan, enum plan_event event);
 void plan_move(const struct apply *apply, struct plan *plan);
 /** The open stage's hosts are known from now on, if all of it is: its soak begins. */
 void plan_stage_begin(const struct apply *apply, struct plan *plan);
+/** Has the monitor judge the open stage from the start. */
+void plan_renew_watch(const struct apply *apply, struct plan *plan);
 /** With one_per, has all hosts asked for a fresh report before the next one switches. */
 void plan_begin_survey(struct apply *apply, struct plan *plan);
 void plan_open_first(struct apply *apply, struct plan *plan);
@@ -50,6 +52,16 @@ void plan_record_nodes(struct apply *apply, const struct plan *plan, uint64_t st
 void plan_record(struct apply *apply, const struct plan *plan, const char *stage_id, const char *event_name,
                  const char *action, const char *reason, ...) __attribute__((sentinel));
 
+/* --- start_phase.c: for start plans (record/plan_start.h), which plan_record() leaves out of the trail --- */
+
+/** Brings the phase that people see up to date, and does what follows from it. plan_save() calls it. */
+void start_plan_follow(struct apply *apply, struct plan *plan);
+/** It gives no turn until a person resumes it. */
+void start_plan_pause(struct apply *apply, struct plan *plan, enum restart_stop stop, const char *why);
+void start_plan_end_for_good(struct apply *apply, struct plan *plan, const char *why);
+void start_plan_record(struct apply *apply, const struct plan *plan, const char *event_name,
+                       const char *action, enum audit_outcome outcome, const char *reason);
+
 /* --- plan_enrol.c --- */
 
 /** Enrols the nodes that the stages name. */
@@ -70,6 +82,9 @@ void plan_node_resettle(struct apply *apply, struct plan *plan, struct plan_node
 void plan_node_set_reverting(struct plan *plan, struct plan_node *node, bool reverting);
 void plan_node_set_parked(struct plan *plan, struct plan_node *node, bool parked);
 void plan_node_set_called(struct plan *plan, struct plan_node *node, bool called);
+/** @return whether that is a change */
+bool plan_node_set_overdue(struct plan *plan, struct plan_node *node, bool is_overdue);
+void plan_node_mark(struct plan *plan, struct plan_node *node, enum start_mark mark);
 /** Lets a host wait until others of its stage have answered, or no longer. */
 void plan_node_queue(struct plan *plan, struct plan_node *node, bool queued);
 

@@ -47,6 +47,16 @@ void monitor_write(struct apply *apply, const struct monitor *self)
     store_put_record(apply->store, &key, &monitor_schema, self);
 }
 
+void monitor_delete(struct apply *apply, const char *plan_id)
+{
+    const struct store_key key = monitor_key(plan_id);
+    struct monitor before;
+    if (!monitor_read(apply_reader(apply), plan_id, apply->arena, &before))
+        return;
+    store_meta(apply->store)->tally[TALLY_MONITORS + before.watch.phase]--;
+    store_delete(apply->store, &key);
+}
+
 void monitor_file(struct apply *apply, const struct plan *plan)
 {
     const struct store_key key = monitor_plan_key(plan->plan_id);
@@ -56,9 +66,9 @@ void monitor_file(struct apply *apply, const struct plan *plan)
     const bool watched = monitor_watches(plan) && plan->phase == PLAN_ACTIVE &&
                          plan->stages[plan->current].phase == STAGE_OPEN && plan_hosts_known(plan);
     if (watched && !filed)
-        store_put(
-            apply->store, &key,
-            span_text(arena_printf(apply->arena, "%s/%s", plan->artifact.name, plan->artifact.version)));
+        store_put(apply->store, &key,
+                  span_text(arena_printf(apply->arena, "%s/%s", plan->artifact.name,
+                                         plan->artifact.version != NULL ? plan->artifact.version : "")));
     else if (!watched && filed)
         store_delete(apply->store, &key);
     store_meta(apply->store)->tally[TALLY_PLANS_WATCHED] += (uint64_t)watched - filed;

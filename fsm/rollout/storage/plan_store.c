@@ -2,9 +2,11 @@
 
 #include "fsm/flags/freeze.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/roster.h"
+#include "fsm/rollout/storage/start_store.h"
 #include "fsm/view_filter.h"
 
 static struct plan_place place_of(const struct plan *plan)
@@ -143,7 +145,7 @@ static void plan_node_show(struct reader reader, struct plan_node *node)
 static void plan_see_others(struct reader reader, struct plan *plan)
 {
     plan->unsettled = plan_round_waits(reader, plan->artifact.name);
-    plan->doubted = plan_version_doubted(reader, plan);
+    plan->doubted = plan->artifact.version != NULL && plan_version_doubted(reader, plan);
 }
 
 /* Its parts contradict each other: what follows counts on them. */
@@ -180,6 +182,24 @@ bool plan_read_alone(struct reader reader, const char *plan_id, struct arena *ar
 {
     const struct store_key key = plan_key(plan_id);
     return reader_get_record(reader, &key, &plan_schema, arena, out) && plan_take(reader, arena, true, out);
+}
+
+static bool read_start(struct reader reader, const char *plan_id, struct arena *arena, bool alone,
+                       struct plan *out)
+{
+    const struct store_key key = start_key(plan_id);
+    return reader_meta(reader)->level >= LEVEL_8 &&
+           reader_get_record(reader, &key, &plan_schema, arena, out) && plan_take(reader, arena, alone, out);
+}
+
+bool start_plan_read(struct reader reader, const char *plan_id, struct arena *arena, struct plan *out)
+{
+    return read_start(reader, plan_id, arena, true, out);
+}
+
+bool plan_read_any(struct reader reader, const char *plan_id, struct arena *arena, struct plan *out)
+{
+    return plan_read(reader, plan_id, arena, out) || read_start(reader, plan_id, arena, false, out);
 }
 
 bool plan_load(struct apply *apply, const char *plan_id, struct plan *out)
@@ -261,8 +281,29 @@ static void move_share_key(struct apply *apply, const struct plan *plan)
         delete_key(apply, plan_share_key(plan->plan_id));
 }
 
+static void write_start_plan(struct apply *apply, struct plan *plan)
+{
+    const struct store_key key = start_key(plan->plan_id);
+    const bool is_gone = plan->start.is_forgotten && plan->node_count == 0;
+    plan->due_ms = plan->start.is_retired && plan->node_count == 0 ? 0 : plan->due_ms;
+    move_due_key(apply, plan);
+    move_unmoved_key(apply, plan);
+    monitor_file(apply, plan);
+    start_file(apply, plan);
+    plan_check(plan);
+    if (is_gone)
+        store_delete(apply->store, &key);
+    else
+        store_put_changed(apply->store, &key, &plan_schema, plan);
+    plan->stored = place_of(plan);
+}
+
 void plan_write(struct apply *apply, struct plan *plan)
 {
+    if (plan_orders_starts(plan)) {
+        write_start_plan(apply, plan);
+        return;
+    }
     move_phase_key(apply, plan);
     move_due_key(apply, plan);
     move_start_key(apply, plan);
@@ -352,5 +393,8 @@ const char *plan_find_freeze(struct reader reader, const struct plan *plan, uint
                                              .despite_count = plan->guard.spec.despite_count,
                                              .despite_ms = plan->despite_ms,
                                              .start_ms = start_ms};
-    return plan_phase_terminal(plan->phase) ? NULL : freeze_find(reader, &question, plan->arena);
+    /* A freeze pauses a change of settings at its next turn instead, and holds no restart. */
+    return plan_phase_terminal(plan->phase) || plan_orders_starts(plan)
+               ? NULL
+               : freeze_find(reader, &question, plan->arena);
 }

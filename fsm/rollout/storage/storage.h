@@ -43,7 +43,11 @@ struct store_key plan_share_key(const char *plan_id);
 bool plan_read(struct reader reader, const char *plan_id, struct arena *arena, struct plan *out);
 /** The same without what its gates depend on beside itself. */
 bool plan_read_alone(struct reader reader, const char *plan_id, struct arena *arena, struct plan *out);
-/** The same of a value met in a scan. */
+/** Those two find only releases. This one finds only a start plan (record/plan_start.h), and reads it alone. */
+bool start_plan_read(struct reader reader, const char *plan_id, struct arena *arena, struct plan *out);
+/** As plan_read(), for the code that serves all kinds. */
+bool plan_read_any(struct reader reader, const char *plan_id, struct arena *arena, struct plan *out);
+/** As plan_read(), of a value met in a scan. */
 bool plan_unpack(struct reader reader, struct span value, struct arena *arena, struct plan *out);
 /** @return false after apply_refuse(RESULT_PLAN_NOT_FOUND) */
 bool plan_load(struct apply *apply, const char *plan_id, struct plan *out);
@@ -94,6 +98,7 @@ bool monitor_current(struct reader reader, const struct plan *plan, const struct
 bool monitor_read(struct reader reader, const char *plan_id, struct arena *arena, struct monitor *out);
 struct store_key monitor_plan_key(const char *plan_id); /* "": the prefix of all */
 void monitor_write(struct apply *apply, const struct monitor *self);
+void monitor_delete(struct apply *apply, const char *plan_id);
 
 /* --- plan_budget.c --- */
 

@@ -5,7 +5,7 @@
 #include "fsm/environment.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_target.h"

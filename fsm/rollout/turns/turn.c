@@ -196,7 +196,7 @@ struct witness turn_find_witness(struct reader reader, const struct plan *plan, 
                                           .limit = limit,
                                           .despite_down_ms = plan->budget.despite_down_ms};
     /* A removal is meant to stop the last host. */
-    if (strcmp(plan->artifact.version, HOST_NO_VERSION) == 0)
+    if (text_same(plan->artifact.version, HOST_NO_VERSION))
         return (struct witness){.verdict = WITNESS_FOUND};
     return witness_find(&search, arena);
 }

@@ -109,7 +109,7 @@ static bool is_left_out(const struct census *self, const struct host *host, cons
         !(is_bystander || standing_is_down_since(host, down, plan->stages[0].opened_ms)))
         return false;
     return are_tries_over(self) || host_row_has_nothing(row) ||
-           strcmp(host_last_status(row).version, plan->artifact.version) != 0;
+           !text_same(host_last_status(row).version, plan->artifact.version);
 }
 
 static enum lack find_lack(const struct census *self, const struct host *host,

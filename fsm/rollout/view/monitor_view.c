@@ -9,6 +9,7 @@
 #include "fsm/flags/flag.h"
 #include "fsm/fleet/adoption.h"
 #include "fsm/fleet/evidence.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/plan_outlook.h"
@@ -53,6 +54,8 @@ static void fill_task(struct view *view, struct arena *arena, const struct plan 
                                  .settings = plan->monitor.settings};
     out->stage = monitor_scope(plan, &out->hosts);
     out->is_guarded = plan_is_guarded(plan);
+    out->old_name = plan_kind(plan)->old_name;
+    out->new_name = plan_kind(plan)->new_name;
     out->prometheus = plan->guard.spec.prometheus;
     out->plan_began_ms = plan->stages[0].opened_ms;
     out->has_served = plan->guard.score.seen.requests > 0;
@@ -105,7 +108,7 @@ uint32_t view_monitor_tasks(struct view *self, const char *after, struct arena *
     view_scan_range(self, &first, &limit, false, gather_plan, &watched);
     for (uint32_t i = 0; i < watched.count; i++) {
         struct plan plan;
-        if (plan_read(view_reader(self), watched.plan_ids[i], arena, &plan))
+        if (plan_read_any(view_reader(self), watched.plan_ids[i], arena, &plan))
             fill_task(self, arena, &plan, &out[count++]);
     }
     return count;
@@ -183,6 +186,23 @@ uint64_t view_monitor_host_since(struct view *self, const char *plan_id, const c
                                   : 0;
     arena_done(&arena);
     return since_ms;
+}
+
+enum monitor_side view_monitor_host_side(struct view *self, const char *plan_id, const char *host)
+{
+    const struct store_key key = plan_node_key(plan_id, host);
+    struct plan_node node;
+    struct arena arena;
+    arena_init(&arena, NODE_ARENA_BYTES);
+    const bool is_known = view_get_record(self, &key, &plan_node_schema, &arena, &node);
+    arena_done(&arena);
+    if (!is_known || node.is_shielded)
+        return is_known ? SIDE_OF_OTHER_PLAN : SIDE_UNKNOWN;
+    if (node.state == NODE_ACTIVATED && node.exposed)
+        return SIDE_NEW;
+    return node.state == NODE_OFFERED || node.state == NODE_FAILED || node.budget.slot == SLOT_SWITCHING
+               ? SIDE_UNKNOWN
+               : SIDE_OLD;
 }
 
 bool view_monitor_has_host(struct view *self, const char *plan_id, const char *host)

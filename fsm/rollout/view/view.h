@@ -14,9 +14,10 @@ struct json_t;
 /** One plan whose open stage is watched. Times are the state's. */
 struct monitor_task {
     const char *plan_id, *stage_id, *artifact, *version, *previous_version;
-    uint64_t stage; /* whose hosts are watched; PLAN_STAGE_NONE: those of all stages */
-    uint64_t hosts; /* that run the version */
-    uint64_t watch; /* 0: none runs, and one has to begin */
+    const char *old_name, *new_name; /* of the workers that it compares, if it brings no version */
+    uint64_t stage;                  /* whose hosts are watched; PLAN_STAGE_NONE: those of all stages */
+    uint64_t hosts;                  /* that run the version */
+    uint64_t watch;                  /* 0: none runs, and one has to begin */
     uint64_t began_ms;
     bool is_guarded;                /* then only requests are counted: its plan judges health and silence */
     bool is_rolled_back;            /* its hosts are those that went back */
@@ -52,6 +53,9 @@ bool view_monitor_host_is_switching(struct view *self, const char *host_id, cons
 /** See evidence_count_neighbours(). @param time_ms  the state's */
 uint64_t view_monitor_count_neighbours(struct view *self, const struct monitor_task *task,
                                        const char *host_id, uint64_t time_ms);
+/** On which side of a comparison a host is, by the plan's record of it. */
+enum monitor_side { SIDE_UNKNOWN, SIDE_OLD, SIDE_NEW, SIDE_OF_OTHER_PLAN };
+enum monitor_side view_monitor_host_side(struct view *self, const char *plan_id, const char *host);
 /** Is the host in the plan's scope? Only for a guarded plan, which has all of those on record. */
 bool view_monitor_has_host(struct view *self, const char *plan_id, const char *host);
 /** Since when a host has run the plan's version, by the state's time; 0: it doesn't. */

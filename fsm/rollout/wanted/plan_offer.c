@@ -27,7 +27,7 @@ struct plan_watching plan_find_watching(struct reader reader, const char *plan_i
     struct plan plan;
     uint64_t has_ended;
     if (view_recall(reader.view, MEMO_PLAN_HAS_ENDED, span_text(plan_id), &has_ended) ||
-        !plan_read_alone(reader, plan_id, arena, &plan))
+        !(plan_read_alone(reader, plan_id, arena, &plan) || start_plan_read(reader, plan_id, arena, &plan)))
         return (struct plan_watching){0};
     if (plan_phase_terminal(plan.phase))
         view_memorize(reader.view, MEMO_PLAN_HAS_ENDED, span_text(plan_id), true);

@@ -166,8 +166,52 @@ void seats_extend(struct seats *self, struct reader reader, struct arena *arena,
         if (self->row != NULL && keeps_failed_first_version(self, &self->plans[i]))
             self->is.on = self->plans[i].version;
     }
-    self->count = plan_count;
+    self->count = self->total = plan_count;
     wanted_suspend_plans(self->plans, plan_count, &self->is);
+}
+
+void seats_add_starts(struct seats *self, struct reader reader, struct arena *arena,
+                      struct plan *const *plans, size_t count)
+{
+    self->total = self->count + count;
+    if (count == 0)
+        return;
+    self->all =
+        memcpy(arena_new(arena, self->total * sizeof *self->all), self->all, self->count * sizeof *self->all);
+    for (size_t i = 0; i < count; i++) {
+        struct seat *seat = &self->all[self->count + i];
+        seat->plan = plans[i];
+        seat->there = plan_node_read(reader, seat->plan, self->host.host_id, arena, &seat->node);
+    }
+}
+
+bool seat_has_arrived(const struct seats *self, const struct seat *seat)
+{
+    return plan_kind(seat->plan)->has_arrived(seat->plan, &seat->node, self->row, self->is.on);
+}
+
+struct order seat_read_order(const struct seats *self, const struct seat *seat)
+{
+    return plan_read_order(seat->plan, &self->host, self->row);
+}
+
+bool seats_have_no_later_order(const struct seats *self, const struct seat *seat)
+{
+    const uint64_t given_ms = seat_read_order(self, seat).given_ms;
+    return self->row == NULL || (self->row->offered_ms <= given_ms && self->row->start.given_ms <= given_ms);
+}
+
+bool seats_blame(const struct seats *self, const struct seat *seat)
+{
+    for (const struct seat *other = self->all;
+         !seats_have_no_later_order(self, seat) && other < self->all + self->total; other++) {
+        const uint32_t state = other->node.state;
+        if (other->there && seats_have_no_later_order(self, other) && plan_is_under_way(other->plan) &&
+            plan_kind(other->plan)->way_back != BACK_NEVER && state != NODE_PENDING && state != NODE_FAILED &&
+            state != NODE_SUPERSEDED)
+            return false;
+    }
+    return true;
 }
 
 bool seats_read(struct reader reader, struct arena *arena, const char *artifact, struct plan *plans,

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -14,6 +15,12 @@ struct seat {
     bool there;        /* the plan knows the host */
     bool is_elsewhere; /* it knows the host, but is for another environment. Since level 8 */
     bool changed;      /* the node's record is to be written */
+    bool is_member;    /* of a start plan, as the host is now */
+    struct refusal {   /* of a turn, in this comparison */
+        bool is_refused;
+        enum claim list;
+        uint64_t group;
+    } refusal;
 };
 
 struct seats {
@@ -22,8 +29,9 @@ struct seats {
     struct wanted_host is;
     struct seat *all;          /* one for each plan, */
     struct wanted_plan *plans; /* and the plan as it concerns the host */
-    size_t count;
-    uint32_t level; /* of the state */
+    size_t count;              /* of releases */
+    size_t total;              /* with the start plans that follow them, in a lineup */
+    uint32_t level;            /* of the state */
     bool
         is_migrated; /* the migration to schema 3 has passed the host, so old plans treat it as new ones do */
 };
@@ -44,6 +52,15 @@ void seats_begin(struct reader reader, struct arena *arena, const char *artifact
                  const struct host *host, struct seats *out);
 void seats_extend(struct seats *self, struct reader reader, struct arena *arena, struct plan *plans,
                   size_t plan_count);
+/** Adds the seats in start plans, once those in releases are complete. */
+void seats_add_starts(struct seats *self, struct reader reader, struct arena *arena,
+                      struct plan *const *plans, size_t count);
+bool seat_has_arrived(const struct seats *self, const struct seat *seat);
+struct order seat_read_order(const struct seats *self, const struct seat *seat);
+/** Has no plan with the other type of order given the host one since this plan's type did? */
+bool seats_have_no_later_order(const struct seats *self, const struct seat *seat);
+/** Is harm on the host held against this plan? Of two that are under way, the one that had its last turn takes the blame. */
+bool seats_blame(const struct seats *self, const struct seat *seat);
 /** A time of the state as the reader's plans have theirs: in a view, by the wall clock. */
 uint64_t seats_moment(struct reader reader, uint64_t time_ms);
 /** The seat has changed, or its plan: the host's view of the plan follows. */

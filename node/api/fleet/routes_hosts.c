@@ -342,7 +342,8 @@ static enum error_code restart_list(struct request *request, struct view *view, 
 static enum error_code restart_get(struct request *request, struct view *view, json_t **out,
                                    struct error *error)
 {
-    struct restart_verb which = {.artifact = request_parameter(request, "artifact")};
+    struct restart_verb which = {.artifact = request_parameter(request, "artifact"),
+                                 .restart_id = request_query(request, "restart_id")};
     const char *text = request_query(request, "scope"),
                *fault = "scope: write it as KEY=VALUE, such as env=staging";
     if (text == NULL || plan_labels_split(text, &request->arena, &which.scope, &which.scope_count))
@@ -396,8 +397,9 @@ const struct route hosts_routes[] = {
                    "fire\"}")),
     LIST("/v1/restarts", restart_list, "limit cursor", .id = "list_restarts",
          .about = "The newest restart of each artifact.", ANSWERS(&restart_page_shape)),
-    READ("/v1/restarts/{artifact}", restart_get, BOUND_PLAN, "restart_not_found", .query = "scope",
-         .id = "get_restart", .about = "The newest restart of one artifact, with the hosts whose turn it is.",
+    READ("/v1/restarts/{artifact}", restart_get, BOUND_PLAN, "restart_not_found", .query = "scope restart_id",
+         .id = "get_restart",
+         .about = "One restart or change of settings of an artifact, with the hosts whose turn it is.",
          ANSWERS(&restart_shape)),
     CHANGE("POST", "/v1/restarts/{artifact}", &fleet_restart_command, .query = "dry_run",
            .prepare = restart_check, .view = restart_trial, .bound = BOUND_PLAN,

@@ -252,10 +252,11 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
     static const char *const lists[][2] = {
         {"failed_hosts", "failed"}, {"skipped_hosts", "was skipped"}, {"current_hosts", "hasn't finished"}};
     const char *restart_id = cli->wait->current->name; /* "": the latest */
-    if (restart_id[0] != '\0' && !member_is(cli, restart, "restart_id", restart_id))
-        return note_state(cli, CLI_SUPERSEDED, "The restart was superseded by a newer one.");
     const bool has_settings = json_object_get(restart, "settings") != NULL,
                is_rolled_back = member_is(cli, restart, "settings", "rolled_back");
+    if (restart_id[0] != '\0' && (!member_is(cli, restart, "restart_id", restart_id) ||
+                                  (member_is(cli, restart, "cause", "for_good") && !is_rolled_back)))
+        return note_state(cli, CLI_SUPERSEDED, "The restart was superseded by a newer one.");
     const char *text =
         arena_printf(&cli->arena, "The %s of %s is %s: %s restarted, %s failed, %s skipped.",
                      has_settings ? "change of settings" : "restart", member_text(cli, restart, "artifact"),
@@ -286,6 +287,9 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                                                       "To continue, once the cause is fixed: autonomy fleet "
                                                       "restarts resume {artifact} --reason REASON",
                                                       restart));
+    cli->wait->is_left = member_is(cli, restart, "cause", "unproven");
+    if (cli->wait->is_left)
+        return note_state(cli, CLI_UNDER_WAY, text);
     is_complete |= has_settings && member_is(cli, restart, "phase", "completed") &&
                    member_is(cli, restart, "failed", "0"); /* absent hosts get them later */
     const char *outage = is_complete ? say_outage(cli, member_text(cli, restart, "artifact")) : NULL;
@@ -296,6 +300,21 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                       : is_complete                               ? CLI_DONE
                                                                   : CLI_HOSTS_FAILED,
                       text);
+}
+
+/* A node of 0.7.0 has one restart for each environment, and refuses a question by id. So that is asked only if another restart answers. */
+static void find_own_restart(struct cli *cli, const char *path, json_t **answer)
+{
+    const char *restart_id = cli->wait->current->name;
+    struct cluster_answer own;
+    if (restart_id[0] == '\0' || member_is(cli, *answer, "restart_id", restart_id))
+        return;
+    cluster_client_send(cli->client, "GET", cli_query(cli, path, "restart_id", restart_id), NULL, &own);
+    if (member_is(cli, own.json, "restart_id", restart_id)) {
+        json_decref(*answer);
+        *answer = json_incref(own.json);
+    }
+    cluster_answer_done(&own);
 }
 
 static const struct goal_rule {
@@ -368,6 +387,8 @@ static enum cli_exit look_at_goal(struct cli *cli)
                    ? scope_query(cli, path)
                    : cli_query(cli, path, "scope", cli->wait->scope[0] ? cli->wait->scope : NULL);
     enum cli_exit exit = ask_cluster(cli, path, &answer);
+    if (exit == CLI_DONE && cli->wait->current->goal == WAIT_RESTART)
+        find_own_restart(cli, path, &answer);
     if (exit == CLI_DONE)
         exit = rule->judge(cli, answer);
     json_decref(cli->wait->remedies);
@@ -671,7 +692,7 @@ static const struct command wait_plan_row = {
 
 static enum cli_exit run_wait_restart(struct cli *cli)
 {
-    return run_wait(cli, WAIT_RESTART, "");
+    return run_wait(cli, WAIT_RESTART, cli_value(cli, "id") != NULL ? cli_value(cli, "id") : "");
 }
 
 static const struct command wait_restart_row = {

@@ -68,4 +68,10 @@ const struct flag with_plan_only[] = {PLAN_ROW, {0}};
 const struct flag with_reason[] = {REASON_ROW(false), {0}};
 const struct flag with_reason_must[] = {REASON_ROW(true), {0}};
 const struct flag with_restart_only[] = {
-    RESTART_ROW, ENVIRONMENT_ROW("its environment, if several have a restart"), {0}};
+    RESTART_ROW,
+    ENVIRONMENT_ROW("its environment, if several have a restart"),
+    {.name = "id",
+     .type = FLAG_WORD,
+     .value = "ID",
+     .help = "which one; by default the one that runs, or else the newest that has stopped"},
+    {0}};

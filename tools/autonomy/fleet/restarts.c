@@ -253,13 +253,17 @@ static enum cli_exit run_restarts_describe(struct cli *cli)
                                           {"Healthy For", "healthy_seconds", "s"},
                                           {"Restarted", "restarted", NULL},
                                           {"Failed", "failed", NULL},
-                                          {"Skipped", "skipped", NULL}};
+                                          {"Skipped", "skipped", NULL},
+                                          {"Id", "restart_id", NULL}};
     static const struct host_list lists[] = {{"current", "current_hosts", "current"},
                                              {"failed", "failed_hosts", "failed"},
                                              {"skipped", "skipped_hosts", "skipped"}};
     json_t *answer = NULL;
     const enum cli_exit exit =
-        cli_call(cli, "GET", scope_query(cli, cli_read_path(cli, restart_path(cli, ""))), NULL, &answer);
+        cli_call(cli, "GET",
+                 cli_query(cli, scope_query(cli, cli_read_path(cli, restart_path(cli, ""))), "restart_id",
+                           cli_value(cli, "id")),
+                 NULL, &answer);
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, answer);
     if (json_object_size(json_object_get(answer, "labels")) == 0)
@@ -286,7 +290,8 @@ static const struct command fleet_restarts_describe_row = {
 static enum cli_exit run_restarts_verb(struct cli *cli)
 {
     const char *verb = arena_printf(&cli->arena, "/%s", strrchr(cli->command->path, ' ') + 1);
-    json_t *answer = NULL, *body = json_pack("{s:s}", "reason", cli_value(cli, "reason"));
+    json_t *answer = NULL, *body = json_pack("{s:s, s:s*}", "reason", cli_value(cli, "reason"), "restart_id",
+                                             cli_value(cli, "id"));
     enum cli_exit exit = scope_put(cli, body);
     if (exit == CLI_DONE)
         exit = cli_call(cli, "POST", restart_path(cli, verb), body, &answer);

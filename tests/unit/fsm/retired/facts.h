@@ -5,7 +5,7 @@
 
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"

@@ -1,11 +1,12 @@
 /* The hosts that a restart has taken from the budget. */
 #include "fsm/fleet/host_status.h"
-#include "fsm/fleet/restart_record.h"
+#include "fsm/fleet/older/older.h"
+#include "fsm/fleet/older/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
 
-static bool may_be_restarting(const struct restart *restart, const struct host *host,
+static bool may_be_restarting(const struct older_restart *restart, const struct host *host,
                               const struct host_artifact *row)
 {
     if (row->evidence.asked != 0 && row->evidence.asked_ms <= restart->updated_ms)
@@ -15,7 +16,7 @@ static bool may_be_restarting(const struct restart *restart, const struct host *
 }
 
 /* A converted record may not say since when a host is down. */
-static bool is_left_down(const struct restart *restart, const struct host *host,
+static bool is_left_down(const struct older_restart *restart, const struct host *host,
                          const struct host_artifact *row)
 {
     return standing_is_down(host, row) &&
@@ -23,7 +24,8 @@ static bool is_left_down(const struct restart *restart, const struct host *host,
 }
 
 /* A host that has failed its restart is out until it serves, a plan takes it over, or the operator resumes the restart. */
-static bool is_out(struct reader reader, const struct restart *restart, const char *host_id, bool has_turn)
+static bool is_out(struct reader reader, const struct older_restart *restart, const char *host_id,
+                   bool has_turn)
 {
     struct arena one;
     struct host host;
@@ -37,7 +39,7 @@ static bool is_out(struct reader reader, const struct restart *restart, const ch
     return is;
 }
 
-static struct budget_restart count_out(struct reader reader, const struct restart *restart,
+static struct budget_restart count_out(struct reader reader, const struct older_restart *restart,
                                        struct arena *arena)
 {
     struct budget_restart sum = {
@@ -55,9 +57,9 @@ static struct budget_restart count_out(struct reader reader, const struct restar
     return sum;
 }
 
-struct budget_restarts budget_read_restarts(struct reader reader, const char *artifact, struct arena *arena)
+struct budget_restarts older_read_budget(struct reader reader, const char *artifact, struct arena *arena)
 {
-    const struct restarts found = restart_read_all(reader, artifact, arena);
+    const struct older_restarts found = older_read_all(reader, artifact, arena);
     struct budget_restarts self = {.all = arena_new(arena, (found.count + 1) * sizeof *self.all)};
     for (uint32_t i = 0; i < found.count; i++)
         if (found.all[i].phase != RESTART_COMPLETED) {
@@ -65,15 +67,4 @@ struct budget_restarts budget_read_restarts(struct reader reader, const char *ar
             self.down += self.all[self.count++].down;
         }
     return self;
-}
-
-bool budget_restarts_have(const struct budget_restarts *self, const char *host_id, uint64_t excused_ms)
-{
-    for (uint32_t i = 0; i < self->count; i++) {
-        const struct budget_restart *each = &self->all[i];
-        if (text_is_listed(each->hosts, each->switching + (excused_ms > each->updated_ms ? 0 : each->down),
-                           host_id))
-            return true;
-    }
-    return false;
 }

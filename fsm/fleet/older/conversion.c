@@ -1,0 +1,84 @@
+/* Makes plans of the restarts that a raise to level 8 has found, or that a restore has brought into it. No host moves until a person acts:
+ * an unfinished change of settings becomes a paused plan, and all others are only kept to be looked at. */
+#include "fsm/fleet/older/restart_internal.h"
+#include "fsm/fleet/settings/settings.h"
+#include "fsm/rollout/commands/start_plans.h"
+#include "fsm/rollout/stages/stages.h"
+
+#define TICK_RESTARTS_MAX 4u
+
+static bool is_unfinished(struct apply *apply, const struct restart *shown)
+{
+    const struct restart_request *request = &shown->request;
+    if (request->revision == NULL || shown->phase == RESTART_COMPLETED || shown->is_rolled_back)
+        return false;
+    const struct settings_scope scope = settings_read_scope_of(apply_reader(apply), request, apply->arena);
+    return scope.pending != NULL ? text_same(scope.pending, request->revision) : scope.is_unsettled;
+}
+
+static void keep_ended(struct apply *apply, const struct restart *shown, struct plan *plan)
+{
+    start_plan_retire(apply, plan, plan->plan_id);
+    plan->phase = shown->is_rolled_back ? PLAN_ROLLED_BACK : plan->phase;
+    plan->start.phase = shown->phase == RESTART_COMPLETED ? RESTART_COMPLETED : RESTART_STOPPED;
+    plan->start.stop = shown->phase == RESTART_COMPLETED ? STOP_NONE : STOP_FOR_GOOD;
+    plan->start.why_stopped =
+        shown->phase == RESTART_RUNNING ? "the cluster was restored" : shown->why_stopped;
+    plan->start.restarted = shown->restarted;
+    plan->start.failed = shown->failed;
+    plan->start.skipped = shown->skipped;
+    plan->updated_ms = shown->updated_ms;
+}
+
+static void convert_restart(struct apply *apply, const char *name)
+{
+    const struct store_key due = older_due_key(name);
+    struct older_restart old;
+    struct plan plan;
+    if (!older_read(apply_reader(apply), name, apply->arena, &old))
+        return;
+    struct restart shown = older_summarize(&old);
+    const bool continues = is_unfinished(apply, &shown);
+    older_drop(apply, &old);
+    store_delete(apply->store, &due);
+    if (plan_read_any(apply_reader(apply), shown.restart_id, apply->arena, &plan))
+        shown.restart_id = start_plan_choose_id(apply);
+    start_plan_make(apply, &shown, &plan);
+    plan.created_ms = shown.started_ms;
+    if (continues)
+        start_plan_pause(apply, &plan, STOP_PAUSED,
+                         shown.why_stopped != NULL ? shown.why_stopped : "the cluster was restored");
+    else
+        keep_ended(apply, &shown, &plan);
+    restart_note_newest(apply, &shown);
+    plan_save(apply, &plan);
+}
+
+struct name_list {
+    struct arena *arena;
+    const char *names[TICK_RESTARTS_MAX];
+    uint32_t count;
+};
+
+static bool add_name(void *context, struct span key, struct span value)
+{
+    struct name_list *self = context;
+    (void)value;
+    self->names[self->count++] = arena_text(self->arena, (const char *)key.data + 1, key.bytes - 1);
+    return self->count < TICK_RESTARTS_MAX;
+}
+
+void older_convert(struct apply *apply, const char *artifact)
+{
+    if (artifact != NULL) {
+        const struct older_restarts found = older_read_all(apply_reader(apply), artifact, apply->arena);
+        for (uint32_t i = 0; i < found.count; i++)
+            convert_restart(apply, older_scoped_name(&found.all[i], apply->arena));
+        return;
+    }
+    const struct store_key all = older_key("");
+    struct name_list list = {.arena = apply->arena};
+    reader_scan(apply_reader(apply), &all, false, add_name, &list);
+    for (uint32_t i = 0; i < list.count; i++)
+        convert_restart(apply, list.names[i]);
+}

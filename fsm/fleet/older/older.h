@@ -1,0 +1,50 @@
+/* The ways into the engine that runs restarts and changes of settings at level 7. At level 8 they are plans, and older_convert() makes
+ * plans of its records. This folder goes whole with level 7. */
+#pragma once
+
+#include "fsm/fleet/restart.h"
+#include "fsm/rollout/gates/budget.h"
+
+extern const struct schema older_schema; /* its record begins with a struct restart_request */
+
+struct store_key older_key(const char *name); /* "": the prefix of all */
+/** @return false: the artifact has no restart in the environment of this scoped name */
+bool older_describe(struct reader reader, const char *name, struct arena *arena, struct restart *out);
+
+struct older_order {
+    bool is_due; /* its restart runs */
+    const char *revision;
+    uint64_t healthy_seconds;
+    bool awaits_rate, is_urgent;
+};
+struct older_order older_read_order(struct reader reader, const struct host_artifact *row,
+                                    struct arena *arena);
+struct budget_restarts older_read_budget(struct reader reader, const char *artifact, struct arena *arena);
+/** Has a tick look at the artifact's restarts that wait for the budget. */
+void older_wake(struct apply *apply, const char *artifact);
+
+void older_begin_restart(struct apply *apply, const struct restart *begun, const struct restarts *rivals,
+                         restart_record_fn *record, void *context);
+void older_change_phase(struct apply *apply, struct restart *shown, const struct restart_verb *verb,
+                        bool stops);
+/** For a cross-check. The caller writes the host. */
+void older_restart_reader(struct apply *apply, const struct plan *plan, const struct host *host,
+                          struct host_artifact *row);
+/** @return false after a refusal */
+bool older_follow_environments(struct apply *apply, const struct environments *before,
+                               const struct environments *after);
+/** Stops each change of settings that ran at the backup, but no undo. */
+void older_prepare_restore(struct view *view, struct kv_batch *batch);
+
+/* For these two, the caller writes the host. */
+/** @param host  as it is with the report @param was_pending  restart_is_pending() of each row before it */
+void older_hear(struct apply *apply, struct host *host, const struct host_report *report,
+                const bool *was_pending);
+/** It was removed, or has gone silent. */
+void older_lose_host(struct apply *apply, struct host *host, bool is_removed);
+
+/** At level 8, it converts some records. */
+void older_tick(struct apply *apply);
+bool older_wants_tick(struct view *view);
+/** @param artifact  NULL: a few of any */
+void older_convert(struct apply *apply, const char *artifact);

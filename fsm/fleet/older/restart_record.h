@@ -1,0 +1,49 @@
+/* The record of a restart at level 7. */
+#pragma once
+
+#include "fsm/fleet/older/older.h"
+
+#define RESTART_TICK_HOSTS_MAX 512u /* that one tick looks at */
+
+struct older_restart {
+    struct restart_request request;
+    const char *restart_id, *started_by;
+    uint32_t phase;
+    const char *why_stopped;
+    uint64_t started_ms, updated_ms;
+    const char *after; /* the last host that was looked at; NULL: none */
+    bool all_seen;
+    const char **turns;
+    size_t turn_count;
+    uint64_t restarted;
+    struct restart_hosts failed, skipped;
+    const char **out; /* those of `turns` that have a slot */
+    size_t out_count;
+    const char **early; /* hosts that were down, and have had their turn ahead of the order */
+    size_t early_count;
+    bool is_blocked;  /* by the budget, until older_wake() */
+    uint64_t excused; /* hosts that plans have taken down, and past which the operator has resumed it */
+    uint64_t despite_down_ms; /* once resumed, it passes hosts that have been down since then */
+    /* Why it has stopped: */
+    bool has_stopped_itself, awaits_partner;
+    const char *spared;      /* the last host that serves, while the others are silent */
+    const char *environment; /* NULL: production, or all hosts. */
+    bool is_rolled_back;     /* it has stopped, and its revision is given up */
+};
+
+/** The newest restart of an artifact in each environment, production's first. */
+struct older_restarts {
+    struct older_restart *all;
+    uint32_t count;
+};
+
+/** Its artifact, as a scoped name. Keys and audit records go by that. */
+const char *older_scoped_name(const struct older_restart *self, struct arena *arena);
+struct restart older_summarize(const struct older_restart *self);
+struct store_key older_due_key(const char *name);
+/* These two return false if there is none. */
+bool older_read(struct reader reader, const char *name, struct arena *arena, struct older_restart *out);
+/** The one in which the row has its turn. */
+bool older_read_turn(struct reader reader, const struct host_artifact *row, struct arena *arena,
+                     struct older_restart *out);
+struct older_restarts older_read_all(struct reader reader, const char *artifact, struct arena *arena);

@@ -1,0 +1,178 @@
+/* What a host's turn in a start plan has come to. The guard's own judges say whether it is harmed; this file says what follows. */
+#include <string.h>
+
+#include "base/revision.h"
+#include "fsm/fleet/evidence.h"
+#include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/hosts/starts.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/turns/peers.h"
+#include "fsm/rollout/turns/standing.h"
+
+static bool is_up(const struct seats *seats)
+{
+    return standing_last(&seats->host, seats->row) == STANDING_UP;
+}
+
+bool start_host_is_hopeless(const struct seats *seats)
+{
+    return !is_up(seats) || standing_failing(&seats->host, seats->row) == FAILS_NEARLY_ALL;
+}
+
+bool start_host_has_returned(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
+{
+    const struct host_artifact *row = seats->row;
+    return plan_kind(seat->plan)->way_back == BACK_BY_RETURN && seat->node.state == NODE_FAILED &&
+           row->restart_id == NULL && !seat_has_arrived(seats, seat) && !start_host_is_hopeless(seats) &&
+           seats->host.silent_ms == 0 && !standing_is_shaky(row, now_ms) &&
+           !evidence_is_unrated(row, now_ms) &&
+           standing_failing(&seats->host, row) <= seat->node.start.failing;
+}
+
+void start_move_seat(struct apply *apply, struct seat *seat, enum node_state to)
+{
+    if (seat->node.state == to)
+        return;
+    plan_node_count(apply, seat->plan, &seat->node, to);
+    plan_node_expose(apply, seat->plan, &seat->node, to == NODE_ACTIVATED);
+    seat->node.answers = seat->changed = true;
+    seat->node.detail = NULL;
+    if (to != NODE_FAILED)
+        seat->node.failed_ms = 0;
+    if (to == NODE_ACTIVATED || to == NODE_FAILED)
+        plan_move(apply, seat->plan);
+}
+
+static void fail_host(struct apply *apply, struct seat *seat, const char *why)
+{
+    struct plan_node *node = &seat->node;
+    start_move_seat(apply, seat, NODE_FAILED);
+    node->ran = node->budget.failed_while_sick = false;
+    node->failed_ms = host_moment(apply);
+    node->detail = arena_text(apply->arena, why, utf8_fit(why, PLAN_DETAIL_BYTES_MAX));
+    seat->plan->start.failure =
+        arena_printf(seat->plan->arena, "it failed on %s: %s", node->node_id, node->detail);
+}
+
+static void note_arrival(struct apply *apply, struct seat *seat)
+{
+    start_move_seat(apply, seat, NODE_ACTIVATED);
+    seat->node.ran = true;
+    seat->node.has_failed = false;
+}
+
+/* --- the end of an order --- */
+
+/* It serves with the revision after all, and may not on its way back. What was held against the revision may have been an outage. */
+static void take_retry(struct slots *slots, struct seat *seat)
+{
+    if (!seat_has_arrived(slots->seats, seat) || !is_up(slots->seats))
+        return;
+    note_arrival(slots->apply, seat);
+    plan_renew_watch(slots->apply, seat->plan);
+}
+
+static void take_turn(struct slots *slots, struct seat *seat)
+{
+    const struct host_artifact *row = slots->seats->row;
+    const struct host_start *start = &row->start;
+    seat->node.ran |= start->outcome == HOST_RESTARTED;
+    if (start->outcome == HOST_RESTARTED && seat_has_arrived(slots->seats, seat)) {
+        note_arrival(slots->apply, seat);
+    } else if (row->offered_ms >
+               start->given_ms) { /* another version has come in between, and may be the cause */
+        start_move_seat(slots->apply, seat, NODE_PENDING);
+        seat->node.ran = false;
+    } else if (start->outcome == HOST_RESTART_SKIPPED && (row->told.files || is_up(slots->seats))) {
+        start_move_seat(slots->apply, seat, NODE_PENDING);
+        seat->node.start.is_skipped = true;
+        seat->node.detail = start->detail;
+    } else {
+        fail_host(slots->apply, seat,
+                  start->outcome == HOST_RESTARTED ? "it has restarted without those settings"
+                  : text_given(start->detail)      ? start->detail
+                                                   : "it gave no reason");
+    }
+}
+
+static void take_end(struct slots *slots, struct seat *seat)
+{
+    const struct host_start *start = &slots->seats->row->start;
+    struct plan *plan = seat->plan;
+    if (!start->has_ended || !text_same(start->plan_id, plan->plan_id) ||
+        seat->node.start.seen_ms == start->given_ms)
+        return;
+    seat->node.start.seen_ms = start->given_ms;
+    seat->changed = true;
+    if (seat->node.state == NODE_FAILED)
+        take_retry(slots, seat);
+    else if (text_same(start->revision, plan->start.revision))
+        take_turn(slots, seat);
+    else if (seat_has_arrived(slots->seats, seat) && guard_sends_back(plan, seat->node.node_id))
+        plan->guard.score.detail.signs.cross_check = CROSS_ABANDONED;
+}
+
+/* --- the evidence since --- */
+
+/* An undo has no monitor, like a rollback. If all other hosts fail their requests as badly, it isn't the cause. */
+static bool has_got_worse(const struct slots *slots, const struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    const enum failing failing = standing_failing(&seats->host, seats->row);
+    if (monitor_watches(seat->plan) || failing <= seat->node.start.failing || !seat->node.unproven)
+        return false;
+    const struct peers peers = {
+        .reader = apply_reader(slots->apply), .host_id = seats->host.host_id, .plan = seat->plan};
+    const struct peer_rates rates = peers_find_rates(&peers, NULL, failing);
+    return rates.any_does_better || !rates.any_is_up;
+}
+
+static const char *find_harm(struct slots *slots, struct seat *seat)
+{
+    struct plan *plan = seat->plan;
+    const char *neighbour = slots_find_harmed_neighbour(slots), *suspicion = plan->start.suspicion;
+    if (suspicion != NULL && seat->node.stage == 0 && (plan->current == 0 || seat->node.start.has_way_back)) {
+        plan->start.suspicion = NULL;
+        return suspicion;
+    }
+    if (!seats_blame(slots->seats, seat))
+        return NULL;
+    if (neighbour != NULL)
+        return arena_printf(slots->apply->arena, "%s has gone down there since", neighbour);
+    if (has_got_worse(slots, seat))
+        return "its new worker passes its probe, but fails more of its requests than the old one";
+    return guard_find_harm(slots->apply, slots->seats, seat);
+}
+
+/* Its agent has put the earlier revision back in force, without an order. */
+static bool has_left(const struct seats *seats, const struct seat *seat)
+{
+    const struct host_artifact *row = seats->row;
+    const char *revision = seat->plan->start.revision;
+    return !seat_has_arrived(seats, seat) && !revisions_are_same(row->told.revision, revision) &&
+           (!text_same(row->start.plan_id, seat->plan->plan_id) || text_same(row->start.revision, revision));
+}
+
+void start_judge_host(struct slots *slots, struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    struct plan_node *node = &seat->node;
+    take_end(slots, seat);
+    const struct order order = seat_read_order(seats, seat);
+    if (order.is_open && text_same(order.plan_id, seat->plan->plan_id))
+        return;
+    if (node->state == NODE_PENDING &&
+        seat_has_arrived(seats, seat)) /* its worker has restarted for another reason */
+        note_arrival(slots->apply, seat);
+    if (node->state != NODE_ACTIVATED || node->stage == PLAN_STAGE_NONE)
+        return;
+    const char *fault = seats->row->told.revision_fault;
+    const char *harm = has_left(seats, seat)
+                           ? (text_given(fault) ? fault : "its agent has returned to the earlier settings")
+                       : plan_is_under_way(seat->plan) ? find_harm(slots, seat)
+                                                       : NULL;
+    if (harm != NULL)
+        fail_host(slots->apply, seat, harm);
+}

@@ -1,0 +1,36 @@
+/* One host's seats in the start plans (record/plan_start.h) of an artifact. plan_lineup_settle() calls the first three. */
+#pragma once
+
+#include "fsm/rollout/hosts/slots.h"
+
+/* --- start_follow.c --- */
+
+/** Takes back an order that the host may not carry out now, or for which it has no slot. */
+void starts_recall(struct slots *slots);
+/** Judges what has come of the host's turns, and gives it the next order. Its offers have had their say. */
+void starts_give_order(struct slots *slots);
+/** Files the seats as they are now, and saves them. */
+void starts_place(struct slots *slots);
+/** The host was removed from the fleet. */
+void starts_forget_host(struct apply *apply, struct plan *plan, const char *host_id);
+
+/* --- start_order.c --- */
+
+/** Reads the host's row again, since offers and questions change only the stored one. */
+void start_refresh_row(struct slots *slots);
+/** Gives the order and its slot to a host that has been admitted. @param revision  NULL: it keeps its own */
+void start_send_order(struct slots *slots, struct seat *seat, const char *revision);
+/** The host gets its order no more, unless it waits with it: then it says when its wait has ended. */
+void start_hold_order(struct slots *slots, bool is_waiting);
+/** Outside a turn, the host is no longer given this revision. */
+void start_note_refusal(struct slots *slots, const char *revision);
+
+/* --- start_judge.c --- */
+
+/** Moves the seat by the end of its order, and by the evidence since. */
+void start_judge_host(struct slots *slots, struct seat *seat);
+/** Is it down, or does it fail nearly all its requests? Then a restart costs nothing. */
+bool start_host_is_hopeless(const struct seats *seats);
+/** Has a host that failed gone back, and does it serve there? */
+bool start_host_has_returned(const struct seats *seats, const struct seat *seat, uint64_t now_ms);
+void start_move_seat(struct apply *apply, struct seat *seat, enum node_state to);

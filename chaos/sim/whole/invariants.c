@@ -5,8 +5,8 @@
 #include "base/arena.h"
 #include "chaos/sim/whole/world.h"
 #include "fsm/fleet/host.h"
-#include "fsm/fleet/restart.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/fleet/older/restart_record.h"
+#include "fsm/rollout/storage/start_store.h"
 
 #define HOLDERS_MAX 1024u
 
@@ -17,6 +17,7 @@ struct census {
     uint64_t slots[SLOT_COUNT], waiting;
     const char *holders[HOLDERS_MAX]; /* of a slot, in the plans so far */
     size_t holder_count;
+    struct start_ids busy;
 };
 
 static bool count_node(void *context, struct span key, struct span value)
@@ -30,7 +31,7 @@ static bool count_node(void *context, struct span key, struct span value)
     if (node.budget.slot == SLOT_NONE)
         return true;
     REQUIRE(!text_is_listed(self->holders, self->holder_count, node.node_id), "invariant",
-            "(1) %s has a slot in %s, and another in a newer plan", node.node_id, self->plan->plan_id);
+            "(1) %s has a slot in %s, and one in another plan", node.node_id, self->plan->plan_id);
     self->slots[node.budget.slot]++;
     if (self->holder_count < HOLDERS_MAX)
         self->holders[self->holder_count++] = node.node_id;
@@ -71,14 +72,33 @@ static void check_lease(void *context, const char *host_id)
             "(3) %s has a lease that its agent doesn't ask for", host_id);
 }
 
-static void check_restart(struct reader reader, struct arena *arena)
+/* A host's lineup has only the start plans that are listed as busy, so nothing would count or free a slot in another. */
+static bool check_start_plan(void *context, struct span key, struct span value)
 {
-    struct restart restart;
-    if (!restart_read(reader, "web", arena, &restart))
+    struct census *self = context;
+    struct plan plan;
+    const size_t head = start_key("").length, holders = self->holder_count;
+    const char *plan_id = arena_text(self->arena, (const char *)key.data + head, key.bytes - head);
+    (void)value;
+    REQUIRE(start_plan_read(self->reader, plan_id, self->arena, &plan), "invariant", "%s can't be read",
+            plan_id);
+    if (!text_same(plan.artifact.name, "web"))
+        return true;
+    check_plan(self, &plan);
+    REQUIRE((self->holder_count == holders && self->waiting == 0) ||
+                text_is_listed(self->busy.ids, self->busy.count, plan_id),
+            "invariant", "(4) %s has a host with a slot or in a list, and isn't listed as busy", plan_id);
+    return true;
+}
+
+static void check_older_restart(struct reader reader, struct arena *arena)
+{
+    struct older_restart restart;
+    if (!older_read(reader, "web", arena, &restart))
         return;
     for (size_t i = 0; i < restart.out_count; i++)
         REQUIRE(text_is_listed(restart.turns, restart.turn_count, restart.out[i]), "invariant",
-                "(4) %s has a slot of a restart, and no turn", restart.out[i]);
+                "(5) %s has a slot of a restart, and no turn", restart.out[i]);
 }
 
 void invariants_check(struct view *view)
@@ -92,7 +112,10 @@ void invariants_check(struct view *view)
     for (uint32_t i = 0; i < count; i++)
         if (plan_read_alone(census.reader, plan_ids[i], &arena, &plan))
             check_plan(&census, &plan);
+    const struct store_key starts = start_key("");
+    census.busy = start_read_ids(census.reader, start_busy_key("web"), &arena);
+    reader_scan(census.reader, &starts, false, check_start_plan, &census);
     (void)view_host_ids(view, "", HOLDERS_MAX, check_lease, &census);
-    check_restart(census.reader, &arena);
+    check_older_restart(census.reader, &arena);
     arena_done(&arena);
 }

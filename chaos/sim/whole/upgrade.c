@@ -1,10 +1,12 @@
 /* An operator finishes an upgrade while the scenario goes on: raises the level, and migrates the state. */
 #include "chaos/sim/commands.h"
 #include "chaos/sim/whole/fakes.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/view.h"
 #include "node/node_internal.h"
 
 #define STEP_MAX_MS 10000u
+#define PATIENCE_MS (30 * SECOND_MS) /* with a restart that holds up the raise */
 #define FINISH_MS   (5 * MINUTE_MS)
 
 static struct alarm next_step;
@@ -51,13 +53,33 @@ static void begin_migration(struct process *leader)
     world_command("migration.begin", text_of("{'schema': %u, 'reason': 'r'}", meta->schema + 1));
 }
 
+static void stop_if_running(void *context, const struct restart *restart, struct arena *arena)
+{
+    (void)context, (void)arena;
+    if (restart->phase == RESTART_RUNNING && world_leader() != NULL)
+        world_tell(world_leader(),
+                   (struct question){.method = "POST",
+                                     .path = text_of("/v1/restarts/%s/stop", restart->request.artifact),
+                                     .json = "{'reason': 'it holds up the upgrade'}"});
+}
+
+/* The raise is refused while a restart runs. As the refusal advises, the operator waits for its end, and then stops it. */
+static void raise_level(void)
+{
+    static uint64_t first_ms;
+    first_ms = first_ms != 0 ? first_ms : world.now_ms;
+    if (world.now_ms > first_ms + PATIENCE_MS)
+        restart_visit_all(view_reader(reference_view()), stop_if_running, NULL);
+    world_command("level.raise", text_of("{'level': %u, 'reason': 'all nodes are new'}", FSM_LEVEL));
+}
+
 /* A request may be lost in a fault, so each is repeated until the state shows its effect. */
 static void take_step(void *context)
 {
     if (is_upgraded())
         return;
     if (read_meta()->level < FSM_LEVEL)
-        world_command("level.raise", text_of("{'level': %u, 'reason': 'all nodes are new'}", FSM_LEVEL));
+        raise_level();
     else if (world_leader() != NULL)
         begin_migration(world_leader());
     alarm_set(&next_step, world_draw(100, STEP_MAX_MS), take_step, context);

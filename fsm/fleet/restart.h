@@ -123,8 +123,8 @@ void restart_record_event(struct apply *apply, const struct restart *self, const
 void restart_take_over(struct apply *apply, const char *artifact);
 typedef void restart_record_fn(void *context, const struct restart *begun);
 /** Replaces its rivals; an undo also those that run. @param record  leaves the command's record and answer; not called after a refusal */
-void restart_begin(struct apply *apply, const struct restart_request *request, restart_record_fn *record,
-                   void *context);
+void restart_launch(struct apply *apply, const struct restart_request *request, restart_record_fn *record,
+                    void *context);
 /** For a new declaration. @return false after a refusal */
 bool restart_follow_environments(struct apply *apply, const struct environments *before,
                                  const struct environments *after);

@@ -80,8 +80,8 @@ static void replace_plan(struct apply *apply, struct plan *plan, void *successor
     start_plan_retire(apply, plan, successor);
 }
 
-void restart_begin(struct apply *apply, const struct restart_request *request, restart_record_fn *record,
-                   void *context)
+void restart_launch(struct apply *apply, const struct restart_request *request, restart_record_fn *record,
+                    void *context)
 {
     const struct reader reader = apply_reader(apply);
     const struct restarts rivals = restart_find_rivals(reader, request, apply->arena);
@@ -128,7 +128,7 @@ static void start_restart(struct apply *apply, const void *body)
         apply, AUDIT_ROLLOUT, EVENT_FLEET_RESTART_STARTED, "restart", "artifact",
         environment_name_in(reader, request.artifact, request.labels, request.label_count, apply->arena),
         request.reason);
-    restart_begin(apply, &request, record_start, apply);
+    restart_launch(apply, &request, record_start, apply);
 }
 
 const struct command_type fleet_restart_command = {

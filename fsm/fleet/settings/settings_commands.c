@@ -408,7 +408,7 @@ static void start_change(struct change *self, uint64_t number, const char *deed)
         last.current.count > 0)
         self->scope.is_unsettled = true; /* those hosts finish their turns */
     settings_write_scope(apply, &self->scope);
-    restart_begin(apply, &self->restart, record_change, self);
+    restart_launch(apply, &self->restart, record_change, self);
 }
 
 /* An environment's first revision starts from what its hosts hold of production's. The plain values stay, and are the way back for an

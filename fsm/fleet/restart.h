@@ -36,6 +36,7 @@ struct restart {
     bool is_rolled_back;
     bool is_automatic;               /* it follows a rollback */
     bool may_continue;               /* it has stopped, and continues automatically once the cause is gone */
+    bool has_continued;              /* it has done so */
     bool is_at_work;                 /* it runs, and doesn't only wait for windows and holds */
     uint64_t started_ms, updated_ms; /* the state's time, also in views */
     uint64_t restarted;

@@ -165,7 +165,7 @@ static bool find_for_verb(struct apply *apply, const struct restart_verb *verb, 
     if (!restart_find(apply_reader(apply), &which, apply->arena, out))
         apply_refuse(apply, RESULT_RESTART_NOT_FOUND, "there is no restart of \"%s\"%s", verb->artifact,
                      verb->restart_id != NULL ? " with that id" : "");
-    else if (out->phase != from && !out->may_continue)
+    else if (out->phase != from && !out->may_continue && (stops || !out->has_continued))
         apply_refuse(apply, RESULT_RESTART_PHASE, "the restart of \"%s\" is %s; only one that is %s can %s",
                      verb->artifact, restart_phase_names[out->phase], restart_phase_names[from],
                      stops ? "stop" : "resume");
@@ -190,7 +190,8 @@ static void change_phase(struct apply *apply, const struct restart_verb *verb, b
         return;
     if (apply->level < LEVEL_8) {
         older_change_phase(apply, &restart, verb, stops);
-    } else if (plan_read_any(apply_reader(apply), restart.restart_id, apply->arena, &plan)) {
+    } else if ((stops || !restart.has_continued) &&
+               plan_read_any(apply_reader(apply), restart.restart_id, apply->arena, &plan)) {
         if (stops)
             start_plan_pause(apply, &plan, STOP_BY_PERSON,
                              arena_printf(apply->arena, "%s stopped it: %s", apply->principal, verb->reason));

@@ -10,6 +10,7 @@
 #include "fsm/fsm_internal.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/start_store.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define HOUR_MS 3600000ull
@@ -198,6 +199,47 @@ FIXTURE_FN void check_filed(struct fixture *self, uint64_t nodes, uint64_t start
         (by_artifact <= started && (by_artifact > started - cancelled || by_artifact >= PLAN_SIBLINGS_MAX)));
 }
 
+struct indexed {
+    uint64_t due, unmoved, exposed, nodes, watched;
+};
+
+/* For the indexes that plans of all kinds share. */
+FIXTURE_FN void count_indexed(struct kv *kv, const struct plan *plan, struct indexed *sum)
+{
+    plan_check(plan);
+    assert_int_equal(plan->unmoved, (plan->phase == PLAN_PUBLISHED && !plan->scheduled) ||
+                                        plan->phase == PLAN_ACTIVE ||
+                                        (plan->revert.state == REVERT_RUNNING && !plan->budget.is_paused));
+    assert_true(!plan->unmoved ||
+                key_there(kv, plan_unmoved_key(plan->stuck_recorded, plan->filed_ms, plan->plan_id)));
+    assert_true(plan->due_ms == 0 || key_there(kv, plan_due_key(plan->due_ms, plan->plan_id)));
+    sum->due += plan->due_ms != 0;
+    sum->unmoved += plan->unmoved;
+    sum->exposed += plan_exposed(plan);
+    sum->nodes += plan->node_count;
+    sum->watched += plan->phase == PLAN_ACTIVE && plan->monitor.gate != PLAN_UNWATCHED &&
+                    plan->stages[plan->current].phase == STAGE_OPEN &&
+                    (plan->start.group == NULL || plan->stages[plan->current].met);
+}
+
+FIXTURE_FN struct indexed count_start_plans(struct fixture *self, struct kv *kv)
+{
+    const struct store_key first = start_key(""), limit = store_key_after(&first);
+    struct kv_iterator *iterator =
+        kv_iterate(kv, NULL, store_key_span(&first), store_key_span(&limit), false);
+    struct indexed sum = {0};
+    struct error error = {0};
+    struct span key, value;
+    while (kv_iterator_next(iterator, &key, &value)) {
+        struct plan plan;
+        if (schema_unpack(&plan_schema, value, &self->arena, &plan, &error) != ERROR_OK)
+            fail_msg("%s", error.message);
+        count_indexed(kv, &plan, &sum);
+    }
+    assert_int_equal(kv_iterator_close(iterator, &error), ERROR_OK);
+    return sum;
+}
+
 /** Every plan stands in the indexes where its record says, and nothing else stands there; the store's count
  * of flags is true, if it has one. */
 FIXTURE_FN void check_indexes(struct fixture *self)
@@ -205,8 +247,8 @@ FIXTURE_FN void check_indexes(struct fixture *self)
     struct kv *kv = store_kv(fsm_store(self->fsm));
     struct error error = {0};
     struct span key, value;
-    uint64_t plans = 0, due = 0, starts = 0, unmoved = 0, exposed = 0, nodes = 0, started = 0, cancelled = 0,
-             watched = 0;
+    uint64_t plans = 0, starts = 0, started = 0, cancelled = 0;
+    struct indexed sum = count_start_plans(self, kv);
     const struct store_key first = plan_key(""), limit = store_key_after(&first);
     struct kv_iterator *iterator =
         kv_iterate(kv, NULL, store_key_span(&first), store_key_span(&limit), false);
@@ -214,36 +256,24 @@ FIXTURE_FN void check_indexes(struct fixture *self)
         struct plan plan;
         if (schema_unpack(&plan_schema, value, &self->arena, &plan, &error) != ERROR_OK)
             fail_msg("%s", error.message);
-        plan_check(&plan);
+        count_indexed(kv, &plan, &sum);
         plans++;
         assert_true(key_there(kv, plan_phase_key(plan.phase, plan.plan_id)));
-        assert_int_equal(plan.unmoved, (plan.phase == PLAN_PUBLISHED && !plan.scheduled) ||
-                                           plan.phase == PLAN_ACTIVE ||
-                                           (plan.revert.state == REVERT_RUNNING && !plan.budget.is_paused));
         assert_true(!plan.scheduled || plan.phase == PLAN_PUBLISHED);
         assert_true(!plan.scheduled || key_there(kv, plan_start_key(plan.start_ms, plan.plan_id)));
-        assert_true(!plan.unmoved ||
-                    key_there(kv, plan_unmoved_key(plan.stuck_recorded, plan.filed_ms, plan.plan_id)));
-        assert_true(plan.due_ms == 0 || key_there(kv, plan_due_key(plan.due_ms, plan.plan_id)));
-        due += plan.due_ms != 0;
         starts += plan.scheduled;
-        unmoved += plan.unmoved;
-        exposed += plan_exposed(&plan);
-        nodes += plan.node_count;
         started += plan.started;
-        watched += plan.phase == PLAN_ACTIVE && plan.monitor.gate == PLAN_WATCHED &&
-                   plan.stages[plan.current].phase == STAGE_OPEN;
         cancelled += plan.started && plan.phase == PLAN_CANCELLED;
     }
     assert_int_equal(kv_iterator_close(iterator, &error), ERROR_OK);
     assert_int_equal(count_keys(kv, 'P'), plans);
-    assert_int_equal(count_keys(kv, 'D'), due);
+    assert_int_equal(count_keys(kv, 'D'), sum.due);
     assert_int_equal(count_keys(kv, 'S'), starts);
-    assert_int_equal(count_keys(kv, 'u'), unmoved);
-    assert_int_equal(count_keys(kv, 'N'), exposed);
-    assert_int_equal(count_keys(kv, 'n'), nodes);
-    assert_int_equal(count_keys(kv, 'W'), watched);
-    check_filed(self, nodes, started, cancelled);
+    assert_int_equal(count_keys(kv, 'u'), sum.unmoved);
+    assert_int_equal(count_keys(kv, 'N'), sum.exposed);
+    assert_int_equal(count_keys(kv, 'n'), sum.nodes);
+    assert_int_equal(count_keys(kv, 'W'), sum.watched);
+    check_filed(self, sum.nodes, started, cancelled);
     const uint64_t flags_plus_1 = store_meta(fsm_store(self->fsm))->flags_plus_1;
     assert_true(flags_plus_1 == 0 || flags_plus_1 == count_keys(kv, 'f') + 1);
 }

@@ -8,6 +8,7 @@
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/policy/enforce.h"
@@ -239,17 +240,10 @@ static bool skip_stage(struct apply *apply, struct plan *plan, const char *reaso
     return true;
 }
 
-/* A completed revision goes to every new host without a proof. */
-static bool has_failed_everywhere(const struct plan *plan)
-{
-    const uint64_t failed = plan_sum(plan, NODE_FAILED);
-    return plan->start.is_new && plan_is_under_way(plan) && failed > 0 && failed == plan->node_count;
-}
-
 bool start_plan_resume(struct apply *apply, struct plan *plan, const char *reason)
 {
     const enum restart_stop stop = plan->start.stop;
-    if (has_failed_everywhere(plan)) {
+    if (start_plan_has_failed_everywhere(plan)) {
         apply_refuse(
             apply, RESULT_RESTART_PHASE,
             "these settings have failed on every host, so none is left to continue with. Correct them with "

@@ -25,6 +25,12 @@ bool start_plan_has_nothing_to_do(const struct plan *plan)
            (plan->outside.state[NODE_FAILED] == 0 || start->resumed_ms != 0 || plan->current > 0);
 }
 
+bool start_plan_has_failed_everywhere(const struct plan *plan)
+{
+    const uint64_t failed = plan_sum(plan, NODE_FAILED);
+    return plan->start.is_new && plan_is_under_way(plan) && failed > 0 && failed == plan->node_count;
+}
+
 /* @return STOP_NONE: no host holds it up */
 static enum restart_stop find_stall(const struct plan *plan, uint64_t now_ms)
 {

@@ -16,5 +16,7 @@ struct start_stand start_plan_judge(const struct plan *plan, uint64_t now_ms);
 bool start_plan_has_trouble(const struct plan *plan);
 /** Does it complete without a further host? A new revision needs one, unless no version has ever served in its scope. */
 bool start_plan_has_nothing_to_do(const struct plan *plan);
+/** Then it can't be resumed, since a completed revision goes to every new host without a proof. */
+bool start_plan_has_failed_everywhere(const struct plan *plan);
 /** When it needs a tick to notice a stall, or to delete its hosts' records; 0: never. */
 uint64_t start_plan_due_ms(const struct plan *plan, uint64_t now_ms);

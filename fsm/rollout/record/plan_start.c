@@ -44,6 +44,7 @@ static const struct field start_fields[] = {
     ROW(plan_start, phase, FIELD_ENUM, .names = restart_phase_names, .names_count = RESTART_PHASE_COUNT),
     ROW(plan_start, stop, FIELD_ENUM, .names = restart_stop_names, .names_count = STOP_COUNT),
     ROW(plan_start, why_stopped, FIELD_TEXT),
+    ROW(plan_start, has_continued, FIELD_BOOL),
     ROW(plan_start, is_retired, FIELD_BOOL),
     ROW(plan_start, is_swept, FIELD_BOOL),
     ROW(plan_start, is_forgotten, FIELD_BOOL),

@@ -65,6 +65,7 @@ struct plan_start {
 
     uint32_t phase, stop; /* as people see it: enum restart_phase and enum restart_stop */
     const char *why_stopped;
+    bool has_continued; /* automatically since its last stop, so a `resume` has nothing to do */
 
     /* Once a later plan has its hosts: */
     bool is_retired;

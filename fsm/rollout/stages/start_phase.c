@@ -76,6 +76,8 @@ static const char *say_stop(struct apply *apply, const struct plan *plan, struct
 static void show_phase(struct apply *apply, struct plan *plan, enum restart_phase phase,
                        enum restart_stop stop, const char *why)
 {
+    plan->start.has_continued =
+        phase != RESTART_STOPPED && (plan->start.has_continued || plan->start.phase == RESTART_STOPPED);
     plan->start.phase = phase;
     plan->start.stop = stop;
     plan->start.why_stopped = why != NULL ? arena_printf(plan->arena, "%s", why) : NULL;

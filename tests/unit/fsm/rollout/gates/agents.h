@@ -277,14 +277,14 @@ FIXTURE_FN struct host_artifact read_row(uint32_t i)
 
 /* --- setting up --- */
 
-struct setting {
+struct test_setting {
     uint32_t level;
     struct agent agent; /* each host begins like this */
 };
 
 FIXTURE_FN int set_up(void **state)
 {
-    const struct setting *setting = *state;
+    const struct test_setting *setting = *state;
     fixture_set_up(state);
     fixture = *state;
     fixture_found(fixture, setting->level);
@@ -295,6 +295,7 @@ FIXTURE_FN int set_up(void **state)
 }
 
 #define TEST_WITH(name, level, ...)                                                                          \
-    ((struct CMUnitTest){#name, name, set_up, plan_tear_down, &(struct setting){level, {__VA_ARGS__}}})
+    ((struct CMUnitTest){#name, name, set_up, plan_tear_down, &(struct test_setting){level, {__VA_ARGS__}}})
 #define TEST(name)                   TEST_WITH(name, FSM_LEVEL, .version = "1")
+#define TEST_OLDER_ENGINE(name)      TEST_WITH(name, LEVEL_7, .version = "1")
 #define TEST_OLD_AGENTS(name, level) TEST_WITH(name, level, .version = "1", .is_old = true)

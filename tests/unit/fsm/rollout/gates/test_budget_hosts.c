@@ -1,5 +1,6 @@
 /* Goal: a host that is silent or keeps crashing counts as down, and a stalled plan names the host that it waits for.
  * Method: the hosts of agents.h fail in one way each, under a limit of one host at a time. */
+#include "fsm/fleet/restart_budget.h"
 #include "unit/fsm/rollout/gates/agents.h"
 
 /* --- which hosts are down --- */

@@ -98,7 +98,7 @@ static int tear_down_dropped_flag(void **state)
 
 #define TEST_DROPPED_FLAG(name)                                                                              \
     cmocka_unit_test_prestate_setup_teardown(name, set_up, tear_down_dropped_flag,                           \
-                                             (&(struct setting){FSM_LEVEL, {.version = "1"}}))
+                                             (&(struct test_setting){FSM_LEVEL, {.version = "1"}}))
 
 int main(void)
 {

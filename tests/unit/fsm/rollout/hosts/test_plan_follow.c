@@ -157,7 +157,7 @@ int main(void)
         TEST_WITH(fix_that_failed_is_no_failed_rollback, FSM_LEVEL, .version = ""),
         TEST(host_that_waits_for_its_turn_has_no_offer),
         TEST(empty_host_gets_no_version_that_no_plan_has_released),
-        TEST(empty_host_waits_while_partners_are_surveyed),
+        TEST_OLDER_ENGINE(empty_host_waits_while_partners_are_surveyed),
         TEST(new_host_is_counted_by_the_plan_of_its_version),
         TEST(plan_that_only_bars_a_rollback_does_not_count_the_host),
         TEST(only_a_plan_that_covers_an_older_one_supersedes_it),

@@ -281,7 +281,7 @@ int main(void)
         TEST(partner_that_has_just_died_is_noticed),
         TEST(override_excuses_only_hosts_that_were_down_then),
         TEST(dead_canary_holds_up_neither_its_rollback_nor_the_next_attempt),
-        TEST(restart_yields_like_a_plan),
+        TEST_OLDER_ENGINE(restart_yields_like_a_plan),
         TEST(worker_that_has_just_exited_is_no_witness),
         TEST(restart_passes_a_machine_that_died_before_its_lease),
         TEST(fix_that_still_downloads_lets_a_rollback_pass),

@@ -1,7 +1,7 @@
 /* Goal: a restart gives each host one turn, a few at a time, stops at a failure, and is nothing to plans; a host that waits
  * says why, and is left in peace.
  * Method: reports of hosts as a node commits them, ticks, and what the state has for each host afterwards. */
-#include "fsm/fleet/restart.h"
+#include "fsm/fleet/older/restart_record.h"
 #include "support/fleet_fixture.h"
 
 #define HOSTS 6u
@@ -313,7 +313,7 @@ static void offer_that_waits_is_explained_and_comes_before_a_restart(void **stat
 static int set_up_hosts(void **state)
 {
     *state = fixture_new();
-    fixture_found(*state, FSM_LEVEL);
+    fixture_found(*state, LEVEL_7);
     for (uint32_t i = 0; i < HOSTS; i++)
         say(*state, i, "");
     return 0;

@@ -77,7 +77,7 @@ static void restart_stops_at_a_silent_partner(void **state)
 
 static int set_up(void **state)
 {
-    agent_set_up(state);
+    found_cluster(state, LEVEL_7);
     add_agent("a", "'pair': '1'");
     add_agent("b", "'pair': '1'");
     publish_version("2", "", ", 'one_per': 'pair'");

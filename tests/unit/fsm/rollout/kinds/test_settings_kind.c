@@ -1,0 +1,295 @@
+/* Goal: a change of settings is proven as a release is, is rolled back only to settings that serve, and hurries when it repairs.
+ * Method: the hosts of starts.h; the tests look at the revision that each is ordered to take, and at the scope. */
+#include "unit/fsm/rollout/kinds/starts.h"
+
+static const char *complete_pool(uint32_t size)
+{
+    const char *revision = set_pool(size, "");
+    assert_string_equal(end_all_orders(), "012345");
+    assert_string_equal(read_scope().completed, revision);
+    return revision;
+}
+
+static void arrive(uint32_t i)
+{
+    assert_string_equal(await_turns(150), TEXT("%u", i));
+    end_order(i, ARRIVES);
+    assert_turns("");
+}
+
+static void crash(uint32_t i)
+{
+    for (uint32_t exits = 0; exits < 3; exits++) {
+        agents[i].exits++;
+        agents[i].is_down = exits != 1;
+        assert_true(poll_host(i));
+    }
+}
+
+static void assert_ordered(uint32_t i, const char *revision)
+{
+    assert_turns(TEXT("%u", i));
+    assert_string_equal(read_row(i).start.revision, revision);
+}
+
+static void first_host_that_returns_rolls_it_back(void **state)
+{
+    (void)state;
+    const char *good = complete_pool(5);
+    (void)set_pool(1, "");
+    assert_turns("0");
+    end_order(0, RETURNS);
+    assert_string_equal(await_turns(60), "");
+    assert_true(find_restart(NULL).is_rolled_back);
+    assert_null(read_scope().pending);
+    assert_false(read_scope().is_unsettled);
+    assert_string_equal(find_holders(good), "111111");
+    assert_result(VERB("resume"), RESULT_RESTART_PHASE);
+}
+
+static void first_host_that_fails_after_its_proof_takes_the_others_back(void **state)
+{
+    (void)state;
+    const char *good = complete_pool(5);
+    (void)set_pool(1, "");
+    const char *change = find_restart(NULL).restart_id;
+    arrive(0);
+    arrive(1);
+    crash(0);
+    assert_ordered(0, good);
+    assert_true(read_row(0).start.is_urgent);
+    assert_false(find_restart(change).is_rolled_back);
+    assert_string_equal(end_all_orders(), "01");
+    assert_true(find_restart(change).is_rolled_back);
+    assert_string_equal(find_holders(good), "111111");
+    assert_null(read_scope().withdrawn);
+}
+
+static void host_that_is_unhealthy_again_stops_the_spread(void **state)
+{
+    (void)state;
+    (void)set_pool(1, "");
+    arrive(0);
+    arrive(1);
+    agents[0].is_down = true;
+    assert_string_equal(await_turns(100), "");
+    assert_string_equal(await_turns(30), "0");
+    assert_string_equal(read_row(0).start.revision, REVISION_NONE);
+}
+
+static void monitor_sends_the_first_host_back(void **state)
+{
+    (void)state;
+    agents[0].counters = ", \"counts\": true, \"requests\": 10000";
+    report_detail(0);
+    (void)set_pool(1, "");
+    assert_turns("0");
+    end_order(0, ARRIVES);
+    for (uint32_t check = 0; check < 4 && *find_turns() == '\0'; check++) {
+        wait_seconds(5);
+        watch(150, 1000);
+    }
+    assert_ordered(0, REVISION_NONE);
+    assert_string_equal(end_all_orders(), "0");
+    assert_true(find_restart(NULL).is_rolled_back);
+}
+
+static void later_host_returns_and_the_plan_waits(void **state)
+{
+    (void)state;
+    const char *revision = set_pool(1, "");
+    arrive(0);
+    assert_string_equal(await_turns(150), "1");
+    end_order(1, RETURNS);
+    assert_string_equal(await_turns(300), "");
+    assert_stands(RESTART_STOPPED, STOP_FAILURE);
+    assert_result(VERB("resume"), RESULT_OK);
+    assert_string_equal(end_all_orders(), "2345");
+    assert_string_equal(read_scope().completed, revision);
+    assert_string_equal(read_row(1).start.refused, revision);
+    assert_result(run(fixture, "settings.apply", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_CREATED);
+    assert_string_equal(end_all_orders(), "1");
+    assert_null(read_row(1).start.refused);
+}
+
+static void host_that_is_down_on_both_tries_both(void **state)
+{
+    (void)state;
+    const char *revision = set_pool(1, "");
+    assert_turns("0");
+    end_order(0, STAYS_DOWN);
+    assert_string_equal(await_turns(50), "");
+    assert_stands(RESTART_STOPPED, STOP_FAILURE);
+    assert_string_equal(await_turns(20), "0");
+    assert_ordered(0, revision);
+    assert_string_equal(end_all_orders(), "012345");
+    assert_string_equal(read_scope().completed, revision);
+}
+
+static void revision_stays_if_the_way_back_does_not_start(void **state)
+{
+    (void)state;
+    const char *revision = set_pool(1, "");
+    arrive(0);
+    crash(0);
+    assert_ordered(0, REVISION_NONE);
+    end_order(0, RETURNS);
+    assert_string_equal(await_turns(10), "");
+    assert_stands(RESTART_RUNNING, STOP_NONE);
+    assert_string_equal(end_all_orders(), "12345");
+    assert_string_equal(read_scope().completed, revision);
+}
+
+static void repair_waits_for_no_proof_and_no_dead_host(void **state)
+{
+    (void)state;
+    agents[0].is_down = agents[1].is_down = agents[2].is_down = agents[3].is_down = agents[4].is_down = true;
+    assert_turns("");
+    fall_silent(5);
+    (void)set_pool(1, "");
+    for (uint32_t i = 0; i < 5; i++) {
+        assert_int_equal(strlen(find_turns()), 1);
+        end_order((uint32_t)(find_turns()[0] - '0'), ARRIVES);
+    }
+    assert_string_equal(end_all_orders(), "");
+    assert_stands(RESTART_COMPLETED, STOP_NONE);
+}
+
+static void only_sick_hosts_hurry(void **state)
+{
+    (void)state;
+    agents[4].is_down = true;
+    assert_turns("");
+    (void)set_pool(1, "");
+    assert_turns("0");
+    end_order(0, ARRIVES);
+    assert_turns("4");
+    end_order(4, ARRIVES);
+    assert_turns("");
+}
+
+static void late_host_gets_its_turn(void **state)
+{
+    (void)state;
+    fall_silent(3);
+    const char *revision = set_pool(1, "");
+    assert_string_equal(end_all_orders(), "01245");
+    assert_string_equal(read_scope().completed, revision);
+    agents[3].is_offline = false;
+    revisions[3] = revision;
+    tell(3, ", \"is_behind\": true");
+    assert_string_equal(end_all_orders(), "3");
+    assert_stands(RESTART_COMPLETED, STOP_NONE);
+}
+
+static void scope_whose_hosts_are_away_stays_open(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < HOSTS; i++)
+        fall_silent(i);
+    const char *revision = set_pool(1, "");
+    assert_string_equal(await_turns(300), "");
+    assert_stands(RESTART_STOPPED, STOP_UNPROVEN);
+    assert_null(read_scope().completed);
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i].is_offline = false;
+    assert_string_equal(end_all_orders(), "012345");
+    assert_string_equal(read_scope().completed, revision);
+}
+
+static void scope_that_has_never_served_needs_no_proof(void **state)
+{
+    (void)state;
+    (void)set_pool(1, ", \"labels\": {\"pair\": \"7\"}");
+    assert_turns("");
+    assert_stands(RESTART_COMPLETED, STOP_NONE);
+}
+
+static void restart_of_one_host_does_not_end_it(void **state)
+{
+    (void)state;
+    const char *revision = set_pool(1, "");
+    arrive(0);
+    assert_result(VERB("stop"), RESULT_OK);
+    assert_result(
+        run(fixture, "fleet.restart", "{\"artifact\": \"web\", \"reason\": \"r\", \"host\": \"h3\"}"),
+        RESULT_CREATED);
+    assert_string_equal(end_all_orders(), "3");
+    assert_stands(RESTART_STOPPED, STOP_BY_PERSON);
+    assert_result(VERB("resume"), RESULT_OK);
+    assert_string_equal(end_all_orders(), "12345");
+    assert_string_equal(read_scope().completed, revision);
+}
+
+static void two_scopes_change_side_by_side(void **state)
+{
+    (void)state;
+    (void)set_pool(1, ", \"labels\": {\"pair\": \"0\"}");
+    (void)set_pool(2, ", \"labels\": {\"pair\": \"1\"}");
+    assert_turns("02");
+}
+
+static void undo_moves_only_the_hosts_that_took_it(void **state)
+{
+    (void)state;
+    const char *good = complete_pool(5);
+    (void)set_pool(1, "");
+    arrive(0);
+    arrive(1);
+    assert_result(run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_CREATED);
+    assert_string_equal(end_all_orders(), "01");
+    assert_string_equal(find_holders(good), "111111");
+    assert_false(read_scope().is_unsettled);
+}
+
+static void undo_of_code_changes_no_revision(void **state)
+{
+    (void)state;
+    const char *revision = set_pool(1, "");
+    arrive(0);
+    steer(STAGED);
+    assert_turns("0");
+    finish(0, STAYS_DOWN);
+    crash(0);
+    assert_string_equal(await_turns(150), "");
+    assert_string_equal(read_row(0).start.revision, revision);
+    assert_int_equal(find_restart(NULL).failed.count, 0);
+}
+
+static void freeze_pauses_it_at_its_next_turn(void **state)
+{
+    (void)state;
+    (void)set_pool(1, "");
+    arrive(0);
+    (void)(run(fixture, "switch.define",
+               "{\"name\": \"stop\", \"artifacts\": [\"web\"], \"reason\": \"r\"}"));
+    (void)(run(fixture, "switch.activate", "{\"name\": \"stop\", \"reason\": \"r\"}"));
+    assert_string_equal(await_turns(150), "");
+    assert_stands(RESTART_STOPPED, STOP_PAUSED);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        START_TEST(first_host_that_returns_rolls_it_back),
+        START_TEST(first_host_that_fails_after_its_proof_takes_the_others_back),
+        START_TEST(host_that_is_unhealthy_again_stops_the_spread),
+        START_TEST(monitor_sends_the_first_host_back),
+        START_TEST(later_host_returns_and_the_plan_waits),
+        START_TEST(host_that_is_down_on_both_tries_both),
+        START_TEST(revision_stays_if_the_way_back_does_not_start),
+        START_TEST(repair_waits_for_no_proof_and_no_dead_host),
+        START_TEST(only_sick_hosts_hurry),
+        START_TEST(late_host_gets_its_turn),
+        START_TEST(scope_whose_hosts_are_away_stays_open),
+        START_TEST(scope_that_has_never_served_needs_no_proof),
+        START_TEST(restart_of_one_host_does_not_end_it),
+        START_TEST(two_scopes_change_side_by_side),
+        START_TEST(undo_moves_only_the_hosts_that_took_it),
+        START_TEST(undo_of_code_changes_no_revision),
+        START_TEST(freeze_pauses_it_at_its_next_turn),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -24,7 +24,7 @@ ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/agents.", "fsm/fleet/host_row
                  "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/rollout/turns/standing.",
                  "fsm/fleet/lease.", "fsm/fleet/maintenance.", "fsm/fleet/host_offer.",
                  "fsm/rollout/record/", "fsm/fleet/restart_record.", "fsm/rollout/storage/",
-                 "fsm/rollout/gates/", "fsm/rollout/turns/", "fsm/fleet/evidence_harm.", "fsm/fleet/older/rates.",
+                 "fsm/rollout/gates/", "fsm/fleet/older/rates.", "fsm/rollout/turns/", "fsm/fleet/evidence_harm.",
                  "fsm/rollout/wanted/", "fsm/rollout/wanted/rescue.",
                  *(f"fsm/rollout/{name}/" for name in "stages hosts progress policy commands monitor".split()),
                  "fsm/fleet/", "fsm/rollout/view/", "fsm/rollout/rollback/", "fsm/fleet/adoption_view.", "fsm/fleet/host_view."]

@@ -11,7 +11,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDERS = ("agent", "base", "consensus", "fsm", "node", "tools")
 JUDGES = re.compile(r"^base/rate\.c$|^fsm/rollout/health/|/older/")
-NOT_YET_MOVED = {"agent/core/revisions.c", "fsm/rollout/turns/witness.c"}
+NOT_YET_MOVED = {"agent/core/revisions.c"}
 
 PROSE = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|^#include.*?$""", re.S | re.M)
 CALLS = re.compile(r"\b(?:release_is_excess|release_is_burst|monitor_above)\b")

@@ -1,11 +1,12 @@
 #include "fsm/fleet/older/rates.h"
 
 #include "fsm/fleet/evidence.h"
+#include "fsm/rollout/health/release_score.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define RATE_MAX_MS 60000u
 
-bool slots_await_rate(struct apply *apply, const struct plan *plan)
+bool older_awaits_rate(struct apply *apply, const struct plan *plan)
 {
     const struct plan_budget *budget = &plan->budget;
     struct monitor_counts counted = {0};
@@ -23,4 +24,11 @@ bool slots_await_rate(struct apply *apply, const struct plan *plan)
     if (row->evidence.asked == 0)
         evidence_ask(apply, budget->canary, plan->artifact.name);
     return true;
+}
+
+bool older_has_failed_lately(const struct host_artifact *row, uint32_t level)
+{
+    const struct usage *recent = &row->evidence.recent.usage;
+    return level < LEVEL_8 &&
+           release_is_excess((struct monitor_counts){recent->errors, recent->requests}, RATE_FAILING_BPS);
 }

@@ -2,7 +2,6 @@
  * admitted and nothing is recorded. */
 #pragma once
 
-#include "fsm/fleet/older/rates.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/turns/turn.h"
 #include "fsm/rollout/wanted/seat.h"

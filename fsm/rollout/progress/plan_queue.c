@@ -1,4 +1,5 @@
 /* Gives waiting hosts their turn when their stage has room again. */
+#include "fsm/fleet/older/rates.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -80,7 +81,7 @@ static void run_timers(struct apply *apply, struct plan *plan)
     if (plan->pool == NULL) /* no round would end its waits */
         own->others = (struct budget_others){0};
     if (own->canary_ms != 0 && own->canary_ms <= apply->time_ms) {
-        own->canary = slots_await_rate(apply, plan) ? own->canary : NULL;
+        own->canary = older_awaits_rate(apply, plan) ? own->canary : NULL;
         own->canary_ms = own->canary != NULL ? apply->time_ms + RATE_LOOK_MS : 0;
     }
     if (own->look_ms == 0 || own->look_ms > apply->time_ms)

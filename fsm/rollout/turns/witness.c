@@ -6,12 +6,10 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
+#include "fsm/fleet/older/rates.h"
 #include "fsm/rollout/gates/budget.h"
-#include "fsm/rollout/health/release_score.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/turns/standing.h"
-
-#define ERRORS_MAX_BPS 2000u
 
 /* Of a peer that serves the artifact, while one of its other workers may be down. */
 enum lack { LACK_NONE, LACK_EXCUSED, LACK_AWAITED };
@@ -232,13 +230,8 @@ struct standby_search {
     struct witness_standby found;
     struct arena *arena;
     uint64_t now_ms;
+    uint32_t level;
 };
-
-static bool fails_requests(const struct host_artifact *row)
-{
-    const struct usage *recent = &row->evidence.recent.usage;
-    return release_is_excess((struct monitor_counts){recent->errors, recent->requests}, ERRORS_MAX_BPS);
-}
 
 static bool try_standby(void *context, const struct host *host, const struct host_artifact *row)
 {
@@ -246,18 +239,21 @@ static bool try_standby(void *context, const struct host *host, const struct hos
     const bool is_fresh = !host->answers || row->evidence.answered_ms + WITNESS_FRESH_MS >= self->now_ms;
     if (self->found.some_peer == NULL)
         self->found.some_peer = arena_printf(self->arena, "%s", host->host_id);
-    if (standing_last(host, row) > STANDING_PARTLY_UP || (is_fresh && fails_requests(row)) ||
-        standing_failing_ms(host, row) != 0 || evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
+    if (standing_last(host, row) > STANDING_PARTLY_UP ||
+        (is_fresh && older_has_failed_lately(row, self->level)) || standing_failing_ms(host, row) != 0 ||
+        evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
         return true;
-    self->found.verdict = is_fresh ? WITNESS_FOUND : WITNESS_AWAITED;
+    const bool is_unrated = evidence_is_unrated(row, self->now_ms);
+    self->found.verdict = is_fresh && !is_unrated ? WITNESS_FOUND : WITNESS_AWAITED;
     if (!is_fresh && row->evidence.asked == 0)
         self->found.unasked = arena_printf(self->arena, "%s", host->host_id);
-    return false;
+    return is_fresh && is_unrated; /* another peer may have a rate */
 }
 
 struct witness_standby witness_find_standby(const struct peers *peers, struct arena *arena)
 {
-    struct standby_search search = {{.verdict = WITNESS_MISSING}, arena, reader_meta(peers->reader)->time_ms};
+    const struct store_meta *meta = reader_meta(peers->reader);
+    struct standby_search search = {{.verdict = WITNESS_MISSING}, arena, meta->time_ms, meta->level};
     peers_visit(peers, try_standby, &search);
     return search.found;
 }

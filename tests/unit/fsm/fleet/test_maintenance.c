@@ -137,9 +137,32 @@ static void peer_that_fails_requests_is_no_witness(void **state)
 {
     (void)state;
     for (uint32_t i = 1; i < HOSTS; i++)
-        agents[i].counters = ", \"recent\": {\"usage\": {\"ms\": 60000, \"requests\": 100, \"errors\": 90}}";
+        agents[i].more = ", \"facts\": {\"installed\": \"1\", \"failing\": 2}";
     (void)ask_turn(0, "");
     assert_refused(0, "", "h1 fails requests");
+}
+
+/* The last minutes of all peers were bad. */
+static void count_on_peers(uint32_t process, uint32_t requests)
+{
+    for (uint32_t i = 1; i < HOSTS; i++) {
+        agents[i].counters = TEXT(", \"counts\": true, \"process\": %u, \"total_requests\": %u, "
+                                  "\"recent\": {\"usage\": {\"requests\": 100, \"errors\": 90}}",
+                                  process, requests);
+        report_detail(i);
+    }
+}
+
+static void drain_goes_by_the_rate_of_a_peers_present_process(void **state)
+{
+    (void)state;
+    count_on_peers(1, 100);
+    count_on_peers(2, 19);
+    for (uint32_t tries = 0; tries < 3; tries++)
+        assert_string_equal(ask_turn(0, ""), "");
+    assert_state(0, MAINTENANCE_NONE);
+    count_on_peers(2, 20);
+    take_out(0, "");
 }
 
 static void reinstalled_host_stays_out(void **state)
@@ -175,6 +198,7 @@ int main(void)
         CURRENT(record_follows_the_agent),
         CURRENT(being_down_lifts_no_limit),
         CURRENT(peer_that_fails_requests_is_no_witness),
+        CURRENT(drain_goes_by_the_rate_of_a_peers_present_process),
         CURRENT(reinstalled_host_stays_out),
         TEST(old_agent_is_refused),
     };

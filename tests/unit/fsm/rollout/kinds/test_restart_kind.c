@@ -188,14 +188,7 @@ static void twenty_are_kept_and_releases_notice_none(void **state)
     assert_int_equal(count_keys(store_kv(fsm_store(fixture->fsm)), 'n'),
                      2 * HOSTS); /* the release's, and the newest one's */
     steer(STAGED);
-    for (int i = 0; i < 7; i++) {
-        const char *t = find_turns();
-        printf("T %s\n", t);
-        for (; *t; t++)
-            finish(*t - 48, ARRIVES);
-        wait_seconds(16);
-    }
-    assert_string_equal(finish_all(1), "111111");
+    assert_string_equal(finish_all(2), "111111"); /* a slow host lets another pass */
 }
 
 static void removed_host_leaves_no_record(void **state)

@@ -122,6 +122,11 @@ bool evidence_has_good_rate(const struct host_artifact *row, uint64_t now_ms)
     return is_up(row) && !evidence_is_unrated(row, now_ms) && row->told.facts.failing == FAILS_FEW;
 }
 
+bool evidence_has_served(const struct host_artifact *row)
+{
+    return row->evidence.ran_count > 0 || text_given(row->told.version);
+}
+
 static bool may_be_overwhelmed(const struct host_artifact *row)
 {
     return row->evidence.switched_ms != 0 && row->told.facts.failing == FAILS_NEARLY_ALL;

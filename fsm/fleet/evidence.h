@@ -65,6 +65,8 @@ bool evidence_is_unrated(const struct host_artifact *row, uint64_t now_ms);
 uint64_t evidence_unrated_until_ms(const struct evidence *self);
 /** Is it up, not unrated, and not failing? That includes a worker that has no counters or no traffic. */
 bool evidence_has_good_rate(const struct host_artifact *row, uint64_t now_ms);
+/** Does a worker run there, or has any version ever proven itself? */
+bool evidence_has_served(const struct host_artifact *row);
 /** When evidence_of_harm() should be asked again, since its peers may have answered; 0: only after a report. */
 uint64_t evidence_next_look_ms(const struct evidence *self, uint64_t now_ms);
 /** Could its worker's next counts change the record? An agent sees no news in them, so its node has to look. */

@@ -17,21 +17,10 @@
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/wanted/seat.h"
 
-#define GIVEN_MAX 8u
-
-static const struct field record_fields[] = {
-    ROW(host_labels, given, FIELD_MAP, .count_offset = offsetof(struct host_labels, given_count),
-        .max = GIVEN_MAX),
-    ROW(host_labels, own, FIELD_MAP, .count_offset = offsetof(struct host_labels, own_count),
-        .max = PLAN_LABELS_MAX),
-    ROW(host_labels, is_from_setup, FIELD_BOOL, .level = LEVEL_8),
-};
-static const struct schema record_schema = SCHEMA("host labels", struct host_labels, record_fields);
-
 static const struct field request_fields[] = {
     ROW(host_relabel, host_id, FIELD_NAME, .required = true),
     ROW(host_relabel, labels, FIELD_MAP, .count_offset = offsetof(struct host_relabel, label_count),
-        .max = GIVEN_MAX, .help = "they override the host's own labels with these keys"),
+        .max = HOST_LABELS_GIVEN_MAX, .help = "they override the host's own labels with these keys"),
     ROW(host_relabel, reset, FIELD_BOOL, .omit_empty = true,
         .help = "first drops the labels that were given earlier"),
     ROW(host_relabel, reason, FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
@@ -51,18 +40,6 @@ static const struct field answer_fields[] = {
                .help = "asking, only with may_ask: nothing has changed, so repeat the request in a second",
                OR_LEFT_OUT)};
 static const struct schema answer_shape = SHAPE("host labelled", answer_fields);
-
-struct store_key host_labels_key(const char *host_id)
-{
-    return store_key_named("labels/", host_id);
-}
-
-struct host_labels host_labels_read(struct reader reader, const char *host_id, struct arena *arena)
-{
-    const struct store_key key = host_labels_key(host_id);
-    struct host_labels self;
-    return reader_get_record(reader, &key, &record_schema, arena, &self) ? self : (struct host_labels){0};
-}
 
 static int compare_keys(const void *a, const void *b)
 {
@@ -118,9 +95,10 @@ static bool check_labels(struct apply *apply, const struct host_relabel *request
     const struct environments all = environments_read(apply_reader(apply), apply->arena);
     if (request->label_count == 0 && !request->reset)
         return apply_refuse_field(apply, "labels", "give at least one, such as env=staging, or reset them");
-    if (total > GIVEN_MAX)
-        return apply_refuse_field(apply, "labels",
-                                  arena_printf(apply->arena, "a host can be given at most %u", GIVEN_MAX));
+    if (total > HOST_LABELS_GIVEN_MAX)
+        return apply_refuse_field(
+            apply, "labels",
+            arena_printf(apply->arena, "a host can be given at most %u", HOST_LABELS_GIVEN_MAX));
     for (size_t i = 0; i < request->label_count; i++) {
         const struct field_pair *label = &request->labels[i];
         if (label->key[0] == '\0' || strlen(label->key) > NAME_BYTES_MAX ||
@@ -260,7 +238,7 @@ static void label_host(struct apply *apply, const void *body)
     const char *previous = plan_labels_join(host.labels, host.label_count, apply->arena),
                *given = plan_labels_join(self.given, self.given_count, apply->arena);
     if (given != NULL)
-        store_put_record(apply->store, &key, &record_schema, &self);
+        store_put_record(apply->store, &key, &host_labels_schema, &self);
     else
         store_delete(apply->store, &key);
     struct field_pair fields[] = {

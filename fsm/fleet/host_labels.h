@@ -8,6 +8,8 @@
 
 #include "fsm/fleet/host.h"
 
+#define HOST_LABELS_GIVEN_MAX 8u
+
 struct host_labels {
     struct field_pair *given;
     size_t given_count;
@@ -16,6 +18,8 @@ struct host_labels {
     bool
         is_from_setup; /* only `fleet add` has given them, so they are that machine's, and not the name's. Since level 8 */
 };
+
+extern const struct schema host_labels_schema;
 
 struct host_relabel { /* host.label */
     const char *host_id, *reason;

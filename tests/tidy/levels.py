@@ -26,7 +26,7 @@ KEPT = {
         "fsm/rollout/hosts/plan_lineup.c": 1, "fsm/rollout/record/plan.h": 1, "fsm/rollout/record/plan_facts.c": 2,
         "fsm/rollout/record/record.h": 1, "fsm/rollout/wanted/seat.c": 2},
     "until the floor no longer does it: the state machine guesses what an old agent can do": {
-        "base/semver.h": 1, "fsm/fleet/drain.c": 1, "fsm/fleet/host.c": 2, "fsm/fleet/lease.c": 1, "fsm/fleet/restart.c": 2,
+        "base/semver.h": 1, "fsm/fleet/drain.c": 1, "fsm/fleet/host.c": 2, "fsm/fleet/lease.c": 1, "fsm/fleet/restart_request.c": 2,
         "fsm/fleet/settings/settings_hosts.c": 1, "fsm/rollout/commands/flag_release.c": 1, "fsm/rollout/turns/witness.c": 2},
 }
 

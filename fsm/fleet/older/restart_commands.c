@@ -92,39 +92,6 @@ void older_change_phase(struct apply *apply, struct restart *shown, const struct
     shown->phase = restart.phase;
 }
 
-/* A restart whose only turn is given already. It is held until a tick finds it a slot in the reader's budget. */
-void older_restart_reader(struct apply *apply, const struct plan *plan, const struct host *host,
-                          struct host_artifact *row)
-{
-    const struct environments all = environments_read(apply_reader(apply), apply->arena);
-    const char *name = environment_name_in(apply_reader(apply), row->told.name, host->labels,
-                                           host->label_count, apply->arena),
-               *host_id = host->host_id;
-    const struct store_key key = older_key(name);
-    struct field_pair label = {all.label, all.count > 0 ? all.names[environment_of_name(&all, name)] : NULL};
-    const struct older_restart restart = {
-        .environment = environment_suffix(name),
-        .request = {.artifact = row->told.name,
-                    .labels = &label,
-                    .label_count = environment_is_named(&all, host->labels, host->label_count),
-                    .reason = arena_printf(apply->arena, "the cross-check of plan %s on %s", plan->plan_id,
-                                           host_id),
-                    .max_parallel = 1,
-                    .healthy_seconds = 1},
-        .restart_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms),
-        .started_by = "system",
-        .started_ms = apply->time_ms,
-        .updated_ms = apply->time_ms,
-        .all_seen = true,
-        .turns = &host_id,
-        .turn_count = 1,
-        .is_blocked = true};
-    row->restart_id = restart.restart_id;
-    row->holds_restart = true;
-    store_put_record(apply->store, &key, &older_schema, &restart);
-    older_wake(apply, row->told.name);
-}
-
 /* --- environments that are removed --- */
 
 struct removal {

@@ -5,6 +5,7 @@
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/plan_target.h"
+#include <inttypes.h>
 #include <string.h>
 
 #define WHY_BYTES_MAX                                                                                        \
@@ -195,4 +196,37 @@ void older_prepare_restore(struct view *view, struct kv_batch *batch)
 {
     const struct store_key all = older_key("");
     view_scan(view, &all, false, stop_restored_change, batch);
+}
+
+/* A restart whose only turn is given already. It is held until a tick finds it a slot in the reader's budget. */
+void older_restart_reader(struct apply *apply, const struct plan *plan, const struct host *host,
+                          struct host_artifact *row)
+{
+    const struct environments all = environments_read(apply_reader(apply), apply->arena);
+    const char *name = environment_name_in(apply_reader(apply), row->told.name, host->labels,
+                                           host->label_count, apply->arena),
+               *host_id = host->host_id;
+    const struct store_key key = older_key(name);
+    struct field_pair label = {all.label, all.count > 0 ? all.names[environment_of_name(&all, name)] : NULL};
+    const struct older_restart restart = {
+        .environment = environment_suffix(name),
+        .request = {.artifact = row->told.name,
+                    .labels = &label,
+                    .label_count = environment_is_named(&all, host->labels, host->label_count),
+                    .reason = arena_printf(apply->arena, "the cross-check of plan %s on %s", plan->plan_id,
+                                           host_id),
+                    .max_parallel = 1,
+                    .healthy_seconds = 1},
+        .restart_id = arena_printf(apply->arena, "%" PRIu64 ".%" PRIu64, apply->index, apply->time_ms),
+        .started_by = "system",
+        .started_ms = apply->time_ms,
+        .updated_ms = apply->time_ms,
+        .all_seen = true,
+        .turns = &host_id,
+        .turn_count = 1,
+        .is_blocked = true};
+    row->restart_id = restart.restart_id;
+    row->holds_restart = true;
+    store_put_record(apply->store, &key, &older_schema, &restart);
+    older_wake(apply, row->told.name);
 }

@@ -30,7 +30,7 @@ bool settings_find_shared(struct reader reader, const struct host *host, const c
 static const char *find_exposed(const struct settings_scope *scope, const char *held)
 {
     const bool is_stored = text_same(held, scope->completed) || text_same(held, scope->before) ||
-                           text_same(held, scope->pending);
+                           text_same(held, scope->pending) || text_same(held, scope->withdrawn);
     if (held == NULL || (scope->exposed != NULL &&
                          (!is_stored || revision_time_ms(held) <= revision_time_ms(scope->exposed))))
         return scope->exposed;

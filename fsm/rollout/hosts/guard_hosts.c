@@ -13,6 +13,7 @@
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/hosts/starts.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/turns/peers.h"
@@ -388,7 +389,7 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct monitor_counts counted = {0};
     plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
     guard->has_started |= node->exposed;
-    if (node->state == NODE_ACTIVATED && plan->artifact.version != NULL)
+    if (node->state == NODE_ACTIVATED && plan_kind(plan)->keeps_history)
         guard_take_comparison(seats, plan);
     guard->score.counts |= node->exposed && evidence_count_requests(&seats->host, seats->row, &counted);
     const bool harmed = (failure != NULL || has_stayed_down(apply, seats, plan)) &&

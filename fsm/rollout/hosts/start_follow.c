@@ -41,11 +41,6 @@ static bool is_in_scope(const struct slots *slots, const struct plan *plan)
            (request.host_id == NULL || text_same(request.host_id, host->host_id));
 }
 
-static bool has_served(const struct host_artifact *row)
-{
-    return row->evidence.ran_count > 0 || text_given(row->told.version);
-}
-
 /* A new revision needs half of all hosts, as a release does. Other plans only pass over those that are silent. */
 static const char *find_obstacle(const struct slots *slots, const struct seat *seat)
 {
@@ -63,10 +58,9 @@ static const char *find_obstacle(const struct slots *slots, const struct seat *s
         return NULL;
     if (restart_obstacle(host) != NULL && !(is_proving && is_silent(host)))
         return restart_obstacle(host);
-    if (plan->start.is_new && plan_is_under_way(plan) && !has_served(slots->seats->row))
+    if (plan->start.is_new && plan_is_under_way(plan) && !evidence_has_served(slots->seats->row))
         return "no version has served there, so its next worker gets them";
-    if (host->followed != NULL)
-        return "it is ahead of the cluster since a recovery";
+
     return settings_hinder_turn(apply_reader(slots->apply), &request, host, slots->apply->arena);
 }
 
@@ -108,7 +102,7 @@ static bool take_seat(const struct slots *slots, struct seat *seat)
         const struct candidate who = candidate_host(plan, &seats->host);
         seat->there = seat->changed = plan_node_meet(slots->apply, plan, &who, &seat->node);
     }
-    plan->start.has_users |= seat->there && has_served(seats->row);
+    plan->start.has_users |= seat->there && evidence_has_served(seats->row);
     return seat->there;
 }
 
@@ -174,7 +168,8 @@ static bool is_free(const struct slots *slots, const struct seat *seat, bool is_
         row->holds_restart && is_urgent && !(has_order(slots->seats, seat) && row->start.is_urgent);
     return (row->restart_id == NULL || passes_held) && !host_row_has_offer(row) && slots->admitted == NULL &&
            !host_activity_is_switch(host_last_status(row).activity) && slot != SLOT_SWITCHING &&
-           slot != SLOT_RECALLED && !is_silent(&slots->seats->host) && !slots_is_away(slots);
+           slot != SLOT_RECALLED && !is_silent(&slots->seats->host) && !slots_is_away(slots) &&
+           slots->seats->host.followed == NULL;
 }
 
 static void note_first_turn(const struct seats *seats, struct seat *seat)
@@ -285,6 +280,16 @@ void starts_give_order(struct slots *slots)
 
 /* --- its seats --- */
 
+/* The host is there, but can't take its turn yet. One that has been called is only a moment from it. */
+static bool is_put_off(const struct slots *slots, const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    if (seat->node.start.mark == START_MARK_WAITS && plan->phase == PLAN_COMPLETED)
+        return true;
+    return !seat->node.called && !is_free(slots, seat, plan->start.is_undo) && !slots_is_away(slots) &&
+           (plan_is_under_way(plan) || plan_kind(plan)->serves_late_hosts);
+}
+
 static enum start_mark find_mark(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -297,11 +302,7 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
     if (is_silent(&seats->host))
         return is_on_trial ? START_MARK_LOST : START_MARK_NONE;
     if (node->state == NODE_PENDING)
-        return (!is_free(slots, seat, seat->plan->start.is_undo) && !slots_is_away(slots) &&
-                (plan_is_under_way(seat->plan) || plan_kind(seat->plan)->serves_late_hosts)) ||
-                       (node->start.mark == START_MARK_WAITS && seat->plan->phase == PLAN_COMPLETED)
-                   ? START_MARK_WAITS
-                   : START_MARK_NONE;
+        return is_put_off(slots, seat) ? START_MARK_WAITS : START_MARK_NONE;
     if (node->state != NODE_FAILED)
         return node->start.mark == START_MARK_REPAIRED && is_on_trial &&
                        (node->state == NODE_OFFERED || !evidence_has_good_rate(row, now_ms))
@@ -367,9 +368,10 @@ static void place_seat(struct slots *slots, struct seat *seat)
     const bool queued = is_waiting && plan_is_under_way(plan) && !node->called && mark != START_MARK_WAITS &&
                         guard_host_is_available(apply, seats, seat) &&
                         is_free(slots, seat, plan->start.is_undo);
-    const char *detail = !is_waiting               ? node->detail
-                         : is_silent(&seats->host) ? "it is silent"
-                                                   : host_waits(seats->row);
+    const char *detail = !is_waiting                    ? node->detail
+                         : is_silent(&seats->host)      ? "it is silent"
+                         : seats->host.followed != NULL ? "it is ahead of the cluster since a recovery"
+                                                        : host_waits(seats->row);
     seat->changed |= node->start.mark != mark || node->queued != queued || !text_same(node->detail, detail);
     if (mark == START_MARK_LOST && node->start.mark != START_MARK_LOST)
         node->start.lost_ms = host_moment(apply);

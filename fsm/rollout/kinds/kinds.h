@@ -31,9 +31,10 @@ struct plan_kind {
     bool waits_for_proof;   /* of one host before the next goes; otherwise only until it serves */
     uint64_t proven_percent; /* of a stage's hosts, for it to pass */
     bool has_signs;          /* of harm on the first host, and their cross-check */
-    bool
-        serves_late_hosts; /* once it has completed; otherwise only those that waited for a window or a hold */
+    bool serves_late_hosts;  /* after its end; otherwise only those that waited for a window or a hold */
     bool hurries_repairs;
+    bool
+        keeps_history; /* of what it brings, for later plans and views: doubts, charts, and how it does afterwards */
     /* Wording, for the two workers that a monitor compares; NULL: their versions name them. */
     const char *old_name, *new_name;
 };

@@ -9,6 +9,7 @@
 #include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/monitor/cross_check.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/record.h"
@@ -186,7 +187,7 @@ static void take_check(struct apply *apply, const void *data)
         return;
     }
     monitor_write(apply, &self);
-    if (self.watch.checks > before.checks && plan.artifact.version != NULL) /* only releases have charts */
+    if (self.watch.checks > before.checks && plan_kind(&plan)->keeps_history)
         series_add(apply, &plan, &self.watch, &request->sums);
     const char *switched = NULL;
     if (monitor_follow(apply, &plan, &self, &before, &request->sums, &switched))

@@ -26,12 +26,11 @@ const char *const revert_state_names[5] = {"none", "running", "done", "kept", "n
 
 /* --- what an operator writes --- */
 
-#define ARTIFACT_ROWS(needs_version)                                                                         \
-    ROW_AS(plan_artifact, name, "name", FIELD_NAME, .required = true, .help = "what is rolled out"),         \
-        ROW_AS(plan_artifact, version, "version", FIELD_TEXT, .required = (needs_version),                   \
-               .max = PLAN_VERSION_BYTES_MAX),                                                               \
-        ROW_AS(plan_artifact, url, "url", FIELD_TEXT, .max = PLAN_URL_BYTES_MAX,                             \
-               .help = "where nodes fetch it"),                                                              \
+#define ARTIFACT_NAME_ROW                                                                                    \
+    ROW_AS(plan_artifact, name, "name", FIELD_NAME, .required = true, .help = "what is rolled out")
+#define ARTIFACT_FILE_ROWS                                                                                   \
+    ROW_AS(plan_artifact, url, "url", FIELD_TEXT, .max = PLAN_URL_BYTES_MAX,                                 \
+           .help = "where nodes fetch it"),                                                                  \
         ROW_AS(plan_artifact, sha256, "sha256", FIELD_BLOB, .min = DIGEST_BYTES, .max = DIGEST_BYTES,        \
                .omit_empty = true, .help = "64 hex digits"),                                                 \
         ROW_AS(plan_artifact, previous_version, "previous_version", FIELD_TEXT,                              \
@@ -43,8 +42,14 @@ const char *const revert_state_names[5] = {"none", "running", "done", "kept", "n
                    "of the file, as autonomy artifact build prints it; agents with trusted keys need it"),   \
         ROW(plan_artifact, no_rollback, FIELD_BOOL, .omit_empty = true, .level = ADDED_LATER,                \
             .help = "no rollback goes to a version before this one")
-static const struct field artifact_fields[] = {ARTIFACT_ROWS(true)};
-static const struct field stored_artifact_fields[] = {ARTIFACT_ROWS(false)};
+static const struct field artifact_fields[] = {
+    ARTIFACT_NAME_ROW,
+    ROW_AS(plan_artifact, version, "version", FIELD_TEXT, .required = true, .max = PLAN_VERSION_BYTES_MAX),
+    ARTIFACT_FILE_ROWS};
+/* Only a release has a version. */
+static const struct field stored_artifact_fields[] = {
+    ARTIFACT_NAME_ROW, ROW_AS(plan_artifact, version, "version", FIELD_TEXT, .max = PLAN_VERSION_BYTES_MAX),
+    ARTIFACT_FILE_ROWS};
 static const struct schema stored_artifact_schema =
     SCHEMA("artifact record", struct plan_artifact, stored_artifact_fields);
 const struct schema plan_artifact_schema = SCHEMA("artifact", struct plan_artifact, artifact_fields);

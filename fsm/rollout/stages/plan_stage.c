@@ -6,6 +6,7 @@
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
@@ -106,7 +107,7 @@ static void open_stage(struct apply *apply, struct plan *plan, size_t index)
     struct plan_stage *stage = &plan->stages[index];
     CHECK(stage->phase == STAGE_PENDING && plan->phase == PLAN_ACTIVE, "stage %zu of %s opens in phase %s",
           index, plan->plan_id, plan_phase_names[plan->phase]);
-    if (!plan->started && plan->artifact.version != NULL)
+    if (!plan->started && plan_kind(plan)->keeps_history)
         confined_note_start(apply, plan);
     plan->current = index;
     plan->started = true;
@@ -179,7 +180,7 @@ static void leave_stage(struct apply *apply, struct plan *plan)
     }
     plan_enter(apply, plan, PLAN_EVENT_COMPLETE);
     plan->guard.has_completed = plan_is_guarded(plan);
-    if (plan->guard.score.detail.applies && plan->artifact.version != NULL)
+    if (plan->guard.score.detail.applies && plan_kind(plan)->keeps_history)
         aftercare_file(apply, plan);
     plan_move(apply, plan);
     plan_tell_all_nodes(apply, plan);

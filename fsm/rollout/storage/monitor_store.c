@@ -68,7 +68,7 @@ void monitor_file(struct apply *apply, const struct plan *plan)
     if (watched && !filed)
         store_put(apply->store, &key,
                   span_text(arena_printf(apply->arena, "%s/%s", plan->artifact.name,
-                                         plan->artifact.version != NULL ? plan->artifact.version : "")));
+                                         text_given(plan->artifact.version) ? plan->artifact.version : "")));
     else if (!watched && filed)
         store_delete(apply->store, &key);
     store_meta(apply->store)->tally[TALLY_PLANS_WATCHED] += (uint64_t)watched - filed;

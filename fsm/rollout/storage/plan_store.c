@@ -145,7 +145,7 @@ static void plan_node_show(struct reader reader, struct plan_node *node)
 static void plan_see_others(struct reader reader, struct plan *plan)
 {
     plan->unsettled = plan_round_waits(reader, plan->artifact.name);
-    plan->doubted = plan->artifact.version != NULL && plan_version_doubted(reader, plan);
+    plan->doubted = plan_kind(plan)->keeps_history && plan_version_doubted(reader, plan);
 }
 
 /* Its parts contradict each other: what follows counts on them. */

@@ -11,6 +11,7 @@
 #include "base/host_facts.h"
 #include "fsm/attention/attention.h"
 #include "fsm/fleet/host.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/monitor/monitor.h"
 #include "fsm/rollout/record/plan.h"
@@ -104,6 +105,15 @@ static void add_facts(const struct bench *self, struct host_told *told)
     host_told_limit(told, self->level);
 }
 
+static void obey_start(const struct bench *self, const struct host_artifact *row, struct host_told *told)
+{
+    told->lease = row->lease != LEASE_HELD ? self->index : 0;
+    if (told->lease != 0)
+        return;
+    told->revision = row->start.revision;
+    told->restart = (struct host_restart_end){.restart_id = row->restart_id, .outcome = HOST_RESTARTED};
+}
+
 /* The host's answer: it runs what it was offered last. @return false: it has nothing new to say */
 static bool answer(struct bench *self, uint32_t number, struct host_report *out)
 {
@@ -128,11 +138,14 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
             told.version = told.failed ? told.version : row->version;
             told.offer_id = row->offer_id;
         }
+        const bool has_order = row->restart_id != NULL;
+        if (has_order)
+            obey_start(self, row, &told);
         told.worker.runs = self->guarded && strcmp(told.name, "everywhere") == 0;
         if (self->guarded && !host_name_is_staged(told.name))
             add_facts(self, &told);
         out->artifacts[out->artifact_count++] = told;
-        is_new |= has_offer || row->evidence.asked != 0;
+        is_new |= has_offer || has_order || row->evidence.asked != 0;
     }
     return is_new;
 }
@@ -140,12 +153,13 @@ static bool answer(struct bench *self, uint32_t number, struct host_report *out)
 static void first_report(struct bench *self, uint32_t number, struct host_report *out)
 {
     const uint32_t role = number % ROLES, own = self->artifacts / ROLES;
-    struct field_pair *labels = arena_new(&self->arena, 2 * sizeof *labels);
+    struct field_pair *labels = arena_new(&self->arena, 3 * sizeof *labels);
     labels[0] = (struct field_pair){"role", name(self, "r", role)};
     labels[1] = (struct field_pair){"site", name(self, "s", number / ROLES % 10)};
+    labels[2] = (struct field_pair){"zone", "all"};
     *out = (struct host_report){.host_id = arena_printf(&self->arena, "host-%06u", number),
                                 .labels = labels,
-                                .label_count = 2,
+                                .label_count = 3,
                                 .artifacts = arena_new(&self->arena, (own + 1) * sizeof *out->artifacts)};
     out->artifacts[out->artifact_count++] = (struct host_told){.name = "everywhere", .version = "0"};
     for (uint32_t i = 0; i < own; i++)
@@ -257,7 +271,7 @@ static bool check_release(struct bench *self, const char *plan_id)
     struct view *view = view_open(self->fixture->fsm);
     struct plan plan;
     const bool is_watched = view_monitor_tasks(view, "", &self->arena, task) > 0;
-    CHECK(plan_read(view_reader(view), plan_id, &self->arena, &plan) && !plan_is_withdrawn(&plan),
+    CHECK(plan_read_any(view_reader(view), plan_id, &self->arena, &plan) && !plan_is_withdrawn(&plan),
           "the release has failed");
     view_close(view);
     if (is_watched && task->watch == 0)
@@ -307,19 +321,23 @@ static uint64_t count_flag_records(struct bench *self)
     return count;
 }
 
-static void release_guarded(struct bench *self)
+static void release_guarded(struct bench *self, const char *version)
 {
-    char plan_id[NAME_ROOM];
     apply_one(self, "rollout.create",
-              &(struct plan_create){.plan_id = "guarded",
-                                    .artifact = {.name = "everywhere", .version = "guarded"},
+              &(struct plan_create){.plan_id = version,
+                                    .artifact = {.name = "everywhere", .version = version},
                                     .stages = &(struct plan_stage_spec){0},
                                     .stage_count = 1,
                                     .publish = true,
                                     .guard.prove_seconds = 30});
     self->needs_leases = true;
-    follow_release(self, "guarded", "a guarded release");
+    follow_release(self, version, "a guarded release");
     self->needs_leases = false;
+}
+
+static void stage_flag(struct bench *self)
+{
+    char plan_id[NAME_ROOM];
     for (uint32_t i = 0; i < FLAGS_MAX; i++)
         apply_one(self, "flag.define",
                   &(struct flag_define){
@@ -348,6 +366,38 @@ static void roll_back_at_once(struct bench *self, const char *plan_id)
               plan.revert.state == REVERT_DONE,
           "the rollback hasn't ended");
     stage_end(self, "an immediate rollback");
+}
+
+/* --- settings --- */
+
+static void set_value(struct bench *self, const char *zone)
+{
+    apply_one(self, "settings.set",
+              &(struct settings_request){.artifact = "everywhere",
+                                         .labels = &(struct field_pair){"zone", zone},
+                                         .label_count = 1,
+                                         .values = &(struct setting){.name = "POOL", .value = "5"},
+                                         .value_count = 1,
+                                         .prove_seconds = 30,
+                                         .max_parallel = 100,
+                                         .reason = "bench"});
+}
+
+static void change_settings(struct bench *self)
+{
+    char plan_id[NAME_ROOM];
+    set_value(self, "all");
+    snprintf(plan_id, sizeof plan_id, "%" PRIu64 ".%" PRIu64, self->index, self->fixture->log->wall_ms);
+    follow_release(self, plan_id, "a change of settings");
+    self->fixture->log->wall_ms += 3600 * 1000;
+    finish(self, 0, 1);
+    stage_end(self, "an idle hour");
+    for (uint32_t i = 1; i < SETTINGS_SCOPES_MAX; i++) {
+        set_value(self, name(self, "unused", i));
+        ticks(self, 1000000);
+    }
+    stage_end(self, "255 more scopes");
+    release_guarded(self, "among-scopes");
 }
 
 /* --- what a console asks --- */
@@ -409,7 +459,8 @@ static uint32_t number_of(int count, char **arguments, int at, uint32_t otherwis
     return count > at ? (uint32_t)strtoul(arguments[at], NULL, 10) : otherwise;
 }
 
-/* fleet_bench [HOSTS [ARTIFACTS [VERSIONS [wrong|guarded [LEVEL]]]]], where each version of each artifact has a plan; `wrong` takes minutes */
+/* fleet_bench [HOSTS [ARTIFACTS [VERSIONS [wrong|guarded|settings [LEVEL]]]]], where each version of each artifact has a plan.
+ * `wrong` takes minutes */
 int main(int count, char **arguments)
 {
     struct bench self = {.fixture = fixture_new(),
@@ -417,7 +468,8 @@ int main(int count, char **arguments)
                          .artifacts = number_of(count, arguments, 2, 1000),
                          .versions = number_of(count, arguments, 3, 10)};
     arena_init(&self.arena, 256u << 20);
-    self.guarded = count > 4 && strcmp(arguments[4], "guarded") == 0;
+    const bool has_settings = count > 4 && strcmp(arguments[4], "settings") == 0;
+    self.guarded = has_settings || (count > 4 && strcmp(arguments[4], "guarded") == 0);
     self.level = number_of(count, arguments, 5, FSM_LEVEL);
     fixture_found(self.fixture, self.level);
     self.index = 1;
@@ -447,8 +499,12 @@ int main(int count, char **arguments)
     finish(&self, 0, 1);
     stage_end(&self, "and its end");
     read_as_console(&self, "everywhere-next");
-    if (self.guarded) {
-        release_guarded(&self);
+    if (has_settings) {
+        release_guarded(&self, "guarded");
+        change_settings(&self);
+    } else if (self.guarded) {
+        release_guarded(&self, "guarded");
+        stage_flag(&self);
         roll_back_at_once(&self, "guarded");
     } else if (count > 4) {
         go_wrong(&self);

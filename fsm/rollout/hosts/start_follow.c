@@ -95,8 +95,11 @@ static bool take_seat(const struct slots *slots, struct seat *seat)
 {
     const struct seats *seats = slots->seats;
     struct plan *plan = seat->plan;
-    if (!is_in_scope(slots, plan))
+    if (!is_in_scope(slots, plan)) {
+        if (plan->start.is_new && plan_is_under_way(plan)) /* it may hold a revision that this plan drops */
+            settings_note_exposure(slots->apply, &seats->host, plan->artifact.name);
         return false;
+    }
     if (!seat->there && !seat_has_arrived(seats, seat) &&
         (plan_is_under_way(plan) || plan_kind(plan)->serves_late_hosts)) {
         const struct candidate who = candidate_host(plan, &seats->host);

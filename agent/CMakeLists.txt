@@ -7,7 +7,7 @@ add_library(autonomy_relay STATIC ${relay_sources})
 target_link_libraries(autonomy_relay PUBLIC autonomy_kv autonomy_disk autonomy_serve autonomy_http_call Threads::Threads)
 
 # What decides without I/O, clock or lock. The simulator links it too.
-file(GLOB rule_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/core/*.c)
+file(GLOB_RECURSE rule_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_CURRENT_SOURCE_DIR}/core/*.c)
 list(APPEND rule_sources flags/flags_base.c flags/flags_compare.c flags/flags_state.c flags/switch_order.c install/journal.c sync/artifact_report.c sync/node_choice.c sync/node_list.c
      sync/patience.c sync/second_state.c sync/sync_answer.c sync/sync_state.c)
 add_library(autonomy_edge_rules STATIC ${rule_sources})

@@ -348,7 +348,8 @@ void agent_order_restarts(struct agent *self, const struct agent_restart *restar
     pthread_mutex_unlock(&self->changing);
 }
 
-void agent_note_canaries(struct agent *self, const char *const *names, size_t count)
+void agent_note_canaries(struct agent *self, const char *const *names, size_t count,
+                         const char *const *of_settings, size_t settings_count)
 {
     struct error ignored = {0}; /* agent_want() reports it */
     pthread_mutex_lock(&self->changing);
@@ -356,7 +357,8 @@ void agent_note_canaries(struct agent *self, const char *const *names, size_t co
         if (name_valid(names[i]))
             (void)unit_of(self, names[i], &ignored); /* a first offer may follow */
     for (uint32_t i = 0; i < self->unit_count; i++)
-        unit_note_canary(self->units[i], text_is_listed(names, count, self->names[i]));
+        unit_note_canary(self->units[i], text_is_listed(names, count, self->names[i]),
+                         text_is_listed(of_settings, settings_count, self->names[i]));
     pthread_mutex_unlock(&self->changing);
 }
 

@@ -90,8 +90,9 @@ struct agent_restart {
 /** In place of those before; agent_want() follows with the rest of the same answer. */
 void agent_order_restarts(struct agent *self, const struct agent_restart *restarts, uint32_t count,
                           const struct revision *revisions, size_t revision_count);
-/** The artifacts of which this host is still the canary. */
-void agent_note_canaries(struct agent *self, const char *const *names, size_t count);
+/** The artifacts of which this host is still the canary: for a release, and for a change of settings. */
+void agent_note_canaries(struct agent *self, const char *const *names, size_t count,
+                         const char *const *of_settings, size_t settings_count);
 /** The artifacts whose previous version must never start again. */
 void agent_bar_ways_back(struct agent *self, const char *const *names, size_t count);
 /** All that the control plane wants, in place of what it wanted before. @param held  see unit_want() */

@@ -33,7 +33,7 @@ const char *const unit_interrupt_names[UNIT_INTERRUPT_COUNT] = {"stop", "unwante
 #define TO_TURN    (TO(ASKING_LEASE) | TO(INSPECTING))
 #define TO_CONFIRM (TO_ASIDE | TO(CONFIRMING) | TO(ASKING_HOLD) | TO_TURN)
 #define TO_FAIL    (TO(BEGINNING_BACK) | TO(READING_LINK) | TO(EXITED))
-#define TO_FINISH  (TO_WATCH | TO(RESTART_ENDING) | TO(RESTART_RETURNING) | TO(EXITED))
+#define TO_FINISH  (TO_WATCH | TO(RESTART_ENDING) | TO(RESTART_RETURNING) | TO(NOTING_SETTINGS) | TO(EXITED))
 #define TO_RESTART (TO(RESTART_PREPARING) | TO(RESTART_BEGINNING))
 
 #define IF_STOP      INTERRUPT_STOP
@@ -50,7 +50,8 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
         TO(LEAVE_LOADING) | TO(TAKING_SETTINGS) | TO(PREFETCHING)},
     [STATE_WATCHING] = {"watching", after_watching, ACTION_LOOK, STEP_RESTING, 0,
         TO(RESTING) | TO(NOTING) | TO(RECORDING) | TO(LOADING_PREVIOUS) | TO(BEGINNING_BACK) |
-        TO(LOADING_DRAINER) | TO(RESTART_LOADING) | TO(RESTART_RETURNING) | TO(RESTART_ENDING)},
+        TO(LOADING_DRAINER) | TO(RESTART_LOADING) | TO(RESTART_STARTING) | TO(RESTART_RETURNING) |
+        TO(RESTART_ENDING) | TO(NOTING_SETTINGS)},
     [STATE_NOTING] = {"noting", watch_begin, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
         TO_WATCH},
     [STATE_RECORDING] = {"recording", watch_sweep, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
@@ -69,6 +70,8 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
         TO(BEGINNING_BACK) | TO(RECORDING)},
     [STATE_TAKING_SETTINGS] = {"taking settings", after_taking_settings, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
         TO(RESTING) | TO(AWAY)},
+    [STATE_NOTING_SETTINGS] = {"noting settings", watch_begin, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
+        TO_WATCH},
     [STATE_PREFETCHING] = {"prefetching", after_prefetching, ACTION_PREFETCH, STEP_RESTING, IF_UNWANTED,
         TO_WATCH},
 
@@ -156,7 +159,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_RESTART_STARTING] = {"restart starting", after_restart_starting, ACTION_START, STEP_RESTING, IF_OVERRULED,
         TO(RESTART_STARTING) | TO_FINISH},
     [STATE_RESTART_RETURNING] = {"restart returning", after_restart_returning, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
-        TO(RESTART_LOADING) | TO(RESTART_ENDING)},
+        TO_WATCH | TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_RESTART_ENDING] = {"restart ending", after_restart_ending, ACTION_WRITE_RESTART, STEP_RESTING, 0,
         TO_WATCH},
 
@@ -265,20 +268,25 @@ bool unit_must_cancel(struct unit_core *self, const struct unit_wishes *wishes)
     return self->interrupts != 0;
 }
 
-bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishes)
+bool core_has_offer_to_begin(const struct unit_core *self, const struct unit_wishes *wishes)
 {
     const struct offer *first = wishes_first(wishes);
+    return first && !report_is_waiting(&self->report, first) && !core_awaits_next_answer(self, wishes);
+}
+
+bool unit_has_work(const struct unit_core *self, const struct unit_wishes *wishes)
+{
     if (wishes->leave != LEAVE_NONE || self->state == STATE_AWAY)
         return wishes->is_stopping || self->report.absence == ABSENCE_NONE;
-    return wishes->is_stopping || revision_is_wished(self, wishes) ||
-           (first && !report_is_waiting(&self->report, first) && !core_awaits_next_answer(self, wishes));
+    return wishes->is_stopping || revision_is_wished(self, wishes) || core_has_offer_to_begin(self, wishes);
 }
 
 bool unit_awaits_time(const struct unit_core *self)
 {
     const struct journal *journal = &self->journal;
     return journal->owes_apply || journal_is_drained(journal) || journal_is_stranded(journal) ||
-           restart_is_open(&self->restart.record) || self->report.lease != 0 ||
+           restart_is_open(&self->restart.record) || revision_needs_watch(&self->revisions) ||
+           self->report.lease != 0 ||
            (journal->may_retry && !journal->by_hand && !self->report.well && !self->report.wants_retry);
 }
 
@@ -370,8 +378,8 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
     CHECK(before != STATE_EXITED, "a step after the last one");
     if (from->action == ACTION_WRITE_JOURNAL)
         self->is_recorded = !has_failed(event);
-    if (from->action == ACTION_WRITE_SETTINGS && has_failed(event))
-        self->revisions = event->revisions;
+    if (from->action == ACTION_WRITE_SETTINGS && has_failed(event) && before != STATE_NOTING_SETTINGS)
+        self->revisions = event->revisions; /* but a trial ends also on a full disk */
     if (from->action == ACTION_LOAD || from->action == ACTION_CLAIM) {
         self->loaded = event->loaded;
         self->other = event->other;

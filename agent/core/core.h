@@ -34,6 +34,7 @@ enum unit_state {
     STATE_UNDRAINING,
     STATE_LOADING_PREVIOUS,
     STATE_TAKING_SETTINGS,
+    STATE_NOTING_SETTINGS,
     STATE_PREFETCHING,
     /* An offer, up to its switch: */
     STATE_CLEARING,

@@ -38,9 +38,9 @@ static enum unit_state send_request(struct unit_core *self, uint64_t now_ms)
     return STATE_ASKING_LEASE;
 }
 
-static enum unit_state begin_turn(struct unit_core *self)
+static enum unit_state begin_turn(struct unit_core *self, const struct unit_event *event)
 {
-    return self->offer.name[0] ? STATE_INSPECTING : restart_take_turn(self);
+    return self->offer.name[0] ? STATE_INSPECTING : restart_take_turn(self, event);
 }
 
 enum unit_state lease_begin(struct unit_core *self, const struct unit_event *event)
@@ -50,7 +50,7 @@ enum unit_state lease_begin(struct unit_core *self, const struct unit_event *eve
     if (!is_needed || self->lease.granted_ms != 0)
         give_back(self);
     self->lease.ready_ms = event->now_ms;
-    return is_needed ? send_request(self, event->now_ms) : begin_turn(self);
+    return is_needed ? send_request(self, event->now_ms) : begin_turn(self, event);
 }
 
 enum unit_state after_asking_lease(struct unit_core *self, const struct unit_event *event)
@@ -68,11 +68,11 @@ enum unit_state after_asking_lease(struct unit_core *self, const struct unit_eve
     }
     if (find_terms(self, wishes).granted == asked_ms) {
         self->lease.granted_ms = now_ms;
-        return begin_turn(self);
+        return begin_turn(self, event);
     }
     if (!needs_lease(self, wishes) && !wishes->is_held) {
         give_back(self);
-        return begin_turn(self);
+        return begin_turn(self, event);
     }
     const bool is_due = wishes->heard_ms > asked_ms &&
                         now_ms >= asked_ms + backoff_ms(PAUSE_MIN_MS, PAUSE_MAX_MS, self->lease.requests - 1);

@@ -1,8 +1,7 @@
 #include "agent/core/restart.h"
 
+#include "agent/core/older/older.h"
 #include "agent/core/steps.h"
-
-#define RATE_MAX_MS 60000u
 
 const char *const restart_step_names[RESTART_STEP_COUNT] = {"begun", "restarted", "failed", "skipped"};
 
@@ -16,6 +15,11 @@ bool restart_is_open(const struct restart_record *record)
     return record->order.id[0] && record->step == RESTART_BEGUN;
 }
 
+bool restart_has_other_version(const struct unit_core *self)
+{
+    return strcmp(self->restart.record.sha256, self->journal.now.sha256) != 0;
+}
+
 static bool has_own_worker(const struct unit_core *self)
 {
     return self->loaded.has_worker && !self->loaded.is_external;
@@ -23,7 +27,7 @@ static bool has_own_worker(const struct unit_core *self)
 
 /* --- the end of an order --- */
 
-static enum unit_state end_order(struct unit_core *self, enum restart_step step, const char *detail)
+enum unit_state restart_end(struct unit_core *self, enum restart_step step, const char *detail)
 {
     struct restart_record *record = &self->restart.record;
     record->step = step;
@@ -32,15 +36,15 @@ static enum unit_state end_order(struct unit_core *self, enum restart_step step,
     return STATE_RESTART_ENDING;
 }
 
-/** New settings are first taken back. */
-static enum unit_state fail_turn(struct unit_core *self, const char *detail)
+enum unit_state restart_fail(struct unit_core *self, const char *detail)
 {
-    return revision_return(self, detail) ? STATE_RESTART_RETURNING : end_order(self, RESTART_FAILED, detail);
+    return revision_return(self, detail) ? STATE_RESTART_RETURNING
+                                         : restart_end(self, RESTART_FAILED, detail);
 }
 
 static bool is_returning(const struct unit_core *self)
 {
-    return revision_is_on_trial(self) && self->revisions.failure[0];
+    return revision_has_turn(self) && self->revisions.failure[0];
 }
 
 /** A worker that was down before and after says nothing about the settings, and must not keep them from other hosts.
@@ -53,22 +57,20 @@ static enum unit_state end_return(struct unit_core *self, const char *trouble)
              self->revisions.failure);
     if (trouble != NULL)
         log_error("unit", "the return has failed too", "artifact=%s why=\"%s\"", self->report.name, trouble);
-    return end_order(self, trouble != NULL && self->revisions.was_down ? RESTART_SKIPPED : RESTART_FAILED,
-                     detail);
+    return restart_end(self, trouble != NULL && self->revisions.was_down ? RESTART_SKIPPED : RESTART_FAILED,
+                       detail);
 }
 
-/** A worker of another version that serves isn't stopped without a lease. It gets the earlier settings at its next start. */
 enum unit_state after_restart_returning(struct unit_core *self, const struct unit_event *event)
 {
     char detail[ERROR_MESSAGE_BYTES + 64];
+    if (!restart_is_open(&self->restart.record))
+        return revision_follow_move(self, event);
     SET_TEXT(detail, "it has failed with the new settings, and can't take them back: %s",
              event->error.message);
     if (!is_returning(self))
-        return end_order(self, RESTART_FAILED, detail);
-    const bool has_other_version = strcmp(self->restart.record.sha256, self->journal.now.sha256) != 0;
-    return has_other_version && self->report.well && self->report.failing == FAILS_FEW
-               ? end_return(self, NULL)
-               : restart_begin(self, event);
+        return restart_end(self, RESTART_FAILED, detail);
+    return older_spares_worker(self) ? end_return(self, NULL) : restart_begin(self, event);
 }
 
 /** An end that the disk doesn't take is found again after a crash: the worker is watched once more. */
@@ -104,9 +106,9 @@ static enum unit_state follow_hold(struct unit_core *self, const struct unit_eve
     return lease_begin(self, event);
 }
 
-enum unit_state restart_take_turn(struct unit_core *self)
+enum unit_state restart_take_turn(struct unit_core *self, const struct unit_event *event)
 {
-    const bool has_settings = revision_plan_turn(self);
+    const bool has_settings = revision_plan_turn(self, event->wishes);
     take_order(self);
     return has_settings ? STATE_RESTART_PREPARING : STATE_RESTART_BEGINNING;
 }
@@ -118,7 +120,7 @@ enum unit_state restart_follow(struct unit_core *self, const struct unit_event *
         return watch_begin(self, event);
     if (self->loaded.is_readable && !has_own_worker(self)) {
         take_order(self);
-        return end_order(self, RESTART_SKIPPED, "it has no worker");
+        return restart_end(self, RESTART_SKIPPED, "it has no worker");
     }
     if (self->restart.asked.is_urgent)
         return follow_hold(self, event, HOLD_IS_OVER);
@@ -138,7 +140,7 @@ static enum unit_state fail_untouched(struct unit_core *self, const struct unit_
 {
     char reason[RESTART_DETAIL_BYTES];
     SET_TEXT(reason, "nothing was touched: %s", event->error.message);
-    return end_order(self, RESTART_FAILED, reason);
+    return restart_end(self, RESTART_FAILED, reason);
 }
 
 enum unit_state after_restart_preparing(struct unit_core *self, const struct unit_event *event)
@@ -177,15 +179,22 @@ static enum unit_state finish_restart(struct unit_core *self, const struct unit_
         report_outcome(self, "", reason ? detail : NULL);
         return watch_begin(self, event);
     }
-    if (!restart_is_open(&self->restart.record)) /* it was a stuck reader, whose health tells the result */
-        return watch_begin(self, event);
+    if (reason == NULL && revision_needs_watch(&self->revisions))
+        self->up_ms = event->now_ms;
+    if (!restart_is_open(&self->restart.record)) /* a stuck reader's health tells the result */
+        return self->revisions.owes_restart && self->interrupts == 0
+                   ? revision_take_start(self, event, reason == NULL)
+                   : watch_begin(self, event);
     self->restart.watched_ms = event->now_ms;
+    self->restart.is_up = reason == NULL;
     if (is_returning(self))
         return end_return(self, reason);
-    if (reason == NULL && revision_is_on_trial(self) && self->revisions.is_pending)
-        return end_order(self, RESTART_FAILED,
-                         "the new settings can't be written, so it has kept the old ones");
-    return reason ? fail_turn(self, detail) : watch_begin(self, event);
+    if (reason == NULL && revision_has_turn(self) && self->revisions.is_pending)
+        return restart_end(self, RESTART_FAILED,
+                           "the new settings can't be written, so it has kept the old ones");
+    const bool is_overruled = self->state == STATE_RESTART_STARTING && self->interrupts != 0 &&
+                              !older_gave_order(&self->restart.record.order);
+    return reason && !is_overruled ? restart_fail(self, detail) : watch_begin(self, event);
 }
 
 /** A worker that couldn't be started again isn't stopped. */
@@ -197,7 +206,8 @@ enum unit_state after_restart_loading(struct unit_core *self, const struct unit_
         SET_TEXT(reason, "%s %s has no worker", report->name, self->journal.now.version);
         return finish_restart(self, event, has_failed(event) ? event->error.message : reason);
     }
-    self->drain_must_pass = report->well && !self->is_offer_dealt && !is_returning(self);
+    self->drain_must_pass =
+        report->well && !self->is_offer_dealt && !is_returning(self) && !self->revisions.owes_restart;
     undrain_forget_failures(self);
     report->well = false;
     report->worker = (struct keeper_status){0};
@@ -250,27 +260,7 @@ enum unit_state after_restart_starting(struct unit_core *self, const struct unit
     return finish_restart(self, event, verdict == START_UP ? NULL : reason);
 }
 
-/* --- the watch over the new worker --- */
-
-static enum unit_state fail_order(struct unit_core *self, const struct unit_event *event)
-{
-    const struct unit_report *report = &self->report;
-    const bool has_exited = report->worker.exits > 0;
-    char reason[ERROR_MESSAGE_BYTES], detail[DETAIL_BYTES];
-    SET_TEXT(reason, "%.100s didn't run well for %" PRIu64 " s: %s%s", self->journal.now.version,
-             self->restart.record.order.healthy_seconds, has_exited ? "it ended with " : "",
-             has_exited ? report->worker.last : report->why);
-    report_describe(detail, reason, event->output);
-    return fail_turn(self, detail);
-}
-
-static enum unit_state fail_for_errors(struct unit_core *self)
-{
-    char detail[RESTART_DETAIL_BYTES];
-    SET_TEXT(detail, "its new worker failed %" PRIu64 " of %" PRIu64 " requests",
-             self->report.sample.counted.errors, self->report.sample.counted.requests);
-    return fail_turn(self, detail);
-}
+/* --- between the steps of an order --- */
 
 static enum unit_state watch_reader(struct unit_core *self, const struct unit_event *event)
 {
@@ -281,40 +271,39 @@ static enum unit_state watch_reader(struct unit_core *self, const struct unit_ev
     return restart_begin(self, event);
 }
 
+/** An agent's crash or another version may have interrupted the order. The settings stay, since neither says anything about them. */
+static enum unit_state continue_order(struct unit_core *self, const struct unit_event *event)
+{
+    const struct restart *restart = &self->restart;
+    const struct unit_report *report = &self->report;
+    const bool is_pending = revision_has_turn(self) && self->revisions.is_pending;
+    if (restart_has_other_version(self) && (is_pending || !report->well))
+        return restart_end(self, RESTART_FAILED, "it got another version during the restart");
+    if (restart->is_up || restart_has_other_version(self))
+        return report->lease == 0 ? restart_end(self, RESTART_DONE, "") : STATE_RESTING;
+    if (core_has_offer_to_begin(self, event->wishes))
+        return STATE_RESTING;
+    if (is_pending ||
+        (restart->record.worker_ms != 0 && restart->record.worker_ms == report->worker.started_ms))
+        return restart_begin(self, event);
+    unit_note_journal(self, UNIT_SWITCHING);
+    return STATE_RESTART_STARTING;
+}
+
 enum unit_state restart_watch(struct unit_core *self, const struct unit_event *event)
 {
-    struct restart *restart = &self->restart;
-    const struct restart_record *record = &restart->record;
+    const struct restart_record *record = &self->restart.record;
     const struct unit_report *report = &self->report;
     if (event->wishes->is_stopping)
         return STATE_RESTING;
-    if (!restart_is_open(record))
-        return watch_reader(self, event);
+    if (!restart_is_open(record)) {
+        const enum unit_state next = revision_watch(self, event);
+        return next == STATE_RESTING ? watch_reader(self, event) : next;
+    }
     if (is_returning(self)) /* the last agent didn't finish that, or the cluster has withdrawn the change */
         return report->worker.started_ms != 0 &&
                        !revisions_are_same(report->worker.revision, self->revisions.current)
                    ? restart_begin(self, event)
                    : end_return(self, NULL);
-    if (strcmp(record->sha256, self->journal.now.sha256) != 0)
-        return fail_turn(self, "it got another version before its worker had run well for long enough");
-    if (revision_is_on_trial(self) && self->revisions.is_pending)
-        return restart_begin(self, event);
-    if (restart->watched_ms == 0 && record->worker_ms != 0 && record->worker_ms == report->worker.started_ms)
-        return restart_begin(self, event); /* the last agent didn't get that far */
-    if (restart->watched_ms == 0)
-        restart->watched_ms = event->now_ms;
-    if (restart->well_ms == 0 && report->well)
-        restart->well_ms = event->now_ms;
-    const bool must_be_well =
-        restart->well_ms != 0 || event->now_ms > restart->watched_ms + self->loaded.start_ms;
-    if (report->worker.exits > 0 || (must_be_well && !report->well))
-        return fail_order(self, event);
-    if (revision_causes_errors(self))
-        return fail_for_errors(self);
-    const bool awaits_rate = record->order.awaits_rate && event->now_ms < restart->well_ms + RATE_MAX_MS &&
-                             report->sample.counted.requests < RATE_REQUESTS_MIN;
-    if (restart->well_ms != 0 && report->lease == 0 && !awaits_rate &&
-        event->now_ms >= restart->well_ms + record->order.healthy_seconds * 1000)
-        return end_order(self, RESTART_DONE, "");
-    return STATE_RESTING;
+    return older_gave_order(&record->order) ? older_watch_restart(self, event) : continue_order(self, event);
 }

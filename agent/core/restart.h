@@ -1,6 +1,6 @@
-/* A restart that the control plane orders: of the worker, once, and watched until it has run well for a while.
+/* A restart that the control plane orders: of the worker, once. The cluster proves the new worker.
  *
- *     order -> hold.h -> | end the worker, start it -> well for `healthy_seconds` -> restarted; else failed
+ *     order -> hold.h -> | end the worker, start it -> up -> restarted; else failed
  *
  * The bar is the record in FOLDER/restart. It names the worker that was to end, so an agent that starts after a crash
  * sees whether that is still to be done. The journal isn't touched: a restart says nothing about offers and versions. */
@@ -18,8 +18,8 @@ enum restart_step { RESTART_BEGUN, RESTART_DONE, RESTART_FAILED, RESTART_SKIPPED
 extern const char *const restart_step_names[RESTART_STEP_COUNT];
 
 struct restart_order {
-    char id[OFFER_ID_BYTES]; /* "": none */
-    uint64_t healthy_seconds;
+    char id[OFFER_ID_BYTES];  /* "": none */
+    uint64_t healthy_seconds; /* see older/older.h; 0: the order ends once the worker is up */
     /* Never on disk: */
     struct lease_terms lease;
     bool awaits_rate; /* a worker that had requests is watched until the new one has an error rate */
@@ -39,6 +39,11 @@ struct restart_record {
 
 struct restart {
     struct restart_record record;
-    struct restart_order asked;   /* the order that may be next */
-    uint64_t watched_ms, well_ms; /* since when the new worker is, by the steady clock; 0: not yet */
+    struct restart_order asked; /* the order that may be next */
+    bool is_up;                 /* the new worker has come up */
+    uint64_t watched_ms,
+        well_ms; /* for older/: since when the new worker is, by the steady clock; 0: not yet */
+    /* Of moves between revisions without an order: */
+    bool has_failed_start; /* since the last move */
+    uint64_t move_at_ms;   /* no sooner */
 };

@@ -26,6 +26,13 @@ void retry_note_outcome(struct unit_core *self, bool may_retry)
     self->report.wants_retry = false;
 }
 
+bool retry_finds_it_down(const struct unit_core *self, uint64_t now_ms)
+{
+    const struct keeper_status *worker = &self->report.worker;
+    return self->down_ms != 0 && ((worker->restarts > 0 && worker->worker == 0) ||
+                                  now_ms > self->down_ms + retry_start_ms(&self->loaded, self->slow_starts));
+}
+
 void retry_watch(struct unit_core *self, const struct unit_event *event)
 {
     const struct journal *journal = &self->journal;
@@ -41,9 +48,7 @@ void retry_watch(struct unit_core *self, const struct unit_event *event)
             event->now_ms + backoff_ms(PAUSE_MIN_MS,
                                        self->has_fallen_back ? FALLBACK_PAUSE_MAX_MS : PAUSE_MAX_MS,
                                        self->report.retries);
-    const bool has_had_its_chance =
-        is_empty || (report->worker.restarts > 0 && report->worker.worker == 0) ||
-        event->now_ms > self->down_ms + retry_start_ms(&self->loaded, self->slow_starts);
+    const bool has_had_its_chance = is_empty || retry_finds_it_down(self, event->now_ms);
     const bool wants = journal->may_retry && !journal->by_hand && is_down &&
                        (report->wants_retry || (has_had_its_chance && event->now_ms >= self->retry_at_ms));
     self->has_news |= wants != report->wants_retry;

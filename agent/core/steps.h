@@ -36,6 +36,8 @@ bool core_is_outdated(const struct journal *journal, const struct offer *offer);
 /** Is it an update that the node made without knowing the installed version? That may have been withdrawn, and then the next
  * answer makes the update a rollback. */
 bool core_awaits_next_answer(const struct unit_core *self, const struct unit_wishes *wishes);
+/** Is there an offer or a command that doesn't wait for a window or a hold? */
+bool core_has_offer_to_begin(const struct unit_core *self, const struct unit_wishes *wishes);
 
 /* --- report.c --- */
 
@@ -53,6 +55,17 @@ step_fn watch_begin, watch_sweep, after_resting, after_watching, after_loading_d
 /** Is the version in use up, by the rule for a start? @param event  of a look */
 bool watch_finds_it_up(const struct unit_core *self, const struct unit_event *event);
 
+/** What is unproven about the version in use, or about its revision. */
+struct trial {
+    const char *subject;         /* of the reason */
+    bool is_open, is_moot;       /* its worker's exits count; they may now have another cause */
+    bool is_canary, is_released; /* lost contact counts; the cluster no longer says so */
+};
+enum trial_verdict { TRIAL_UNDECIDED, TRIAL_PASSED, TRIAL_KEEPS_EXITING, TRIAL_RELEASED, TRIAL_CUT_OFF };
+/** @param reason  is filled if the host must return */
+enum trial_verdict watch_judge_trial(const struct unit_core *self, const struct unit_event *event,
+                                     struct trial trial, char reason[ERROR_MESSAGE_BYTES]);
+
 /* --- drain.c --- */
 
 step_fn after_loading_drainer, after_undraining;
@@ -67,6 +80,8 @@ void undrain_forget_failures(struct unit_core *self);
 /* --- retry.c --- */
 
 void retry_note_outcome(struct unit_core *self, bool may_retry);
+/** Is the worker down, although it has had its time to start? */
+bool retry_finds_it_down(const struct unit_core *self, uint64_t now_ms);
 /** Decides the report's `wants_retry`. @param event  of a look */
 void retry_watch(struct unit_core *self, const struct unit_event *event);
 
@@ -135,24 +150,31 @@ bool return_settle_debt(struct unit_core *self, const struct unit_event *event);
 step_fn restart_follow, restart_begin, restart_watch, after_restart_asking, after_restart_beginning,
     after_restart_loading, after_restart_noting_drain, after_restart_draining, after_restart_stopping,
     after_restart_starting, after_restart_ending, after_restart_preparing, after_restart_swapping,
-    after_restart_returning;
-enum unit_state restart_take_turn(struct unit_core *self);
+    after_restart_returning, restart_take_turn;
+enum unit_state restart_end(struct unit_core *self, enum restart_step step, const char *detail);
+/** Takes new settings back first. */
+enum unit_state restart_fail(struct unit_core *self, const char *detail);
+/** Has the version changed since the last restart for an order or for a revision? */
+bool restart_has_other_version(const struct unit_core *self);
 bool restart_is_ordered(const struct unit_core *self, const struct unit_wishes *wishes);
 bool restart_is_open(const struct restart_record *record);
 
 /* --- revisions.c --- */
 
 step_fn after_taking_settings;
+/** While no order is open: judges the revision's trial, and continues a move; then takes the result of a move's write. */
+step_fn revision_watch, revision_follow_move;
+/** Takes the result of the restart that a move owes. */
+enum unit_state revision_take_start(struct unit_core *self, const struct unit_event *event, bool is_up);
+bool revision_needs_watch(const struct revisions *self);
 bool revision_is_wished(const struct unit_core *self, const struct unit_wishes *wishes);
 /** Does the open restart carry settings? */
-bool revision_is_on_trial(const struct unit_core *self);
-/** Does the worker on trial fail too many requests? */
-bool revision_causes_errors(const struct unit_core *self);
+bool revision_has_turn(const struct unit_core *self);
 void revision_note_report(struct unit_core *self);
 /* These four return whether they have changed `revisions`, which the caller then writes. */
 bool revision_take_wish(struct unit_core *self, const struct unit_wishes *wishes);
 /** For the order in `asked`, before it replaces the record. */
-bool revision_plan_turn(struct unit_core *self);
+bool revision_plan_turn(struct unit_core *self, const struct unit_wishes *wishes);
 bool revision_swap(struct unit_core *self);
 bool revision_return(struct unit_core *self, const char *failure);
 

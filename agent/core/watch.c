@@ -1,7 +1,7 @@
 /* Between two pieces of work: chooses the next one, and judges the version in use. */
 #include "agent/core/steps.h"
 
-#define TRIAL_EXITS_MAX 3u /* of a new version that hasn't once run for limits.crash_seconds */
+#define TRIAL_EXITS_MAX 3u /* of a new version or revision that hasn't once run for limits.crash_seconds */
 
 enum unit_state after_resting(struct unit_core *self, const struct unit_event *event)
 {
@@ -62,7 +62,7 @@ enum unit_state after_repaying(struct unit_core *self, const struct unit_event *
     return return_settle_debt(self, event) ? STATE_NOTING : STATE_WATCHING;
 }
 
-/* --- the trial of a new version --- */
+/* --- the trial of a new version or revision --- */
 
 /** The time that it took to come up doesn't count. */
 static bool has_passed_trial(const struct unit_core *self, uint64_t now_ms)
@@ -70,6 +70,29 @@ static bool has_passed_trial(const struct unit_core *self, uint64_t now_ms)
     const struct keeper_status *worker = &self->report.worker;
     const uint64_t up_ms = worker->began_ms > self->up_ms ? worker->began_ms : self->up_ms;
     return worker->worker != 0 && now_ms >= up_ms + self->settings->limits.crash_seconds * 1000;
+}
+
+enum trial_verdict watch_judge_trial(const struct unit_core *self, const struct unit_event *event,
+                                     struct trial trial, char reason[ERROR_MESSAGE_BYTES])
+{
+    const struct keeper_status *worker = &self->report.worker;
+    const struct edge_settings *settings = self->settings;
+    if (trial.is_open && (trial.is_moot || event->has_staged_flags || has_passed_trial(self, event->now_ms)))
+        return TRIAL_PASSED; /* after a staged flag, the flag may be to blame, so the plans decide */
+    if (trial.is_open && worker->exits >= TRIAL_EXITS_MAX) {
+        (void)text_print(reason, ERROR_MESSAGE_BYTES,
+                         "%.100s ended %" PRIu32 " times and hasn't once run for %" PRIu64 " s: %.100s",
+                         trial.subject, worker->exits, settings->limits.crash_seconds, worker->last);
+        return TRIAL_KEEPS_EXITING;
+    }
+    if (trial.is_canary && trial.is_released)
+        return TRIAL_RELEASED;
+    if (!trial.is_canary || event->lost_ms == 0 ||
+        event->now_ms < event->lost_ms + settings->limits.canary_seconds * 1000)
+        return TRIAL_UNDECIDED;
+    (void)text_print(reason, ERROR_MESSAGE_BYTES,
+                     "this host was its canary, and reached no node for limits.canary_seconds");
+    return TRIAL_CUT_OFF;
 }
 
 /** There is nothing to go back to, so its keeper keeps restarting it. */
@@ -80,13 +103,9 @@ static enum unit_state keep_failed_version(struct unit_core *self)
     return STATE_RECORDING;
 }
 
-static enum unit_state fail_trial(struct unit_core *self, const struct unit_event *event)
+static enum unit_state fail_trial(struct unit_core *self, const struct unit_event *event, const char *reason)
 {
     const struct journal *journal = &self->journal;
-    const struct keeper_status *worker = &self->report.worker;
-    char reason[ERROR_MESSAGE_BYTES];
-    SET_TEXT(reason, "%.100s ended %" PRIu32 " times and hasn't once run for %" PRIu64 " s: %.100s",
-             journal->now.version, worker->exits, self->settings->limits.crash_seconds, worker->last);
     report_describe(self->reason, reason, event->output);
     if (!journal->by_hand)
         report_failure(self, journal->offer_id, FAILURE_CRASH);
@@ -102,21 +121,42 @@ enum unit_state after_loading_previous(struct unit_core *self, const struct unit
     return has_failed(event) ? keep_failed_version(self) : return_to_previous(self, self->reason);
 }
 
-/* --- a canary --- */
-
 /** The new version may have cut the host's network. But the cluster may also be down, so no failure is reported, and the offer
  * is forgotten: if the plan still wants the version, it comes again. */
-static enum unit_state revert_canary(struct unit_core *self)
+static enum unit_state revert_canary(struct unit_core *self, const char *reason)
 {
     self->journal.is_canary = false;
     self->journal.offer_id[0] = '\0';
-    return return_to_previous(self,
-                              "this host was its canary, and reached no node for limits.canary_seconds");
+    return return_to_previous(self, reason);
 }
 
-static bool is_canary_released(const struct unit_core *self, const struct unit_wishes *wishes)
+static enum unit_state watch_version(struct unit_core *self, const struct unit_event *event)
 {
-    return (wishes->heard_ms != 0 && !wishes->is_canary) || self->journal.failed || self->journal.by_hand;
+    struct journal *journal = &self->journal;
+    const struct unit_wishes *wishes = event->wishes;
+    char reason[ERROR_MESSAGE_BYTES];
+    const struct trial trial = {.subject = journal->now.version,
+                                .is_open = journal->on_trial,
+                                .is_canary = journal->is_canary,
+                                .is_released = (wishes->heard_ms != 0 && !wishes->is_canary) ||
+                                               journal->failed || journal->by_hand};
+    switch (watch_judge_trial(self, event, trial, reason)) {
+    case TRIAL_PASSED:
+        journal->on_trial = false;
+        if (self->report.retries > 0 && !journal->failed)
+            journal->detail[0] = '\0';
+        return STATE_NOTING;
+    case TRIAL_KEEPS_EXITING:
+        return fail_trial(self, event, reason);
+    case TRIAL_RELEASED:
+        journal->is_canary = false;
+        return STATE_NOTING;
+    case TRIAL_CUT_OFF:
+        return revert_canary(self, reason);
+    case TRIAL_UNDECIDED:
+        break;
+    }
+    return restart_watch(self, event);
 }
 
 /* --- all of it --- */
@@ -144,7 +184,6 @@ static enum unit_state note_arrival(struct unit_core *self)
 enum unit_state after_watching(struct unit_core *self, const struct unit_event *event)
 {
     struct journal *journal = &self->journal;
-    const struct keeper_status *worker = &event->look.worker;
     if (!journal_is_stranded(journal) && undrain_is_due(self, event))
         return STATE_LOADING_DRAINER;
     unit_note_journal(self, UNIT_RESTING);
@@ -153,20 +192,5 @@ enum unit_state after_watching(struct unit_core *self, const struct unit_event *
     lease_watch(self, event);
     if (journal_is_stranded(journal) && watch_finds_it_up(self, event))
         return note_arrival(self);
-    if (journal->on_trial && (event->has_staged_flags || has_passed_trial(self, event->now_ms))) {
-        journal->on_trial = false; /* after a staged flag, the flag may be to blame, so the plans decide */
-        if (self->report.retries > 0 && !journal->failed)
-            journal->detail[0] = '\0';
-        return STATE_NOTING;
-    }
-    if (journal->on_trial && worker->exits >= TRIAL_EXITS_MAX)
-        return fail_trial(self, event);
-    if (journal->is_canary && is_canary_released(self, event->wishes)) {
-        journal->is_canary = false;
-        return STATE_NOTING;
-    }
-    if (journal->is_canary && event->lost_ms != 0 &&
-        event->now_ms >= event->lost_ms + self->settings->limits.canary_seconds * 1000)
-        return revert_canary(self);
-    return restart_watch(self, event);
+    return watch_version(self, event);
 }

@@ -65,6 +65,7 @@ struct unit_wishes {
     char aborted[ARTIFACT_VERSION_BYTES_MAX + 1]; /* see offer.aborts; "": none */
     bool is_held;                                 /* the node can't confirm that the offer still stands */
     bool is_canary;                               /* by the node's last answer */
+    bool is_settings_canary;                      /* likewise, of a change of settings */
     bool has_no_way_back;                         /* likewise: the previous version was undone with --final */
     bool is_stopping;                             /* the agent is */
     uint64_t heard_ms; /* when a node last said all that it wants; 0: not since the agent's start */

@@ -125,7 +125,7 @@ static bool waits_for_others(const struct unit *self, char why[KEEPER_REASON_BYT
     return false;
 }
 
-/** A canary is left hanging, so that its release judges what the version really does. */
+/** A canary is left hanging, so that its plan judges what the change really does. */
 static void restart_if_hung(struct unit *self, const struct keeper_status *status)
 {
     const struct version_traits traits = activate_traits(self, &self->artifact);
@@ -137,7 +137,7 @@ static void restart_if_hung(struct unit *self, const struct keeper_status *statu
     if (look.restart_after_ms == 0)
         return;
     random_bytes(&look.random, sizeof look.random);
-    if (self->core.journal.is_canary || unit_is_canary(self))
+    if (self->core.journal.is_canary || self->core.revisions.is_canary || unit_is_canary(self))
         self->hang = (struct hang){0};
     else if (hang_is_due(&self->hang, &look))
         keepers_restart(&self->keepers, status->worker, KEEPER_HANG_SIGNAL);

@@ -233,8 +233,8 @@ static void take_step(struct unit *self, struct unit_event *event, struct unit_w
     event->now_ms = clock_monotonic_ms();
     event->wall_ms = clock_utc_ms();
     event->lost_ms = *self->owner.lost_ms;
-    event->has_staged_flags =
-        self->core.journal.on_trial && edge_flags_were_staged_since(self->owner.flags, self->core.up_ms);
+    event->has_staged_flags = (self->core.journal.on_trial || self->core.revisions.on_trial) &&
+                              edge_flags_were_staged_since(self->owner.flags, self->core.up_ms);
     if (self->core.stuck_reader.failed_ms != 0) {
         const struct flag_exposure exposure = edge_flags_find_withdrawn(self->owner.flags, self->name);
         event->flag_staged_ms = exposure.from_ms;
@@ -436,10 +436,11 @@ void unit_order_restart(struct unit *self, const struct restart_order *order, co
     pthread_mutex_unlock(&self->lock);
 }
 
-void unit_note_canary(struct unit *self, bool is_canary)
+void unit_note_canary(struct unit *self, bool is_canary, bool is_settings_canary)
 {
     pthread_mutex_lock(&self->lock);
     self->wishes.is_canary = is_canary;
+    self->wishes.is_settings_canary = is_settings_canary;
     pthread_mutex_unlock(&self->lock);
 }
 

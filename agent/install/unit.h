@@ -70,7 +70,7 @@ void unit_want(struct unit *self, const struct offer *offer, bool held);
 void unit_order_restart(struct unit *self, const struct restart_order *order,
                         const struct revision *revision);
 /** Whether this host is the canary of a release, by the answer that unit_want() gets next. */
-void unit_note_canary(struct unit *self, bool is_canary);
+void unit_note_canary(struct unit *self, bool is_canary, bool is_settings_canary);
 void unit_bar_way_back(struct unit *self, bool is_barred);
 /** Takes it out of service, or back. */
 void unit_leave(struct unit *self, enum leave_wish leave);

@@ -413,9 +413,10 @@ static void take_orders(struct sync *self, const struct sync_verdict *verdict)
 {
     const struct sync_answer *answer = &self->answer;
     if (verdict->takes_restarts) {
+        agent_note_canaries(self->agent, answer->canary_of, answer->canary_count, answer->settings_canary_of,
+                            answer->settings_canary_count);
         agent_order_restarts(self->agent, answer->restarts, answer->restart_count, answer->revisions,
                              answer->revision_count);
-        agent_note_canaries(self->agent, answer->canary_of, answer->canary_count);
         agent_bar_ways_back(self->agent, answer->no_way_back, answer->no_way_back_count);
     }
     if (verdict->takes_offers)

@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "agent/flags/flags_base.h"
+#include "base/amount.h"
 #include "base/evaluation/flag_file.h"
 #include "base/hash.h"
+#include "base/levels.h"
 #include "base/schema/json_text.h"
 #include "base/schema/schema.h"
 
@@ -50,15 +52,15 @@ struct answer_record {
     size_t restart_count;
     struct revision *settings;
     size_t settings_count;
-    uint64_t node_level;
+    uint64_t node_level, level;
     struct relay_order_record *relay_orders;
     size_t relay_order_count;
     struct span staged;
     const char *flags;
     bool flags_killed_only, stale, stay, remembered;
-    const char **canary_of, **no_way_back;
+    const char **canary_of, **settings_canary_of, **no_way_back;
     size_t no_way_back_count;
-    size_t canary_count;
+    size_t canary_count, settings_canary_count;
     struct span order;
     const char *zone, *members_tag, *switch_tag, *notice_tag, *file_tag;
     const char **members, **rollbacks, **withdrawn;
@@ -155,12 +157,15 @@ static const struct field answer_fields[] = {
     ROW(answer_record, settings, FIELD_LIST, .schema = &revision_schema,
         .count_offset = offsetof(struct answer_record, settings_count), .max = OFFERS_MAX),
     ROW(answer_record, node_level, FIELD_U64),
+    ROW(answer_record, level, FIELD_U64),
     ROW(answer_record, stale, FIELD_BOOL),
     ROW(answer_record, stay, FIELD_BOOL),
     ROW(answer_record, remembered, FIELD_BOOL),
     ROW(answer_record, staged, FIELD_VALUE, .max = FLAG_FILE_BYTES_MAX),
     ROW(answer_record, canary_of, FIELD_TEXTS, .count_offset = offsetof(struct answer_record, canary_count),
         .max = OFFERS_MAX),
+    ROW(answer_record, settings_canary_of, FIELD_TEXTS,
+        .count_offset = offsetof(struct answer_record, settings_canary_count), .max = OFFERS_MAX),
     ROW(answer_record, no_way_back, FIELD_TEXTS,
         .count_offset = offsetof(struct answer_record, no_way_back_count), .max = OFFERS_MAX),
     ROW(answer_record, order, FIELD_VALUE, .max = FLAG_KILLED_BYTES_MAX),
@@ -286,6 +291,7 @@ static void take_prefetches(const struct answer_record *record, struct sync_answ
     }
 }
 
+/* From level 8 on, `healthy_seconds` is only for agents of 0.7.0. */
 static void take_restarts(const struct answer_record *record, struct sync_answer *out)
 {
     out->revisions = record->settings;
@@ -294,7 +300,8 @@ static void take_restarts(const struct answer_record *record, struct sync_answer
     for (uint32_t i = 0; i < out->restart_count; i++) {
         COPY(out->restarts[i].name, record->restarts[i].name);
         COPY(out->restarts[i].order.id, record->restarts[i].restart_id);
-        out->restarts[i].order.healthy_seconds = record->restarts[i].healthy_seconds;
+        out->restarts[i].order.healthy_seconds =
+            record->level >= LEVEL_8 ? 0 : amount_max(record->restarts[i].healthy_seconds, 1);
         out->restarts[i].order.awaits_rate = record->restarts[i].awaits_rate;
         out->restarts[i].order.lease = record->restarts[i].lease;
         out->restarts[i].order.is_urgent = record->restarts[i].at_once;
@@ -353,6 +360,8 @@ enum error_code sync_read_with_base(struct span text, struct flags_base *base, s
     out->log_question = record.log_question;
     out->canary_of = record.canary_of;
     out->canary_count = record.canary_count;
+    out->settings_canary_of = record.settings_canary_of;
+    out->settings_canary_count = record.settings_canary_count;
     out->no_way_back = record.no_way_back;
     out->no_way_back_count = record.no_way_back_count;
     out->sync_after_ms = record.sync_after_ms;

@@ -41,8 +41,8 @@ struct sync_answer {
     const struct revision *revisions; /* of settings */
     size_t revision_count;
     enum maintenance_order maintenance;
-    const char **canary_of, **no_way_back; /* names of artifacts */
-    size_t canary_count, no_way_back_count;
+    const char **canary_of, **settings_canary_of, **no_way_back; /* names of artifacts */
+    size_t canary_count, settings_canary_count, no_way_back_count;
     uint64_t node_level; /* the highest that its node understands; 0: unknown */
     struct relay_remote relay_orders[RELAY_ORDERS_MAX];
     uint32_t relay_order_count;

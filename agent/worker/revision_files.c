@@ -30,6 +30,31 @@ static const struct field stored_fields[] = {
 /* Not fuzzed as "settings on a host": what the agent has written itself; test_revision_files.c reads it */
 static const struct schema stored_schema = SCHEMA("settings on a host", struct stored, stored_fields);
 
+/* Agents of 0.7.0 refuse a record with a new field. So a turn without an error limit keeps its marks in that field, on top of a
+ * limit that no worker can exceed. */
+#define NO_LIMIT_BPS 10000u
+enum mark { MARK_ON_TRIAL = 1, MARK_CANARY = 2, MARK_HAS_LEFT = 4, MARK_OWES_RESTART = 8 };
+
+static uint64_t pack_limit(const struct revisions *state)
+{
+    return state->error_limit_bps != 0
+               ? state->error_limit_bps
+               : NO_LIMIT_BPS + (state->on_trial ? MARK_ON_TRIAL : 0u) +
+                     (state->is_canary ? MARK_CANARY : 0u) + (state->has_left ? MARK_HAS_LEFT : 0u) +
+                     (state->owes_restart ? MARK_OWES_RESTART : 0u);
+}
+
+/* An agent of 0.7.0 that takes a revision outside a turn forgets `next`, but keeps the marks. */
+static void unpack_limit(uint64_t stored, struct revisions *out)
+{
+    const uint64_t marks = stored >= NO_LIMIT_BPS && out->next[0] ? stored - NO_LIMIT_BPS : 0;
+    out->error_limit_bps = stored < NO_LIMIT_BPS ? stored : 0;
+    out->on_trial = marks & MARK_ON_TRIAL;
+    out->is_canary = marks & MARK_CANARY;
+    out->has_left = marks & MARK_HAS_LEFT;
+    out->owes_restart = marks & MARK_OWES_RESTART;
+}
+
 #define COPY(place, text) ((void)text_print(place, sizeof(place), "%s", (text) ? (text) : ""))
 
 static void make_path(char out[PATH_TEXT_BYTES], const char *folder, const char *name)
@@ -52,15 +77,14 @@ enum error_code revision_files_read_state(const char *folder, struct revisions *
     if (disk_small_read(path, &packed, &fault) != ERROR_OK ||
         schema_unpack(&stored_schema, bytes_span(&packed), &arena, &stored, &fault) != ERROR_OK)
         stored = (struct stored){0};
-    *out = (struct revisions){.is_pending = stored.is_pending,
-                              .was_down = stored.was_down,
-                              .error_limit_bps = stored.error_limit_bps};
+    *out = (struct revisions){.is_pending = stored.is_pending, .was_down = stored.was_down};
     COPY(out->current, stored.current);
     COPY(out->previous, stored.previous);
     COPY(out->turn, stored.turn);
     COPY(out->next, stored.next);
     COPY(out->fallback, stored.fallback);
     COPY(out->failure, stored.failure);
+    unpack_limit(stored.error_limit_bps, out);
     arena_done(&arena);
     bytes_done(&packed);
     return fault.code == ERROR_OK || fault.code == ERROR_NOT_FOUND
@@ -153,7 +177,7 @@ enum error_code revision_files_write(const char *folder, const struct revisions 
 {
     const struct stored stored = {state->current,    state->previous, state->turn,
                                   state->next,       state->fallback, state->failure,
-                                  state->is_pending, state->was_down, state->error_limit_bps};
+                                  state->is_pending, state->was_down, pack_limit(state)};
     char own[PATH_TEXT_BYTES], path[PATH_TEXT_BYTES];
     struct error left = {0};
     struct bytes packed;

@@ -311,24 +311,35 @@ static void add_order_with_settings(struct reader reader, const struct host *hos
     out->waiting = before.waiting;
 }
 
+/* @param list  the member of the answer that names the artifact if the host is the plan's canary; NULL: none does */
+static void add_plan_watching(struct reader reader, const struct host *host, const struct host_artifact *row,
+                              const char *plan_id, bool has_sample, const char *list, struct arena *arena,
+                              struct host_orders *out)
+{
+    const struct plan_watching watching = plan_find_watching(reader, plan_id, host->host_id, arena);
+    if (has_sample)
+        out->sample_ms = plan_earlier(out->sample_ms, watching.sample_ms);
+    if (!watching.is_canary || list == NULL || host_name_is_staged(row->told.name))
+        return;
+    if (out->canary_of == NULL)
+        out->canary_of = json_object();
+    if (json_object_get(out->canary_of, list) == NULL)
+        json_object_set_new(out->canary_of, list, json_array());
+    json_t *names = json_object_get(out->canary_of, list);
+    if (json_array_size(names) < AGENT_ARTIFACTS_MAX)
+        json_array_append_new(names, json_string(row->told.name));
+}
+
+/* Settings have their own list, since `canary_of` makes a host revert its version. */
 static void add_watching(struct reader reader, const struct host *host, const struct host_artifact *row,
                          const struct host_told *now, struct arena *arena, struct host_orders *out)
 {
     const bool has_sample = now != NULL && (now->sample.bytes > 0 || now->files);
-    if (has_sample && row->start.plan_id != NULL)
-        out->sample_ms = plan_earlier(
-            out->sample_ms, plan_find_watching(reader, row->start.plan_id, host->host_id, arena).sample_ms);
-    if (row->plan_id == NULL || (!has_sample && row->evidence.asked_ms == 0))
-        return;
-    const struct plan_watching watching = plan_find_watching(reader, row->plan_id, host->host_id, arena);
-    if (has_sample)
-        out->sample_ms = plan_earlier(out->sample_ms, watching.sample_ms);
-    if (!watching.is_canary || host_name_is_staged(row->told.name) ||
-        json_array_size(out->canary_of) == AGENT_ARTIFACTS_MAX)
-        return;
-    if (out->canary_of == NULL)
-        out->canary_of = json_array();
-    json_array_append_new(out->canary_of, json_string(row->told.name));
+    if (row->start.plan_id != NULL)
+        add_plan_watching(reader, host, row, row->start.plan_id, has_sample,
+                          row->start.revision != NULL ? "settings_canary_of" : NULL, arena, out);
+    if (row->plan_id != NULL && (has_sample || row->evidence.asked_ms != 0))
+        add_plan_watching(reader, host, row, row->plan_id, has_sample, "canary_of", arena, out);
 }
 
 static void await_counts(const struct host *host, const struct host_artifact *row,
@@ -625,7 +636,8 @@ static const struct schema relay_order_shape = SHAPE("host relay order shown", r
 static const struct field restart_order_fields[] = {
     SHAPE_TEXT("restart_id"),
     SHAPE_TEXT("name"),
-    SHAPE_COUNT("healthy_seconds", .help = "how long the new worker has to run well"),
+    SHAPE_COUNT("healthy_seconds",
+                .help = "how long the new worker has to run well; from level 8 on, only for agents of 0.7.0"),
     SHAPE_YES_NO("awaits_rate",
                  .help = "if the old worker had requests, also wait for the new one's error rate",
                  OR_LEFT_OUT),
@@ -656,6 +668,8 @@ static const struct field orders_fields[] = {
               OR_LEFT_OUT),
     SHAPE_TEXTS("canary_of", .help = "artifacts that the host reverts by itself if it loses contact",
                 OR_LEFT_OUT),
+    SHAPE_TEXTS("settings_canary_of",
+                .help = "artifacts whose new settings the host takes back if it loses contact", OR_LEFT_OUT),
     SHAPE_TEXTS("no_way_back", .help = "artifacts whose previous version must never start again",
                 OR_LEFT_OUT),
     SHAPE_COUNT("node_level",

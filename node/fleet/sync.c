@@ -634,7 +634,7 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
         add_prefetches(self, out->json);
     json_decref(orders->settings);
     if (orders->canary_of != NULL)
-        json_object_set_new(out->json, "canary_of", orders->canary_of);
+        json_object_update_new(out->json, orders->canary_of);
     if (orders->no_way_back != NULL)
         json_object_set_new(out->json, "no_way_back", orders->no_way_back);
     if (self->node->freshness != NODE_CURRENT)

@@ -11,7 +11,6 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDERS = ("agent", "base", "consensus", "fsm", "node", "tools")
 JUDGES = re.compile(r"^base/rate\.c$|^fsm/rollout/health/|/older/")
-NOT_YET_MOVED = {"agent/core/revisions.c"}
 
 PROSE = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'|^#include.*?$""", re.S | re.M)
 CALLS = re.compile(r"\b(?:release_is_excess|release_is_burst|monitor_above)\b")
@@ -57,8 +56,7 @@ def self_test() -> list[str]:
 def main() -> int:
     found = {str(path.relative_to(ROOT)): find_comparisons(path.read_text()) for folder in FOLDERS for path in sorted((ROOT / folder).rglob("*.[ch]"))}
     errors = self_test() + [f"{path} compares errors with a limit: {what}; ask base/rate.h or fsm/rollout/health"
-                            for path, all_found in found.items() if not JUDGES.search(path) and path not in NOT_YET_MOVED for what in all_found]
-    errors += [f"{path} no longer compares errors; remove it from NOT_YET_MOVED" for path in sorted(NOT_YET_MOVED) if not found.get(path)]
+                            for path, all_found in found.items() if not JUDGES.search(path) for what in all_found]
     if not found["base/rate.c"]:
         errors.append("not even the comparisons in base/rate.c were found")
     for error in errors:

@@ -58,6 +58,8 @@ static void take_restart(struct sim_program *program, const struct sync_answer *
         if (strcmp(answer->restarts[i].name, program->name) == 0)
             program->wishes.restart = answer->restarts[i].order;
     program->wishes.is_canary = text_is_listed(answer->canary_of, answer->canary_count, program->name);
+    program->wishes.is_settings_canary =
+        text_is_listed(answer->settings_canary_of, answer->settings_canary_count, program->name);
     program->wishes.has_no_way_back =
         text_is_listed(answer->no_way_back, answer->no_way_back_count, program->name);
 }

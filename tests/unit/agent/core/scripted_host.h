@@ -20,8 +20,9 @@ static struct scripted_host {
     /* The script: */
     struct edge_settings settings;
     struct version_traits traits[4];
-    bool has_backup;             /* a version on the host backs its data up */
-    const char *broken;          /* deeds that fail, such as "start1 apply2 "; also fetch, check and load */
+    bool has_backup; /* a version on the host backs its data up */
+    const char *
+        broken; /* deeds that fail, such as "start1 apply2 "; also fetch, check, load, and with1 for revision 1 */
     const char *hanging;         /* likewise, until they are cancelled */
     enum error_code hold_answer; /* of every `hold` */
     uint32_t exits;              /* of a worker that runs again */
@@ -38,6 +39,8 @@ static struct scripted_host {
     struct release link, keeper;
     struct journal disk;
     struct restart_record disk_restart;
+    struct revisions disk_revisions;
+    struct keeper_status started; /* of the newest worker with settings */
     struct unit_core core;
     struct unit_action action;
     struct unit_wishes wishes;
@@ -79,21 +82,46 @@ static inline void spoil_manifests(struct unit_event *event)
         event->other = (struct version_traits){0};
 }
 
+/* A revision's id ends with its number. */
+static inline const char *find_number(const char *revision)
+{
+    return revision[0] ? revision + strlen(revision) - 1 : "";
+}
+
+/* A keeper reads the revision at each start, also after an exit. */
+static inline void give_settings(bool is_kept)
+{
+    if (!host.disk_revisions.current[0] ||
+        (is_kept && !is_among(host.broken, "with", find_number(host.started.revision))))
+        return;
+    host.started.started_ms = host.started.began_ms = host.now_ms;
+    memcpy(host.started.revision, host.disk_revisions.current, sizeof host.started.revision);
+}
+
 static inline void keep_worker(const struct release *release, struct unit_event *event)
 {
     struct unit_look *look = &event->look;
-    const bool is_dead = is_among(host.broken, "start", release->version);
-    look->is_healthy = event->probe.passed = !is_dead && !is_among(host.hanging, "start", release->version);
+    give_settings(event->loaded.is_kept);
+    const char *revision = find_number(host.started.revision);
+    const bool is_dead =
+        is_among(host.broken, "start", release->version) || is_among(host.broken, "with", revision);
+    look->is_healthy = event->probe.passed = !is_dead && !is_among(host.hanging, "start", release->version) &&
+                                             !is_among(host.hanging, "with", revision);
     if (!event->loaded.has_worker)
         return;
     if (!event->loaded.is_kept)
         note_deed("start", release->version);
+    if (!event->loaded.is_kept && revision[0])
+        note_deed("with", revision);
     host.keeper = *release;
-    look->worker = is_dead ? (struct keeper_status){.exits = 3,
-                                                    .restarts = 3,
-                                                    .last = "exit code 1",
-                                                    .began_ms = host.now_ms}
-                           : (struct keeper_status){.worker = 7, .exits = host.exits};
+    look->worker =
+        is_dead ? (struct keeper_status){.exits = 3,
+                                         .restarts = 3,
+                                         .last = "exit code 1",
+                                         .began_ms = host.now_ms}
+                : (struct keeper_status){.worker = 7, .exits = host.exits, .began_ms = host.started.began_ms};
+    look->worker.started_ms = host.started.started_ms;
+    memcpy(look->worker.revision, host.started.revision, sizeof look->worker.revision);
     look->sample.counted = host.counted;
     if (!look->is_healthy)
         (void)text_print(look->why, sizeof look->why, "its probe fails");
@@ -185,6 +213,13 @@ static inline bool carry_out_action(struct unit_event *event)
     case ACTION_WRITE_RESTART:
         host.disk_restart = host.core.restart.record;
         break;
+    case ACTION_WRITE_SETTINGS:
+        if (host.is_disk_full)
+            event->error.code = ERROR_IO;
+        else
+            host.disk_revisions = host.core.revisions;
+        event->revisions = host.disk_revisions;
+        break;
     case ACTION_SWEEP:
         host.sweeps++;
         break;
@@ -261,7 +296,8 @@ static inline void start_agent(void)
     host.core = (struct unit_core){.settings = &host.settings,
                                    .journal = host.disk,
                                    .is_recorded = true,
-                                   .restart.record = host.disk_restart};
+                                   .restart.record = host.disk_restart,
+                                   .revisions = host.disk_revisions};
     host.wishes = (struct unit_wishes){0};
     host.action = (struct unit_action){.release = &host.link, .other = &host.link};
     unit_core_start(&host.core, "web");

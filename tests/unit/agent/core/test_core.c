@@ -92,6 +92,7 @@ static void change_wishes(struct walk *self)
         wishes_take_answer(wishes, (what < 7 || offer.is_prefetch) && offer.name[0] ? &offer : NULL,
                            chance(self, 15), self->core.report.offer_id, self->now_ms);
         wishes->is_canary = chance(self, 50);
+        wishes->is_settings_canary = chance(self, 50);
         draw_revision(self, wishes->revision.id);
         wishes->revision.answer++;
     } else if (what == 8 && !wishes->command.name[0]) {
@@ -101,6 +102,7 @@ static void change_wishes(struct walk *self)
     } else if (what == 9) {
         snprintf(wishes->restart.id, sizeof wishes->restart.id, "%u", (unsigned)self->now_ms);
         draw_revision(self, wishes->restart.revision);
+        wishes->restart.healthy_seconds = chance(self, 30);
     } else if (what == 12) {
         wishes->leave = wishes->leave != LEAVE_NONE ? LEAVE_NONE
                         : chance(self, 70)          ? LEAVE_DRAINED

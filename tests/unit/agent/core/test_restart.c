@@ -1,4 +1,4 @@
-/* Goal: an ordered restart happens once, and succeeds only if the new worker stays healthy for the whole time.
+/* Goal: an ordered restart happens once, and succeeds once the new worker is up; at level 7, only if it stays healthy.
  * Method: a scripted host that serves version 2, with a worker that fails in different ways after its restart. */
 #include "unit/agent/core/scripted_host.h"
 
@@ -21,6 +21,21 @@ static void restart_is_done_after_the_healthy_time(void **state)
     start_agent();
     order_restart();
     EXPECT("", true);
+}
+
+static void restart_without_a_watch_is_done_once_the_worker_is_up(void **state)
+{
+    (void)state;
+    host.wishes.restart = (struct restart_order){.id = "r1"};
+    repeat_answer();
+    run_until(STATE_RESTART_STARTING);
+    host.hanging = "start2 ";
+    start_agent();
+    EXPECT_AFTER(START_SECONDS - 1, "stop2 start2 ", false);
+    assert_int_equal(host.core.report.restart.step, RESTART_BEGUN);
+    host.hanging = NULL;
+    EXPECT_AFTER(1, "", true);
+    assert_int_equal(host.core.report.restart.step, RESTART_DONE);
 }
 
 static void restart_drains_and_undrains(void **state)
@@ -104,6 +119,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(restart_is_done_after_the_healthy_time, set_up),
+        cmocka_unit_test_setup(restart_without_a_watch_is_done_once_the_worker_is_up, set_up),
         cmocka_unit_test_setup(restart_drains_and_undrains, set_up),
         cmocka_unit_test_setup(drain_that_cannot_be_recorded_holds_an_order_but_no_command, set_up),
         cmocka_unit_test_setup(exit_fails_the_restart_although_the_worker_runs_again, set_up),

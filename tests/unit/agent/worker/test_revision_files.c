@@ -82,8 +82,42 @@ static void failing_call_leaves_the_old_revision_or_the_new(void **state)
         }
 }
 
+static struct revisions write_and_read(struct revisions written)
+{
+    char folder[] = "/tmp/revision-files-XXXXXX";
+    struct error error = {0};
+    struct revisions found;
+    assert_non_null(mkdtemp(folder));
+    assert_int_equal(revision_files_write(folder, &written, &new, &error), ERROR_OK);
+    assert_int_equal(revision_files_read_state(folder, &found, &error), ERROR_OK);
+    assert_int_equal(disk_remove(folder, &error), ERROR_OK);
+    return found;
+}
+
+static void marks_and_the_error_limit_share_a_field(void **state)
+{
+    (void)state;
+    for (unsigned marks = 0; marks < 16; marks++) {
+        const struct revisions found = write_and_read((struct revisions){.current = NEW,
+                                                                         .next = NEW,
+                                                                         .on_trial = marks & 1,
+                                                                         .is_canary = marks & 2,
+                                                                         .has_left = marks & 4,
+                                                                         .owes_restart = marks & 8});
+        assert_int_equal(found.on_trial + 2 * found.is_canary + 4 * found.has_left + 8 * found.owes_restart,
+                         marks);
+        assert_int_equal(found.error_limit_bps, 0);
+    }
+    const struct revisions older =
+        write_and_read((struct revisions){.current = NEW, .next = NEW, .error_limit_bps = 4999});
+    assert_int_equal(older.error_limit_bps, 4999);
+    assert_false(older.on_trial || older.is_canary || older.has_left || older.owes_restart);
+    assert_false(write_and_read((struct revisions){.current = NEW, .on_trial = true}).on_trial);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(failing_call_leaves_the_old_revision_or_the_new)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(failing_call_leaves_the_old_revision_or_the_new),
+                                       cmocka_unit_test(marks_and_the_error_limit_share_a_field)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

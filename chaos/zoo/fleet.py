@@ -32,7 +32,8 @@ class Fleet:
         self.case, self.name, self.options = case(), name_of(case), options
         self.period = period_of(case, options)
         self.folder, self.port = folder, port
-        self.artifact = self.name + "-config" * (case.via == "config")
+        self.via = "settings" if options.as_settings else case.via
+        self.artifact = self.name + "-config" * (self.via == "config")
         self.roles = ["shop"] + ["neighbour"] * case.has_neighbour
         self.hosts = [Host(self, number) for number in range(options.hosts)]
         self.ended = asyncio.Event()  # the command has exited
@@ -109,7 +110,7 @@ class Fleet:
             manifest["readers"] = [self.name]
         else:
             manifest["worker"] = describe_worker(role, self.period)
-            if version == 2:
+            if version == 2 or (self.via == "settings" and role == "shop"):
                 self.case.describe(manifest["worker"], self.period)
             if version == 2 and self.options.compare:
                 manifest["compare"] = COMPARE
@@ -142,12 +143,14 @@ class Fleet:
         """Starts the old version everywhere, and returns the command that releases the change.
 
         There is no traffic yet and the mocks are healthy, so only a case's start() and tick() can affect this."""
-        for role in self.roles + ["config"] * (self.case.via == "config"):
+        for role in self.roles + ["config"] * (self.via == "config"):
             await run(*await self.pack(role, 1), "--prove", "1s", "--wait", "4m")
         for role in self.roles:
             await self.await_service(role)
-        if self.case.via != "flag":
-            return await self.pack("config" if self.case.via == "config" else "shop", 2)
+        if self.via == "settings":
+            return ["autonomy", "settings", "set", self.name, "--labels", f"case={self.name}", "SHOP_CHANGE=on"]
+        if self.via != "flag":
+            return await self.pack("config" if self.via == "config" else "shop", 2)
         await run("autonomy", "flags", "define", self.name, "--type", "bool", "--default", "false", "--safe", "false")
         return ["autonomy", "flags", "release", f"{self.name}=on", "--readers", self.name]
 

@@ -50,7 +50,9 @@ class Host:
     def is_new(self) -> bool:
         name, state = self.fleet.name, self.folder / "state"
         try:
-            if self.fleet.case.via == "flag":
+            if self.fleet.via == "settings":
+                return (self.work / "shop.setting").read_text() != ""
+            if self.fleet.via == "flag":
                 flag = json.loads((state / "flags.json").read_bytes())["flags"][name]
                 return flag["variants"][flag["defaultVariant"]]
             return json.loads((state / f"artifacts/{self.fleet.artifact}/current/config.json").read_bytes())["version"] == 2

@@ -25,6 +25,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--deadline", type=float)
     parser.add_argument("--port", type=int, default=os.environ.get("PORT", "21000"))
     parser.add_argument("--compare", action="store_true")
+    parser.add_argument("--as-settings", action="store_true")
     parser.add_argument("--more", type=pathlib.Path, action="append", default=[])
     parser.add_argument("--record", type=pathlib.Path)
     parser.add_argument("--bin", type=pathlib.Path)
@@ -32,6 +33,8 @@ def parse_options() -> argparse.Namespace:
     for name, value in vars(options).items():
         if type(value) in (int, float) and not value > 0:
             parser.error(f"--{name} must be above 0")
+    if options.as_settings and options.compare:
+        parser.error("--compare needs a new version, so it can't go with --as-settings")
     try:
         known, options.cases = find_cases(options.more), []
     except (OSError, SyntaxError) as error:

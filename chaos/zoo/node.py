@@ -55,15 +55,26 @@ class Node:
     def list_plans(self) -> set[str]:
         return {plan["plan_id"] for plan in self.get("/v1/rollouts")["items"]}
 
+    def list_changes(self) -> set[str]:
+        """The ids of plans, and of changes of settings."""
+        return self.list_plans() | {change["restart_id"] for change in self.get("/v1/restarts")["items"]}
+
     def describe_waits(self) -> list[str]:
         """A line for each plan that hasn't finished."""
         try:
             plans = [self.get(f"/v1/rollouts/{plan_id}") for plan_id in sorted(self.list_plans())]
+            changes = [self.get(f"/v1/restarts/{change['artifact']}") for change in self.get("/v1/restarts")["items"]]
         except SetupError as error:
             return [str(error)]
-        return [describe_wait(plan) for plan in plans if plan["outcome"] is None] or ["no plan is waiting"]
+        waits = [describe_wait(plan) for plan in plans if plan["outcome"] is None]
+        return waits + [describe_change(change) for change in changes if change["phase"] == "running"] or ["no plan is waiting"]
 
 
 def describe_wait(plan: Json) -> str:
     reasons = [blocker["text"] for blocker in plan["blockers"]] + [plan["awaited"], plan["detail"]]
     return f"plan {plan['plan_id']} {plan['text']}; " + "; ".join(filter(None, reasons))
+
+
+def describe_change(change: Json) -> str:
+    hosts = "; ".join(f"{host['host_id']}: {host['detail']}" for host in change["current_hosts"] + change["failed_hosts"])
+    return f"the change of settings has reached {change['restarted']} hosts; {hosts}"

@@ -17,7 +17,7 @@ async def watch_problems(fleet: Fleet, node: Node, old_plans: set[str]) -> list[
     """Good changes are watched for as long as bad ones, so that a false alarm has the same time to appear."""
     began, case = time.monotonic(), fleet.case
     seconds = max(case.after * fleet.period, case.harm_delay * fleet.period + naming_limit_s(fleet.period))
-    plan_ids = await asyncio.to_thread(node.list_plans) - old_plans
+    plan_ids = await asyncio.to_thread(node.list_changes) - old_plans
     problems, answers = [], 0
     while time.monotonic() < began + seconds:
         with contextlib.suppress(SetupError):
@@ -31,7 +31,8 @@ async def watch_problems(fleet: Fleet, node: Node, old_plans: set[str]) -> list[
 
 
 async def judge_fleet(fleet: Fleet, code: int | None) -> str:
-    verdict = judge_release(fleet.case, code, fleet.new_share)
+    is_waiting = fleet.via == "settings" and code == 9  # such a change has stopped, and isn't rolled back
+    verdict = judge_release(fleet.case, None if is_waiting else code, fleet.new_share)
     if verdict == "caught" and code == 8 and any([(await host.get("shop", "/health"))[0] != 200 for host in fleet.hosts]):
         return "DOWN"
     return verdict
@@ -42,7 +43,7 @@ async def play_case(fleet: Fleet, node: Node, enter_step: Callable[[str], object
     await fleet.boot()
     enter_step("installing the old version")
     command = await fleet.install()
-    old_plans = node.list_plans()
+    old_plans = node.list_changes()
 
     enter_step("running the old version")
     for host in fleet.hosts:

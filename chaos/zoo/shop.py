@@ -52,7 +52,9 @@ class Shop:
         """Reads the state of the mocks, and whether the change is in force here."""
         self.world = self.read(f"{self.role}.world")
         name = os.environ["EDGED_ARTIFACT"]
-        if self.case.via == "flag":
+        if "SHOP_CHANGE" in os.environ:
+            self.is_new = True
+        elif self.case.via == "flag":
             flag = self.read("../state/flags.json").get("flags", {}).get(name)
             self.is_new = bool(flag and flag["variants"][flag["defaultVariant"]])
         elif self.case.via == "config":
@@ -125,6 +127,8 @@ class Shop:
     def serve(self) -> None:
         with open(f"{self.folder}/{self.role}.pid", "w") as file:
             file.write(str(os.getpid()))
+        with open(f"{self.folder}/{self.role}.setting", "w") as file:
+            file.write(os.environ.get("SHOP_CHANGE", ""))
         self.case.start(self)
         server = socket.create_server(("127.0.0.1", self.port))
         threading.Thread(target=self.work, daemon=True).start()

@@ -270,6 +270,19 @@ static void freeze_pauses_it_at_its_next_turn(void **state)
     assert_stands(RESTART_STOPPED, STOP_PAUSED);
 }
 
+static void restore_pauses_it_until_a_person_resumes(void **state)
+{
+    (void)state;
+    (void)set_pool(1, "");
+    arrive(0);
+    assert_result(run(fixture, "backup.restored", "{\"backup_id\": \"b\", \"from_cluster\": \"abc\"}"),
+                  RESULT_OK);
+    assert_string_equal(await_turns(150), "");
+    assert_stands(RESTART_STOPPED, STOP_PAUSED);
+    assert_result(VERB("resume"), RESULT_OK);
+    assert_string_equal(end_all_orders(), "12345");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -290,6 +303,7 @@ int main(void)
         START_TEST(undo_moves_only_the_hosts_that_took_it),
         START_TEST(undo_of_code_changes_no_revision),
         START_TEST(freeze_pauses_it_at_its_next_turn),
+        START_TEST(restore_pauses_it_until_a_person_resumes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -144,7 +144,7 @@ enum error_code attention_survey_new(struct view *view, struct attention_time *t
     self->known_ms = self->hosts.unconfirmed > 0 ? pulses->known_ms : 0;
     cluster_find_recorded(view, time, keep_finding, self);
     restarts_find(view, time, keep_finding, self);
-    settings_find(view, keep_finding, self);
+    settings_find(view, time, keep_finding, self);
     self->lacks = budget_say_lacking(view_reader(view));
     self->drill_passed_ms = drill_summary_read(view_reader(view)).passed_ms;
     const enum error_code code = view_result(view, error);

@@ -64,6 +64,8 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
         "was rolled back, but {hosts} still {runs|run} it", "{why}"},
     [RELEASE_REVERTING]     = {"rolling_back", RANK_HARM, false,
         "is being rolled back: {of} still {runs|run} it", "{why}"},
+    [RELEASE_LEFT_SILENT]   = {"left_silent", RANK_HARM, false,
+        "was rolled back, but {of} {is|are} silent, and may still run it", "{It goes|They go} back when {it returns|they return}. {why}"},
     [CLUSTER_IS_RESTORED]   = {"restored", RANK_HARM, false,
         "was restored from a backup, and has yet to adopt its hosts", "Until then, {why}. See what differs: autonomy fleet adopt --dry-run"},
     [HOSTS_FOREIGN]         = {"foreign", RANK_HARM, false,

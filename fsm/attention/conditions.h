@@ -34,6 +34,7 @@ enum condition {
     RELEASE_UNSERVED,
     RELEASE_NO_WAY_BACK,
     RELEASE_REVERTING,
+    RELEASE_LEFT_SILENT,
     CLUSTER_IS_RESTORED,
     HOSTS_FOREIGN,
     HOSTS_AHEAD,
@@ -310,15 +311,21 @@ const char *fleet_name_suspects(struct view *view, struct attention_time *time, 
 /* --- restart_conditions.c --- */
 
 #define RESTART_STOP_PURPOSE "keep further hosts from restarting"
-/** @param artifact  a scoped name, or NULL  @return the command that stops its restart; NULL: none is running */
-const char *restart_spell_stop(struct view *view, const char *artifact, struct arena *arena);
 struct restart;
-/** With its purpose. */
+/** @return false: the suspect is no restart or change of settings, or isn't on record any more */
+bool restart_read_suspect(struct reader reader, const struct suspicion *suspicion, struct arena *arena,
+                          struct restart *out);
+/** @return the command that stops the suspect; NULL: it is no restart that runs */
+const char *restart_spell_stop(struct view *view, const struct suspicion *suspicion, struct arena *arena);
+/** The command that continues one that has stopped, with its purpose. */
 const char *restart_spell_resume(struct reader reader, const struct restart *restart, struct arena *arena);
+/** The same, past a failed host that doesn't serve. */
+const char *restart_spell_risky_resume(struct reader reader, const struct restart *restart,
+                                       struct arena *arena);
 #define SETTINGS_UNDO_PURPOSE "take the settings back"
-/** @param name  the scoped name of a restart; may be NULL  @return NULL: that has brought no new settings */
-const char *settings_spell_undo(struct view *view, const char *name, struct arena *arena);
-void settings_find(struct view *view, finding_fn *found, void *context);
+/** @return NULL: the suspect has brought no new settings, or the command would take back another change */
+const char *settings_spell_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena);
+void settings_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 
 /* --- node_warnings.c --- */

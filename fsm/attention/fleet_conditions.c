@@ -379,9 +379,21 @@ static void survey_shared_settings(struct fleet_survey *self, const struct host 
         settings_spell(own, arena));
 }
 
+static void survey_waiting_settings(struct fleet_survey *self, const struct host *host,
+                                    const struct host_artifact *row, struct arena *arena)
+{
+    const char *waits = text_same(row->told.waiting_id, row->restart_id) ? host_waits(row) : NULL;
+    if (waits != NULL && restart_find_ordered(self->reader, row, arena) != NULL &&
+        count_host(self, &self->behind, host, 0))
+        self->behind.finding.why =
+            quote_row(self, host, row, arena_printf(arena, "it waits with the change: %s", waits));
+}
+
 static void survey_settings(struct fleet_survey *self, const struct host *host,
                             const struct host_artifact *row, struct arena *arena)
 {
+    if (row->restart_id != NULL)
+        survey_waiting_settings(self, host, row, arena);
     if ((!self->has_settings && row->told.revision == NULL) || row->restart_id != NULL ||
         text_same(host_version_on(row), HOST_NO_VERSION))
         return;
@@ -391,8 +403,11 @@ static void survey_settings(struct fleet_survey *self, const struct host *host,
         survey_shared_settings(self, host, row, &need.scope, arena);
         return;
     }
+    const bool is_refused = need.revision != NULL && text_same(row->start.refused, need.revision);
     const char *fault = need.obstacle != SETTINGS_UNHINDERED ? settings_obstacle_texts[need.obstacle]
-                                                             : row->told.revision_fault;
+                        : row->told.revision_fault != NULL   ? row->told.revision_fault
+                        : is_refused ? "they have failed there, so it keeps its earlier ones"
+                                     : NULL;
     struct trouble *trouble = fault != NULL ? &self->lack_settings : &self->behind;
     const bool is_behind = need.scope.pending == NULL && !need.scope.is_unsettled &&
                            restart_row_lacks(row, need.scope.completed);
@@ -411,6 +426,10 @@ static void survey_settings(struct fleet_survey *self, const struct host *host,
             ? arena_printf(&self->arena,
                            "say where it belongs: autonomy fleet label %s KEY=VALUE --reason REASON",
                            host->host_id)
+        : is_refused && need.obstacle == SETTINGS_UNHINDERED
+            ? arena_printf(&self->arena,
+                           "try again, once the cause is fixed: autonomy settings apply %s --reason REASON",
+                           settings_spell(&need.scope, arena))
         : fault != NULL ? advise_on_settings(self->reader, &need, host, &self->arena)
         : need.scope.completed != NULL
             ? arena_printf(&self->arena, "restart those workers: autonomy settings apply %s --reason REASON",
@@ -519,8 +538,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
 static void add_remedies(struct fleet_survey *self, struct trouble *trouble)
 {
     struct finding *finding = &trouble->finding;
-    const char *stop = restart_spell_stop(self->view, finding->suspicion.restart, &self->arena),
-               *old_settings = settings_spell_undo(self->view, finding->suspicion.restart, &self->arena);
+    const char *stop = restart_spell_stop(self->view, &finding->suspicion, &self->arena),
+               *old_settings = settings_spell_undo(self->view, &finding->suspicion, &self->arena);
     if (old_settings != NULL)
         finding->remedies[finding->remedy_count++] =
             arena_printf(&self->arena, SETTINGS_UNDO_PURPOSE ": %s", old_settings);

@@ -145,7 +145,8 @@ static bool add_release(struct outage_search *self, struct artifact_state *state
     if (!is_symptom(finding->condition)) {
         state->is_unsettled |= open != NULL && version_same(open->plan_id, plan_id);
         return open != NULL &&
-               (finding->condition == RELEASE_REVERTING || finding->condition == RELEASE_WAS_BAD);
+               (finding->condition == RELEASE_REVERTING || finding->condition == RELEASE_LEFT_SILENT ||
+                finding->condition == RELEASE_WAS_BAD);
     }
     if (state->plan_id != NULL || finding->count == 0)
         return false;

@@ -162,7 +162,8 @@ static enum release_outcome judge_rollback(struct search *self, const struct fin
 {
     const struct plan *plan = self->plan;
     const enum condition condition = finding->condition;
-    const bool is_unfinished = condition == RELEASE_REVERTING || condition == RELEASE_REVERT_FAILED;
+    const bool is_unfinished = condition == RELEASE_REVERTING || condition == RELEASE_LEFT_SILENT ||
+                               condition == RELEASE_REVERT_FAILED;
     if (plan_stages_flags(plan))
         return judge_flag_rollback(self, finding);
     if (plan->guard.lost_canary && owes_answer(self, plan->guard.canary)) {

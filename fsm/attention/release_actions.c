@@ -1,7 +1,7 @@
 /* Which actions a plan allows now. Each is one that its handler would accept, and that would change something. Roles aren't looked at. */
 #include "fsm/attention/conditions.h"
 #include "fsm/flags/flag_undo.h"
-#include "fsm/fleet/restart.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/commands/flag_release.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/guard.h"
@@ -30,26 +30,57 @@ bool release_has_no_way_back(struct reader reader, const struct plan *plan, stru
     return plan->phase == PLAN_COMPLETED && release_would_stay(reader, plan, arena);
 }
 
-static bool follows_restart(struct reader reader, const struct plan *plan, uint64_t since_ms,
+struct restart_search {
+    struct view *view;
+    const struct plan *plan;
+    uint64_t since_ms; /* of the trouble */
+    bool is_found;
+};
+
+/* The restart of one host doesn't clear a release. */
+static void consider_restart(struct restart_search *self, const struct restart *restart)
+{
+    const uint64_t started_ms = store_wall_ms(reader_meta(view_reader(self->view)), restart->started_ms);
+    self->is_found |= restart->request.host_id == NULL && self->plan->ended_ms < started_ms &&
+                      started_ms <= self->since_ms && self->since_ms <= started_ms + SUSPECT_BEFORE_MS &&
+                      budget_meets_labels(self->plan, restart->request.labels, restart->request.label_count);
+}
+
+static bool consider_scope(void *context, struct span key, struct span value)
+{
+    struct restart_search *self = context;
+    struct settings_scope scope;
+    struct restart change;
+    struct arena one;
+    (void)key;
+    arena_init(&one, SETTINGS_ARENA_BYTES);
+    if (view_unpack(self->view, &settings_scope_schema, value, &one, &scope) &&
+        settings_find_restart(view_reader(self->view), &scope, &one, &change) && !change.is_rolled_back)
+        consider_restart(self, &change);
+    arena_done(&one);
+    return !self->is_found;
+}
+
+static bool follows_restart(struct view *view, const struct plan *plan, uint64_t since_ms,
                             struct arena *arena)
 {
-    const struct restarts found = restart_read_all(reader, plan->artifact.name, arena);
-    for (const struct restart *each = found.all;
-         plan->phase == PLAN_COMPLETED && each < found.all + found.count; each++) {
-        const uint64_t started_ms = store_wall_ms(reader_meta(reader), each->started_ms);
-        if (plan->ended_ms < started_ms && started_ms <= since_ms &&
-            since_ms <= started_ms + SUSPECT_BEFORE_MS &&
-            budget_meets_labels(plan, each->request.labels, each->request.label_count))
-            return true;
-    }
-    return false;
+    struct restart_search search = {view, plan, since_ms, false};
+    if (plan->phase != PLAN_COMPLETED || since_ms <= plan->ended_ms)
+        return false;
+    const struct restarts found = restart_read_all(view_reader(view), plan->artifact.name, arena);
+    const struct store_key scopes = settings_scope_key(plan->artifact.name, "");
+    for (const struct restart *each = found.all; each < found.all + found.count; each++)
+        if (!each->is_rolled_back)
+            consider_restart(&search, each);
+    view_scan(view, &scopes, false, consider_scope, &search);
+    return search.is_found;
 }
 
 bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,
                              struct arena *arena)
 {
     const struct reader reader = view_reader(view);
-    return !release_has_no_way_back(reader, plan, arena) && !follows_restart(reader, plan, since_ms, arena) &&
+    return !release_has_no_way_back(reader, plan, arena) && !follows_restart(view, plan, since_ms, arena) &&
            !release_undo_uninstalls(view, plan, arena);
 }
 

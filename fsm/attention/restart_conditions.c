@@ -1,7 +1,12 @@
 /* Restarts that have stopped, and the commands that continue them. */
+#include <inttypes.h>
+
 #include "base/output.h"
+#include "base/revision.h"
+#include "base/shell.h"
 #include "fsm/attention/conditions.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/peers.h"
@@ -50,10 +55,20 @@ static const char *spell_verb(struct reader reader, const struct restart *restar
                             : "");
 }
 
-const char *restart_spell_stop(struct view *view, const char *artifact, struct arena *arena)
+bool restart_read_suspect(struct reader reader, const struct suspicion *suspicion, struct arena *arena,
+                          struct restart *out)
+{
+    return suspicion->restart_id != NULL &&
+           restart_find(reader,
+                        &(struct restart_verb){.artifact = environment_strip(suspicion->restart, arena),
+                                               .restart_id = suspicion->restart_id},
+                        arena, out);
+}
+
+const char *restart_spell_stop(struct view *view, const struct suspicion *suspicion, struct arena *arena)
 {
     struct restart restart;
-    return artifact != NULL && restart_read(view_reader(view), artifact, arena, &restart) &&
+    return restart_read_suspect(view_reader(view), suspicion, arena, &restart) &&
                    restart.phase == RESTART_RUNNING
                ? spell_verb(view_reader(view), &restart, false, arena)
                : NULL;
@@ -73,8 +88,42 @@ static const char *say_purpose(struct reader reader, const struct restart *resta
                : "continue, once the cause is fixed, though another host stops";
 }
 
+/* The command that has begun it, except for the values of a change. */
+static const char *spell_again(struct reader reader, const struct restart *restart, struct arena *arena)
+{
+    const struct restart_request *request = &restart->request;
+    if (request->revision != NULL) {
+        const struct settings_scope scope = settings_read_scope_of(reader, request, arena);
+        const bool is_set = !request->is_undo && scope.pending != NULL;
+        return arena_printf(arena, "autonomy settings %s %s%s",
+                            is_set             ? "set"
+                            : request->is_undo ? "undo"
+                                               : "apply",
+                            settings_spell(&scope, arena), is_set ? " --from-file FILE" : "");
+    }
+    const char *labels = plan_labels_join(request->labels, request->label_count, arena);
+    return arena_printf(arena, "autonomy fleet restart %s%s --healthy-for %" PRIu64 "s", request->artifact,
+                        request->host_id != NULL ? arena_printf(arena, " --host %s", request->host_id)
+                        : labels != NULL ? arena_printf(arena, " --labels %s", shell_word(labels, arena))
+                                         : "",
+                        request->healthy_seconds);
+}
+
+const char *restart_spell_risky_resume(struct reader reader, const struct restart *restart,
+                                       struct arena *arena)
+{
+    return arena_printf(arena, "continue, if only that host is broken, though the next may stay down too: %s",
+                        spell_verb(reader, restart, true, arena));
+}
+
+/* Resuming overrides no one_per, and isn't needed once the partner is back. */
 const char *restart_spell_resume(struct reader reader, const struct restart *restart, struct arena *arena)
 {
+    if (restart->stop == STOP_PARTNER && restart->may_continue)
+        return arena_printf(arena,
+                            "begin again without waiting for the partner, though both are then down: %s "
+                            "--despite one_per --reason REASON",
+                            spell_again(reader, restart, arena));
     return arena_printf(arena, "%s: %s", say_purpose(reader, restart),
                         spell_verb(reader, restart, true, arena));
 }

@@ -71,11 +71,11 @@ struct advice service_advise(const struct service_survey *self)
         return (struct advice){ADVICE_UNDO_FLAG, flag, "take the flag back",
                                arena_printf(arena, "autonomy flags undo %s --reason REASON",
                                             environment_spell(view_reader(self->view), flag, arena))};
-    const char *old_settings = settings_spell_undo(self->view, self->suspicion.restart, arena);
+    const char *old_settings = settings_spell_undo(self->view, &self->suspicion, arena);
     if (old_settings != NULL)
         return (struct advice){ADVICE_UNDO_SETTINGS, self->suspicion.restart, SETTINGS_UNDO_PURPOSE,
                                old_settings};
-    const char *stop = restart_spell_stop(self->view, self->suspicion.restart, arena);
+    const char *stop = restart_spell_stop(self->view, &self->suspicion, arena);
     if (stop != NULL)
         return (struct advice){ADVICE_STOP_RESTART, self->suspicion.restart, RESTART_STOP_PURPOSE, stop};
     const uint64_t *hosts = self->counts.hosts;

@@ -3,26 +3,35 @@
 
 #include "base/output.h"
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/serving.h"
 #include "fsm/fleet/settings/lost_view.h"
+#include "fsm/rollout/gates/start_gate.h"
+
+#define HOSTS_JUDGED_MAX 16u /* in each state of a plan */
 
 struct scope_walk {
     struct view *view;
+    struct attention_time *time;
     finding_fn *found;
     void *context;
 };
 
-const char *settings_spell_undo(struct view *view, const char *name, struct arena *arena)
+const char *settings_spell_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena)
 {
     struct restart restart;
     const struct restart_request *request = &restart.request;
-    if (name == NULL || !restart_read(view_reader(view), name, arena, &restart) || request->is_undo ||
+    if (!restart_read_suspect(view_reader(view), suspicion, arena, &restart) || request->is_undo ||
         restart.is_rolled_back || settings_replaces_lost(request) ||
         revision_time_ms(request->revision) <
             restart.started_ms) /* it is a plain restart, or only applies an earlier change */
         return NULL;
     const struct settings_scope scope = settings_read_scope(view_reader(view), request->artifact,
                                                             request->labels, request->label_count, arena);
-    return arena_printf(arena, "autonomy settings undo %s --reason REASON", settings_spell(&scope, arena));
+    const char *undone = scope.pending != NULL || scope.is_unsettled ? scope.pending : scope.completed;
+    return text_same(undone, request->revision)
+               ? arena_printf(arena, "autonomy settings undo %s --reason REASON",
+                              settings_spell(&scope, arena))
+               : NULL;
 }
 
 static struct finding begin_finding(struct reader reader, const struct settings_scope *scope,
@@ -41,35 +50,126 @@ static struct finding begin_finding(struct reader reader, const struct settings_
                             .environment = environment_of_labels(&all, scope->labels, scope->label_count)};
 }
 
+/* How the hosts of a stopped change do with it, and without it. */
+struct tryout {
+    const struct scope_walk *walk;
+    const char *artifact;
+    struct arena *arena;
+    uint32_t judged;
+    uint32_t sick_without, healthy_without, harmed;
+    const char *down_host; /* that has failed, and doesn't serve on its way back either; NULL: none */
+    bool has_failed_everywhere;
+};
+
+static bool judge_host(void *context, const struct plan_node *node)
+{
+    struct tryout *self = context;
+    struct view *view = self->walk->view;
+    struct verdict verdict = {.state = SERVING_ABSENT};
+    struct host host;
+    struct arena one;
+    arena_init(&one, PLAN_ARENA_BYTES);
+    if (host_read(view_reader(view), node->node_id, &one, &host))
+        verdict = serving_judge(view, &host, host_artifact(&host, self->artifact), self->walk->time);
+    const bool is_sick = verdict_is_sick(&verdict), was_failing = node->start.failing != FAILS_FEW;
+    if (node->state == NODE_PENDING) {
+        self->sick_without += is_sick;
+        self->healthy_without += verdict.state == SERVING_YES;
+    } else if (node->state == NODE_ACTIVATED) {
+        self->sick_without += was_failing;
+        self->harmed += is_sick && !was_failing;
+    } else if (self->down_host == NULL && (is_sick || verdict.state == SERVING_CHANGING)) {
+        self->down_host = arena_printf(self->arena, "%s", node->node_id);
+    }
+    arena_done(&one);
+    return ++self->judged < HOSTS_JUDGED_MAX;
+}
+
+static struct tryout judge_hosts(const struct scope_walk *walk, const struct restart *restart,
+                                 struct arena *arena)
+{
+    static const uint32_t states[] = {NODE_PENDING, NODE_ACTIVATED, NODE_FAILED};
+    struct tryout self = {.walk = walk, .artifact = restart->request.artifact, .arena = arena};
+    struct plan plan;
+    if (!start_plan_read(view_reader(walk->view), restart->restart_id, arena, &plan))
+        return self;
+    for (size_t i = 0; i < sizeof states / sizeof states[0]; i++) {
+        self.judged = 0;
+        release_hosts(walk->view, &plan, states[i], judge_host, &self);
+    }
+    self.has_failed_everywhere = start_plan_has_failed_everywhere(&plan);
+    return self;
+}
+
+static void offer_correction(const struct settings_scope *scope, const char *override, struct arena *arena,
+                             struct finding *finding)
+{
+    finding->remedies[finding->remedy_count++] =
+        arena_printf(arena, "correct it: autonomy settings set %s --from-file FILE%s --reason REASON",
+                     settings_spell(scope, arena), override);
+}
+
+static void offer_undo(struct reader reader, const struct settings_scope *scope, struct arena *arena,
+                       struct finding *finding)
+{
+    const struct settings_history history = settings_read_history(reader, scope, arena);
+    finding->remedies[finding->remedy_count++] = arena_printf(
+        arena, "%s: autonomy settings undo %s --reason REASON",
+        settings_is_undoing(scope, &history) ? "continue the undo"
+                                             : "if the earlier settings still work, take it back",
+        settings_spell(scope, arena));
+}
+
+/* A correction begins on a host that is down, so it costs no other. An undo would end a repair. */
+static void advise_on_stop(const struct scope_walk *walk, const struct settings_scope *scope,
+                           const struct restart *restart, struct arena *arena, struct finding *finding)
+{
+    const struct reader reader = view_reader(walk->view);
+    const struct tryout hosts = judge_hosts(walk, restart, arena);
+    const bool is_repair = hosts.harmed == 0 && hosts.sick_without > hosts.healthy_without,
+               replaces_lost = settings_replaces_lost(&restart->request);
+    if (hosts.down_host != NULL)
+        finding->remedies[finding->remedy_count++] =
+            arena_printf(arena, "see why it doesn't serve: autonomy fleet describe %s", hosts.down_host);
+    if (replaces_lost || hosts.down_host != NULL || hosts.has_failed_everywhere)
+        offer_correction(scope, replaces_lost ? " --despite adopted" : "", arena, finding);
+    if (!replaces_lost && (restart->request.is_undo ? hosts.has_failed_everywhere : !is_repair))
+        offer_undo(reader, scope, arena, finding);
+    if (!hosts.has_failed_everywhere)
+        finding->remedies[finding->remedy_count++] =
+            hosts.down_host != NULL && !is_repair && restart->stop != STOP_PARTNER
+                ? restart_spell_risky_resume(reader, restart, arena)
+                : restart_spell_resume(reader, restart, arena);
+}
+
+/* A stop after the revision has completed, as in `settings apply`, leaves nothing to take back. */
 static void report_unfinished(const struct scope_walk *walk, const struct settings_scope *scope,
                               struct arena *arena)
 {
     const struct reader reader = view_reader(walk->view);
-    struct finding finding = begin_finding(reader, scope, SETTINGS_UNFINISHED, arena);
+    const bool is_open = scope->pending != NULL || scope->is_unsettled;
     struct restart restart;
-    const bool has_restart = settings_find_restart(reader, scope, arena, &restart);
-    if (has_restart && restart.phase == RESTART_RUNNING)
+    const bool has_restart = (is_open || scope->plan_id != NULL) &&
+                             settings_find_restart(reader, scope, arena, &restart),
+               may_resume = has_restart && restart_can_resume(&restart);
+    if ((has_restart && restart.phase == RESTART_RUNNING) ||
+        (!is_open && !(may_resume && restart.stop != STOP_BY_PERSON)))
         return;
-    const bool may_resume = has_restart && restart_can_resume(&restart);
+    struct finding finding = begin_finding(reader, scope, SETTINGS_UNFINISHED, arena);
     finding.why =
         may_resume
             ? words_line(arena_printf(arena, "The reason: %s", output_remove(restart.why_stopped, arena)),
                          arena)
             : "Some hosts may have settings that never completed.";
     finding.since_ms = has_restart ? store_wall_ms(reader_meta(reader), restart.updated_ms) : 0;
-    const struct settings_history history = settings_read_history(reader, scope, arena);
-    if (has_restart && settings_replaces_lost(&restart.request))
-        finding.remedies[finding.remedy_count++] = arena_printf(
-            arena, "correct it: autonomy settings set %s --from-file FILE --despite adopted --reason REASON",
-            settings_spell(scope, arena));
-    else if (!may_resume || !restart.request.is_undo)
-        finding.remedies[finding.remedy_count++] = arena_printf(
-            arena, "%s: autonomy settings undo %s --reason REASON",
-            settings_is_undoing(scope, &history) ? "continue the undo"
-                                                 : "if the earlier settings still work, take it back",
-            settings_spell(scope, arena));
-    if (may_resume)
+    if (!is_open)
         finding.remedies[finding.remedy_count++] = restart_spell_resume(reader, &restart, arena);
+    else if (may_resume)
+        advise_on_stop(walk, scope, &restart, arena, &finding);
+    else if (has_restart && settings_replaces_lost(&restart.request))
+        offer_correction(scope, " --despite adopted", arena, &finding);
+    else
+        offer_undo(reader, scope, arena, &finding);
     walk->found(walk->context, &finding);
 }
 
@@ -109,7 +209,7 @@ static bool visit_scope(void *context, struct span key, struct span value)
     (void)key;
     arena_init(&arena, SETTINGS_ARENA_BYTES);
     const bool is_read = view_unpack(walk->view, &settings_scope_schema, value, &arena, &scope);
-    if (is_read && (scope.pending != NULL || scope.is_unsettled))
+    if (is_read)
         report_unfinished(walk, &scope, &arena);
     if (is_read && scope.has_secrets)
         report_lost(walk, &scope, &arena);
@@ -123,8 +223,8 @@ static bool visit_scope(void *context, struct span key, struct span value)
     return is_read;
 }
 
-void settings_find(struct view *view, finding_fn *found, void *context)
+void settings_find(struct view *view, struct attention_time *time, finding_fn *found, void *context)
 {
     const struct store_key all = settings_scope_key("", "");
-    view_scan(view, &all, false, visit_scope, &(struct scope_walk){view, found, context});
+    view_scan(view, &all, false, visit_scope, &(struct scope_walk){view, time, found, context});
 }

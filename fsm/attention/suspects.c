@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "fsm/attention/restart_suspect.h"
 #include "fsm/attention/service.h"
 #include "fsm/flags/flag_undo.h"
 #include "fsm/fleet/host.h"
@@ -41,6 +42,7 @@ struct suspect {
     uint64_t old_holders;  /* of `holders`: they ran it long before their trouble */
     uint32_t spared;       /* a bit for each environment that it hasn't reached */
     const char *restart;   /* its scoped name, if it is one */
+    struct restart_suspect turns;
     bool is_release;
 };
 
@@ -145,7 +147,8 @@ static bool add_record(void *context, const struct audit_record *record)
         const struct flag_undo step = read_step(self, record);
         if (step.index < record->index && !step.is_undone) /* it has only repeated an earlier change */
             continue;
-        const char *resource = arena_printf(self->arena, "%s", record->resource);
+        const char *resource = arena_printf(self->arena, "%s", record->resource),
+                   *restart_id = audit_field(record, "restart_id");
         self->all[self->count++] = (struct suspect){
             .deed = arena_printf(self->arena, "%s %s %s", record->actor,
                                  version_same(record->action, "undo") && record->category == AUDIT_FLAGS
@@ -155,6 +158,9 @@ static bool add_record(void *context, const struct audit_record *record)
             .flag = step.index == record->index && !step.is_undone ? resource : NULL,
             .artifact = record->category != AUDIT_FLAGS ? environment_strip(resource, self->arena) : NULL,
             .restart = record->category != AUDIT_FLAGS ? resource : NULL,
+            .turns = {.restart_id = restart_id != NULL ? arena_printf(self->arena, "%s", restart_id) : NULL,
+                      .at_ms = record->timestamp,
+                      .is_return = record->outcome != AUDIT_SUCCESS},
             .spared = find_spared(self, record),
             .at_ms = record->timestamp};
     }
@@ -276,7 +282,9 @@ static void blame(struct suspects *self, struct suspect *suspect, uint64_t at_ms
         return;
     if (suspect->hosts++ == 0 || gap_ms < suspect->gap_ms)
         suspect->gap_ms = gap_ms;
-    if (self->last == NULL || at_ms > self->last_ms) {
+    if (self->last == NULL ||
+        (suspect->turns.is_secondary == self->last->turns.is_secondary ? at_ms > self->last_ms
+                                                                       : self->last->turns.is_secondary)) {
         self->last = suspect;
         self->last_ms = at_ms;
     }
@@ -322,6 +330,15 @@ static void blame_move(struct suspects *self, struct suspect *mover, const struc
         blame(self, find_or_add(self, &self->rollback, "a rollback"), at_ms, since_ms);
 }
 
+static void blame_restart(struct suspects *self, struct suspect *restart, const struct host *host,
+                          const struct host_artifact *worker, uint64_t since_ms)
+{
+    const uint64_t at_ms = restart_suspect_find_turn(&restart->turns, self->view, host, worker, self->arena);
+    restart->reached = restart->turns.reached;
+    if (at_ms != 0)
+        blame(self, restart, at_ms, since_ms);
+}
+
 struct suspects *suspects_new(struct view *view, struct arena *arena)
 {
     struct suspects *self = arena_new(arena, sizeof *self);
@@ -339,11 +356,14 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
         return;
     self->workers[self->unhealthy - 1] = span_hash(span_text(worker->told.name));
     const uint32_t environment = environment_of_labels(&self->environments, host->labels, host->label_count);
-    for (struct suspect *each = self->all; each < self->all + self->count; each++)
-        if (!each->is_release && has_reached(each, environment) &&
-            (each->plan_id == NULL || since_ms <= each->ended_ms) &&
-            (each->artifact == NULL || strcmp(each->artifact, worker->told.name) == 0))
+    for (struct suspect *each = self->all; each < self->all + self->count; each++) {
+        if (each->is_release || !has_reached(each, environment))
+            continue;
+        if (each->restart == NULL && (each->plan_id == NULL || since_ms <= each->ended_ms))
             blame(self, each, each->at_ms, since_ms);
+        else if (each->restart != NULL && strcmp(each->artifact, worker->told.name) == 0)
+            blame_restart(self, each, host, worker, since_ms);
+    }
     for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
          row++) {
         const uint64_t at_ms = store_wall_ms(reader_meta(view_reader(self->view)), row->offered_ms);
@@ -419,6 +439,7 @@ struct suspicion suspects_name(struct suspects *self, uint64_t hosts)
         out.flag = i == 0 ? next->flag : out.flag;
         out.plan_id = i == 0 ? next->plan_id : out.plan_id;
         out.restart = i == 0 ? next->restart : out.restart;
+        out.restart_id = i == 0 ? next->turns.restart_id : out.restart_id;
         next->hosts = 0;
     }
     out.text = out.text != NULL ? arena_printf(self->arena, "%s.", out.text) : NULL;

@@ -15,7 +15,8 @@ struct suspicion {
     const char *flag; /* whose undo would take the likeliest one back; NULL: none. Scoped, as is `restart` */
     const char *plan_id; /* that has made the likeliest one; NULL: none */
     const char *restart; /* the artifact whose restart is the likeliest one; NULL: none */
-    bool is_shared;      /* no change is named, because hosts without it fail too */
+    const char *restart_id;
+    bool is_shared; /* no change is named, because hosts without it fail too */
 };
 
 struct recent_change {

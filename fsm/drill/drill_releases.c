@@ -2,6 +2,7 @@
  * deadline all blame silence on the version. Nodes ask this themselves. */
 #include "fsm/drill/drill.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -43,9 +44,13 @@ const char *drill_find_release(struct reader reader, struct arena *arena)
     const struct store_key monitored = monitor_plan_key(""), first = plan_due_key(0, ""),
                            limit = plan_due_key(UINT64_MAX, "");
     struct search search = {.reader = reader, .arena = arena};
+    struct plan plan;
     reader_scan(reader, &monitored, false, visit_monitored_plan, &search);
     if (search.plan_id == NULL)
         reader_scan_range(reader, &first, &limit, visit_timed_plan, &search);
+    if (search.plan_id != NULL && start_plan_read(reader, search.plan_id, arena, &plan))
+        return arena_printf(arena, "the hosts of %s are being watched, and a fault would be blamed on %s",
+                            plan.artifact.name, plan_kind(&plan)->new_name);
     return search.plan_id == NULL
                ? NULL
                : arena_printf(arena,

@@ -51,7 +51,7 @@ static const struct decision {
     {EVENT_FLEET_RESTART_STARTED, DONE, NULL, "restarts were begun"},
     {EVENT_FLEET_RESTART_STOPPED, DONE, NULL, "restarts were stopped"},
     {EVENT_FLEET_RESTART_RESUMED, DONE, NULL, "restarts were resumed"},
-{EVENT_SETTINGS_CHANGED, DONE, NULL, "changes of settings were begun"},
+    {EVENT_SETTINGS_CHANGED, DONE, NULL, "changes of settings were begun"},
     {EVENT_FLEET_ADOPTED, DONE, NULL, "fleets were adopted"},
     {EVENT_HOST_REMOVED, DONE, NULL, "hosts were removed"},
     {EVENT_HOST_DRAINED, DONE, NULL, "hosts were drained"},

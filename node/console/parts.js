@@ -16,7 +16,7 @@ const here = values => (location.hash.split("?")[0] || "#/") + query({ ...place(
 /** The screen for "rollout/web-2", "switch/checkout" and the like. */
 export function linkTo(subject) {
   const [kind, ...rest] = subject.split("/"), id = encodeURIComponent(rest.join("/"));
-  const screens = { rollout: `release/${id}`, plan: `release/${id}`, restart: `artifact/${id}`, hosts: id === "silent" ? "hosts?state=silent" : "hosts", person: `record?actor=${id}` };
+  const screens = { rollout: `release/${id}`, plan: `release/${id}`, restart: `artifact/${encodeURIComponent(rest[0] ?? "")}`, hosts: id === "silent" ? "hosts?state=silent" : "hosts", person: `record?actor=${id}` };
   return `#/${["switch", "incident", "flag", "host", "artifact"].includes(kind) ? `${kind}/${id}` : screens[kind] ?? "cluster"}`;
 }
 

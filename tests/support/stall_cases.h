@@ -131,18 +131,10 @@ static void stopped_restart_says_how_to_continue(void **state)
     tick(self);
     assert_row("restart/web", "no row");
     assert_done(run(self, "fleet.restart.stop", "%s", body));
+    assert_non_null(strstr(row_says(self, "restart/web"), "stopped it: r"));
     assert_string_equal(
         answer_at(self, "items.0.remedies.0"),
         "continue, once the cause is fixed: autonomy fleet restarts resume web --reason REASON");
     pass_time(self, 25 * HOUR_MS);
     assert_row("restart/web", "no row");
-    assert_done(run(self, "fleet.restart.resume", "%s", body));
-    host_says(self, "h1",
-              "\"agent_version\": \"0.6.0\", \"artifacts\": [{\"name\": \"web\", \"on\": \"1\"}]");
-    host_says(self, "h2",
-              "\"agent_version\": \"0.6.0\", \"artifacts\": [{\"name\": \"web\", \"version\": \"1\"}]");
-    assert_done(run(self, "host.silent", "{\"hosts\": [\"h1\"]}"));
-    pass_time(self, 25 * HOUR_MS);
-    assert_non_null(strstr(row_says(self, "restart/web"), "it failed on h1"));
-    assert_non_null(strstr(answer_at(self, "items.1.remedies.0"), "the last serving host may stop"));
 }

@@ -213,6 +213,7 @@ static enum cli_exit judge_plan(struct cli *cli, const json_t *plan)
     const char *text = arena_printf(&cli->arena, "%s %s.%s%s", subject, member_text(cli, plan, "text"),
                                     *detail ? " " : "", detail);
     const bool is_late = exit == CLI_HOSTS_FAILED && (member_is(cli, plan, "condition", "rolling_back") ||
+                                                      member_is(cli, plan, "condition", "left_silent") ||
                                                       member_is(cli, plan, "condition", "unconfirmed"));
     const char *label = is_late ? "No answer in time from" : "Not finished:";
     return note_state(cli, exit, *hosts ? arena_printf(&cli->arena, "%s %s %s.", text, label, hosts) : text);
@@ -232,15 +233,20 @@ static enum cli_exit judge_release(struct cli *cli, const json_t *plan)
     return note_state(cli, exit, release_say_state(cli, plan, exit));
 }
 
-/* The restart may have completed long ago. @return NULL: a host serves, or the node doesn't say */
-static const char *say_outage(struct cli *cli, const char *artifact)
+/* The restart may have completed long ago. Settings that have restarted no host may precede a first installation.
+ * @return NULL: a host serves, or the node doesn't say */
+static const char *say_outage(struct cli *cli, const json_t *restart)
 {
+    const char *artifact = member_text(cli, restart, "artifact");
     struct cluster_answer answer;
     cluster_client_send(cli->client, "GET",
                         arena_printf(&cli->arena, "/v1/services/%s", cli_escape(cli, artifact)), NULL,
                         &answer);
     const json_t *hosts = json_object_get(answer.json, "hosts");
-    const char *text = hosts != NULL && service_count_serving(hosts) == 0
+    const bool is_early = json_object_get(restart, "settings") != NULL &&
+                          member_is(cli, restart, "restarted", "0") &&
+                          json_equal(json_object_get(hosts, "changing"), json_object_get(hosts, "total"));
+    const char *text = hosts != NULL && service_count_serving(hosts) == 0 && !is_early
                            ? voice_fill(cli, "Now {artifact} {text}.", answer.json)
                            : NULL;
     cluster_answer_done(&answer);
@@ -283,16 +289,19 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
     if (member_is(cli, restart, "phase", "stopped"))
         text = arena_printf(&cli->arena, "%s %s", text,
                             has_settings ? "`autonomy status` says how to take it back or continue."
-                                         : voice_fill(cli,
-                                                      "To continue, once the cause is fixed: autonomy fleet "
-                                                      "restarts resume {artifact} --reason REASON",
-                                                      restart));
+                            : member_is(cli, restart, "cause", "for_good") ? "It can't be resumed."
+                            : member_is(cli, restart, "cause", "partner")
+                                ? "It continues when that partner is back."
+                                : voice_fill(cli,
+                                             "To continue, once the cause is fixed: autonomy fleet "
+                                             "restarts resume {artifact} --reason REASON",
+                                             restart));
     cli->wait->is_left = member_is(cli, restart, "cause", "unproven");
     if (cli->wait->is_left)
         return note_state(cli, CLI_UNDER_WAY, text);
     is_complete |= has_settings && member_is(cli, restart, "phase", "completed") &&
                    member_is(cli, restart, "failed", "0"); /* absent hosts get them later */
-    const char *outage = is_complete ? say_outage(cli, member_text(cli, restart, "artifact")) : NULL;
+    const char *outage = is_complete ? say_outage(cli, restart) : NULL;
     if (outage != NULL)
         return note_state(cli, CLI_HOSTS_FAILED, arena_printf(&cli->arena, "%s %s", text, outage));
     return note_state(cli,

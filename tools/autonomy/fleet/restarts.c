@@ -201,8 +201,9 @@ static const struct command fleet_restart_row = {
     .run = run_fleet_restart,
     .sets = {with_restart, with_wait, with_server_write, with_confirmed, with_output_text},
     .needs_operator = true,
-    .detail = "One host goes first, then --max-parallel at a time, in the order of their names. Each keeps "
-              "its version, and waits for its window and its hold. The restart stops when a new worker "
+    .detail = "One host goes first, then --max-parallel at a time. Each keeps its version. A host that waits "
+              "for its window or its hold is restarted later, and holds up no other. The restart stops when "
+              "a new worker "
               "doesn't run well. The cluster carries it out, and without --wait the command returns at once.",
     .example =
         "autonomy fleet restart --artifact checkout --max-parallel 5 --reason \"new database password\"",
@@ -270,7 +271,8 @@ static enum cli_exit run_restarts_describe(struct cli *cli)
         json_object_del(answer, "labels");
     if (voice_say(cli, answer))
         fputc('\n', cli->out);
-    labels_print(cli, answer, "", LABEL_COLUMNS, labels, sizeof labels / sizeof labels[0]);
+    /* A pipe gets the released lines, which lack the id. */
+    labels_print(cli, answer, "", LABEL_COLUMNS, labels, sizeof labels / sizeof labels[0] - !cli->for_people);
     print_hosts(cli, answer, lists, sizeof lists / sizeof lists[0]);
     json_decref(answer);
     return exit;
@@ -319,7 +321,9 @@ static const struct command fleet_restarts_resume_row = {
     .says = "The restart of {artifact}[ for {scope}] is {phase}.",
     .sets = {with_restart_only, with_reason_must, with_server_write, with_output_text},
     .needs_operator = true,
-    .detail = "Hosts that have had their turn get no second one, including those that failed.",
+    .detail = "Hosts that have had their turn get no second one, including those that failed. Resuming also "
+              "overrides what has stopped it, except for a freeze or one_per; autonomy status says what that "
+              "may cost.",
     .example = "autonomy fleet restarts resume --artifact checkout --reason \"web-3 is fixed\"",
     .mcp = {.kind = MCP_CHANGES, .look = &fleet_restarts_describe_row},
 };

@@ -353,8 +353,8 @@ static const struct command settings_set_row = {
     .detail = "Settings are environment variables of the artifact's worker. What you don't name stays as it "
               "is. With security on, a name that ends like PASSWORD, SECRET, TOKEN or API_KEY is a secret. "
               "One host restarts first, and returns to its old "
-              "settings if it fails. Exit codes: 0 completed, 1 refused, 8 rolled back, 9 stopped with some "
-              "hosts changed, 10 superseded, 11 still under way.",
+              "settings if it fails. Exit codes: 0 completed, 1 refused, 8 rolled back, 9 stopped, "
+              "10 superseded, 11 still under way, or waiting for a host that can prove it.",
     .example = "autonomy settings set shop --labels env=prod POOL=20 --secret REDIS_URL=@url.txt --reason "
                "\"the new Redis\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "secrets must not pass through a model"},
@@ -404,9 +404,9 @@ static const struct command settings_apply_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "A host that was away during a change gets its values, but they apply only at its worker's "
-              "next start.",
-    .example = "autonomy settings apply shop --labels env=prod --reason \"web-3 was away\"",
+    .detail = "Hosts that were away during a change get their turn when they return. This tries again on "
+              "those where the settings have failed, or that were skipped.",
+    .example = "autonomy settings apply shop --labels env=prod --reason \"web-3 is fixed\"",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "it follows the change to its end"},
 };
 

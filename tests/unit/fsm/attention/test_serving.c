@@ -431,6 +431,14 @@ static void suspect_restart_is_stopped_and_its_version_stays(void **state)
     report_web(self, "a", UP("2"));
     pass_time(self, 1000);
     assert_done(run(self, "fleet.restart", "%s", body));
+    for (uint32_t i = 0; i < 6; i++) { /* until it has been called, and has answered */
+        pass_time(self, 1000);
+        tick(self);
+        report_web(self, "a", UP("2"));
+        host_says(self, "b",
+                  "\"agent_version\": \"0.6.0\", \"seen\": 1000000, \"artifacts\": [{\"name\": \"web\", " UP(
+                      "2") "}]");
+    }
     pass_time(self, 5000);
     (void)hear_worker((struct pulse_worker){
         .host = "b", .version = "2", .errors = 9, .requests = 9, .rating = ERRORS_SERIOUS});

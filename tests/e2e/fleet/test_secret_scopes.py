@@ -26,6 +26,9 @@ class Site:
     def run(self, *words, code=0):
         return run(self.cluster, *words, code=code)
 
+    def read(self, *words):
+        return cli(cli_env(self.cluster, AUTONOMY_TIMEOUT="30s"), *words).stdout
+
     def add_host(self, name, labels, claims=None):
         """As the printed commands set it up, unless it `claims` other labels."""
         script = cli(cli_env(self.cluster), "fleet", "add", name, "--labels", labels).stdout
@@ -208,9 +211,10 @@ def test_removed_host_that_returns_gets_no_new_secret():
         successor = site.add_host("web-3", "env=prod")
         wait_for("the secret on a new machine of that name", lambda: secrets(successor) == ["second"], 90)
         as_printed(site.cluster, re.search(r'autonomy fleet label [^"]*', advice)[0])
-        wait_for("its worker to be behind", lambda: site.condition("old_settings"))
-        site.run("settings", "apply", "shop", *PROD, "--prove", "1s")
-        assert secrets(removed) == ["second"]
+        worker = stays.processes()
+        wait_for("its late turn", lambda: secrets(removed) == ["second"])
+        wait_for("a clean status", lambda: not site.condition("old_settings") + site.condition("lack_settings"))
+        assert stays.processes() == worker
 
 
 def test_moved_host_does_not_fall_back_to_the_version_of_staging():

@@ -225,11 +225,11 @@ def test_new_drained_absent_and_crashing_workers_get_the_right_revision():
             shop.add_host("web-4").wait_well("shop")
         assert OLD not in {password for look in seen for password in look} and shop.passwords() == [NEW, NEW, OLD, NEW, NEW], seen
 
-        shop.hosts[2].start()
-        assert "web-2" in wait_for("the worker that is behind", lambda: shop.conditions().get("old_settings"))
         others = shop.pids()
+        shop.hosts[2].start()
+        wait_for("its late turn", lambda: shop.passwords() == [NEW] * 5 and get(shop.ports[2]))
         shop.run("settings", "apply", "shop", *PROD, "--prove", "1s")
-        assert shop.passwords() == [NEW] * 5 and [one != other for one, other in zip(shop.pids(), others)] == [False, False, True, False, False]
+        assert [one != other for one, other in zip(shop.pids(), others)] == [False, False, True, False, False]
         os.kill(others[0][0], signal.SIGKILL)
         wait_for("the next worker", lambda: shop.pids()[0] not in ([], others[0]) and shop.passwords()[0] == NEW)
 

@@ -46,12 +46,20 @@ static struct start_stand stop_for(enum restart_stop stop, enum plan_blocker blo
     return (struct start_stand){RESTART_STOPPED, stop, blocker};
 }
 
+/* It may only be rebooting, and gets as long as a release's canary. */
+static bool awaits_first_host(const struct plan *plan)
+{
+    return plan_kind(plan)->way_back != BACK_NEVER && plan->current == 0 && count_failed(plan) == 0 &&
+           plan->start.marks[START_MARK_LOST] > 0 && plan->guard.look_ms != 0 &&
+           plan->guard.misses < GUARD_MISSES_MAX;
+}
+
 /* A host that waits for its window or a hold needs no person. */
 static struct start_stand judge_active(const struct plan *plan, uint64_t now_ms)
 {
     const uint64_t *marks = plan->start.marks;
     const struct start_stand runs = {.phase = RESTART_RUNNING};
-    if (plan->guard.harm != NULL || marks[START_MARK_RETURNING] > 0)
+    if (plan->guard.harm != NULL || marks[START_MARK_RETURNING] > 0 || awaits_first_host(plan))
         return runs;
     if (count_failed(plan) + marks[START_MARK_LOST] > 0)
         return stop_for(STOP_FAILURE,

@@ -270,6 +270,18 @@ static void freeze_pauses_it_at_its_next_turn(void **state)
     assert_stands(RESTART_STOPPED, STOP_PAUSED);
 }
 
+static void first_host_may_reboot_but_not_stay_away(void **state)
+{
+    (void)state;
+    (void)set_pool(1, "");
+    arrive(0);
+    fall_silent(0);
+    assert_string_equal(await_turns(40), "");
+    assert_stands(RESTART_RUNNING, STOP_NONE);
+    assert_string_equal(await_turns(140), "");
+    assert_stands(RESTART_STOPPED, STOP_FAILURE);
+}
+
 static void restore_pauses_it_until_a_person_resumes(void **state)
 {
     (void)state;
@@ -303,6 +315,7 @@ int main(void)
         START_TEST(undo_moves_only_the_hosts_that_took_it),
         START_TEST(undo_of_code_changes_no_revision),
         START_TEST(freeze_pauses_it_at_its_next_turn),
+        START_TEST(first_host_may_reboot_but_not_stay_away),
         START_TEST(restore_pauses_it_until_a_person_resumes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

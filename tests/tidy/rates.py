@@ -47,14 +47,16 @@ def find_comparisons(text: str) -> list[str]:
 def self_test() -> list[str]:
     planted = ("if (errors < ERRORS_MIN) x();", "return 2 * worker->errors > worker->requests;", "fails = now.errors >= requests / 5;",
                "return limit_bps < watch->error_rate_bps;", "return release_rate_bps((struct monitor_counts){a, b}) > 2000;",
-               "return release_is_excess(counts, 2000);", "x = monitor_above(a, b, c);", "if (counted->errors >= limit_bps * n / 10000 + 5) x();")
+               "return release_is_excess(counts, 2000);", "x = monitor_above(a, b, c);",
+               "if (counted->errors >= limit_bps * n / 10000 + 5) x();")
     harmless = ("if (lately.errors > 0) x();", "if (now->errors < last->errors) x();", "/* errors > limit */ f(errors, a < b);")
     return ([f"self test: `{text}` was not found" for text in planted if not find_comparisons(text)]
             + [f"self test: `{text}` was found" for text in harmless if find_comparisons(text)])
 
 
 def main() -> int:
-    found = {str(path.relative_to(ROOT)): find_comparisons(path.read_text()) for folder in FOLDERS for path in sorted((ROOT / folder).rglob("*.[ch]"))}
+    found = {str(path.relative_to(ROOT)): find_comparisons(path.read_text())
+             for folder in FOLDERS for path in sorted((ROOT / folder).rglob("*.[ch]"))}
     errors = self_test() + [f"{path} compares errors with a limit: {what}; ask base/rate.h or fsm/rollout/health"
                             for path, all_found in found.items() if not JUDGES.search(path) for what in all_found]
     if not found["base/rate.c"]:

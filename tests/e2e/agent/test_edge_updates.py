@@ -218,7 +218,7 @@ def test_broken_version_is_not_held() -> None:
 
 
 def test_fleet_is_restarted_once_through_failures() -> None:
-    """web-0 is busy, and then loses its agent in the middle; the leader dies; web-1 doesn't come up; web-2 follows after `resume`."""
+    """All are busy at first. web-0 loses its agent in the middle; the leader dies; web-1 doesn't come up; web-2 follows after `resume`."""
     with fleet(0) as (cluster, _):
         urls = [node.url for node in cluster.nodes]
         first, second, third = hosts = [Host(urls, name=f"web-{i}", limits={"crash_seconds": 1}, **enrol(cluster, f"web-{i}")) for i in range(3)]
@@ -238,7 +238,8 @@ def test_fleet_is_restarted_once_through_failures() -> None:
                      lambda: [a["version"] for h in read(cluster, "/v1/hosts").get("items", []) for a in h["artifacts"]] == ["1"] * 3)
             assert 'no host has "wbe"' in autonomy("restart", "--artifact", "wbe", "--dry-run", code=1)
             assert "on 3 hosts, one at a time" in autonomy("restart", "--artifact", "web", "--dry-run")
-            say_busy(first, "a call")
+            for host in hosts:
+                say_busy(host, "a call")
             data(second, "broken").touch()
             autonomy("restart", "--artifact", "web", "--healthy-for", "2s", "--labels", "region=eu", "--reason", "test", "--yes")
             wait_for("the reason", lambda: on_record(cluster).get("waits") == "busy: a call")
@@ -251,9 +252,11 @@ def test_fleet_is_restarted_once_through_failures() -> None:
             leader = cluster.wait_leader()
             leader.kill()
             first.start()
+            data(second, "busy").unlink()
 
             stopped = wait_restart("the stop", lambda now: now.get("phase") == "stopped")
             assert stopped["restarted"] == 1 and "web-1" in stopped["why_stopped"] and "no database" in stopped["why_stopped"], stopped
+            data(third, "busy").unlink()
             assert steady(lambda: len(lines(third, "starts")) == 1)
             data(second, "broken").unlink()
             autonomy("restarts", "resume", "--artifact", "web", "--reason", "mended")

@@ -109,6 +109,7 @@ class NewField(Good):
 
 class RenamedMetric(Good):
     """Its metrics have new names, also in artifact.yaml."""
+    needs_version = True
 
     def start(self, shop: Shop) -> None:
         shop.prefix = "shop" if shop.is_new else "http"

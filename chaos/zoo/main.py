@@ -39,6 +39,7 @@ def parse_options() -> argparse.Namespace:
         known, options.cases = find_cases(options.more), []
     except (OSError, SyntaxError) as error:
         parser.error(f"--more: {error}")
+    known = [case for case in known if not (options.as_settings and case.needs_version)]
     for pattern in options.names or ["*"]:
         found = [case for case in known if pattern == kind_of(case) or fnmatch.fnmatch(name_of(case), pattern)]
         if not found:

@@ -141,6 +141,7 @@ class Case:
 
     via = "version"  # or "flag", or "config"
     incidents: tuple[str, ...] = ()  # public ones of this kind: from danluu/post-mortems at 696669c9, and model-labelled
+    needs_version = False  # its code and artifact.yaml must change together, so --as-settings leaves it out
     has_neighbour = False  # a second service on each host
     processes = 1  # sets of counters, as if so many processes took the requests
     counts_alone = False  # with the change, each page has one set in place of their sum

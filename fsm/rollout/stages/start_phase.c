@@ -64,7 +64,7 @@ static const char *say_stop(struct apply *apply, const struct plan *plan, struct
         return arena_printf(
             apply->arena,
             "the next host has a partner that is down or doesn't answer, and one_per allows only one host "
-            "of each %s to be out",
+            "of each %s to be out. To continue anyway, repeat the command with --despite one_per",
             plan->one_per);
     if (stand.stop == STOP_HOSTS_DOWN)
         return "hosts are down after a change, and max_parallel allows no more; resuming continues past them";

@@ -159,6 +159,7 @@ static struct wanted_start find_wish(const struct slots *slots, const struct sea
         .had_turn = node->state == NODE_ACTIVATED && plan_is_under_way(seat->plan),
         .is_hopeless = start_host_is_hopeless(seats),
         .returns = node->start.returns,
+        .failed_ms = node->failed_ms != 0 ? amount_above(seats->row->start.ended_ms, node->failed_ms) : 0,
         .rested_ms = amount_above(slots->apply->time_ms, seats->row->start.ended_ms)});
 }
 

@@ -1,6 +1,9 @@
 #include "fsm/rollout/wanted/wanted_revision.h"
 
+#include "base/amount.h"
 #include "fsm/rollout/wanted/rescue.h"
+
+#define PAUSE_MAX_MS 600000u
 
 static enum start_move move_after_failure(const struct start_picture *host)
 {
@@ -21,7 +24,8 @@ struct wanted_start wanted_revision(const struct start_picture *host)
                                                                : START_IN_TURN};
     const enum start_move move = move_after_failure(host);
     const bool is_first_return = move == START_BACK && host->returns == 0;
-    if (move == START_STAY || is_first_return || host->rested_ms >= RESCUE_PATIENCE_MS)
+    const uint64_t pause_ms = amount_min(amount_max(host->failed_ms / 2, RESCUE_PATIENCE_MS), PAUSE_MAX_MS);
+    if (move == START_STAY || is_first_return || host->rested_ms >= pause_ms)
         return (struct wanted_start){.move = move};
-    return (struct wanted_start){.move = START_STAY, .later_ms = RESCUE_PATIENCE_MS - host->rested_ms};
+    return (struct wanted_start){.move = START_STAY, .later_ms = pause_ms - host->rested_ms};
 }

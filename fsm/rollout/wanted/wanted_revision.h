@@ -2,7 +2,7 @@
  *
  *   (1) A host that lacks what the plan brings gets it in its turn.
  *   (2) A host on which that has failed goes back, and then stays there.
- *   (3) If it serves on neither, it tries both at a rescue's pace, for as long as the plan is open.
+ *   (3) If it serves on neither, it tries both at a rescue's pace, for as long as the plan is open. The pauses grow to ten minutes.
  *   (4) A host that serves isn't sent back for ever: its way back may be what fails. */
 #pragma once
 
@@ -18,6 +18,7 @@ struct start_picture {
     bool had_turn;      /* and needs no other to get the revision again */
     bool is_hopeless;   /* it is down, or fails nearly all requests */
     uint64_t returns;   /* that it has been ordered so far */
+    uint64_t failed_ms; /* from its failure to the end of its last order */
     uint64_t rested_ms; /* since its last order ended */
 };
 

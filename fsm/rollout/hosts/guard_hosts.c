@@ -378,6 +378,44 @@ static bool has_stayed_down(const struct apply *apply, const struct seats *seats
            seats->row->start.given_ms <= since_ms;
 }
 
+static bool is_watched(const struct seat *seat)
+{
+    return seat->there && seat->node.exposed && seat->plan->phase == PLAN_ACTIVE &&
+           monitor_watches(seat->plan);
+}
+
+static bool awaits_monitor(const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    return seat->node.stage == plan->current &&
+           (plan->current == 0 || seat->node.unproven || !plan_kind(plan)->waits_for_proof);
+}
+
+static uint64_t find_turn_ms(const struct seats *seats, const struct seat *seat)
+{
+    return plan_orders_starts(seat->plan) ? seat->node.start.seen_ms : seats->row->offered_ms;
+}
+
+/* A node counts a host's requests for one monitor at a time. A plan whose open stage depends on the host goes first, and then the one
+ * that had the last turn. Errors after another plan's turn are always that plan's. */
+static bool is_left_to_other_monitor(const struct seats *seats, const struct seat *seat)
+{
+    if (!seat->node.exposed || seats->row == NULL)
+        return false;
+    for (const struct seat *other = seats->all; other < seats->all + seats->total; other++) {
+        if (other == seat || !is_watched(other) ||
+            !(plan_orders_starts(other->plan) || plan_orders_starts(seat->plan)))
+            continue;
+        const uint64_t own_ms = find_turn_ms(seats, seat), other_ms = find_turn_ms(seats, other);
+        if (awaits_monitor(other) != awaits_monitor(seat) ? awaits_monitor(other)
+            : other_ms != own_ms                          ? other_ms > own_ms
+                                                          : other < seat)
+            return true;
+    }
+    return !seats_blame(seats, seat) &&
+           (start_host_is_hopeless(seats) || standing_failing(&seats->host, seats->row) != FAILS_FEW);
+}
+
 void guard_judge_host(struct apply *apply, const struct seats *seats, struct seat *seat)
 {
     struct plan *plan = seat->plan;
@@ -385,7 +423,7 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct plan_node *node = &seat->node;
     const struct peers peers = find_peers(apply, seat);
     const char *failure = find_failure(apply, seats, seat);
-    const bool is_shielded = node->exposed && !seats_blame(seats, seat);
+    const bool is_shielded = is_left_to_other_monitor(seats, seat);
     struct monitor_counts counted = {0};
     plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
     guard->has_started |= node->exposed;

@@ -47,6 +47,7 @@ static void help(void)
         "[--each]\n\n"
         "  --whole           as the first argument of tools/sim: run whole nodes, and hosts that ask them\n"
         "  --scenario NAME   play this one with every seed\n"
+        "  --releases-only   on random days, no change is one of settings\n"
         "  --seed N          play one seed; the last line is its trace's hash, the same on every run\n"
         "  --seeds A..B      play many, each in a process of its own\n"
         "  --fresh N         play N seeds that nobody has played, and say which\n"
@@ -172,11 +173,12 @@ static const struct expected_failure *find_expected(const char *check)
 }
 
 static const struct option known[] = {
-    {"seed", 1, NULL, 's'},    {"seeds", 1, NULL, 'S'}, {"minutes", 1, NULL, 'm'},  {"nodes", 1, NULL, 'n'},
-    {"faults", 1, NULL, 'f'},  {"trace", 0, NULL, 't'}, {"shrink", 0, NULL, 'k'},   {"mutant", 1, NULL, 'u'},
-    {"jobs", 1, NULL, 'j'},    {"fresh", 1, NULL, 'F'}, {"each", 0, NULL, 'e'},     {"help", 0, NULL, 'h'},
-    {"mutants", 0, NULL, 'M'}, {"only", 1, NULL, 'o'},  {"scenario", 1, NULL, 'c'}, {"enforce", 1, NULL, 'E'},
-    {NULL, 0, NULL, 0}};
+    {"seed", 1, NULL, 's'},    {"seeds", 1, NULL, 'S'},         {"minutes", 1, NULL, 'm'},
+    {"nodes", 1, NULL, 'n'},   {"faults", 1, NULL, 'f'},        {"trace", 0, NULL, 't'},
+    {"shrink", 0, NULL, 'k'},  {"mutant", 1, NULL, 'u'},        {"jobs", 1, NULL, 'j'},
+    {"fresh", 1, NULL, 'F'},   {"each", 0, NULL, 'e'},          {"help", 0, NULL, 'h'},
+    {"mutants", 0, NULL, 'M'}, {"only", 1, NULL, 'o'},          {"scenario", 1, NULL, 'c'},
+    {"enforce", 1, NULL, 'E'}, {"releases-only", 0, NULL, 'r'}, {NULL, 0, NULL, 0}};
 
 static void parse(int argc, char **argv, struct arguments *out)
 {
@@ -200,6 +202,9 @@ static void parse(int argc, char **argv, struct arguments *out)
             break;
         case 'E':
             out->options.enforced = find_expected(optarg);
+            break;
+        case 'r':
+            out->options.releases_only = true;
             break;
         case 'e':
             out->each = true;
@@ -338,7 +343,7 @@ static void print_command(const struct arguments *arguments, const struct sim_op
 {
     printf("%s --seed %" PRIu64 " --minutes %" PRIu64, sim_program, options->seed, options->minutes);
     if (options->scenario != NULL)
-        printf(" --scenario %s", options->scenario);
+        printf(" --scenario %s%s", options->scenario, options->releases_only ? " --releases-only" : "");
     if (options->nodes != 0)
         printf(" --nodes %u", options->nodes);
     if (arguments->faults != NULL)

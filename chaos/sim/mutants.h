@@ -16,6 +16,7 @@ struct mutant {
     uint32_t rules_off;    /* of consensus/rules.h; 0: a hook plants it */
     const char *caught_by; /* checks with `|` between: it must be one of these */
     uint32_t seeds;        /* seeds 1 to this one: one of them must catch it */
+    uint32_t first_seed;   /* in place of 1, where a seed is a row of a table; 0: none */
     const char *faults;    /* that help; NULL: all */
     uint32_t nodes;        /* 0: drawn */
     const char *scenario;  /* played where random seeds need many; NULL: none */

@@ -56,7 +56,8 @@ static void play(struct hunt *hunt)
                                         .faults = faults_of(hunt->mutant),
                                         .rules_off = hunt->mutant->rules_off,
                                         .mutant = hunt->mutant->name,
-                                        .scenario = hunt->scenario};
+                                        .scenario = hunt->scenario,
+                                        .releases_only = true};
     mutant_plant(hunt->mutant);
     child_start(&options, &hunt->child);
     mutant_plant(NULL);
@@ -114,7 +115,8 @@ bool mutants_table(const char *only, bool explores, uint32_t jobs)
                 continue;
             hunts[running] = (struct hunt){.mutant = mutant,
                                            .scenario = explores ? "explore" : mutant->scenario,
-                                           .seed = explores ? mutant->explored - 1 : 0,
+                                           .seed = explores ? mutant->explored - 1
+                                                            : mutant->first_seed - (mutant->first_seed > 0),
                                            .last_seed = explores ? mutant->explored : mutant->seeds,
                                            .start_us = clock_monotonic_us()};
             play(&hunts[running++]);

@@ -26,6 +26,7 @@ struct sim_options {
     uint32_t rules_off;   /* of consensus/rules.h */
     const char *mutant;   /* "": none */
     const char *scenario; /* its name; NULL: the seed decides */
+    bool releases_only;   /* random days change no settings */
     bool trace;           /* print every event */
     const uint32_t *only; /* the faults to play, by their numbers in the schedule; NULL: all */
     uint32_t only_count;

@@ -2,7 +2,7 @@
 from jobs import Job
 from tiers import ROOT
 
-# Seeds that once failed. Add each with its fix; every run plays them.
+# Seeds that once failed on a day of releases only. Add each with its fix; every run plays them.
 PINNED = {
     "host_dies_before_a_freeze": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220147..17988764220147",
     "version_starts_nowhere": "sim-whole --scenario sick-day --minutes 1 --seeds 17988764220299..17988764220299",
@@ -39,6 +39,11 @@ PINNED = {
     "thawed_node_reports": "sim-whole --scenario bad-day --minutes 2 --seeds 17988467270043..17988467270043",
     "thawed_node_sees_twin": "sim-whole --scenario bad-day --minutes 2 --seeds 17988467270289..17988467270289",
 }
+# The same for days with changes of settings.
+PINNED_WITH_SETTINGS = {
+    "two_monitors_share_a_host": "sim-whole --scenario sick-day --minutes 1 --seeds 67..67",
+    "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
+}
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",
     "fixed_seeds": "sim --seeds 1..130 --minutes 2",
@@ -59,9 +64,10 @@ FIXED = {
     "whole_conversions": "sim-whole --scenario conversion --seeds 1..60",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
     "whole_rules": "sim-whole --scenario rules --seeds 1..62",  # each row twice
+    "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..60",  # each row three times
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
-    "explore_settings": "sim-whole --scenario explore-settings --seeds 1..60",
+    "explore_settings": "sim-whole --scenario explore-settings --seeds 1..100",
     "whole_situations": "sim-whole --scenario situations --seeds 1..54",  # each row three times
     "whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1",
     "whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2",
@@ -99,7 +105,8 @@ exit $failed"""
 
 def list_jobs(seed: int, preset: str) -> dict[str, Job]:
     first, folder = 1000 + seed * SEEDS_MAX, ROOT / "build" / preset / "bin"
-    lines = {f"pinned_{name}": line for name, line in PINNED.items()} | FIXED
+    lines = {f"pinned_{name}": f"{line} --releases-only" for name, line in PINNED.items()}
+    lines |= {f"pinned_{name}": line for name, line in PINNED_WITH_SETTINGS.items()} | FIXED
     lines |= {name: f"{line} --seeds {first}..{first + count - 1}" for name, (count, line) in DRAWN.items()}
     commands = {name: [*line.split(), "--each"] for name, line in lines.items()}
     commands |= {"mutants": ["sim", "--mutants"], "whole_mutants": ["sim-whole", "--mutants"],

@@ -79,6 +79,7 @@ struct fleet {
     uint64_t request_ms;                /* between two requests to a worker; 0: a hundred come each second */
     uint64_t cold_ms;                   /* for which every worker is slow after its start */
     const struct sim_version *versions; /* by number; NULL: the last digit decides */
+    const struct sim_value *values;     /* of the one setting, by number; NULL: all are sound */
     enum sim_outage outage;
     uint64_t replayed_ms; /* when a host last finished replaying its log */
     void (*watch_action)(

@@ -5,7 +5,7 @@
 #include "chaos/sim/whole/fleet.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/record/plan_table.h"
-#include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/storage/start_store.h"
 #include "fsm/view.h"
 
 #define WAITS_BYTES 1024u
@@ -51,6 +51,19 @@ static void print_plan(struct reader reader, const char *plan_id, struct arena *
     print_nodes(reader, &plan, arena);
 }
 
+static void print_start_plan(struct reader reader, const char *plan_id, struct arena *arena)
+{
+    struct plan plan;
+    if (!start_plan_read(reader, plan_id, arena, &plan))
+        return;
+    const struct plan_start *start = &plan.start;
+    fprintf(stderr, "  %s: %s%s, back to %s, %s in stage %" PRIu64 ", shown as %s (%s)", plan_id,
+            start->is_undo ? "undo to " : "", GIVEN(start->revision), GIVEN(start->way_back),
+            plan_phase_names[plan.phase], plan.current, restart_phase_names[start->phase],
+            GIVEN(start->why_stopped));
+    print_nodes(reader, &plan, arena);
+}
+
 static void print_host(const struct sim_host *host, struct reader reader, struct arena *arena)
 {
 
@@ -84,6 +97,10 @@ void fleet_print(void)
         fprintf(stderr, "plans of %s, newest first:\n", fleet_program_names[i]);
         for (uint32_t plan = 0; plan < count; plan++)
             print_plan(view_reader(view), plan_ids[plan], &arena);
+        const struct start_ids busy =
+            start_read_ids(view_reader(view), start_busy_key(fleet_program_names[i]), &arena);
+        for (size_t plan = 0; plan < busy.count; plan++)
+            print_start_plan(view_reader(view), busy.ids[plan], &arena);
     }
     fprintf(stderr, "hosts:\n");
     for (uint32_t i = 0; i < fleet.count; i++)

@@ -25,6 +25,8 @@ WRAP(plan_must_ask_again, bool, const struct plan *plan, uint64_t now_ms)
 
 WRAP(guard_room, uint64_t, const struct plan *plan)
 {
+    if (mutant_is("later-failure-ignored") && plan->guard.failures > 0)
+        return 1;
     return mutant_is("quota-forgotten") ? UINT64_MAX : REAL(guard_room)(plan);
 }
 

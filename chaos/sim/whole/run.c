@@ -55,6 +55,7 @@ static const struct scenario {
     {"tight-spot", play_tight_spot, 0},
     {"situations", play_situation, 0},
     {"rules", play_rules, 0},
+    {"settings-rules", play_settings_rules, 0},
     {"explore", play_explore, 0},
     {"explore-settings", play_explore_settings, 0},
     {"cross-check", play_cross_check, 0},

@@ -73,6 +73,9 @@ void play_situation(void);
 /* bad_day/rules.c */
 void play_rules(void);
 
+/* bad_day/settings_rules.c */
+void play_settings_rules(void);
+
 /* bad_day/explore.c */
 void play_explore(void);
 void play_explore_settings(void);

@@ -1,19 +1,24 @@
 /* The scenario `bad-day`: a random operator meets random trouble, and the promises are checked against what hosts really run.
- * Plan hN ships web 1.N, so one number names both. */
+ * Plan hN ships web 1.N, so one number names both. The values of its one setting are numbered in the same way. */
 #pragma once
 
+#include "chaos/sim/whole/bad_day/start_orders.h"
 #include "chaos/sim/whole/fleet.h"
 
 #define DAY_VERSIONS_MAX 40u
 
 struct bad_day {
     struct sim_version versions[DAY_VERSIONS_MAX];
+    struct sim_value values[DAY_VERSIONS_MAX];
+    uint32_t value_count;   /* that the operator has tried to set */
+    bool has_settings;      /* half of the changes are settings */
     uint32_t max_parallel;  /* of every release and restart */
     uint32_t prove_seconds; /* of every release; 0: five */
     bool has_one_per,
         ignores_one_per;   /* every release has `one_per: site`; the operator has overridden that */
     bool ignores_failures; /* the operator repeats a release whose canary was replaced */
-    bool is_sick;          /* hosts are down from the start, and for good; the level is the newest */
+    bool ignores_freeze, sets_despite_one_per; /* in changes of settings */
+    bool is_sick; /* hosts are down from the start, and for good; the level is the newest */
     uint64_t released_ms[DAY_VERSIONS_MAX];
     uint64_t despite_down_ms;        /* when the operator last gave that override */
     bool is_calm;                    /* nothing breaks */
@@ -54,7 +59,11 @@ void trouble_invite(void);
 /* people.c */
 /** @return false: it was refused */
 bool people_release(struct sim_version version, bool is_guarded);
-/** Releases a random version. */
+/** Sets the next value. @return the reason of a refusal; NULL: it was taken */
+const char *people_set(struct sim_value value);
+/** @return likewise */
+const char *people_undo_settings(void);
+/** Releases a random version, or sets a random value. */
 void people_release_next(void);
 /** As `autonomy rollout undo` does. @param pace  NULL: a random one */
 void people_undo(const char *pace);
@@ -114,6 +123,13 @@ bool way_up_has_restored(const struct sim_host *host);
 /** Is a host down that an earlier version of its own would bring back? */
 bool way_up_is_owed(void);
 void way_up_check(void);
+
+/* promise_settings.c: 1 */
+bool settings_would_start(uint32_t value);
+void settings_note_service(void);
+void settings_forget_host(const struct sim_host *host);
+/** Is the host down on its settings, although others would start that the cluster can give it? */
+bool settings_are_owed(const struct sim_host *host);
 
 /* promise_up.c: 2 */
 enum move { MOVE_NONE, MOVE_RELEASE, MOVE_ROLLBACK, MOVE_RESTART };

@@ -1,7 +1,5 @@
 #include "chaos/sim/whole/bad_day/events.h"
 
-#include <inttypes.h>
-
 #include "base/amount.h"
 #include "chaos/sim/whole/releases.h"
 
@@ -70,37 +68,36 @@ static void restart_workers(struct sim_host *host)
     people_restart();
 }
 
-static void set_setting(const char *value)
+static void set_setting(enum sim_flaw flaw)
 {
-    (void)people_send("/v1/settings/web",
-                      text_of("{'values': [{'name': 'A', 'value': '%s'}], 'prove_seconds': 20, "
-                              "'max_parallel': %u, 'despite': ['release'], 'reason': 'r'}",
-                              value, day.max_parallel));
+    const uint32_t usual_seconds = day.prove_seconds;
+    day.prove_seconds = 20;
+    (void)people_set((struct sim_value){.flaw = flaw});
+    day.prove_seconds = usual_seconds;
 }
 
 static void set_good_setting(struct sim_host *host)
 {
     (void)host;
-    set_setting(text_of("%" PRIu64, world.now_ms));
+    set_setting(FLAW_NONE);
 }
 
 static void set_fatal_setting(struct sim_host *host)
 {
     (void)host;
-    set_setting(SETTING_NO_START);
+    set_setting(FLAW_NO_START);
 }
 
 static void set_failing_setting(struct sim_host *host)
 {
     (void)host;
-    set_setting(SETTING_ERRORS);
+    set_setting(FLAW_ERRORS);
 }
 
 static void undo_settings(struct sim_host *host)
 {
     (void)host;
-    (void)people_send("/v1/settings/web/undo",
-                      text_of("{'max_parallel': %u, 'reason': 'r'}", day.max_parallel));
+    (void)people_undo_settings();
 }
 
 static void crash_agent(struct sim_host *host)
@@ -219,4 +216,12 @@ const struct day_event settings_events[SETTINGS_EVENTS] = {
     {"reboot", trouble_reboot_machine, true},
     {"cut off", cut_host_off, true},
     {"short outage", begin_short_outage, false},
+    {"long outage", begin_long_outage, false},
+    {"broken release", release_broken, false},
+    {"the newest version dies", kill_newest_version, false},
+    {"nothing starts", break_host, true},
+    {"only a newer version starts", sicken_host, true},
+    {"requests fail", fail_requests, true},
+    {"the machine dies", trouble_destroy_machine, true},
+    {"new workers fail requests", poison_workers, false},
 };

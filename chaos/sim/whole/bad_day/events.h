@@ -14,7 +14,7 @@ struct day_event {
 extern const struct day_event day_events[DAY_EVENTS];
 
 #define SETTINGS_CHANGES 5ull /* the first of these */
-#define SETTINGS_EVENTS  12ull
+#define SETTINGS_EVENTS  20ull
 extern const struct day_event settings_events[SETTINGS_EVENTS];
 
 /** When the trouble that passes by itself is over. */

@@ -50,7 +50,7 @@ static uint64_t hash_host(const struct sim_host *host)
                               host->is_offline,
                               host->failing_ms != 0,
                               host->leave,
-                              span_hash(span_text(worker_setting(web))),
+                              worker_value(web),
                               web->revisions.is_pending};
     uint64_t hash = 1;
     for (size_t i = 0; i < sizeof facts / sizeof facts[0]; i++)
@@ -235,10 +235,11 @@ void play_explore(void)
 /* Whatever has happened, a bad value stays on no host. */
 void play_explore_settings(void)
 {
+    day.has_settings = true;
     explore(settings_events, SETTINGS_CHANGES, SETTINGS_EVENTS);
     EACH_HOST (host) {
-        const char *value = worker_setting(&host->programs[PROGRAM_WEB]);
-        REQUIRE(strcmp(value, SETTING_ERRORS) != 0 && strcmp(value, SETTING_NO_START) != 0,
-                "settings/returns", "%s keeps the value %s", host->name, value);
+        const uint32_t value = worker_value(&host->programs[PROGRAM_WEB]);
+        REQUIRE(day.values[value].flaw == FLAW_NONE, "settings/returns", "%s keeps the bad value %u",
+                host->name, value);
     }
 }

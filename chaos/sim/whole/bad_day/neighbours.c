@@ -13,6 +13,7 @@ static struct client_view {
     uint64_t stopped_ms;             /* when a turn last began while it served */
     uint32_t linked;                 /* the version of `web` */
     bool is_ours;                    /* it served when `web` last began to switch */
+    uint32_t value;                  /* of its setting, when `web` last started */
     bool has_bad_web;
     struct alarm notice;
 } views[FLEET_HOSTS_MAX];
@@ -41,6 +42,7 @@ static void update_apps(void)
             view->linked = linked;
             alarm_set(&view->notice, NOTICE_MS, wake_app, app);
         }
+        view->value = web->keeper.version[0] != '\0' ? worker_value(web) : view->value;
         const bool lacks_web =
             (alarm_is_set(&view->notice) ? app->lacks_neighbour : view->has_bad_web) || !worker_serves(web);
         if (app->lacks_neighbour != lacks_web) {
@@ -70,7 +72,8 @@ static void check_last_host(const struct sim_host *mine, bool is_rollback)
         if (serves_at_rest(host) ||
             (world.now_ms < other->served_ms + NEWS_MS && other->served_ms > other->stopped_ms + SECOND_MS))
             return;
-        const bool has_tried = is_rollback && other->linked != view_of(mine)->linked;
+        const bool has_tried =
+            is_rollback && (other->linked != view_of(mine)->linked || other->value != view_of(mine)->value);
         awaited = has_tried || other->served_ms < day.despite_down_ms ? awaited : host;
     }
     PROMISE(awaited == NULL, "stays-up/last-neighbour",
@@ -81,7 +84,8 @@ static void check_broken_hosts(const struct sim_host *mine)
 {
     EACH_HOST (host) {
         const struct client_view *other = view_of(host);
-        PROMISE(host == mine || !other->is_ours || !other->has_bad_web ||
+        PROMISE(host == mine || !other->is_ours ||
+                    !(other->has_bad_web || day.values[other->value].breaks_app) ||
                     other->stopped_ms < day.despite_down_ms,
                 fleet.has_files ? "stays-up/readers" : "stays-up/neighbours",
                 "web switches on %s, although it has taken the app down on %s", mine->name, host->name);
@@ -98,19 +102,31 @@ static void watch_action(const struct sim_program *program)
     struct client_view *view = view_of(host);
     if (!switches && core->state != STATE_RESTART_BEGINNING)
         return;
+    const bool changes = switches || core->restart.record.order.revision[0] != '\0';
     const bool serves = world.now_ms > view->unserved_ms + TRUTH_REPORT_MS;
     if (serves && is_web)
         check_broken_hosts(host);
     if (serves)
-        check_last_host(host, switches && core->offer.direction == DIRECTION_ROLLBACK);
-    view->is_ours = is_web && switches ? serves : view->is_ours;
+        check_last_host(host, switches ? core->offer.direction == DIRECTION_ROLLBACK
+                                       : core->restart.record.order.is_urgent);
+    view->is_ours = is_web && changes ? serves : view->is_ours;
     view->stopped_ms = serves ? world.now_ms : view->stopped_ms;
 }
 
 /* --- what happens --- */
 
+static bool turns_to_settings(void)
+{
+    return day.has_settings && world_chance(50);
+}
+
 static void release_web(void)
 {
+    if (turns_to_settings()) {
+        const uint32_t start_ms = world_draw(0, 8000);
+        (void)people_set((struct sim_value){.start_ms = start_ms, .breaks_app = world_chance(30)});
+        return;
+    }
     breaks_app[(fleet.shipped + 1) % DAY_VERSIONS_MAX] = world_chance(30);
     (void)people_release(
         (struct sim_version){.start_ms = world_draw(0, 8000), .check_ms = world_draw(0, 1) * 25000}, true);
@@ -130,6 +146,10 @@ static void release_app(void)
 static void undo_web(void)
 {
     const uint32_t old = (uint32_t)fleet.shipped - 1;
+    if (turns_to_settings()) {
+        (void)people_undo_settings();
+        return;
+    }
     breaks_app[old] |= fleet_count_running(text_of("1.%u", old)) == 0 && world_chance(50);
     people_undo("staged");
 }
@@ -154,6 +174,7 @@ void neighbours_play_day(void)
     day.max_parallel = 1;
     day_form_cluster(world.options.nodes != 0 ? world.options.nodes : 1);
     fleet.has_files = world_chance(50);
+    day.has_settings &= !fleet.has_files; /* they have no worker that could take settings */
     fleet.app_needs_web = true;
     fleet.watch_action = watch_action;
     fleet_open(world_draw(2, 4));

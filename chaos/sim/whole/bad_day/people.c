@@ -5,23 +5,42 @@
 
 #include "chaos/sim/whole/bad_day/bad_day.h"
 
-#define REASON "{'reason': 'r'}"
+#define REASON    "{'reason': 'r'}"
+#define ID_MEMBER "'restart_id': '"
 
 static struct {
     const char *method;
     char path[128], json[512], refusal[1024];
 } last;
 
+static bool has_start_plans(void)
+{
+    return reader_meta(view_reader(reference_view()))->level >= LEVEL_8;
+}
+
+/* What the command overrides, if it resumes a restart or a change of settings. */
+static enum restart_stop find_resumed_stop(void)
+{
+    const char *member = strstr(last.json, ID_MEMBER),
+               *id = member != NULL ? member + strlen(ID_MEMBER) : NULL;
+    if (strcmp(last.path, "/v1/restarts/web/resume") != 0)
+        return STOP_NONE;
+    return restart_read_stop(id != NULL ? text_of("%.*s", (int)strcspn(id, "'"), id) : NULL);
+}
+
 static void note_overrides(void)
 {
-    day.ignores_one_per |= strstr(last.json, "despite_one_per") != NULL;
-    if (strstr(last.json, "skip_failed") != NULL)
+    const enum restart_stop resumed = find_resumed_stop();
+    const bool passes_down = strstr(last.json, "despite_down") != NULL || resumed == STOP_LAST_HOST;
+    day.ignores_one_per |=
+        strstr(last.json, "despite_one_per") != NULL || strstr(last.json, "'one_per']") != NULL;
+    if (strstr(last.json, "skip_failed") != NULL || resumed == STOP_FAILURE || resumed == STOP_HOSTS_DOWN)
         up_excuse_failed_hosts();
-    if (strstr(last.json, "despite_down") != NULL) {
+    if (passes_down) {
         up_excuse_hosts(MOVE_NONE);
         day.despite_down_ms = world.now_ms;
     }
-    if (strstr(last.json, "despite_down") != NULL || strstr(last.json, "immediate") != NULL)
+    if (passes_down || strstr(last.json, "immediate") != NULL)
         day.overridden_ms = world.now_ms;
 }
 
@@ -37,9 +56,9 @@ static bool repeat_command(void)
         fprintf(stderr, "operator: %s %s %s: %u\n", last.method, last.path, last.json, reply.status);
     note_overrides();
     if (reply.status / 100 == 2 &&
-        (strstr(last.path, "/restarts/") != NULL ||
-         strstr(last.path, "/settings/") != NULL)) { /* it replaces one that has stopped */
-        up_excuse_hosts(MOVE_RESTART);
+        (strstr(last.path, "/restarts/") != NULL || strstr(last.path, "/settings/") != NULL)) {
+        if (!has_start_plans()) /* it replaces one that has stopped */
+            up_excuse_hosts(MOVE_RESTART);
         day.restarted_ms = world.now_ms;
     }
     return reply.status / 100 == 2;
@@ -86,7 +105,9 @@ bool people_release(struct sim_version version, bool is_guarded)
         is_guarded
             ? text_of("'stages': [{}], 'guard': {'prove_seconds': %u, 'max_parallel': %u%s",
                       day.prove_seconds != 0 ? day.prove_seconds : 5, day.max_parallel,
-                      day.ignores_failures ? ", 'despite': ['failures']}, 'reason': 'r'" : "}")
+                      day.ignores_failures  ? ", 'despite': ['failures']}, 'reason': 'r'"
+                      : day.value_count > 0 ? ", 'despite': ['settings']}, 'reason': 'r'"
+                                            : "}")
             : text_of("'stages': [{'max_parallel': %u, 'healthy_seconds': 3, 'gates': [{'kind': 'health'}]}]",
                       day.max_parallel);
     day.versions[number] = version;
@@ -99,8 +120,62 @@ bool people_release(struct sim_version version, bool is_guarded)
                                 fleet_name_file(number), pace, day.has_one_per ? ", 'one_per': 'site'" : ""));
 }
 
+/* --- settings --- */
+
+/* Level 7 has an engine of its own, which doesn't keep the promises for settings. */
+static bool turns_to_settings(void)
+{
+    return day.has_settings && has_start_plans() && world_chance(50);
+}
+
+static struct sim_value draw_value(void)
+{
+    struct sim_value value = {.flaw = world_chance(40) ? world_draw(FLAW_ERRORS, FLAW_NEVER_UP) : FLAW_NONE};
+    value.start_ms = world_chance(15) ? world_draw(5000, 40000) : 0;
+    value.is_slow = fleet.reports_usage && world_chance(40);
+    return value;
+}
+
+const char *people_set(struct sim_value value)
+{
+    if (day.value_count + 1 == DAY_VERSIONS_MAX)
+        return "the day has no room for another value";
+    day.values[++day.value_count] = value;
+    world_note("settings", WORLD_OUTSIDE, day.value_count, value.flaw);
+    return people_send("/v1/settings/web",
+                       text_of("{'values': [{'name': 'A', 'value': '1.%u'}], 'prove_seconds': %u, "
+                               "'max_parallel': %u, 'despite': ['release'%s%s], 'reason': 'r'}",
+                               day.value_count, day.prove_seconds != 0 ? day.prove_seconds : 5,
+                               day.max_parallel, day.ignores_freeze ? ", 'freeze'" : "",
+                               day.sets_despite_one_per ? ", 'one_per'" : ""));
+}
+
+const char *people_undo_settings(void)
+{
+    return people_send("/v1/settings/web/undo",
+                       text_of("{'max_parallel': %u, 'reason': 'r'}", day.max_parallel));
+}
+
+static void steer_settings(void)
+{
+    const uint32_t verb = strstr(last.path, "/stop") != NULL ? 1 : world_draw(0, 2);
+    if (verb == 2)
+        (void)people_send(
+            "/v1/settings/web/apply",
+            text_of("{'max_parallel': %u, 'prove_seconds': 5, 'reason': 'r'}", day.max_parallel));
+    else
+        (void)people_send(verb == 0 ? "/v1/restarts/web/stop" : "/v1/restarts/web/resume", REASON);
+}
+
+/* --- changes of either kind --- */
+
 void people_release_next(void)
 {
+    if (turns_to_settings()) {
+        (void)people_set(draw_value());
+        trouble_invite();
+        return;
+    }
     const bool is_guarded = world_chance(80);
     const bool migrates = people_release(draw_version(), is_guarded) && day.is_sick && world_chance(40);
     for (uint32_t older = 0; migrates && older < fleet.shipped; older++)
@@ -125,7 +200,10 @@ void people_undo(const char *pace)
 
 static void undo_release(void)
 {
-    people_undo(NULL);
+    if (!turns_to_settings())
+        people_undo(NULL);
+    else if (people_undo_settings() == NULL)
+        trouble_invite();
 }
 
 static void steer_rollback(void)
@@ -135,6 +213,10 @@ static void steer_rollback(void)
     uint32_t number = (uint32_t)fleet.shipped;
     struct arena arena;
     struct plan plan;
+    if (turns_to_settings()) {
+        steer_settings();
+        return;
+    }
     arena_init(&arena, FLEET_ARENA);
     while (number > 0 &&
            !(fleet_plan(reference_view(), number, &arena, &plan) && plan.revert.state == REVERT_RUNNING))
@@ -152,6 +234,10 @@ static void steer_rollback(void)
 static void steer_plan(void)
 {
     static const char *const verbs[] = {"pause", "resume", "recover"};
+    if (turns_to_settings()) {
+        steer_settings();
+        return;
+    }
     if (day.is_sick && world_chance(50)) {
         for (uint32_t times = world_draw(1, 2); times > 0; times--)
             (void)send_command("POST", text_of("/v1/rollouts/h%u/recover", (uint32_t)fleet.shipped),

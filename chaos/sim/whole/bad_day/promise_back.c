@@ -187,7 +187,8 @@ void back_watch_action(const struct sim_program *program)
 static bool is_sound(const struct sim_program *program, uint32_t number)
 {
     return number >= program->host->broken_below && day.versions[number].flaw == FLAW_NONE &&
-           !day.versions[number].is_outdated;
+           !day.versions[number].is_outdated && settings_would_start(worker_value(program)) &&
+           settings_would_start(program_next_value(program));
 }
 
 /* Unless it depends on the broken `undrain` of another version, or has crossed no_rollback with its broken `apply`. */

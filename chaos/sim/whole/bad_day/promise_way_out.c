@@ -1,4 +1,4 @@
-/* There is a way out: the commands that the cluster prints bring a good version to every host that can run it. */
+/* There is a way out: the commands that the cluster prints bring a good version, and good settings, to every host that can run them. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +18,8 @@ static struct {
     char *advice;      /* the answer that was read last */
 } person;
 
-static const char *const overrides[] = {"withdrawn", "newer", "failures", "freeze", "drain", "window"};
+static const char *const overrides[] = {"withdrawn", "newer",  "failures", "freeze",
+                                        "drain",     "window", "settings"};
 
 static void note_overrides(const char *text)
 {
@@ -30,11 +31,16 @@ static void note_overrides(const char *text)
     }
 }
 
-static const char *run_command(const char *path, const char *json)
+static void count_command(const char *path, const char *json)
 {
     PROMISE(++person.commands <= COMMANDS_MAX, "way-out/commands",
             "five commands weren't enough; the next would be %s %s", path, json);
     person.moved_ms = world.now_ms;
+}
+
+static const char *run_command(const char *path, const char *json)
+{
+    count_command(path, json);
     return people_send(path, json);
 }
 
@@ -136,6 +142,20 @@ static bool end_maintenance(void)
     return true;
 }
 
+/* @return whether that was advised */
+static bool resume_restart(void)
+{
+    const char *command = "autonomy fleet restarts resume web ", *at = strstr(person.advice, command);
+    if (at == NULL)
+        return false;
+    at += strlen(command);
+    const char *id = strncmp(at, "--id ", strlen("--id ")) == 0 ? at + strlen("--id ") : NULL;
+    (void)run_command("/v1/restarts/web/resume", id == NULL ? "{'reason': 'r'}"
+                                                            : text_of("{'restart_id': '%.*s', 'reason': 'r'}",
+                                                                      (int)strcspn(id, " "), id));
+    return true;
+}
+
 static void follow_status(void)
 {
     const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
@@ -183,6 +203,118 @@ static void follow_advice(void)
     follow_status();
 }
 
+/* --- settings --- */
+
+static bool has_learnt_override(const char *name)
+{
+    for (uint32_t i = 0; i < sizeof overrides / sizeof overrides[0]; i++)
+        if (strcmp(overrides[i], name) == 0)
+            return (person.despite >> i & 1) != 0;
+    return false;
+}
+
+/* A change that is still at work refuses another, and its refusal says to stop it. */
+static void set_good_value(void)
+{
+    const char *refusal = "";
+    for (uint32_t refusals = 0; refusal != NULL; refusals++) {
+        PROMISE(refusals < 2, "way-out/refusals", "settings are refused a second time: %s", refusal);
+        note_overrides(refusal);
+        day.ignores_freeze = has_learnt_override("freeze");
+        if (strstr(refusal, "or stop it") != NULL)
+            (void)run_command("/v1/restarts/web/stop", "{'reason': 'r'}");
+        count_command("/v1/settings/web", "");
+        refusal = people_set((struct sim_value){0});
+    }
+}
+
+static bool has_sound_version(const struct sim_host *host)
+{
+    const struct sim_program *program = &host->programs[PROGRAM_WEB];
+    const uint32_t linked = fleet_number(program->link.version);
+    return program->link.version[0] != '\0' && linked >= host->broken_below &&
+           day.versions[linked].flaw == FLAW_NONE && !day.versions[linked].is_outdated;
+}
+
+static const struct sim_host *find_host_without_value(void)
+{
+    EACH_HOST (host) {
+        const struct sim_program *program = &host->programs[PROGRAM_WEB];
+        if (has_sound_version(host) && (!worker_serves(program) || worker_value(program) != day.value_count))
+            return host;
+    }
+    return NULL;
+}
+
+static const json_t *find_settings_row(void)
+{
+    const json_t *rows = json_object_get(world_do("GET", "/v1/attention", NULL), "items");
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        if (strstr(member_text(json_array_get(rows, i), "id"), "settings/web/") != NULL)
+            return json_array_get(rows, i);
+    return NULL;
+}
+
+/* Of the commands for an unfinished change, the operator takes the one that continues it. */
+static void follow_settings_advice(void)
+{
+    PROMISE(!settings_read_orders().is_rolled_back, "way-out/rolled-back", "good settings are rolled back");
+    read_status();
+    if (remove_machine() || end_maintenance())
+        return;
+    char *row = json_dumps(find_settings_row(), 0);
+    if (row == NULL)
+        return;
+    free(person.advice);
+    person.advice = row;
+    if (strstr(row, "repeat the command with --despite one_per") == NULL) {
+        (void)resume_restart();
+        return;
+    }
+    day.sets_despite_one_per = true;
+    set_good_value();
+}
+
+static void bring_good_settings(void)
+{
+    person.commands = 0;
+    set_good_value();
+    for (uint64_t arrived = 0, arrived_ms = 0; find_host_without_value() != NULL; world_run(LOOK_MS)) {
+        uint64_t running = 0;
+        EACH_HOST (host)
+            running += worker_value(&host->programs[PROGRAM_WEB]) == day.value_count;
+        arrived_ms = running > arrived ? world.now_ms : arrived_ms;
+        arrived = amount_max(arrived, running);
+        follow_settings_advice();
+        PROMISE(world.now_ms < person.moved_ms + PATIENCE_MS,
+                world.now_ms < arrived_ms + PATIENCE_MS ? "way-out/slow" : "way-out/no-advice",
+                "%s doesn't serve with the good settings, and `status` has no command",
+                truth_describe(find_host_without_value()));
+    }
+    person.commands = 0;
+}
+
+static bool is_bad_value(uint32_t number)
+{
+    return day.values[number].flaw != FLAW_NONE || day.values[number].is_outdated ||
+           day.values[number].breaks_app;
+}
+
+/* No version is good with bad settings, so those go first: an unfinished change by an undo, and a completed one by a new value. */
+static void leave_bad_settings(void)
+{
+    const struct day_settings orders = settings_read_orders();
+    bool has_bad_host = false;
+    EACH_HOST (host)
+        has_bad_host |= is_bad_value(program_next_value(&host->programs[PROGRAM_WEB]));
+    if (is_bad_value(orders.completed))
+        bring_good_settings();
+    else if (orders.is_unfinished && (has_bad_host || is_bad_value(orders.pending)))
+        (void)people_undo_settings();
+}
+
+/* --- both --- */
+
 void way_out_check(void)
 {
     if (fleet.shipped + COMMANDS_MAX >= DAY_VERSIONS_MAX)
@@ -191,6 +323,7 @@ void way_out_check(void)
         (void)world_insist((struct question){.method = "DELETE",
                                              .path = text_of("/v1/hosts/%s/pins/web", host->name),
                                              .json = "{'reason': 'r'}"});
+    leave_bad_settings();
     release_good_version();
     for (uint64_t arrived = 0, arrived_ms = 0; find_lacking_host() != NULL; world_run(LOOK_MS)) {
         const uint32_t running = fleet_count_running(text_of("1.%u", (uint32_t)fleet.shipped));
@@ -202,5 +335,7 @@ void way_out_check(void)
                 "%s doesn't serve the good version, and `status` has no command",
                 truth_describe(find_lacking_host()));
     }
+    if (day.has_settings)
+        bring_good_settings();
     free(person.advice);
 }

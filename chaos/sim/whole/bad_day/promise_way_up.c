@@ -99,6 +99,7 @@ static void note_service(struct past *self, uint32_t version)
 
 void way_up_note_service(void)
 {
+    settings_note_service();
     EACH_HOST (host) {
         const struct sim_program *program = &host->programs[PROGRAM_WEB];
         if (program->core.report.well && worker_serves(program))
@@ -132,6 +133,7 @@ static bool would_start(const struct sim_program *program, uint32_t number)
     const struct sim_version *version = &day.versions[number];
     const enum sim_flaw left = program_version(program, program->link.version).flaw;
     return number >= program->host->broken_below && !version->is_outdated &&
+           settings_would_start(program_next_value(program)) &&
            (version->flaw == FLAW_NONE || version->flaw == FLAW_ERRORS) &&
            (!version->is_lost ||
             journal_find(&program->core.journal, text_of("1.%u", number), NULL) != NULL) &&
@@ -169,7 +171,7 @@ static uint32_t find_owed_version(const struct sim_host *host)
 bool way_up_is_owed(void)
 {
     EACH_HOST (host)
-        if (find_owed_version(host) != NONE)
+        if (find_owed_version(host) != NONE || settings_are_owed(host))
             return true;
     return false;
 }
@@ -193,6 +195,9 @@ void way_up_check(void)
         const uint32_t owed = find_owed_version(host);
         PROMISE(owed == NONE, "comes-back/way-up", "%s is down on %s, although 1.%u would start there",
                 host->name, host->programs[PROGRAM_WEB].link.version, owed);
+        PROMISE(!settings_are_owed(host), "comes-back/way-up",
+                "%s is down on value %u, although other settings would start there", host->name,
+                worker_value(&host->programs[PROGRAM_WEB]));
         check_advice(host);
     }
 }

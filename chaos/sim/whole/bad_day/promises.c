@@ -18,6 +18,7 @@ void promises_forget_host(const struct sim_host *host)
     truth_forget_host(host);
     back_forget_host(host);
     way_up_forget_host(host);
+    settings_forget_host(host);
     up_forget_host(host);
 }
 

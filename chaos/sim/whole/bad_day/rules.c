@@ -3,88 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "chaos/sim/whole/bad_day/truth.h"
+#include "chaos/sim/whole/bad_day/rule_steps.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
-
-#define WEB(number) (&fleet.hosts[number].programs[PROGRAM_WEB])
-
-/* --- steps --- */
-
-static uint64_t starts[DAY_VERSIONS_MAX]; /* of a version, in switches and returns */
-static const struct sim_host *first_stopped;
-
-static void watch_action(const struct sim_program *program)
-{
-    const enum unit_state state = program->core.state;
-    if (program != &program->host->programs[PROGRAM_WEB])
-        return;
-    if (program->action.kind == ACTION_LINK)
-        starts[fleet_number(program->action.release->version)]++;
-    if (first_stopped == NULL && (state == STATE_STOPPING || state == STATE_RESTART_STOPPING))
-        first_stopped = program->host;
-    promises_watch_action(program);
-}
-
-/* The checks of the views know only `web`. */
-static void pass_seconds(uint64_t seconds)
-{
-    for (; seconds > 0; seconds--) {
-        world_run(SECOND_MS);
-        (fleet.hosts->programs[PROGRAM_APP].is_open ? promises_note_hosts : promises_check_views)();
-    }
-}
-
-static uint32_t count_serving(uint32_t version)
-{
-    uint32_t count = 0;
-    EACH_HOST (host)
-        count += worker_serves(&host->programs[PROGRAM_WEB]) &&
-                 fleet_number(host->programs[PROGRAM_WEB].keeper.version) == version;
-    return count;
-}
-
-static void await_serving(uint32_t version, uint32_t hosts, uint64_t minutes)
-{
-    for (const uint64_t end_ms = world.now_ms + minutes * MINUTE_MS; count_serving(version) < hosts;
-         pass_seconds(1))
-        REQUIRE(world.now_ms < end_ms, "rules", "%u hosts serve 1.%u, and %u should", count_serving(version),
-                version, hosts);
-}
-
-static void complete_release(struct sim_version version)
-{
-    (void)people_release(version, true);
-    await_serving((uint32_t)fleet.shipped, fleet.count, 5);
-    expect_outcome(fleet.shipped, "completed");
-    pass_seconds(70);
-    first_stopped = NULL;
-}
-
-static void open_fleet(uint32_t hosts)
-{
-    world.report.checks_promises = day.is_sick = day.is_calm = true;
-    day.max_parallel = 1;
-    day_form_cluster(1);
-    fleet.watch_action = watch_action;
-    fleet_open(hosts);
-    complete_release((struct sim_version){0});
-}
-
-static void have_outage(uint64_t seconds)
-{
-    trouble_set_outage(OUTAGE_EXITS);
-    pass_seconds(seconds);
-    trouble_set_outage(OUTAGE_NONE);
-}
-
-static void roll_back(const char *more)
-{
-    const char *refusal =
-        people_send("/v1/rollouts/h2/recover",
-                    text_of("{'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'%s}", more));
-    REQUIRE(refusal == NULL, "rules", "the rollback is refused: %s", refusal);
-}
 
 /* 1.2 has completed, and 1.1 no longer starts. The operator undoes it while the database is away. */
 static void undo_in_outage(struct sim_version version, const char *more)
@@ -293,16 +214,10 @@ static void restart_waits_for_a_rebooting_host(void)
     people_restart();
     pass_seconds(170);
     REQUIRE(first_stopped == NULL, "rules", "the last host was restarted");
+    const uint64_t waited_ms = world.now_ms;
     pass_seconds(90);
-    REQUIRE(first_stopped == fleet.hosts, "rules", "the restart hasn't continued");
-}
-
-static void install_app(void)
-{
-    views_stop();
-    EACH_HOST (host)
-        program_preinstall(&host->programs[PROGRAM_APP], "1.0");
-    pass_seconds(30);
+    REQUIRE(worker_serves(WEB(0)) && WEB(0)->keeper.status.began_ms > waited_ms, "rules",
+            "the restart hasn't continued");
 }
 
 static void strangers_slow_start_holds_up_no_rollback(void)

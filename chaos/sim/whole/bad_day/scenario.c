@@ -25,6 +25,7 @@ void day_form_cluster(uint32_t nodes)
     (void)world_do("PUT", "/v1/kill-switches/stop", "{'flags': ['" FLEET_FLAG "']}");
     (void)world_do("PUT", "/v1/kill-switches/freeze", "{'artifacts': ['web']}");
     fleet.versions = day.versions;
+    fleet.values = day.values;
     fleet.watch_action = promises_watch_action;
     world.after_alarm = truth_update;
     fleet.resets_switches = true;
@@ -107,8 +108,16 @@ void day_play_trouble(void)
     waits_stop();
 }
 
+/* Half of these days have workers with a latency, so that changes also meet signs and cross-checks. */
+static void invite_settings(void)
+{
+    day.has_settings = !world.options.releases_only;
+    fleet.reports_usage = day.has_settings && world_chance(50);
+}
+
 void play_bad_day(void)
 {
+    invite_settings();
     open_day(0);
     recovery_save_disks();
     upgrade_begin(2 * world.options.minutes * MINUTE_MS);
@@ -120,6 +129,7 @@ void play_bad_day(void)
 
 void play_sick_day(void)
 {
+    invite_settings();
     day.is_sick = true;
     if (world.options.seed % 4 == 0) {
         neighbours_play_day();
@@ -136,6 +146,7 @@ void play_sick_day(void)
 
 void play_drain_day(void)
 {
+    invite_settings();
     day.is_sick = true;
     open_day(0);
     if (world_chance(25))

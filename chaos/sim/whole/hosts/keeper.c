@@ -1,6 +1,7 @@
 /* A fake worker, and a keeper that restarts it with the pauses of agent/worker/keeper.c. */
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/backoff.h"
 #include "chaos/sim/mutants.h"
 #include "chaos/sim/whole/fleet.h"
@@ -31,10 +32,40 @@ struct sim_version program_version(const struct sim_program *self, const char *v
                : (struct sim_version){.flaw = flaws[number % 10], .start_within_ms = 2 * SLOW_START_MS};
 }
 
-const char *worker_setting(const struct sim_program *self)
+static uint32_t find_value(const struct sim_program *self, const char *revision)
 {
-    const char *revision = self->keeper.status.revision;
-    return revision[0] != '\0' ? json_string_value(json_object_get(self->given, revision)) : "";
+    const char *text = revision[0] != '\0' ? json_string_value(json_object_get(self->given, revision)) : "";
+    REQUIRE(text != NULL, "settings/given", "%s has revision %s, which it was never given", self->host->name,
+            revision);
+    return fleet_number(text);
+}
+
+uint32_t worker_value(const struct sim_program *self)
+{
+    return find_value(self, self->keeper.status.revision);
+}
+
+uint32_t program_next_value(const struct sim_program *self)
+{
+    return find_value(self, self->revisions.current);
+}
+
+static struct sim_value read_value(const struct sim_program *self)
+{
+    const uint32_t number = worker_value(self);
+    return fleet.values != NULL && is_web(self) ? fleet.values[number] : (struct sim_value){0};
+}
+
+/* Of its version or its settings. */
+static bool has_flaw(const struct sim_program *self, enum sim_flaw flaw)
+{
+    return program_version(self, self->keeper.version).flaw == flaw || read_value(self).flaw == flaw;
+}
+
+static void wake_neighbour(struct sim_program *self)
+{
+    if (read_value(self).breaks_app)
+        program_wake(&self->host->programs[PROGRAM_APP]);
 }
 
 /* --- a worker's life --- */
@@ -61,22 +92,33 @@ static void exit_worker(void *context)
     program_wake(self);
 }
 
+static void hang_worker(void *context)
+{
+    struct sim_program *self = context;
+    self->keeper.is_up = false;
+    program_wake(self);
+}
+
 static void end_startup(void *context)
 {
     struct sim_program *self = context;
     struct sim_keeper *keeper = &self->keeper;
     const struct sim_version version = program_version(self, keeper->version);
-    if (version.flaw == FLAW_NO_START || strcmp(worker_setting(self), SETTING_NO_START) == 0 ||
-        version.is_outdated || (is_web(self) && fleet_number(keeper->version) < self->host->broken_below) ||
+    const struct sim_value value = read_value(self);
+    if (has_flaw(self, FLAW_NO_START) || version.is_outdated || value.is_outdated ||
+        (version.needs_value != 0 && version.needs_value != worker_value(self)) ||
+        (is_web(self) && fleet_number(keeper->version) < self->host->broken_below) ||
         fleet.outage == OUTAGE_NO_START || fleet.outage == OUTAGE_EXITS) {
         exit_worker(self);
         return;
     }
-    keeper->is_up = version.flaw != FLAW_NEVER_UP;
+    keeper->is_up = !has_flaw(self, FLAW_NEVER_UP) || version.lacks_probe;
     fleet.replayed_ms = self->host->must_replay ? world.now_ms : fleet.replayed_ms;
     self->host->must_replay = false;
-    if (fleet.outage == OUTAGE_FLAPS || (version.flaw == FLAW_FRAIL && keeper->status.exits < FRAIL_EXITS))
+    if (fleet.outage == OUTAGE_FLAPS || (has_flaw(self, FLAW_FRAIL) && keeper->status.exits < FRAIL_EXITS))
         alarm_set(&keeper->next, world_draw(100, 5000), exit_worker, self);
+    else if (value.hangs_ms != 0)
+        alarm_set(&keeper->next, value.hangs_ms, hang_worker, self);
     program_wake(self);
 }
 
@@ -89,15 +131,14 @@ static void start_worker(void *context)
     keeper->failed_ms = 0;
     keeper->is_poisoned = fleet.poisons_workers;
     memcpy(keeper->status.revision, self->revisions.current, sizeof keeper->status.revision);
-    REQUIRE(worker_setting(self) != NULL, "settings/given",
-            "%s starts with revision %s, which it was never given", self->host->name,
-            keeper->status.revision);
-    keeper->has_errors = version.flaw == FLAW_ERRORS || strcmp(worker_setting(self), SETTING_ERRORS) == 0 ||
-                         keeper->is_poisoned;
+    const struct sim_value value = read_value(self);
+    keeper->has_errors = has_flaw(self, FLAW_ERRORS) || keeper->is_poisoned || value.fails_from_ms != 0;
+    wake_neighbour(self);
     keeper->status.worker = ++last_pid;
     keeper->status.began_ms = world.now_ms;
     keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
-    const uint32_t start_ms = version.lacks_probe ? 0 : version.start_ms + world_draw(20, START_MAX_MS);
+    const uint64_t start_ms =
+        version.lacks_probe ? 0 : amount_max(version.start_ms, value.start_ms) + world_draw(20, START_MAX_MS);
     const bool replays = self->host->must_replay && self->core.journal.now.version[0] != '\0' &&
                          !version.lacks_probe && fleet_number(keeper->version) >= self->host->broken_below;
     alarm_set(&keeper->next,
@@ -122,7 +163,9 @@ void worker_crash(struct sim_program *self)
 
 static uint64_t sum_failed_ms(const struct sim_program *self)
 {
-    const uint64_t failing_ms = self->host->failing_ms, began_ms = self->keeper.status.began_ms;
+    const uint64_t expired_ms = read_value(self).fails_from_ms,
+                   failing_ms = expired_ms != 0 ? expired_ms : self->host->failing_ms,
+                   began_ms = self->keeper.status.began_ms;
     if (failing_ms == 0 || !is_web(self))
         return self->keeper.failed_ms;
     return self->keeper.failed_ms + world.now_ms - (failing_ms > began_ms ? failing_ms : began_ms);
@@ -139,6 +182,7 @@ void worker_fail_requests(struct sim_program *self, bool fails)
 
 void worker_kill(struct sim_program *self)
 {
+    wake_neighbour(self);
     alarm_clear(&self->keeper.next);
     self->keeper = (struct sim_keeper){0};
     self->is_unhealthy = false;
@@ -178,8 +222,9 @@ bool worker_serves(const struct sim_program *self)
 {
     if (!program_has_worker(self))
         return true;
-    const bool fails_probe = self->is_unhealthy || self->lacks_neighbour || fleet.outage == OUTAGE_PROBES ||
-                             (is_web(self) && self->host->value < 0);
+    const bool fails_probe =
+        self->is_unhealthy || self->lacks_neighbour || fleet.outage == OUTAGE_PROBES ||
+        (is_web(self) ? self->host->value < 0 : read_value(&self->host->programs[PROGRAM_WEB]).breaks_app);
     return self->keeper.is_up && (!fails_probe || program_version(self, self->keeper.version).lacks_probe);
 }
 
@@ -198,15 +243,15 @@ struct worker_sample worker_sample(const struct sim_program *self)
     const bool counts = self->keeper.status.worker != 0 && !self->host->gets_no_requests;
     const uint64_t requests = counts ? (world.now_ms - self->keeper.status.began_ms) / request_ms : 0;
     const uint64_t failed = counts ? sum_failed_ms(self) / request_ms : 0;
-    const bool is_sick = program_version(self, self->keeper.version).flaw == FLAW_ERRORS ||
-                         self->keeper.is_poisoned || text_same(worker_setting(self), SETTING_ERRORS);
+    const bool is_sick = has_flaw(self, FLAW_ERRORS) || self->keeper.is_poisoned;
     struct worker_sample sample = {
         .counts = program_has_worker(self),
         .counted = {.requests = requests, .errors = failed + (is_sick ? (requests - failed) * 2 / 5 : 0)}};
     if (fleet.reports_usage) {
         const struct sim_version version = program_version(self, self->keeper.version);
         const uint64_t cold = fleet.cold_ms / request_ms,
-                       slow = version.is_slow || requests < cold ? requests : cold;
+                       slow =
+                           version.is_slow || read_value(self).is_slow || requests < cold ? requests : cold;
         sample.counted.ms = requests * request_ms;
         sample.counted.timed = requests;
         sample.counted.latency_ms = 20 * (requests + 9 * slow);

@@ -29,6 +29,17 @@ struct sim_version {
     bool is_outdated; /* it no longer starts, as after a migration */
     bool is_lost;     /* its archive is */
     uint32_t start_ms, stop_ms, hook_ms, check_ms, start_within_ms;
+    uint32_t needs_value; /* it starts only with this one; 0: with any */
+};
+
+/** What value N of the one setting, "1.N", does to a worker. Number 0 is no value. All zero: nothing. */
+struct sim_value {
+    enum sim_flaw flaw; /* up to FLAW_NEVER_UP */
+    bool is_slow, is_outdated;
+    bool breaks_app; /* which then fails its probe */
+    uint32_t start_ms;
+    uint32_t hangs_ms;      /* after which the worker fails its probe; 0: never */
+    uint64_t fails_from_ms; /* when all requests begin to fail, as with an expired password; 0: never */
 };
 
 /** Trouble that no version has caused, such as a database that is down. */
@@ -131,7 +142,7 @@ bool worker_serves(const struct sim_program *self);
 struct keeper_status worker_status(const struct sim_program *self);
 struct worker_sample worker_sample(const struct sim_program *self);
 
-#define SETTING_ERRORS   "errors" /* values that break the worker */
-#define SETTING_NO_START "no-start"
-/** The value of the one setting that its worker has started with; "": none. */
-const char *worker_setting(const struct sim_program *self);
+/** The number of the value that its worker has started with. */
+uint32_t worker_value(const struct sim_program *self);
+/** The same for its next worker. */
+uint32_t program_next_value(const struct sim_program *self);

@@ -1,0 +1,382 @@
+/* The scenario `settings-rules`: seed N plays row N, a situation in which settings change. Later seeds repeat the rows at other
+ * moments. Value 1 is on all hosts at the start. */
+#include <string.h>
+
+#include "chaos/sim/whole/bad_day/rule_steps.h"
+#include "chaos/sim/whole/releases.h"
+#include "chaos/sim/whole/scenarios.h"
+
+/* --- steps --- */
+
+static uint64_t
+    tried[DAY_VERSIONS_MAX]; /* by value: a bit for each host on which a worker has started with it */
+static uint64_t returned;    /* a bit for each host that has had value 2, and then value 1 */
+
+static void note_values(void)
+{
+    truth_update();
+    for (uint32_t i = 0; i < fleet.count; i++) {
+        if (WEB(i)->keeper.status.worker == 0)
+            continue;
+        tried[worker_value(WEB(i))] |= 1ull << i;
+        returned |= worker_value(WEB(i)) == 1 ? tried[2] & 1ull << i : 0;
+    }
+}
+
+static uint32_t count_tried_value(uint32_t value)
+{
+    return (uint32_t)__builtin_popcountll(tried[value]);
+}
+
+static uint32_t count_on_value(uint32_t value)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < fleet.count; i++)
+        count += worker_serves(WEB(i)) && worker_value(WEB(i)) == value;
+    return count;
+}
+
+static void await_value(uint32_t value, uint32_t hosts, uint64_t seconds)
+{
+    for (const uint64_t end_ms = world.now_ms + seconds * SECOND_MS; count_on_value(value) < hosts;
+         pass_seconds(1))
+        REQUIRE(world.now_ms < end_ms, "rules", "%u hosts serve with value %u after %u s, and %u should",
+                count_on_value(value), value, (uint32_t)seconds, hosts);
+}
+
+static void await_completed(uint32_t value, uint64_t seconds)
+{
+    for (; settings_read_orders().is_unfinished && seconds > 0; seconds--)
+        pass_seconds(1);
+    const struct day_settings orders = settings_read_orders();
+    REQUIRE(!orders.is_unfinished && orders.completed == value, "rules",
+            "the settings should have come to rest on value %u; they have completed %u, and are %s", value,
+            orders.completed, orders.is_unfinished ? "unfinished" : "at rest");
+}
+
+static void set_value(struct sim_value value, uint32_t prove_seconds)
+{
+    day.prove_seconds = prove_seconds;
+    const char *refusal = people_set(value);
+    REQUIRE(refusal == NULL, "rules", "the settings are refused: %s", refusal);
+    day.prove_seconds = 0;
+}
+
+static void undo_value(void)
+{
+    const char *refusal = people_undo_settings();
+    REQUIRE(refusal == NULL, "rules", "the undo of the settings is refused: %s", refusal);
+}
+
+static void complete_value(void)
+{
+    set_value((struct sim_value){0}, 5);
+    await_completed(day.value_count, 120);
+    pass_seconds(70);
+}
+
+static void open_with_settings(uint32_t hosts)
+{
+    fleet.reports_usage = true;
+    open_fleet(hosts);
+    world.after_alarm = note_values;
+    complete_value();
+}
+
+static void expect_rollback(uint64_t seconds)
+{
+    await_completed(1, seconds);
+    REQUIRE(settings_read_orders().is_rolled_back, "rules", "the settings weren't rolled back");
+    await_value(1, fleet.count, 60);
+}
+
+/* --- a first host that fails --- */
+
+static void expect_quick_return(uint32_t hosts)
+{
+    open_with_settings(hosts);
+    set_value((struct sim_value){.fails_from_ms = 1}, 300);
+    AWAIT(tried[2] != 0, MINUTE_MS, "rules", "no host gets the value");
+    await_value(1, hosts, 45);
+    expect_rollback(60);
+    REQUIRE(count_tried_value(2) == 1, "rules", "the bad value has reached a second host");
+}
+
+static void first_host_that_fails_everything_returns(void)
+{
+    expect_quick_return(3);
+}
+
+static void lone_host_that_fails_everything_returns(void)
+{
+    expect_quick_return(1);
+}
+
+static void first_host_tries_both_in_an_outage(void)
+{
+    open_with_settings(3);
+    set_value((struct sim_value){0}, 60);
+    await_value(2, 1, 60);
+    day.values[1].is_outdated = true;
+    have_outage(world_draw(3, 90));
+    await_value(2, 3, 600);
+    await_completed(2, 200);
+}
+
+static void later_failure_stops_the_change(void)
+{
+    open_with_settings(4);
+    set_value((struct sim_value){0}, 20);
+    await_value(2, 1, 60);
+    day.values[2].is_outdated = true;
+    pass_seconds(300);
+    REQUIRE(count_tried_value(2) == 2 && count_on_value(2) == 1 && count_on_value(1) == 3 &&
+                settings_read_orders().pending == 2,
+            "rules", "the change should wait after its second host; %u have tried it, and %u have it",
+            count_tried_value(2), count_on_value(2));
+    undo_value();
+    await_value(1, 4, 60);
+}
+
+static void undo_that_gets_worse_returns(void)
+{
+    open_with_settings(3);
+    complete_value();
+    day.values[1].flaw = FLAW_ERRORS;
+    tried[1] = 0;
+    undo_value();
+    pass_seconds(200);
+    REQUIRE(count_tried_value(1) == 1 && count_on_value(2) == 3, "rules",
+            "%u hosts have tried the undo, and %u serve without it", count_tried_value(1), count_on_value(2));
+}
+
+/* --- beside changes of code --- */
+
+static void begin_beside_code(bool old_version_starts)
+{
+    open_with_settings(3);
+    complete_release((struct sim_version){0});
+    day.versions[1].is_outdated = !old_version_starts;
+}
+
+static void expect_change_unharmed(uint32_t version)
+{
+    await_serving(version, 3, 10);
+    await_completed(2, 600);
+    await_value(2, 3, 60);
+    REQUIRE(returned == 0, "rules", "a host has returned to the earlier settings");
+}
+
+static void undo_of_code_changes_no_revision(void)
+{
+    begin_beside_code(true);
+    set_value((struct sim_value){0}, 15);
+    world_run(world_draw(0, 55000));
+    roll_back("");
+    expect_change_unharmed(1);
+}
+
+static void failed_undo_of_code_changes_no_revision(void)
+{
+    begin_beside_code(false);
+    set_value((struct sim_value){0}, 15);
+    world_run(world_draw(0, 55000));
+    roll_back("");
+    pass_seconds(120);
+    expect_change_unharmed(2);
+}
+
+/* The hosts go back while they are down, so only a rescue brings them to 1.2 again. */
+static void rescue_fails_no_change(void)
+{
+    begin_beside_code(false);
+    trouble_set_outage(OUTAGE_EXITS);
+    pass_seconds(10);
+    roll_back("");
+    have_outage(30);
+    pass_seconds(world_draw(0, 150));
+    set_value((struct sim_value){0}, 15);
+    await_serving(2, 3, 10);
+    await_completed(2, 600);
+    await_value(2, 3, 300);
+}
+
+/* 1.1 needs value 1, and 1.2 dies after the value has changed. */
+static void undo_both(bool code_goes_first)
+{
+    begin_beside_code(true);
+    complete_value();
+    day.versions[1].needs_value = 1;
+    day.versions[2].is_outdated = true;
+    for (uint32_t i = 0; i < fleet.count; i++)
+        worker_crash(WEB(i));
+    pass_seconds(20);
+    code_goes_first ? roll_back("") : undo_value();
+    pass_seconds(world_draw(0, 1) * world_draw(0, 120));
+    code_goes_first ? undo_value() : roll_back("");
+    await_serving(1, 3, 10);
+    await_completed(1, 300);
+}
+
+static void code_is_undone_first(void)
+{
+    undo_both(true);
+}
+
+static void settings_are_undone_first(void)
+{
+    undo_both(false);
+}
+
+/* --- a password that has changed at the database --- */
+
+static void expect_no_advice_to_undo(void)
+{
+    REQUIRE(!way_out_advises("autonomy settings undo"), "rules",
+            "`status` advises taking back the only password that works");
+}
+
+static void repair_password(void)
+{
+    const bool exits = world_chance(50);
+    day.values[1] = (struct sim_value){.is_outdated = exits, .fails_from_ms = exits ? 0 : world.now_ms};
+    for (uint32_t i = 0; i < fleet.count; i++) {
+        WEB(i)->keeper.has_errors = !exits && WEB(i)->keeper.is_up;
+        (exits ? worker_crash : program_wake)(WEB(i));
+    }
+    pass_seconds(world_draw(45, 90));
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 3, 100);
+}
+
+static void expect_password_to_outlast_outage(void)
+{
+    have_outage(world_draw(3, 15));
+    await_value(2, 3, 300);
+    pass_seconds(150);
+    REQUIRE(!settings_read_orders().is_rolled_back && count_on_value(2) >= 3, "rules",
+            "the only password that works is taken back");
+}
+
+static void password_passes_a_dead_host(void)
+{
+    open_with_settings(4);
+    trouble_destroy_machine(&fleet.hosts[world_draw(0, 3)]);
+    repair_password();
+    expect_password_to_outlast_outage();
+}
+
+static void password_passes_a_drained_host(void)
+{
+    open_with_settings(4);
+    drains_take_host(&fleet.hosts[world_draw(0, 3)]);
+    repair_password();
+    expect_password_to_outlast_outage();
+}
+
+static void password_passes_a_closed_window(void)
+{
+    open_with_settings(4);
+    fleet.hosts[world_draw(0, 3)].is_outside_window = true;
+    repair_password();
+    expect_password_to_outlast_outage();
+}
+
+static void no_undo_of_the_password_is_advised(void)
+{
+    open_with_settings(3);
+    repair_password();
+    expect_no_advice_to_undo();
+    expect_password_to_outlast_outage();
+    expect_no_advice_to_undo();
+}
+
+/* --- harm that shows late, or elsewhere --- */
+
+static void hang_after_the_proof_stops_spreading(void)
+{
+    open_with_settings(4);
+    set_value((struct sim_value){.hangs_ms = world_draw(65, 100) * SECOND_MS}, 60);
+    expect_rollback(400);
+    REQUIRE(count_tried_value(2) <= 2, "rules", "the value has reached %u hosts", count_tried_value(2));
+}
+
+static void broken_neighbour_stops_the_change(void)
+{
+    fleet.app_needs_web = true;
+    open_with_settings(3);
+    install_app();
+    set_value((struct sim_value){.breaks_app = true}, 20);
+    expect_rollback(300);
+    REQUIRE(count_tried_value(2) == 1, "rules", "the value has reached a second host");
+}
+
+static void slow_settings_fail_their_cross_check(void)
+{
+    open_with_settings(3);
+    set_value((struct sim_value){.is_slow = true}, 5);
+    expect_rollback(300);
+    REQUIRE(count_tried_value(2) == 1, "rules", "the slow value has reached a second host");
+}
+
+static void cold_caches_pass_their_cross_check(void)
+{
+    open_with_settings(3);
+    fleet.cold_ms = 90 * SECOND_MS;
+    pass_seconds(480);
+    set_value((struct sim_value){0}, 5);
+    await_completed(2, 300);
+    REQUIRE(returned != 0, "rules", "the first host has had no cross-check");
+}
+
+/* --- hosts that are away --- */
+
+static void late_host_gets_its_turn(void)
+{
+    open_with_settings(3);
+    agent_disconnect(&fleet.hosts[world_draw(0, 2)], 5 * MINUTE_MS);
+    pass_seconds(120);
+    set_value((struct sim_value){0}, 5);
+    await_completed(2, 150);
+    await_value(2, 3, 240);
+}
+
+static void first_host_that_returns_proves_the_change(void)
+{
+    open_with_settings(2);
+    EACH_HOST (host)
+        agent_disconnect(host, 5 * MINUTE_MS);
+    pass_seconds(120);
+    set_value((struct sim_value){.flaw = FLAW_NO_START}, 5);
+    pass_seconds(120);
+    REQUIRE(settings_read_orders().is_unfinished, "rules", "the change has ended without any host");
+    expect_rollback(300);
+    REQUIRE(count_tried_value(2) == 1, "rules", "the bad value has reached a second host");
+}
+
+void play_settings_rules(void)
+{
+    static void (*const rows[])(void) = {
+        first_host_that_fails_everything_returns,
+        lone_host_that_fails_everything_returns,
+        first_host_tries_both_in_an_outage,
+        later_failure_stops_the_change,
+        undo_that_gets_worse_returns,
+        undo_of_code_changes_no_revision,
+        failed_undo_of_code_changes_no_revision,
+        rescue_fails_no_change,
+        code_is_undone_first,
+        settings_are_undone_first,
+        password_passes_a_dead_host,
+        password_passes_a_drained_host,
+        password_passes_a_closed_window,
+        hang_after_the_proof_stops_spreading,
+        broken_neighbour_stops_the_change,
+        slow_settings_fail_their_cross_check,
+        cold_caches_pass_their_cross_check,
+        late_host_gets_its_turn,
+        first_host_that_returns_proves_the_change,
+        no_undo_of_the_password_is_advised,
+    };
+    rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
+}

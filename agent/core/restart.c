@@ -82,9 +82,16 @@ enum unit_state after_restart_ending(struct unit_core *self, const struct unit_e
                   self->report.name, event->error.message);
     log_info("unit", "a restart has ended", "artifact=%s restart=%s outcome=%s why=\"%s\"", self->report.name,
              record->order.id, restart_step_names[record->step], record->detail);
+    return watch_begin(self, event);
+}
+
+void restart_note_report(struct unit_core *self)
+{
+    const struct restart_record *record = &self->restart.record, *told = &self->report.restart;
+    if (record->step == told->step && strcmp(record->order.id, told->order.id) == 0)
+        return;
     self->report.restart = *record;
     self->has_news = true;
-    return watch_begin(self, event);
 }
 
 /* --- its beginning --- */

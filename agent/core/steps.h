@@ -152,6 +152,7 @@ step_fn restart_follow, restart_begin, restart_watch, after_restart_asking, afte
     after_restart_starting, after_restart_ending, after_restart_preparing, after_restart_swapping,
     after_restart_returning, restart_take_turn;
 enum unit_state restart_end(struct unit_core *self, enum restart_step step, const char *detail);
+void restart_note_report(struct unit_core *self);
 /** Takes new settings back first. */
 enum unit_state restart_fail(struct unit_core *self, const char *detail);
 /** Has the version changed since the last restart for an order or for a revision? */

@@ -180,7 +180,7 @@ static enum unit_state note_arrival(struct unit_core *self)
     return STATE_NOTING;
 }
 
-/** The end of a switch is reported only here, together with the health that it has led to. */
+/** The end of a switch or a restart is reported only here, together with the health that it has led to. */
 enum unit_state after_watching(struct unit_core *self, const struct unit_event *event)
 {
     struct journal *journal = &self->journal;
@@ -188,6 +188,7 @@ enum unit_state after_watching(struct unit_core *self, const struct unit_event *
         return STATE_LOADING_DRAINER;
     unit_note_journal(self, UNIT_RESTING);
     unit_note_look(self, event);
+    restart_note_report(self);
     retry_watch(self, event);
     lease_watch(self, event);
     if (journal_is_stranded(journal) && watch_finds_it_up(self, event))

@@ -81,6 +81,17 @@ static void worker_that_does_not_start_returns_in_its_turn(void **state)
     EXPECT_AFTER(200, "", false);
 }
 
+static void failure_is_reported_with_the_health_after_the_return(void **state)
+{
+    (void)state;
+    order_revision((struct restart_order){0});
+    run_until(STATE_RESTART_LOADING);
+    host.broken = "with2 ";
+    for (uint32_t steps = 0; host.core.report.restart.step != RESTART_FAILED; take_step())
+        assert_true(++steps < SETTLE_STEPS);
+    assert_int_equal(report_health(&host.core.report), ARTIFACT_HEALTHY);
+}
+
 static void worker_that_keeps_exiting_returns_and_says_why(void **state)
 {
     (void)state;
@@ -279,6 +290,7 @@ int main(void)
         cmocka_unit_test_setup(error_limit_holds_at_level_7, set_up_settings),
         cmocka_unit_test_setup(revision_has_no_trial_at_level_7, set_up_settings),
         cmocka_unit_test_setup(worker_that_does_not_start_returns_in_its_turn, set_up_settings),
+        cmocka_unit_test_setup(failure_is_reported_with_the_health_after_the_return, set_up_settings),
         cmocka_unit_test_setup(worker_that_keeps_exiting_returns_and_says_why, set_up_settings),
         cmocka_unit_test_setup(proven_revision_stays, set_up_settings),
         cmocka_unit_test_setup(undo_has_no_trial, set_up_settings),

@@ -201,6 +201,7 @@ static enum unit_state move_host(struct unit_core *self, const struct unit_event
     own->owes_restart = true;
     self->restart.move_at_ms = event->now_ms + MOVE_PAUSE_MS;
     SET_TEXT(self->restart.record.sha256, "%s", self->journal.now.sha256);
+    unit_note_journal(self, UNIT_SWITCHING); /* the cluster judges the exits only together with the return */
     return STATE_RESTART_RETURNING;
 }
 

@@ -99,6 +99,8 @@ static void worker_that_keeps_exiting_returns_and_says_why(void **state)
     host.exits = 2;
     EXPECT("", true);
     host.broken = "with2 ";
+    run_until(STATE_RESTART_RETURNING);
+    assert_int_equal(report_activity(&host.core.report), ACTIVITY_RESTARTING);
     EXPECT(TO_OLD, true);
     assert_string_equal(host.core.report.revision, OLD);
     assert_string_equal(host.core.report.revision_fault,

@@ -192,7 +192,7 @@ const struct mutant sim_mutants[] = {
     HOOK("failed-host-stays", "a host on which settings have failed is never sent back",
          .caught_by = "rules", .seeds = 14, .scenario = "settings-rules", .first_seed = 14),
     HOOK("both-plans-blamed", "settings are blamed for the turn of a release",
-         .caught_by = "rules", .seeds = 7, .scenario = "settings-rules", .first_seed = 7),
+         .caught_by = "rules", .seeds = 21, .scenario = "settings-rules", .first_seed = 21),
     HOOK("repair-unhurried", "hosts that are down wait for the proof of the settings that repair them",
          .caught_by = "rules", .seeds = 11, .scenario = "settings-rules", .first_seed = 11),
     HOOK("proof-unawaited", "the next host gets settings as soon as this one serves",

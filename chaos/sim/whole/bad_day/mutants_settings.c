@@ -16,7 +16,7 @@ WRAP(plan_kind, const struct plan_kind *, const struct plan *plan)
         return kind;
     spoilt = *kind;
     spoilt.hurries_repairs &= !mutant_is("repair-unhurried");
-    spoilt.has_signs &= !mutant_is("settings-without-signs");
+    spoilt.has_signs &= !mutant_is("settings-without-signs") && !mutant_is("neighbour-unheard");
     spoilt.serves_late_hosts &= !mutant_is("late-host-left");
     spoilt.waits_for_proof &= !mutant_is("proof-unawaited");
     return &spoilt;

@@ -161,9 +161,9 @@ static void begin_beside_code(bool old_version_starts)
 
 static void expect_change_unharmed(uint32_t version)
 {
-    await_serving(version, 3, 10);
+    await_serving(version, fleet.count, 10);
     await_completed(2, 600);
-    await_value(2, 3, 60);
+    await_value(2, fleet.count, 60);
     REQUIRE(returned == 0, "rules", "a host has returned to the earlier settings");
 }
 
@@ -199,6 +199,23 @@ static void rescue_fails_no_change(void)
     await_serving(2, 3, 10);
     await_completed(2, 600);
     await_value(2, 3, 300);
+}
+
+static void errors_of_a_release_fail_no_change(void)
+{
+    open_with_settings(1);
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    pass_seconds(world_draw(70, 120));
+    day.prove_seconds = 300;
+    (void)people_release((struct sim_version){0}, true);
+    AWAIT(!worker_serves(WEB(0)), MINUTE_MS, "rules", "the release doesn't begin");
+    worker_fail_requests(WEB(0), true);
+    await_serving(2, 1, 1);
+    AWAIT(fleet_number(WEB(0)->link.version) == 1, 2 * MINUTE_MS, "rules", "the canary doesn't return");
+    worker_fail_requests(WEB(0), false);
+    expect_outcome(2, "rolled_back");
+    expect_change_unharmed(1);
 }
 
 /* 1.1 needs value 1, and 1.2 dies after the value has changed. */
@@ -377,6 +394,7 @@ void play_settings_rules(void)
         late_host_gets_its_turn,
         first_host_that_returns_proves_the_change,
         no_undo_of_the_password_is_advised,
+        errors_of_a_release_fail_no_change,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

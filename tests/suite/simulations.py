@@ -41,6 +41,7 @@ PINNED = {
 }
 # The same for days with changes of settings.
 PINNED_WITH_SETTINGS = {
+    "undo_cuts_the_first_turn_short": "sim-whole --scenario explore-settings --seeds 25..25 --only 1",
     "two_monitors_share_a_host": "sim-whole --scenario sick-day --minutes 1 --seeds 67..67",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
 }

@@ -3,6 +3,7 @@
 
 #include "base/revision.h"
 #include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/starts.h"
@@ -61,6 +62,17 @@ static void note_arrival(struct apply *apply, struct seat *seat)
     start_move_seat(apply, seat, NODE_ACTIVATED);
     seat->node.ran = true;
     seat->node.has_failed = false;
+}
+
+/* Its worker has restarted for another reason, or an offer has cut its turn short. It may be the first host all the same. */
+static void note_arrival_without_turn(struct slots *slots, struct seat *seat)
+{
+    struct plan *plan = seat->plan;
+    const bool has_served = seat->node.ran || !seat->node.start.has_way_back;
+    if (plan->current == 0 && seat->node.stage != PLAN_STAGE_NONE && guard_stage_is_empty(plan))
+        plan_node_restage(slots->apply, plan, &seat->node, 0);
+    note_arrival(slots->apply, seat);
+    seat->node.ran = has_served;
 }
 
 /* --- the end of an order --- */
@@ -137,6 +149,8 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
         plan->start.suspicion = NULL;
         return suspicion;
     }
+    if (!seat->node.ran && !host_row_has_offer(slots->seats->row) && !host_row_is_changing(slots->seats->row))
+        return "its worker hasn't served with those settings";
     if (!seats_blame(slots->seats, seat))
         return NULL;
     if (neighbour != NULL)
@@ -163,9 +177,10 @@ void start_judge_host(struct slots *slots, struct seat *seat)
     const struct order order = seat_read_order(seats, seat);
     if (order.is_open && text_same(order.plan_id, seat->plan->plan_id))
         return;
-    if (node->state == NODE_PENDING &&
-        seat_has_arrived(seats, seat)) /* its worker has restarted for another reason */
-        note_arrival(slots->apply, seat);
+    if (node->state == NODE_PENDING && seat_has_arrived(seats, seat))
+        note_arrival_without_turn(slots, seat);
+    if (node->state == NODE_ACTIVATED && !node->ran && is_up(seats))
+        node->ran = seat->changed = true;
     if (node->state != NODE_ACTIVATED || node->stage == PLAN_STAGE_NONE)
         return;
     const char *fault = seats->row->told.revision_fault;

@@ -396,7 +396,8 @@ const struct route hosts_routes[] = {
            EXAMPLE("{\"cluster_id\": \"0123456789abcdef0123456789abcdef\", \"reason\": \"restored after the "
                    "fire\"}")),
     LIST("/v1/restarts", restart_list, "limit cursor", .id = "list_restarts",
-         .about = "The newest restart of each artifact.", ANSWERS(&restart_page_shape)),
+         .about = "For each artifact and environment, the restart that is open, or else the newest.",
+         ANSWERS(&restart_page_shape)),
     READ("/v1/restarts/{artifact}", restart_get, BOUND_PLAN, "restart_not_found", .query = "scope restart_id",
          .id = "get_restart",
          .about = "One restart or change of settings of an artifact, with the hosts whose turn it is.",

@@ -20,7 +20,7 @@ from rollout.test_release import release, run
 from trail.test_alerts import Receiver
 
 FAILED_RELEASES = "start", "check", "before", "probe", "notify"
-WAYS = *FAILED_RELEASES, "crash", "restart", "hold", "compare", "sick", "watched"
+WAYS = *FAILED_RELEASES, "crash", "restart", "settings", "hold", "compare", "sick", "watched"
 SEES = {"admin": set(WAYS), "operator": set(WAYS), "own": {"start"}}
 # Routes come from the node's OpenAPI document, so a new one is searched too. A new parameter needs its values here.
 PARAMETERS = {"plan_id": [f"{way}-2" for way in WAYS], "artifact": list(WAYS), "host_id": list(WAYS), "node_id": list(WAYS),
@@ -98,6 +98,10 @@ class Scene:
             self.release(self.pack(way, "2", f"{later}; exec sleep 900"))
             marker.touch()
             run(self.cluster, "fleet", "restart", way, "--wait", code=9)
+        elif way == "settings":
+            self.release(self.pack(way, "2", f'[ -z "$POOL" ] || {{ {failing}; }}; exec sleep 900'))
+            said = run(self.cluster, "settings", "set", way, "--labels", f"way={way}", "POOL=5", "--prove", "1m", code=8)
+            assert way in find_ways(said), said
         elif way == "hold":
             self.release(self.pack(way, "1", **hook))
             self.start_plan(self.pack(way, "2"))
@@ -122,7 +126,8 @@ class Scene:
 
     def wait_for_output(self) -> None:
         for way in WAYS:
-            self.wait_for_text(f"/v1/services/{way}" if way in ("restart", "sick", "watched") else f"/v1/rollouts/{way}-2", f"PRIVATE-{way}")
+            path = f"/v1/services/{way}" if way in ("restart", "sick", "watched") else f"/v1/rollouts/{way}-2"
+            self.wait_for_text(f"/v1/restarts/{way}" if way == "settings" else path, f"PRIVATE-{way}")
 
     def issue_tokens(self) -> dict[str, str]:
         roles = json.loads(re.findall(r'\["viewer",[^]]*\]', self.node.ask("GET", "/openapi.json").body.decode())[0])
@@ -209,7 +214,8 @@ def open_scene() -> Iterator[Scene]:
     with Cluster(1, secure=True) as cluster, contextlib.ExitStack() as stack:
         cluster.make_people_admins()
         hosts = [stack.enter_context(Host([cluster.nodes[0].url], name=way, labels={"way": way}, **enrol(cluster, way),
-                                          limits={"crash_seconds": 1} if way == "restart" else {})) for way in WAYS]
+                                          limits={"crash_seconds": 1} if way in ("restart", "settings") else {}))
+                 for way in WAYS]
         cli(cli_env(cluster), "wait", "settled", "--hosts", ",".join(WAYS))
         yield Scene(cluster, hosts)
 

@@ -233,7 +233,7 @@ static enum cli_exit run_restarts_list(struct cli *cli)
 
 static const struct command fleet_restarts_list_row = {
     .path = "fleet restarts list",
-    .summary = "The newest restart of each artifact",
+    .summary = "Each artifact's open or newest restart",
     .run = run_restarts_list,
     .counts = {"restart", "PHASE"},
     .sets = {with_find_artifact, with_server_read, with_watched, with_output_text},

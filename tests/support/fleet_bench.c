@@ -379,7 +379,7 @@ static void set_value(struct bench *self, const char *zone)
                                          .values = &(struct setting){.name = "POOL", .value = "5"},
                                          .value_count = 1,
                                          .prove_seconds = 30,
-                                         .max_parallel = 100,
+                                         .max_parallel = RESTART_PARALLEL_MAX,
                                          .reason = "bench"});
 }
 

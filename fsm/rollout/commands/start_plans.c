@@ -174,6 +174,7 @@ void start_plan_make(struct apply *apply, const struct restart *begun, struct pl
         out, (struct plan_target){.labels = request->labels, .label_count = request->label_count});
     if (!request->is_undo) /* like a rollback, an undo doesn't have to beat what it replaces */
         plan_guard_add_monitor(out, &(struct monitor_settings){.kill_switch = NULL});
+    out->guard.score.detail.old_name = plan_kind(out)->old_name;
     join_group(apply, out);
     plan_enter(apply, out, PLAN_EVENT_PUBLISH);
     plan_open_first(apply, out);

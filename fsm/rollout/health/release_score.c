@@ -23,6 +23,7 @@
 #define HOPELESS_BPS     5000u /* no baseline excuses more */
 #define BURSTS_HARMFUL   3u
 #define OLD_SICK_PERIODS 3u /* after which a person decides */
+#define OLD_NAME_BYTES   64u
 #define REDEFINED        ", with no baseline: the old version wasn't measured in the same way"
 
 #define DETAIL(member) ROW(release_detail, member, FIELD_U64)
@@ -47,6 +48,7 @@ static const struct field detail_fields[] = {
         .level = ADDED_LATER),
     ROW(release_detail, old_definitions, FIELD_U64, .max = DEFINITIONS_MAX, .omit_empty = true,
         .level = ADDED_LATER),
+    ROW(release_detail, old_name, FIELD_TEXT, .max = OLD_NAME_BYTES, .omit_empty = true, .level = LEVEL_8),
 };
 const struct schema release_detail_schema = SCHEMA("release detail", struct release_detail, detail_fields);
 
@@ -246,10 +248,12 @@ static bool is_suspect(const struct release_score *self)
 void release_score_begin_again(struct release_score *self)
 {
     const struct release_detail *old = &self->detail;
-    *self = (struct release_score){
-        .counts = self->counts,
-        .before = self->before,
-        .detail = {.applies = old->applies, .recent = old->recent, .old_definitions = old->old_definitions}};
+    *self = (struct release_score){.counts = self->counts,
+                                   .before = self->before,
+                                   .detail = {.applies = old->applies,
+                                              .recent = old->recent,
+                                              .old_definitions = old->old_definitions,
+                                              .old_name = old->old_name}};
 }
 
 void release_score_next_stage(struct release_score *self, bool is_forced)
@@ -333,6 +337,11 @@ static const char *say_baseline(const struct release_score *self, uint64_t recen
     return say_rate(release_rate_bps(lately.requests > 0 ? lately : self->before), arena);
 }
 
+static const char *name_old(const struct release_score *self)
+{
+    return self->detail.old_name != NULL ? self->detail.old_name : "the old version";
+}
+
 static const char *say_slowness(const struct release_score *self, struct arena *arena)
 {
     const char *now = arena_printf(
@@ -342,9 +351,10 @@ static const char *say_slowness(const struct release_score *self, struct arena *
         return arena_printf(arena, "%s, and the plan allows %s", now, say_rate(self->ceiling_bps, arena));
     if (release_score_is_redefined(self, DEFINES_SLOW_RATE))
         return arena_printf(arena, "%s" REDEFINED, now);
-    return self->before.requests == 0 ? now
-                                      : arena_printf(arena, "%s, and %s were with the old version", now,
-                                                     say_baseline(self, self->detail.recent.slow, arena));
+    return self->before.requests == 0
+               ? now
+               : arena_printf(arena, "%s, and %s were with %s", now,
+                              say_baseline(self, self->detail.recent.slow, arena), name_old(self));
 }
 
 const char *release_score_say(const struct release_score *self, struct arena *arena)
@@ -365,14 +375,15 @@ const char *release_score_say(const struct release_score *self, struct arena *ar
     if (release_score_is_redefined(self, DEFINES_ERROR_RATE))
         return arena_printf(arena, "%s" REDEFINED, now);
     return self->before.requests == 0 ? now
-                                      : arena_printf(arena, "%s, and the old version failed %s", now,
+                                      : arena_printf(arena, "%s, and %s failed %s", now, name_old(self),
                                                      say_baseline(self, detail->recent.errors, arena));
 }
 
 const char *release_score_say_hold(const struct release_score *self, struct arena *arena)
 {
     return self->detail.old_sick_ms != 0
-               ? "most hosts on the old version have begun to fail, so the new one can't be judged"
+               ? arena_printf(arena, "most hosts on %s have begun to fail, so %s can't be judged",
+                              name_old(self), self->detail.old_name != NULL ? "the change" : "the new one")
                : signs_say(&self->detail.signs, arena);
 }
 

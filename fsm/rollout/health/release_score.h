@@ -36,6 +36,7 @@ struct release_detail {
     struct signs signs;
     bool has_inherited;                    /* the counts of an earlier plan */
     uint64_t definitions, old_definitions; /* of the new version, and of the baseline */
+    const char *old_name;                  /* what messages call the baseline; NULL: the old version */
 };
 extern const struct schema release_detail_schema;
 

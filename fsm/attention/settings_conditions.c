@@ -131,7 +131,7 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
     if (hosts.down_host != NULL)
         finding->remedies[finding->remedy_count++] =
             arena_printf(arena, "see why it doesn't serve: autonomy fleet describe %s", hosts.down_host);
-    if (replaces_lost || hosts.down_host != NULL || hosts.has_failed_everywhere)
+    if (replaces_lost || hosts.down_host != NULL || hosts.has_failed_everywhere || restart->is_automatic)
         offer_correction(scope, replaces_lost ? " --despite adopted" : "", arena, finding);
     if (!replaces_lost && (restart->request.is_undo ? hosts.has_failed_everywhere : !is_repair))
         offer_undo(reader, scope, arena, finding);
@@ -158,7 +158,10 @@ static void report_unfinished(const struct scope_walk *walk, const struct settin
     struct finding finding = begin_finding(reader, scope, SETTINGS_UNFINISHED, arena);
     finding.why =
         may_resume
-            ? words_line(arena_printf(arena, "The reason: %s", output_remove(restart.why_stopped, arena)),
+            ? words_line(arena_printf(arena, "%s: %s",
+                                      restart.is_automatic ? "The return to the last completed settings waits"
+                                                           : "The reason",
+                                      output_remove(restart.why_stopped, arena)),
                          arena)
             : "Some hosts may have settings that never completed.";
     finding.since_ms = has_restart ? store_wall_ms(reader_meta(reader), restart.updated_ms) : 0;

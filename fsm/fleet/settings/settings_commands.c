@@ -361,6 +361,8 @@ static void add_revision(struct change *self, struct revision *revision, uint64_
         history.notes[history.count++] = note;
     }
     self->history = history;
+    if (apply->level >= LEVEL_8 && scope->pending != NULL)
+        scope->withdrawn = scope->pending;
     self->restart.revision = scope->pending = revision->id;
     scope->pends_secrets = false;
     for (size_t i = 0; i < revision->count; i++)

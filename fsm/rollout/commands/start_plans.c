@@ -139,6 +139,7 @@ static void join_scope(struct apply *apply, const struct restart_request *reques
     plan->start.group = arena_printf(apply->arena, "%s/%s", scope.artifact, scope.id);
     plan->start.is_new = text_same(scope.pending, request->revision);
     plan->start.way_back = plan->start.is_new ? revision_or_none(scope.completed) : scope.withdrawn;
+    plan->start.replaced = plan->start.is_new ? scope.withdrawn : NULL;
     scope.is_unsettled |= plan->start.is_new;
     scope.plan_id = plan->plan_id;
     settings_write_scope(apply, &scope);
@@ -208,13 +209,16 @@ void start_plan_restart_worker(struct apply *apply, const struct host *host, con
 
 /* --- its end --- */
 
-/* An undo follows, even if no other host has the revision: the scope's newest plan is the one that serves late hosts. */
+/* An undo follows, even if no other host has the revision: the scope's newest plan is the one that serves late hosts.
+ * Nothing speaks against an unfinished revision that the plan has replaced, so the undo waits for a person before it takes that away. */
 void start_plan_roll_back(struct apply *apply, struct plan *plan, const char *reason)
 {
     struct restart_request request = restart_request_of(plan);
     struct settings_scope scope = settings_read_scope_of(apply_reader(apply), &request, apply->arena);
     struct plan undo;
+    const bool keeps_replaced = plan->start.replaced != NULL && plan->current == 0;
     settings_withdraw(apply, &scope, REVISION_ROLLED_BACK);
+    scope.withdrawn = keeps_replaced ? plan->start.replaced : scope.withdrawn;
     settings_write_scope(apply, &scope);
     plan_close_stage(apply, plan, STAGE_ROLLED_BACK);
     plan_enter(apply, plan, PLAN_EVENT_ROLLBACK);
@@ -228,6 +232,11 @@ void start_plan_roll_back(struct apply *apply, struct plan *plan, const char *re
     const struct restart begun = begin_for_system(apply, &request);
     start_plan_make(apply, &begun, &undo);
     undo.start.is_automatic = true;
+    if (keeps_replaced)
+        start_plan_pause(
+            apply, &undo, STOP_PAUSED,
+            "a change was rolled back, and hosts may still have the unfinished one before it. To keep that "
+            "one, set its values again; resuming returns them to the last completed settings");
     plan_save(apply, &undo);
 }
 

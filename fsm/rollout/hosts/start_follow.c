@@ -17,7 +17,8 @@
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/wanted_revision.h"
 
-#define RETURN_LOOK_MS 2000u /* at a host that has to go back, and has found no slot */
+#define RETURN_START_MS 10000u /* in which a host that has failed may still be starting its earlier worker */
+#define RETURN_LOOK_MS  2000u  /* at a host that has to go back, and has found no slot */
 
 static bool has_order(const struct seats *seats, const struct seat *seat)
 {
@@ -176,11 +177,17 @@ static bool is_free(const struct slots *slots, const struct seat *seat, bool is_
            slots->seats->host.followed == NULL;
 }
 
+static const char *find_way_back(const struct seat *seat)
+{
+    return seat->node.start.had_replaced ? seat->plan->start.replaced : seat->plan->start.way_back;
+}
+
 static void note_first_turn(const struct seats *seats, struct seat *seat)
 {
     const struct plan_start *start = &seat->plan->start;
     const char *held = seats->row->told.revision;
     seat->node.start.failing = standing_failing(&seats->host, seats->row);
+    seat->node.start.had_replaced = start->replaced != NULL && text_same(held, start->replaced);
     seat->node.start.has_way_back =
         start->way_back != NULL && (revisions_are_same(held, start->way_back) ||
                                     (start->is_new && revisions_share_scope(held, start->revision)));
@@ -238,7 +245,7 @@ static void send_without_turn(struct slots *slots, struct seat *seat, enum start
     struct plan *plan = seat->plan;
     if (is_free(slots, seat, true) && slots_admit(slots, seat, true)) {
         seat->node.start.returns += move == START_BACK && seat->node.state == NODE_FAILED;
-        start_send_order(slots, seat, move == START_BACK ? plan->start.way_back : plan->start.revision);
+        start_send_order(slots, seat, move == START_BACK ? find_way_back(seat) : plan->start.revision);
     }
     seat->refusal = (struct refusal){.is_refused = false};
 }
@@ -315,11 +322,14 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
     if (plan_kind(seat->plan)->way_back != BACK_BY_RETURN || !plan_is_under_way(seat->plan))
         return START_MARK_NONE;
     const bool is_first_return =
-        node->start.returns <= 1 && text_same(row->start.revision, seat->plan->start.way_back);
+        node->start.returns <= 1 && text_same(row->start.revision, find_way_back(seat));
     const bool is_settling = !start_host_is_hopeless(seats) && !seat_has_arrived(seats, seat) &&
                              (evidence_is_unrated(row, now_ms) || standing_is_shaky(row, now_ms));
-    return (has_order(seats, seat) && is_first_return) || is_settling ? START_MARK_RETURNING
-                                                                      : START_MARK_NONE;
+    const bool returns_by_itself = node->start.returns == 0 && evidence_is_switching(row),
+               is_too_early = start_host_is_hopeless(seats) &&
+                              (returns_by_itself || now_ms < node->failed_ms + RETURN_START_MS);
+    return (has_order(seats, seat) && is_first_return) || is_settling || is_too_early ? START_MARK_RETURNING
+                                                                                      : START_MARK_NONE;
 }
 
 static void follow_proof(const struct slots *slots, struct seat *seat)

@@ -54,7 +54,12 @@ void start_send_order(struct slots *slots, struct seat *seat, const char *revisi
     row->holds_restart = false;
     row->harmed = is_forward ? NULL : row->harmed;
     write_row(slots, &host, row);
+    const struct node_budget before = seat->node.budget;
     slots_take(slots, seat);
+    if (seat->node.state != NODE_OFFERED) { /* how it is now is this plan's doing, and no excuse for it */
+        seat->node.budget.was_down = before.was_down;
+        seat->node.budget.was_crashing = before.was_crashing;
+    }
 }
 
 void start_hold_order(struct slots *slots, bool is_waiting)

@@ -52,6 +52,7 @@ struct plan_start {
     const char *host_id;     /* the only host that gets a turn; NULL: all do */
     const char *revision;    /* that it brings, or REVISION_NONE; NULL: workers keep theirs */
     const char *way_back;    /* the revision to which a host that fails returns; NULL: none */
+    const char *replaced;    /* the unfinished one that it follows; a host that had it returns to that */
     bool is_new;             /* the revision is the scope's `pending` */
     bool is_undo, despite_adopted;
     bool is_automatic; /* it follows a rollback */
@@ -81,7 +82,7 @@ struct node_start {
     uint64_t lost_ms; /* the moment of START_MARK_LOST */
     uint64_t returns;
     uint64_t failing; /* enum failing, before its first turn */
-    bool has_way_back;
+    bool has_way_back, had_replaced;
     bool is_skipped; /* by its agent */
 };
 

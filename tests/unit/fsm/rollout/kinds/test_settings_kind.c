@@ -282,6 +282,41 @@ static void first_host_may_reboot_but_not_stay_away(void **state)
     assert_stands(RESTART_STOPPED, STOP_FAILURE);
 }
 
+static void failed_correction_leaves_the_hosts_of_the_unfinished_change(void **state)
+{
+    (void)state;
+    const char *completed = complete_pool(5), *unfinished = set_pool(6, "");
+    arrive(0);
+    arrive(1);
+    assert_result(VERB("stop"), RESULT_OK);
+    (void)set_pool(1, "");
+    const char *correction = find_restart(NULL).restart_id;
+    arrive(0);
+    crash(0);
+    assert_ordered(0, unfinished);
+    end_order(0, ARRIVES);
+    assert_string_equal(await_turns(300), "");
+    assert_true(find_restart(correction).is_rolled_back);
+    assert_stands(RESTART_STOPPED, STOP_PAUSED);
+    assert_string_equal(find_holders(unfinished), "110000");
+    assert_result(VERB("resume"), RESULT_OK);
+    assert_string_equal(end_all_orders(), "01");
+    assert_string_equal(find_holders(completed), "111111");
+}
+
+static void crashes_with_it_are_no_excuse_for_the_first_host(void **state)
+{
+    (void)state;
+    const char *good = complete_pool(5);
+    (void)set_pool(1, "");
+    arrive(0);
+    crash(0);
+    assert_ordered(0, good);
+    end_order(0, ARRIVES);
+    assert_string_equal(await_turns(300), "");
+    assert_true(find_restart(NULL).is_rolled_back);
+}
+
 static void restore_pauses_it_until_a_person_resumes(void **state)
 {
     (void)state;
@@ -315,6 +350,8 @@ int main(void)
         START_TEST(undo_moves_only_the_hosts_that_took_it),
         START_TEST(undo_of_code_changes_no_revision),
         START_TEST(freeze_pauses_it_at_its_next_turn),
+        START_TEST(failed_correction_leaves_the_hosts_of_the_unfinished_change),
+        START_TEST(crashes_with_it_are_no_excuse_for_the_first_host),
         START_TEST(first_host_may_reboot_but_not_stay_away),
         START_TEST(restore_pauses_it_until_a_person_resumes),
     };

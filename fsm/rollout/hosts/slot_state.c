@@ -391,7 +391,10 @@ static bool must_take_again(const struct slots *self, const struct seat *seat)
     if (order.is_open)
         return seat->node.state == NODE_REVERT_OFFERED ? order.is_rollback
                                                        : is_its_order && seat->node.state == NODE_OFFERED;
-    if (version_same(order.plan_id, plan->plan_id) && has_harmed_neighbour(self))
+    const bool had_last_turn =
+        version_same(order.plan_id, plan->plan_id) ||
+        (plan->level >= LEVEL_8 && seat->node.exposed); /* a later order may have been withdrawn */
+    if (had_last_turn && has_harmed_neighbour(self))
         return true;
     if (is_its_order)
         return order.is_under_way ||

@@ -43,8 +43,12 @@ void maintenance_set_state(struct apply *apply, struct host *host, enum maintena
         host->maintenance.since_ms = apply->time_ms;
         drop_offers(host);
     }
-    for (size_t i = 0; i < host->artifact_count; i++) /* or a start would count as late at once */
-        host->artifacts[i].since_ms = apply->time_ms;
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        struct host_artifact *row = &host->artifacts[i];
+        row->since_ms = apply->time_ms; /* or a start would count as late at once */
+        if (was_out && row->evidence.down_ms != 0 && apply->level >= LEVEL_8)
+            row->evidence.down_ms = apply->time_ms; /* a change that it has missed may be why it stays down */
+    }
 }
 
 static bool is_back(const struct host *host, const struct host_report *report)

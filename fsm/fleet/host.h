@@ -487,7 +487,7 @@ struct host_orders {
     struct json_t *offers; /* [{offer_id, name, version, url, sha256, signature, action}]: a new reference */
     struct json_t *relay_orders; /* [{order_id, segment_id, peer_id, strategy}]: likewise; NULL: none */
     struct json_t *restarts;     /* [{restart_id, name, healthy_seconds}]: likewise */
-    struct json_t *canary_of;    /* names of artifacts: likewise */
+    struct json_t *canary_of;    /* {canary_of, settings_canary_of}, each with names of artifacts: likewise */
     struct json_t *no_way_back;  /* likewise */
     struct json_t *settings;     /* revisions, decrypted: likewise */
     size_t settings_bytes;

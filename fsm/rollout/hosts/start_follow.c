@@ -250,12 +250,18 @@ static void send_without_turn(struct slots *slots, struct seat *seat, enum start
     seat->refusal = (struct refusal){.is_refused = false};
 }
 
-/* Once the first host shows that the change is sound, hosts that were too sick to tell get another try. */
-static void retry_sick_host(struct apply *apply, struct seat *seat)
+/* A host that was too sick to tell gets another try: once the first host shows that the change is sound, and once it has recovered
+ * without the change, as after a rescue. */
+static void retry_sick_host(const struct slots *slots, struct seat *seat)
 {
-    if (seat->node.state == NODE_FAILED && seat->node.budget.failed_while_sick &&
-        seat->node.failed_ms < seat->plan->retried_ms && !was_passed_by_person(seat))
-        start_move_seat(apply, seat, NODE_PENDING);
+    const struct seats *seats = slots->seats;
+    const struct plan_node *node = &seat->node;
+    if (node->state != NODE_FAILED || !(node->budget.failed_while_sick || guard_has_passed_over(seat)) ||
+        was_passed_by_person(seat))
+        return;
+    if (node->failed_ms < seat->plan->retried_ms ||
+        start_host_has_returned(seats, seat, slots->apply->time_ms))
+        start_move_seat(slots->apply, seat, NODE_PENDING);
 }
 
 void starts_give_order(struct slots *slots)
@@ -269,7 +275,7 @@ void starts_give_order(struct slots *slots)
         seat->is_member = take_seat(slots, seat);
         if (!seat->is_member)
             continue;
-        retry_sick_host(slots->apply, seat);
+        retry_sick_host(slots, seat);
         find_stage(slots, seat);
         start_judge_host(slots, seat);
         guard_pass_over_host(slots, seat);

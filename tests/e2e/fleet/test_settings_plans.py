@@ -8,12 +8,13 @@ import signal
 import time
 
 import redis_shop
-from edge import get, steady
+from edge import Archive, get, steady
 from harness import main, wait_for
 from redis_shop import NEW, OLD, PROD, environment_of
 from fleet.test_adoption import as_printed
 from fleet.test_secret_scopes import open_site, secrets
 from fleet.test_settings import watching
+from rollout.test_release import fleet, release, run
 
 
 def describe(site, *words):
@@ -112,6 +113,16 @@ def test_first_host_that_is_down_on_both_revisions_costs_no_other():
         broken.unlink()
         wait_for("its recovery", lambda: get(shop.ports[0]) and "settings_unfinished" not in shop.conditions(), 120)
         assert "POOL" not in environment_of(shop.hosts[0]) and shop.pids()[1:] == others
+
+
+def test_first_host_whose_worker_keeps_exiting_rolls_the_change_back():
+    """The worker comes up each time, so only its exits show the fault."""
+    worker = {"command": ["sh", "-c", '[ -z "$POOL" ] || { sleep 3; exit 1; }; exec sleep 900']}
+    with fleet(2, nodes=1) as (cluster, hosts):
+        release(cluster, Archive(cluster.folder, {"name": "shop", "version": "1", "worker": worker}), "--wait")
+        other = hosts[1].processes()
+        run(cluster, "settings", "set", "shop", "POOL=5", "--prove", "1m", code=8)
+        assert hosts[0].wait_well("shop") and "POOL" not in environment_of(hosts[0]) and hosts[1].processes() == other
 
 
 def test_two_scopes_change_side_by_side():

@@ -138,3 +138,23 @@ static void stopped_restart_says_how_to_continue(void **state)
     pass_time(self, 25 * HOUR_MS);
     assert_row("restart/web", "no row");
 }
+
+static void rollback_that_has_ended_names_its_silent_host(void **state)
+{
+    struct fixture *self = *state;
+    struct fleet fleet;
+    fleet_start(&fleet, self);
+    publish(self, "p", "2", "1", MANUAL);
+    fleet_settle(&fleet);
+    fleet.hosts[2].silent = true;
+    assert_done(run(self, "host.silent", "{\"hosts\": [\"h2\"]}"));
+    act(self, "p", "rollout.recover", ROLLBACK);
+    fleet_settle(&fleet);
+    assert_non_null(strstr(row_says(self, "rollout/p"), "is being rolled back"));
+    pass_time(self, HOUR_MS);
+    tick(self);
+    assert_plan(
+        "harm: web 2 was rolled back, but 1 of 8 hosts is silent, and may still run it | It goes back "
+        "when it returns. oncall@example.com: r.");
+    assert_non_null(strstr(answer_at(self, "items"), "autonomy fleet remove h2"));
+}

@@ -157,7 +157,8 @@ static void resume_that_would_be_refused_is_not_printed(void **state)
     (void)set_pool(5, "");
     assert_turns("0");
     end_order(0, STAYS_DOWN);
-    wait_seconds(5);
+    wait_seconds(12); /* until then, it may still come up on its way back */
+    assert_stands(RESTART_STOPPED, STOP_FAILURE);
     assert_says("correct it: autonomy settings set web");
     assert_says(UNDO);
     assert_says_not(RESUME);

@@ -6,6 +6,7 @@
 #include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/gates/blockers.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -158,6 +159,25 @@ static void add_override(struct view *view, struct finding *found, const struct 
                command, found->stall == STALL_PARTNER ? " --despite one_per" : " --despite down", arena);
 }
 
+/* The version to which the host should go back has never run with them. */
+static void add_settings_undo(struct view *view, struct finding *found, const struct plan *plan,
+                              struct arena *arena)
+{
+    const struct reader reader = view_reader(view);
+    struct settings_scope scope;
+    struct host host;
+    if (plan->budget.failed == NULL || !host_read(reader, plan->budget.failed, arena, &host) ||
+        !settings_find_scope(reader, plan->artifact.name, host.labels, host.label_count, arena, &scope))
+        return;
+    const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
+    if (row != NULL && scope.pending != NULL && text_same(row->told.revision, scope.pending))
+        found->remedies[found->remedy_count++] =
+            arena_printf(arena,
+                         "%s has settings that aren't proven yet, so take those back first: autonomy "
+                         "settings undo %s --reason REASON",
+                         host.host_id, settings_spell(&scope, arena));
+}
+
 void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,
                         struct finding *found)
 {
@@ -169,6 +189,7 @@ void stall_add_remedies(struct view *view, const struct plan *plan, struct arena
     budget_visit_siblings(view_reader(view), plan, add_sibling, &group);
     const char *recover = arena_printf(arena, "recover %s rollback%s", plan->plan_id, group.with),
                *staged = arena_printf(arena, "%s --pace staged", recover);
+    add_settings_undo(view, found, plan, arena);
     if (plan_sum(plan, NODE_REVERT_FAILED) > 0 || found->stall == STALL_DESTINATION)
         add_remedy(found, "try again, once the cause is fixed", staged, "", arena);
     else if (found->remedy_count == 0)

@@ -250,18 +250,26 @@ static void send_without_turn(struct slots *slots, struct seat *seat, enum start
     seat->refusal = (struct refusal){.is_refused = false};
 }
 
-/* A host that was too sick to tell gets another try: once the first host shows that the change is sound, and once it has recovered
- * without the change, as after a rescue. */
-static void retry_sick_host(const struct slots *slots, struct seat *seat)
+/* It is up again without the revision. Its next try counts, so it gets only one. */
+static bool has_mended(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
-    const struct plan_node *node = &seat->node;
-    if (node->state != NODE_FAILED || !(node->budget.failed_while_sick || guard_has_passed_over(seat)) ||
-        was_passed_by_person(seat))
+    const struct host_artifact *row = seats->row;
+    return plan_kind(seat->plan)->way_back == BACK_BY_RETURN &&
+           row->restart_id == NULL && !seat_has_arrived(seats, seat) &&
+           standing_last(&seats->host, row) == STANDING_UP &&
+           !standing_keeps_crashing(row, slots->apply->time_ms);
+}
+
+/* A host that was too sick to tell gets another try: once the first host shows that the change is sound, and once it has mended. */
+static void retry_sick_host(const struct slots *slots, struct seat *seat)
+{
+    struct plan_node *node = &seat->node;
+    if (node->state != NODE_FAILED || !(node->budget.failed_while_sick || guard_has_passed_over(seat)) || was_passed_by_person(seat) ||
+        (node->failed_ms >= seat->plan->retried_ms && !has_mended(slots, seat)))
         return;
-    if (node->failed_ms < seat->plan->retried_ms ||
-        start_host_has_returned(seats, seat, slots->apply->time_ms))
-        start_move_seat(slots->apply, seat, NODE_PENDING);
+    node->budget.passed_over_ms = 0;
+    start_move_seat(slots->apply, seat, NODE_PENDING);
 }
 
 void starts_give_order(struct slots *slots)

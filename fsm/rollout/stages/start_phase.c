@@ -48,6 +48,9 @@ static const char *say_blocker(const struct plan *plan, enum plan_blocker blocke
     case BLOCKER_EMPTY_SCOPE:
     case BLOCKER_HOSTS_UNAVAILABLE:
         return "too few hosts can take it now, so it isn't proven. It continues when they can";
+    case BLOCKER_UNMEASURED:
+        return "its requests can't be judged: a release or rollback has its hosts, or their counters can't "
+               "be read";
     case BLOCKER_SIGN:
         return arena_printf(arena, "%s: %s", blocker_rule(blocker)->text,
                             signs_say(&plan->guard.score.detail.signs, arena));

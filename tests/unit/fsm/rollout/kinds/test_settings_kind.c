@@ -317,6 +317,25 @@ static void crashes_with_it_are_no_excuse_for_the_first_host(void **state)
     assert_true(find_restart(NULL).is_rolled_back);
 }
 
+static void host_that_was_too_sick_for_it_gets_it_once_it_is_up(void **state)
+{
+    (void)state;
+    agents[4].is_down = true;
+    assert_turns("");
+    const char *revision = set_pool(1, "");
+    assert_turns("0");
+    end_order(0, ARRIVES);
+    assert_turns("4");
+    end_order(4, STAYS_DOWN);
+    for (const char *turns; *(turns = await_turns(150)) != '\0' && read_scope().pending != NULL;)
+        end_order((uint32_t)(*turns - '0'), *turns == '4' ? STAYS_DOWN : ARRIVES);
+    assert_string_equal(find_holders(revision), "111101");
+    agents[4].is_down = false;
+    revisions[4] = revision;
+    tell(4, ", \"is_behind\": true");
+    assert_string_equal(end_all_orders(), "4");
+}
+
 static void restore_pauses_it_until_a_person_resumes(void **state)
 {
     (void)state;
@@ -350,6 +369,7 @@ int main(void)
         START_TEST(undo_moves_only_the_hosts_that_took_it),
         START_TEST(undo_of_code_changes_no_revision),
         START_TEST(freeze_pauses_it_at_its_next_turn),
+        START_TEST(host_that_was_too_sick_for_it_gets_it_once_it_is_up),
         START_TEST(failed_correction_leaves_the_hosts_of_the_unfinished_change),
         START_TEST(crashes_with_it_are_no_excuse_for_the_first_host),
         START_TEST(first_host_may_reboot_but_not_stay_away),

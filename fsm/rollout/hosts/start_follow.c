@@ -255,9 +255,8 @@ static bool has_mended(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
     const struct host_artifact *row = seats->row;
-    return plan_kind(seat->plan)->way_back == BACK_BY_RETURN &&
-           row->restart_id == NULL && !seat_has_arrived(seats, seat) &&
-           standing_last(&seats->host, row) == STANDING_UP &&
+    return plan_kind(seat->plan)->way_back == BACK_BY_RETURN && row->restart_id == NULL &&
+           !seat_has_arrived(seats, seat) && standing_last(&seats->host, row) == STANDING_UP &&
            !standing_keeps_crashing(row, slots->apply->time_ms);
 }
 
@@ -265,8 +264,8 @@ static bool has_mended(const struct slots *slots, const struct seat *seat)
 static void retry_sick_host(const struct slots *slots, struct seat *seat)
 {
     struct plan_node *node = &seat->node;
-    if (node->state != NODE_FAILED || !(node->budget.failed_while_sick || guard_has_passed_over(seat)) || was_passed_by_person(seat) ||
-        (node->failed_ms >= seat->plan->retried_ms && !has_mended(slots, seat)))
+    if (node->state != NODE_FAILED || !(node->budget.failed_while_sick || guard_has_passed_over(seat)) ||
+        was_passed_by_person(seat) || (node->failed_ms >= seat->plan->retried_ms && !has_mended(slots, seat)))
         return;
     node->budget.passed_over_ms = 0;
     start_move_seat(slots->apply, seat, NODE_PENDING);
@@ -339,7 +338,8 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
         node->start.returns <= 1 && text_same(row->start.revision, find_way_back(seat));
     const bool is_settling = !start_host_is_hopeless(seats) && !seat_has_arrived(seats, seat) &&
                              (evidence_is_unrated(row, now_ms) || standing_is_shaky(row, now_ms));
-    const bool returns_by_itself = node->start.returns == 0 && evidence_is_switching(row),
+    const bool returns_by_itself =
+                   node->start.returns == 0 && !has_order(seats, seat) && evidence_is_switching(row),
                is_too_early = start_host_is_hopeless(seats) &&
                               (returns_by_itself || now_ms < node->failed_ms + RETURN_START_MS);
     return (has_order(seats, seat) && is_first_return) || is_settling || is_too_early ? START_MARK_RETURNING

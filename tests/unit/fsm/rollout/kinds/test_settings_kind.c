@@ -123,6 +123,7 @@ static void host_that_is_down_on_both_tries_both(void **state)
     assert_stands(RESTART_STOPPED, STOP_FAILURE);
     assert_string_equal(await_turns(20), "0");
     assert_ordered(0, revision);
+    assert_stands(RESTART_STOPPED, STOP_FAILURE); /* each try would otherwise raise an alert */
     assert_string_equal(end_all_orders(), "012345");
     assert_string_equal(read_scope().completed, revision);
 }

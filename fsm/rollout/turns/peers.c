@@ -16,6 +16,7 @@
 
 #define RUN_HOSTS   32u  /* of one range of keys */
 #define RUN_FOREIGN 256u /* hosts of other environments, after which a run gives up */
+#define RUN_FIRST   4u   /* names that are read ahead of the others; most searches end among them */
 #define RUNS        4u
 
 struct sample {
@@ -26,7 +27,7 @@ struct sample {
     uint32_t environment;
     char names[RUNS * RUN_HOSTS][NAME_BYTES_MAX + 1];
     char last[NAME_BYTES_MAX + 1]; /* that was scanned */
-    uint32_t count, scanned;
+    uint32_t count, scanned, scanned_max;
     size_t head;
 };
 
@@ -72,7 +73,7 @@ static bool add_name(void *context, struct span key, struct span value)
         is_new = strcmp(name, self->names[i]) != 0;
     if (is_new)
         memcpy(self->names[self->count++], name, sizeof self->last);
-    return ++self->scanned < RUN_HOSTS;
+    return ++self->scanned < self->scanned_max;
 }
 
 /* A new machine that has failed to install is down like any other, unless a rollback has no version for it. */
@@ -114,12 +115,13 @@ static bool visit_run(struct sample *self, struct store_key prefix, const char *
     struct store_key first = prefix;
     self->head = prefix.length;
     self->scanned = 0;
+    self->scanned_max = RUN_FIRST;
     store_key_append(&first, span_text(first_name));
     for (uint32_t foreign = 0; self->scanned < RUN_HOSTS && foreign < RUN_FOREIGN;) {
         const uint32_t known = self->count;
         reader_scan_range(self->peers->reader, &first, &limit, add_name, self);
         const uint32_t found = self->count;
-        const bool has_more = self->scanned == RUN_HOSTS;
+        const bool has_more = self->scanned == self->scanned_max;
         self->count = known;
         for (uint32_t i = known; i < found; i++) {
             const enum visit result = visit_host(self, self->names[i]);
@@ -132,6 +134,7 @@ static bool visit_run(struct sample *self, struct store_key prefix, const char *
             break;
         foreign += found - self->count;
         self->scanned -= found - self->count;
+        self->scanned_max = RUN_HOSTS;
         first = prefix;
         store_key_append(&first, span_text(self->last));
         store_key_append_u8(&first, 0);

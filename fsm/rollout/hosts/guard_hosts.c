@@ -271,10 +271,15 @@ static void begin_turn(const struct apply *apply, const struct seats *seats, con
     plan->guard.misses = 0;
 }
 
+/* Hosts that only fail their requests go first. One that is down may have a fault of its own, and then keeps its place for minutes. */
 bool guard_hurries_host(const struct slots *slots, const struct seat *seat)
 {
-    return plan_kind(seat->plan)->hurries_repairs && seat->plan->start.is_cure &&
-           (start_host_is_hopeless(slots->seats) || slots_find_claim(slots, seat) != CLAIM_SERVING);
+    const struct plan *plan = seat->plan;
+    if (!plan_kind(plan)->hurries_repairs || !plan->start.is_cure)
+        return false;
+    return start_host_only_fails_requests(slots->seats) ||
+           (plan->start.marks[START_MARK_FAILING] == 0 &&
+            (start_host_is_hopeless(slots->seats) || slots_find_claim(slots, seat) != CLAIM_SERVING));
 }
 
 /* A host that is down makes a poor canary, but may be the only one that the budget allows. */

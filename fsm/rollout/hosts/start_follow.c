@@ -326,7 +326,9 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
     if (is_silent(&seats->host))
         return is_on_trial ? START_MARK_LOST : START_MARK_NONE;
     if (node->state == NODE_PENDING)
-        return is_put_off(slots, seat) ? START_MARK_WAITS : START_MARK_NONE;
+        return is_put_off(slots, seat)                 ? START_MARK_WAITS
+               : start_host_only_fails_requests(seats) ? START_MARK_FAILING
+                                                       : START_MARK_NONE;
     if (node->state != NODE_FAILED)
         return node->start.mark == START_MARK_REPAIRED && is_on_trial &&
                        (node->state == NODE_OFFERED || !evidence_has_good_rate(row, now_ms))

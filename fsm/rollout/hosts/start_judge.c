@@ -17,9 +17,14 @@ static bool is_up(const struct seats *seats)
     return standing_last(&seats->host, seats->row) == STANDING_UP;
 }
 
+bool start_host_only_fails_requests(const struct seats *seats)
+{
+    return is_up(seats) && standing_failing(&seats->host, seats->row) == FAILS_NEARLY_ALL;
+}
+
 bool start_host_is_hopeless(const struct seats *seats)
 {
-    return !is_up(seats) || standing_failing(&seats->host, seats->row) == FAILS_NEARLY_ALL;
+    return !is_up(seats) || start_host_only_fails_requests(seats);
 }
 
 bool start_host_has_returned(const struct seats *seats, const struct seat *seat, uint64_t now_ms)

@@ -337,6 +337,20 @@ static void host_that_was_too_sick_for_it_gets_it_once_it_is_up(void **state)
     assert_string_equal(end_all_orders(), "4");
 }
 
+static void host_that_fails_its_requests_is_repaired_before_one_that_is_down(void **state)
+{
+    (void)state;
+    agents[1].is_down = true;
+    agents[4].more = ", \"facts\": {\"installed\": \"2\", \"health\": \"healthy\", \"failing\": 2}";
+    assert_turns("");
+    (void)set_pool(1, "");
+    assert_turns("0");
+    end_order(0, ARRIVES);
+    assert_turns("4");
+    end_order(4, ARRIVES);
+    assert_turns("1");
+}
+
 static void restore_pauses_it_until_a_person_resumes(void **state)
 {
     (void)state;
@@ -370,6 +384,7 @@ int main(void)
         START_TEST(undo_moves_only_the_hosts_that_took_it),
         START_TEST(undo_of_code_changes_no_revision),
         START_TEST(freeze_pauses_it_at_its_next_turn),
+        START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),
         START_TEST(host_that_was_too_sick_for_it_gets_it_once_it_is_up),
         START_TEST(failed_correction_leaves_the_hosts_of_the_unfinished_change),
         START_TEST(crashes_with_it_are_no_excuse_for_the_first_host),

@@ -182,6 +182,15 @@ static const char *find_way_back(const struct seat *seat)
     return seat->node.start.had_replaced ? seat->plan->start.replaced : seat->plan->start.way_back;
 }
 
+/* After the last host that only fails its requests, a round finds those that are down (guard_hurries_host()). */
+static void set_mark(struct seat *seat, enum start_mark mark)
+{
+    struct plan *plan = seat->plan;
+    const bool was_failing = seat->node.start.mark == START_MARK_FAILING;
+    plan_node_mark(plan, &seat->node, mark);
+    plan->revision += was_failing && plan->start.is_cure && plan->start.marks[START_MARK_FAILING] == 0;
+}
+
 static void note_first_turn(const struct seats *seats, struct seat *seat)
 {
     const struct plan_start *start = &seat->plan->start;
@@ -236,7 +245,7 @@ static void give_turn(struct slots *slots, struct seat *seat)
     start_move_seat(slots->apply, seat, NODE_OFFERED);
     start_send_order(slots, seat, plan->start.revision);
     if (hurries)
-        plan_node_mark(plan, &seat->node, START_MARK_REPAIRED);
+        set_mark(seat, START_MARK_REPAIRED);
 }
 
 /* Such a host has its place in the plan already, so it waits in no list. */
@@ -406,7 +415,7 @@ static void place_seat(struct slots *slots, struct seat *seat)
     if (mark == START_MARK_LOST && node->start.mark != START_MARK_LOST)
         node->start.lost_ms = host_moment(apply);
     node->detail = detail;
-    plan_node_mark(plan, node, mark);
+    set_mark(seat, mark);
     plan_node_queue(plan, node, queued);
     if (start_host_has_returned(seats, seat, apply->time_ms) && !node->budget.failed_while_sick)
         start_note_refusal(slots, plan->start.revision);

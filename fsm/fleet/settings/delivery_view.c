@@ -73,6 +73,8 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
 {
     const struct reader reader = view_reader(view);
     struct settings_scope scope;
+    if (settings_find_shared(reader, host, artifact, ordered, arena, &scope))
+        return true; /* production's values never go to this host, so it returns to its own copy */
     if (!settings_find_scope(reader, artifact, host->labels, host->label_count, arena, &scope) ||
         !(text_same(ordered, scope.pending) || text_same(ordered, scope.withdrawn) ||
           revisions_are_same(ordered, scope.completed)))

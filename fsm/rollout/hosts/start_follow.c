@@ -179,7 +179,7 @@ static bool is_free(const struct slots *slots, const struct seat *seat, bool is_
 
 static const char *find_way_back(const struct seat *seat)
 {
-    return seat->node.start.had_replaced ? seat->plan->start.replaced : seat->plan->start.way_back;
+    return seat->node.start.way_back != NULL ? seat->node.start.way_back : seat->plan->start.way_back;
 }
 
 /* After the last host that only fails its requests, a round finds those that are down (guard_hurries_host()). */
@@ -191,15 +191,23 @@ static void set_mark(struct seat *seat, enum start_mark mark)
     plan->revision += was_failing && plan->start.is_cure && plan->start.marks[START_MARK_FAILING] == 0;
 }
 
-static void note_first_turn(const struct seats *seats, struct seat *seat)
+/* A host that gets its environment's first settings may still have production's. */
+static void note_first_turn(const struct slots *slots, struct seat *seat)
 {
+    const struct seats *seats = slots->seats;
     const struct plan_start *start = &seat->plan->start;
+    struct node_start *own = &seat->node.start;
+    struct settings_scope shared;
     const char *held = seats->row->told.revision;
-    seat->node.start.failing = standing_failing(&seats->host, seats->row);
-    seat->node.start.had_replaced = start->replaced != NULL && text_same(held, start->replaced);
-    seat->node.start.has_way_back =
-        start->way_back != NULL && (revisions_are_same(held, start->way_back) ||
-                                    (start->is_new && revisions_share_scope(held, start->revision)));
+    const bool keeps_held = start->is_new && held != NULL &&
+                            (text_same(held, start->replaced) ||
+                             settings_find_shared(apply_reader(slots->apply), &seats->host, slots->artifact,
+                                                  held, slots->apply->arena, &shared));
+    own->failing = standing_failing(&seats->host, seats->row);
+    own->way_back = keeps_held ? held : NULL;
+    own->has_way_back = keeps_held || (start->way_back != NULL &&
+                                       (revisions_are_same(held, start->way_back) ||
+                                        (start->is_new && revisions_share_scope(held, start->revision))));
 }
 
 static bool is_frozen(const struct slots *slots, struct plan *plan)
@@ -241,7 +249,7 @@ static void give_turn(struct slots *slots, struct seat *seat)
     if (!is_admitted(slots, seat))
         return;
     const bool hurries = seat->node.stage > 0 && guard_hurries_host(slots, seat);
-    note_first_turn(slots->seats, seat);
+    note_first_turn(slots, seat);
     start_move_seat(slots->apply, seat, NODE_OFFERED);
     start_send_order(slots, seat, plan->start.revision);
     if (hurries)

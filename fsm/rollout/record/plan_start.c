@@ -64,7 +64,7 @@ static const struct field node_fields[] = {
     ROW(node_start, returns, FIELD_U64),
     ROW(node_start, failing, FIELD_U64, .max = FAILS_NEARLY_ALL),
     ROW(node_start, has_way_back, FIELD_BOOL),
-    ROW(node_start, had_replaced, FIELD_BOOL),
+    ROW(node_start, way_back, FIELD_NAME),
     ROW(node_start, is_skipped, FIELD_BOOL),
 };
 const struct schema node_start_schema = SCHEMA("plan node's start", struct node_start, node_fields);

@@ -82,8 +82,9 @@ struct node_start {
     uint64_t seen_ms; /* the moment of the newest order whose end the plan has taken */
     uint64_t lost_ms; /* the moment of START_MARK_LOST */
     uint64_t returns;
-    uint64_t failing; /* enum failing, before its first turn */
-    bool has_way_back, had_replaced;
+    uint64_t failing;     /* enum failing, before its first turn */
+    const char *way_back; /* the revision that it had, if that isn't the plan's way back */
+    bool has_way_back;
     bool is_skipped; /* by its agent */
 };
 

@@ -8,6 +8,7 @@
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
@@ -25,6 +26,8 @@ struct sample {
     void *context;
     struct environments environments; /* none: peers may be in any */
     uint32_t environment;
+    const struct plan *scope; /* whose hosts are the peers, unless they are a restart's */
+    bool has_found;
     char names[RUNS * RUN_HOSTS][NAME_BYTES_MAX + 1];
     char last[NAME_BYTES_MAX + 1]; /* that was scanned */
     uint32_t count, scanned, scanned_max;
@@ -49,14 +52,14 @@ static void find_environment(struct sample *self, struct arena *arena)
     self->environment = environment_of_labels(&all, host.labels, host.label_count);
 }
 
-static bool is_in_scope(const struct peers *self, const struct host *host)
+static bool is_in_scope(const struct sample *self, const struct host *host)
 {
     const struct candidate who = {
         .node_id = host->host_id, .labels = host->labels, .label_count = host->label_count};
-    if (self->restart != NULL)
-        return restart_reaches(self->reader, self->restart, host);
-    for (size_t stage = 0; stage < self->plan->stage_count; stage++)
-        if (stage_may_have(self->plan, stage, &who))
+    if (self->peers->restart != NULL)
+        return restart_reaches(self->peers->reader, self->peers->restart, host);
+    for (size_t stage = 0; stage < self->scope->stage_count; stage++)
+        if (stage_may_have(self->scope, stage, &who))
             return true;
     return false;
 }
@@ -89,7 +92,7 @@ static bool should_serve(const struct peers *self, const struct host_artifact *r
 
 enum visit { VISIT_CONTINUES, VISIT_ENDS, VISIT_FOREIGN };
 
-static enum visit visit_host(const struct sample *self, const char *host_id)
+static enum visit visit_host(struct sample *self, const char *host_id)
 {
     struct arena one;
     struct host host;
@@ -97,11 +100,12 @@ static enum visit visit_host(const struct sample *self, const char *host_id)
     arena_init(&one, PLAN_ARENA_BYTES);
     if (host_read(self->peers->reader, host_id, &one, &host)) {
         const struct host_artifact *row = host_artifact(&host, peers_artifact(self->peers));
-        if (environment_of_labels(&self->environments, host.labels, host.label_count) != self->environment)
+        if (environment_of_labels(&self->environments, host.labels, host.label_count) != self->environment) {
             result = VISIT_FOREIGN;
-        else if (row != NULL && should_serve(self->peers, row) && is_in_scope(self->peers, &host) &&
-                 !self->visit(self->context, &host, row))
-            result = VISIT_ENDS;
+        } else if (row != NULL && should_serve(self->peers, row) && is_in_scope(self, &host)) {
+            self->has_found = true;
+            result = self->visit(self->context, &host, row) ? VISIT_CONTINUES : VISIT_ENDS;
+        }
     }
     arena_done(&one);
     return result;
@@ -160,15 +164,26 @@ static bool visit_plan(struct sample *self, const struct plan *plan)
 }
 
 /* A plan may have no record yet of hosts in its later stages. So those of an earlier plan follow, and hosts with similar names. */
+static void visit_scope(struct sample *self, const struct plan *scope)
+{
+    const struct peers *peers = self->peers;
+    self->scope = scope;
+    self->count = 0;
+    if (visit_plan(self, peers->plan) && visit_plan(self, find_predecessor(peers->plan)) &&
+        visit_run(self, host_key(""), peers->host_id))
+        (void)visit_run(self, host_key(""), "");
+}
+
+/* A host that is alone in its scope of settings still serves beside the other hosts of its release. */
 void peers_visit(const struct peers *self, peer_fn *visit, void *context)
 {
     struct sample sample = {.peers = self, .visit = visit, .context = context};
     struct arena arena;
     arena_init(&arena, PLAN_ARENA_BYTES);
     find_environment(&sample, &arena);
-    if (visit_plan(&sample, self->plan) && visit_plan(&sample, find_predecessor(self->plan)) &&
-        visit_run(&sample, host_key(""), self->host_id))
-        (void)visit_run(&sample, host_key(""), "");
+    visit_scope(&sample, self->plan);
+    if (!sample.has_found && find_predecessor(self->plan) != NULL && plan_orders_starts(self->plan))
+        visit_scope(&sample, find_predecessor(self->plan));
     arena_done(&arena);
 }
 

@@ -13,6 +13,7 @@
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/commands/start_plans.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/progress/progress.h"
@@ -107,6 +108,8 @@ static void plan_due(struct apply *apply, struct plan *plan, uint32_t *wave_budg
         start_scheduled(apply, plan);
     plan_guard_run(apply, plan);
     start_plan_sweep(apply, plan, wave_budget);
+    if (start_plan_awaits_late_host(plan))
+        plan_proof_run(apply, plan, compare_host, wave_budget);
     plan_lists_run(apply, plan, wave_budget);
     if (plan->phase == PLAN_ACTIVE) {
         plan_leaving_run(apply, plan, wave_budget);

@@ -237,6 +237,10 @@ void start_plan_roll_back(struct apply *apply, struct plan *plan, const char *re
             apply, &undo, STOP_PAUSED,
             "a change was rolled back, and hosts may still have the unfinished one before it. To keep that "
             "one, set its values again; resuming returns them to the last completed settings");
+    else if (plan->current > 0 && scope.completed == NULL && scope.before != NULL)
+        start_plan_pause(
+            apply, &undo, STOP_PAUSED,
+            "these were its environment's first settings, so resuming leaves their hosts with none");
     plan_save(apply, &undo);
 }
 

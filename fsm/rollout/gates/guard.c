@@ -140,6 +140,7 @@ bool guard_stage_is_filled(const struct plan *plan)
         return !start_plan_has_trouble(plan);
     return plan->guard.harm == NULL && !misses_canary(plan) && plan_flags_find_missing(plan) == NULL &&
            sum.called == 0 && (sum.lacking == 0 || sum.queued == 0) &&
+           (sum.unproven == 0 || !plan_kind(plan)->waits_for_proof) &&
            has_enough_hosts(plan, &sum, sum.proven);
 }
 

@@ -5,6 +5,7 @@
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
@@ -43,6 +44,11 @@ uint64_t plan_room(const struct plan *plan, uint64_t stage)
 
 bool plan_has_place(const struct plan *plan, uint64_t stage)
 {
+
+    if (plan->phase == PLAN_COMPLETED &&
+        plan_kind(plan)->waits_for_proof) /* late hosts wait for each other's rates */
+        return !start_plan_has_trouble(plan) &&
+               plan->start.marks[START_MARK_REPAIRED] < plan->stages[plan->current].spec.max_parallel;
     return plan_phase_terminal(plan->phase) || stage == PLAN_STAGE_NONE || plan_room(plan, stage) > 0 ||
            guard_room_for_repairs(plan) > 0;
 }

@@ -17,6 +17,11 @@ bool start_plan_has_trouble(const struct plan *plan)
            (count_failed(plan) + plan->start.marks[START_MARK_LOST] > 0 || plan->start.suspicion != NULL);
 }
 
+bool start_plan_awaits_late_host(const struct plan *plan)
+{
+    return plan->phase == PLAN_COMPLETED && plan->start.marks[START_MARK_REPAIRED] > 0;
+}
+
 bool start_plan_has_nothing_to_do(const struct plan *plan)
 {
     const struct plan_start *start = &plan->start;
@@ -64,6 +69,8 @@ static struct start_stand judge_active(const struct plan *plan, uint64_t now_ms)
     if (count_failed(plan) + marks[START_MARK_LOST] > 0)
         return stop_for(STOP_FAILURE,
                         marks[START_MARK_LOST] > 0 ? BLOCKER_CANARY_SILENT : BLOCKER_FAILED_HOSTS);
+    if (plan->start.is_undo && marks[START_MARK_DOUBTFUL] > 0)
+        return stop_for(STOP_UNPROVEN, BLOCKER_UNDECIDED);
     if (plan->unsettled)
         return (struct start_stand){plan->start.phase, plan->start.stop, BLOCKER_COMPARING};
     if (plan->start.suspicion != NULL)
@@ -103,5 +110,5 @@ uint64_t start_plan_due_ms(const struct plan *plan, uint64_t now_ms)
     if (plan->start.is_retired)
         return plan->start.is_swept ? 0 : now_ms;
     const bool may_stall = plan->start.phase == RESTART_RUNNING && find_stall(plan, UINT64_MAX) != STOP_NONE;
-    return may_stall ? now_ms + BUDGET_ANSWER_MS / 3 : 0;
+    return may_stall || start_plan_awaits_late_host(plan) ? now_ms + BUDGET_ANSWER_MS / 3 : 0;
 }

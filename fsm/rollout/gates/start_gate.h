@@ -14,6 +14,8 @@ struct start_stand start_plan_judge(const struct plan *plan, uint64_t now_ms);
 
 /** Has a host failed or gone silent, or has the monitor decided? Then no further host gets a turn. */
 bool start_plan_has_trouble(const struct plan *plan);
+/** Has it completed, and a host that came late has no good rate yet? */
+bool start_plan_awaits_late_host(const struct plan *plan);
 /** Does it complete without a further host? A new revision needs one, unless no version has ever served in its scope. */
 bool start_plan_has_nothing_to_do(const struct plan *plan);
 /** Then it can't be resumed, since a completed revision goes to every new host without a proof. */

@@ -6,6 +6,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/fleet/settings/settings.h"
+#include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/starts.h"
@@ -18,6 +19,7 @@
 #include "fsm/rollout/wanted/wanted_revision.h"
 
 #define RETURN_START_MS 10000u /* in which a host that has failed may still be starting its earlier worker */
+#define LATE_LOOK_MS    5000u  /* at a late host that has no good rate yet */
 #define RETURN_LOOK_MS  2000u  /* at a host that has to go back, and has found no slot */
 
 static bool has_order(const struct seats *seats, const struct seat *seat)
@@ -230,7 +232,8 @@ static bool is_admitted(struct slots *slots, struct seat *seat)
     if (plan->phase != PLAN_COMPLETED)
         return guard_call_host(slots, seat) && !is_frozen(slots, plan);
     const bool has_waited = seat->node.start.mark == START_MARK_WAITS;
-    return (plan_kind(plan)->serves_late_hosts || has_waited) && slots_admit(slots, seat, true);
+    return (plan_kind(plan)->serves_late_hosts || has_waited) &&
+           slots_admit(slots, seat, plan_has_place(plan, seat->node.stage));
 }
 
 static void give_turn(struct slots *slots, struct seat *seat)
@@ -252,7 +255,7 @@ static void give_turn(struct slots *slots, struct seat *seat)
     note_first_turn(slots, seat);
     start_move_seat(slots->apply, seat, NODE_OFFERED);
     start_send_order(slots, seat, plan->start.revision);
-    if (hurries)
+    if (hurries || plan->phase == PLAN_COMPLETED)
         set_mark(seat, START_MARK_REPAIRED);
 }
 
@@ -331,6 +334,14 @@ static bool is_put_off(const struct slots *slots, const struct seat *seat)
            (plan_is_under_way(plan) || plan_kind(plan)->serves_late_hosts);
 }
 
+static bool awaits_late_rate(const struct slots *slots, const struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    return seat->node.start.mark == START_MARK_REPAIRED && seat->plan->phase == PLAN_COMPLETED &&
+           (evidence_is_unrated(seats->row, slots->apply->time_ms) ||
+            standing_failing(&seats->host, seats->row) > seat->node.start.failing);
+}
+
 static enum start_mark find_mark(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -346,6 +357,10 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
         return is_put_off(slots, seat)                 ? START_MARK_WAITS
                : start_host_only_fails_requests(seats) ? START_MARK_FAILING
                                                        : START_MARK_NONE;
+    if (start_host_is_doubtful(seats, seat))
+        return START_MARK_DOUBTFUL;
+    if (node->state == NODE_ACTIVATED && seat->plan->phase == PLAN_COMPLETED)
+        return awaits_late_rate(slots, seat) ? START_MARK_REPAIRED : START_MARK_NONE;
     if (node->state != NODE_FAILED)
         return node->start.mark == START_MARK_REPAIRED && is_on_trial &&
                        (node->state == NODE_OFFERED || !evidence_has_good_rate(row, now_ms))
@@ -377,7 +392,13 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
     plan_node_expose(slots->apply, plan, node, runs);
     if (node->state == NODE_ACTIVATED && (plan_is_under_way(plan) || seats_have_no_later_order(seats, seat)))
         seat->changed |= plan_proof_weigh(slots->apply, plan, node,
-                                          runs ? &seats->row->evidence : &(struct evidence){.healthy_ms = 0});
+                                          runs && !start_host_is_doubtful(seats, seat)
+                                              ? &seats->row->evidence
+                                              : &(struct evidence){.healthy_ms = 0});
+    if (node->stage != PLAN_STAGE_NONE && plan->phase == PLAN_COMPLETED)
+        seat->changed |= plan_proof_set_timer(
+            slots->apply, plan, node,
+            find_mark(slots, seat) == START_MARK_REPAIRED && runs ? now_ms + LATE_LOOK_MS : 0);
     if (node->stage == PLAN_STAGE_NONE || node->state == NODE_PENDING || runs || !plan_is_under_way(plan))
         return;
     const struct wanted_start wish = find_wish(slots, seat);

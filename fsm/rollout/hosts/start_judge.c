@@ -12,6 +12,8 @@
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
+#define FAILS_MORE "its new worker passes its probe, but fails more of its requests than the old one"
+
 static bool is_up(const struct seats *seats)
 {
     return standing_last(&seats->host, seats->row) == STANDING_UP;
@@ -35,6 +37,20 @@ bool start_host_has_returned(const struct seats *seats, const struct seat *seat,
            seats->host.silent_ms == 0 && !standing_is_shaky(row, now_ms) &&
            !evidence_is_unrated(row, now_ms) &&
            standing_failing(&seats->host, row) <= seat->node.start.failing;
+}
+
+/* During an outage, the first host of an undo fails no more than before. But its old password may be revoked. */
+bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    const bool tries_undo =
+        plan->start.is_undo && !plan->start.is_automatic && plan->current == 0 && plan_is_under_way(plan);
+    if (seat->node.state != NODE_ACTIVATED || !is_up(seats) || !seat_has_arrived(seats, seat))
+        return false;
+    if (tries_undo && start_host_only_fails_requests(seats))
+        return true;
+    return !plan->start.is_undo && standing_failing(&seats->host, seats->row) > seat->node.start.failing &&
+           plan_is_under_way(plan) && plan->current > 0;
 }
 
 void start_move_seat(struct apply *apply, struct seat *seat, enum node_state to)
@@ -138,19 +154,30 @@ static bool has_got_worse(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
     const enum failing failing = standing_failing(&seats->host, seats->row);
-    if (monitor_watches(seat->plan) || failing <= seat->node.start.failing || !seat->node.unproven)
+    const bool is_behind_peers = seat->plan->start.is_new && start_host_is_doubtful(seats, seat);
+    if (monitor_watches(seat->plan) || (failing <= seat->node.start.failing && !is_behind_peers) ||
+        !seat->node.unproven)
         return false;
     const struct peers peers = {
         .reader = apply_reader(slots->apply), .host_id = seats->host.host_id, .plan = seat->plan};
     const struct peer_rates rates = peers_find_rates(&peers, NULL, failing);
-    return rates.any_does_better || !rates.any_is_up;
+    return rates.any_does_better || (!rates.any_is_up && failing > seat->node.start.failing);
+}
+
+/* The monitor judges all changed hosts together. If none of them stands out, the first one speaks for them. */
+static bool takes_blame(const struct seats *seats, const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    if (plan->start.marks[START_MARK_DOUBTFUL] > 0)
+        return start_host_is_doubtful(seats, seat);
+    return seat->node.stage == 0 && (plan->current == 0 || seat->node.start.has_way_back);
 }
 
 static const char *find_harm(struct slots *slots, struct seat *seat)
 {
     struct plan *plan = seat->plan;
     const char *neighbour = slots_find_harmed_neighbour(slots), *suspicion = plan->start.suspicion;
-    if (suspicion != NULL && seat->node.stage == 0 && (plan->current == 0 || seat->node.start.has_way_back)) {
+    if (suspicion != NULL && takes_blame(slots->seats, seat)) {
         plan->start.suspicion = NULL;
         return suspicion;
     }
@@ -161,8 +188,21 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
     if (neighbour != NULL)
         return arena_printf(slots->apply->arena, "%s has gone down there since", neighbour);
     if (has_got_worse(slots, seat))
-        return "its new worker passes its probe, but fails more of its requests than the old one";
+        return FAILS_MORE;
     return guard_find_harm(slots->apply, slots->seats, seat);
+}
+
+/* A completed plan has no monitor either, and no host of it returns. But the other late hosts must not follow this one. */
+static const char *find_late_harm(const struct slots *slots, const struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    const enum failing failing = standing_failing(&seats->host, seats->row);
+    const struct peers peers = {
+        .reader = apply_reader(slots->apply), .host_id = seats->host.host_id, .plan = seat->plan};
+    return seat->node.start.mark == START_MARK_REPAIRED && failing > seat->node.start.failing &&
+                   peers_find_rates(&peers, NULL, failing).any_does_better
+               ? FAILS_MORE
+               : NULL;
 }
 
 /* Its agent has put the earlier revision back in force, without an order. */
@@ -192,7 +232,7 @@ void start_judge_host(struct slots *slots, struct seat *seat)
     const char *harm = has_left(seats, seat)
                            ? (text_given(fault) ? fault : "its agent has returned to the earlier settings")
                        : plan_is_under_way(seat->plan) ? find_harm(slots, seat)
-                                                       : NULL;
+                                                       : find_late_harm(slots, seat);
     if (harm != NULL)
         fail_host(slots->apply, seat, harm);
 }

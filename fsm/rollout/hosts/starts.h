@@ -33,6 +33,8 @@ void start_judge_host(struct slots *slots, struct seat *seat);
 bool start_host_is_hopeless(const struct seats *seats);
 /** It passes its probe, and fails nearly all requests. */
 bool start_host_only_fails_requests(const struct seats *seats);
+/** Do its failing requests keep it from being proven? */
+bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat);
 /** Has a host that failed gone back, and does it serve there? */
 bool start_host_has_returned(const struct seats *seats, const struct seat *seat, uint64_t now_ms);
 void start_move_seat(struct apply *apply, struct seat *seat, enum node_state to);

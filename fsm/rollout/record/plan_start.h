@@ -40,10 +40,11 @@ extern const struct schema restart_hosts_schema;
 enum start_mark {
     START_MARK_NONE,
     START_MARK_WAITS,     /* for its window or a hold */
-    START_MARK_REPAIRED,  /* it has hurried ahead, and has no good rate yet */
+    START_MARK_REPAIRED,  /* it has hurried ahead or come late, and has no good rate yet */
     START_MARK_RETURNING, /* it has failed, and it isn't known yet whether its way back serves */
     START_MARK_LOST,      /* it has gone silent before its proof */
     START_MARK_FAILING,   /* it waits for its turn, passes its probe, and fails nearly all requests */
+    START_MARK_DOUBTFUL,  /* it has had its turn, and its failing requests keep it from being proven */
     START_MARK_COUNT
 };
 

@@ -8,6 +8,7 @@
  * Unless the plan has old rules, time alone proves no host with an agent: when it is over, the host is asked for a report. */
 
 #include "fsm/fleet/evidence.h"
+#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -235,7 +236,9 @@ static void run_stage(struct apply *apply, struct plan *plan, uint64_t stage, pl
 
 void plan_proof_run(struct apply *apply, struct plan *plan, plan_compare_fn *compare, uint32_t *budget)
 {
-    for (uint64_t i = 0; plan->phase == PLAN_ACTIVE && i < plan_count_live_stages(plan); i++)
+    for (uint64_t i = 0; (plan->phase == PLAN_ACTIVE || start_plan_awaits_late_host(plan)) &&
+                         i < plan_count_live_stages(plan);
+         i++)
         if (plan->stages[i].proven_ms != 0 && plan->stages[i].proven_ms <= apply->time_ms)
             run_stage(apply, plan, i, compare, budget);
 }

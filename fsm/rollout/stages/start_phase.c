@@ -48,6 +48,10 @@ static const char *say_blocker(const struct plan *plan, enum plan_blocker blocke
     case BLOCKER_EMPTY_SCOPE:
     case BLOCKER_HOSTS_UNAVAILABLE:
         return "too few hosts can take it now, so it isn't proven. It continues when they can";
+    case BLOCKER_UNDECIDED:
+        return plan->start.is_undo ? "its first host still fails nearly all requests, so the earlier "
+                                     "settings may not work either. It continues when that host answers them"
+                                   : blocker_rule(blocker)->text;
     case BLOCKER_UNMEASURED:
         return "its requests can't be judged: a release or rollback has its hosts, or their counters can't "
                "be read";

@@ -268,11 +268,13 @@ static void repair_password(void)
 
 static void expect_password_to_outlast_outage(void)
 {
+    expect_no_advice_to_undo();
     have_outage(world_draw(3, 15));
     await_value(2, 3, 300);
     pass_seconds(150);
     REQUIRE(!settings_read_orders().is_rolled_back && count_on_value(2) >= 3, "rules",
             "the only password that works is taken back");
+    expect_no_advice_to_undo();
 }
 
 static void password_passes_a_dead_host(void)
@@ -303,9 +305,7 @@ static void no_undo_of_the_password_is_advised(void)
 {
     open_with_settings(3);
     repair_password();
-    expect_no_advice_to_undo();
     expect_password_to_outlast_outage();
-    expect_no_advice_to_undo();
 }
 
 /* --- harm that shows late, or elsewhere --- */

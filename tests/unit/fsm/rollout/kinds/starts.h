@@ -86,8 +86,8 @@ FIXTURE_FN void watch(uint32_t errors, uint32_t requests)
         else if (!task->over)
             (void)run(fixture, "monitor.check",
                       "{\"plan_id\": \"%s\", \"watch\": %" PRIu64 ", \"number\": %" PRIu64
-                      ", \"sums\": {\"hosts\": 1, \"errors\": %u, \"requests\": %u}}",
-                      task->plan_id, task->watch, task->next_number, errors, requests);
+                      ", \"sums\": {\"hosts\": 1, \"counting\": %d, \"errors\": %u, \"requests\": %u}}",
+                      task->plan_id, task->watch, task->next_number, requests > 0, errors, requests);
 }
 
 /* Lets time pass until a host has an order. @return as find_turns() */

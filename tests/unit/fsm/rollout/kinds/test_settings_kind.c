@@ -351,6 +351,78 @@ static void host_that_fails_its_requests_is_repaired_before_one_that_is_down(voi
     assert_turns("1");
 }
 
+#define FAILING ", \"facts\": {\"installed\": \"2\", \"health\": \"healthy\", \"failing\": 2}"
+
+static void arrive_failing(uint32_t i)
+{
+    assert_string_equal(await_turns(150), TEXT("%u", i));
+    end_order(i, ARRIVES);
+    agents[i].more = TEXT("%s" FAILING, agents[i].more);
+}
+
+static void undo_in_an_outage_stays_on_its_first_host_which_returns(void **state)
+{
+    (void)state;
+    (void)complete_pool(5);
+    const char *working = complete_pool(6);
+    for (uint32_t i = 0; i < HOSTS; i++)
+        tell(i, FAILING);
+    assert_turns("");
+    assert_result(run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_CREATED);
+    arrive_failing(0);
+    assert_string_equal(await_turns(200), "");
+    assert_stands(RESTART_STOPPED, STOP_UNPROVEN);
+    for (uint32_t i = 1; i < HOSTS; i++)
+        tell(i, "");
+    assert_string_equal(await_turns(60), "0");
+    assert_ordered(0, working);
+}
+
+static void later_host_that_fails_its_requests_takes_the_blame(void **state)
+{
+    (void)state;
+    agents[0].counters = ", \"counts\": true, \"requests\": 10000";
+    report_detail(0);
+    (void)set_pool(1, "");
+    assert_turns("0");
+    end_order(0, ARRIVES);
+    for (uint32_t checks = 0; checks < 40 && *find_turns() == '\0'; checks++) {
+        wait_seconds(5);
+        watch(0, 1000);
+    }
+    arrive_failing(1);
+    for (uint32_t checks = 0; checks < 10; checks++) {
+        wait_seconds(5);
+        watch(0, 1000);
+        assert_turns("");
+    }
+    for (uint32_t checks = 0; checks < 10 && *find_turns() == '\0'; checks++) {
+        watch(500, 1000);
+        wait_seconds(5);
+    }
+    assert_ordered(1, REVISION_NONE);
+}
+
+static void late_hosts_wait_for_each_others_rates(void **state)
+{
+    (void)state;
+    fall_silent(3);
+    fall_silent(4);
+    const char *revision = set_pool(1, "");
+    assert_string_equal(end_all_orders(), "0125");
+    for (uint32_t i = 3; i <= 4; i++) {
+        agents[i].is_offline = false;
+        revisions[i] = revision;
+        tell(i, ", \"is_behind\": true");
+    }
+    arrive_failing(3);
+    assert_string_equal(await_turns(200), "");
+    assert_stands(RESTART_STOPPED, STOP_FAILURE);
+    assert_result(VERB("resume"), RESULT_OK);
+    assert_string_equal(end_all_orders(), "4");
+}
+
 static void restore_pauses_it_until_a_person_resumes(void **state)
 {
     (void)state;
@@ -384,6 +456,9 @@ int main(void)
         START_TEST(undo_moves_only_the_hosts_that_took_it),
         START_TEST(undo_of_code_changes_no_revision),
         START_TEST(freeze_pauses_it_at_its_next_turn),
+        START_TEST(undo_in_an_outage_stays_on_its_first_host_which_returns),
+        START_TEST(later_host_that_fails_its_requests_takes_the_blame),
+        START_TEST(late_hosts_wait_for_each_others_rates),
         START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),
         START_TEST(host_that_was_too_sick_for_it_gets_it_once_it_is_up),
         START_TEST(failed_correction_leaves_the_hosts_of_the_unfinished_change),

@@ -271,11 +271,13 @@ static void begin_turn(const struct apply *apply, const struct seats *seats, con
     plan->guard.misses = 0;
 }
 
-/* Hosts that only fail their requests go first. One that is down may have a fault of its own, and then keeps its place for minutes. */
+/* Hosts that only fail their requests go first. One that is down may have a fault of its own, and then keeps its place for minutes.
+ * A host that has got a version since the plan began may only be starting that. */
 bool guard_hurries_host(const struct slots *slots, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
-    if (!plan_kind(plan)->hurries_repairs || !plan->start.is_cure)
+    if (!plan_kind(plan)->hurries_repairs || !plan->start.is_cure ||
+        slots->seats->row->offered_ms > plan->stages[0].opened_ms)
         return false;
     return start_host_only_fails_requests(slots->seats) ||
            (plan->start.marks[START_MARK_FAILING] == 0 &&

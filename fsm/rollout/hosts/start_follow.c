@@ -357,7 +357,8 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
         return is_put_off(slots, seat)                 ? START_MARK_WAITS
                : start_host_only_fails_requests(seats) ? START_MARK_FAILING
                                                        : START_MARK_NONE;
-    if (start_host_is_doubtful(seats, seat))
+    if (start_host_is_doubtful(seats, seat) &&
+        (!seat->plan->start.is_undo || start_host_keeps_failing(seats, now_ms)))
         return START_MARK_DOUBTFUL;
     if (node->state == NODE_ACTIVATED && seat->plan->phase == PLAN_COMPLETED)
         return awaits_late_rate(slots, seat) ? START_MARK_REPAIRED : START_MARK_NONE;
@@ -409,13 +410,17 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
     seat->changed |= plan_proof_set_timer(slots->apply, plan, node, later_ms != 0 ? now_ms + later_ms : 0);
 }
 
+/* If the first host has got another version since, that may be what has cured it. */
 static void follow_cure(const struct slots *slots, const struct seat *seat)
 {
+    const struct host_artifact *row = slots->seats->row;
     struct plan *plan = seat->plan;
-    if (plan->current > 0 || !text_same(plan->guard.canary, seat->node.node_id) || !plan_is_under_way(plan))
+    const bool is_first =
+        plan->current > 0 ? seat->node.stage == 0 : text_same(plan->guard.canary, seat->node.node_id);
+    if (!is_first || !plan_is_under_way(plan))
         return;
-    const bool is_cure =
-        seat->node.exposed && evidence_has_good_rate(slots->seats->row, slots->apply->time_ms);
+    const bool is_cure = seat->node.exposed && evidence_has_good_rate(row, slots->apply->time_ms) &&
+                         row->offered_ms <= row->start.given_ms;
     if (is_cure && !plan->start.is_cure) { /* a round finds the hosts that may hurry */
         plan->retried_ms = plan->retried_ms == 0 ? plan_moment(slots->apply) : plan->retried_ms;
         plan->revision++;

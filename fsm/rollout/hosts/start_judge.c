@@ -12,6 +12,7 @@
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
+#define WARM_MS    15000u /* in which a new worker may still fail its requests */
 #define FAILS_MORE "its new worker passes its probe, but fails more of its requests than the old one"
 
 static bool is_up(const struct seats *seats)
@@ -22,6 +23,16 @@ static bool is_up(const struct seats *seats)
 bool start_host_only_fails_requests(const struct seats *seats)
 {
     return is_up(seats) && standing_failing(&seats->host, seats->row) == FAILS_NEARLY_ALL;
+}
+
+static bool has_warmed_up(const struct seats *seats, uint64_t now_ms)
+{
+    return now_ms >= seats->row->evidence.healthy_ms + WARM_MS;
+}
+
+bool start_host_keeps_failing(const struct seats *seats, uint64_t now_ms)
+{
+    return start_host_only_fails_requests(seats) && has_warmed_up(seats, now_ms);
 }
 
 bool start_host_is_hopeless(const struct seats *seats)
@@ -149,19 +160,33 @@ static void take_end(struct slots *slots, struct seat *seat)
 
 /* --- the evidence since --- */
 
+static struct peer_rates find_peer_rates(const struct slots *slots, const struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    const struct peers peers = {
+        .reader = apply_reader(slots->apply), .host_id = seats->host.host_id, .plan = seat->plan};
+    return peers_find_rates(&peers, NULL, standing_failing(&seats->host, seats->row));
+}
+
 /* An undo has no monitor, like a rollback. If all other hosts fail their requests as badly, it isn't the cause. */
 static bool has_got_worse(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
-    const enum failing failing = standing_failing(&seats->host, seats->row);
-    const bool is_behind_peers = seat->plan->start.is_new && start_host_is_doubtful(seats, seat);
-    if (monitor_watches(seat->plan) || (failing <= seat->node.start.failing && !is_behind_peers) ||
-        !seat->node.unproven)
+    if (monitor_watches(seat->plan) || !seat->node.unproven ||
+        standing_failing(&seats->host, seats->row) <= seat->node.start.failing)
         return false;
-    const struct peers peers = {
-        .reader = apply_reader(slots->apply), .host_id = seats->host.host_id, .plan = seat->plan};
-    const struct peer_rates rates = peers_find_rates(&peers, NULL, failing);
-    return rates.any_does_better || (!rates.any_is_up && failing > seat->node.start.failing);
+    const struct peer_rates rates = find_peer_rates(slots, seat);
+    return rates.any_does_better || !rates.any_is_up;
+}
+
+/* A first host that failed as badly before its turn passes every comparison with its own past. */
+static bool lags_behind_peers(const struct slots *slots, const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    return plan->current == 0 && seat->node.stage == 0 && seat->node.start.failing == FAILS_NEARLY_ALL &&
+           (plan->start.is_new || !plan->start.is_undo) &&
+           start_host_keeps_failing(slots->seats, slots->apply->time_ms) &&
+           find_peer_rates(slots, seat).any_does_better;
 }
 
 /* The monitor judges all changed hosts together. If none of them stands out, the first one speaks for them. */
@@ -189,6 +214,8 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
         return arena_printf(slots->apply->arena, "%s has gone down there since", neighbour);
     if (has_got_worse(slots, seat))
         return FAILS_MORE;
+    if (lags_behind_peers(slots, seat))
+        return "it fails nearly all its requests, while other hosts answer theirs";
     return guard_find_harm(slots->apply, slots->seats, seat);
 }
 
@@ -196,11 +223,9 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
 static const char *find_late_harm(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
-    const enum failing failing = standing_failing(&seats->host, seats->row);
-    const struct peers peers = {
-        .reader = apply_reader(slots->apply), .host_id = seats->host.host_id, .plan = seat->plan};
-    return seat->node.start.mark == START_MARK_REPAIRED && failing > seat->node.start.failing &&
-                   peers_find_rates(&peers, NULL, failing).any_does_better
+    return seat->node.start.mark == START_MARK_REPAIRED &&
+                   standing_failing(&seats->host, seats->row) > seat->node.start.failing &&
+                   has_warmed_up(seats, slots->apply->time_ms) && find_peer_rates(slots, seat).any_does_better
                ? FAILS_MORE
                : NULL;
 }

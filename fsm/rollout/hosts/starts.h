@@ -33,6 +33,8 @@ void start_judge_host(struct slots *slots, struct seat *seat);
 bool start_host_is_hopeless(const struct seats *seats);
 /** It passes its probe, and fails nearly all requests. */
 bool start_host_only_fails_requests(const struct seats *seats);
+/** The same, and its start doesn't explain that. */
+bool start_host_keeps_failing(const struct seats *seats, uint64_t now_ms);
 /** Do its failing requests keep it from being proven? */
 bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat);
 /** Has a host that failed gone back, and does it serve there? */

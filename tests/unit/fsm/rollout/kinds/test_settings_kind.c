@@ -423,6 +423,33 @@ static void late_hosts_wait_for_each_others_rates(void **state)
     assert_string_equal(end_all_orders(), "4");
 }
 
+static void sick_first_host_returns_once_the_others_recover_without_it(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < HOSTS; i++)
+        tell(i, FAILING);
+    assert_turns("");
+    (void)set_pool(1, "");
+    arrive_failing(0);
+    assert_turns("");
+    for (uint32_t i = 1; i < HOSTS; i++)
+        tell(i, "");
+    assert_string_equal(await_turns(30), "0");
+    assert_ordered(0, REVISION_NONE);
+}
+
+static void no_host_hurries_while_the_first_fails_too(void **state)
+{
+    (void)state;
+    (void)set_pool(1, "");
+    arrive(0);
+    arrive(1);
+    tell(0, FAILING);
+    assert_turns("");
+    tell(4, FAILING);
+    assert_string_equal(await_turns(10), "");
+}
+
 static void restore_pauses_it_until_a_person_resumes(void **state)
 {
     (void)state;
@@ -456,6 +483,8 @@ int main(void)
         START_TEST(undo_moves_only_the_hosts_that_took_it),
         START_TEST(undo_of_code_changes_no_revision),
         START_TEST(freeze_pauses_it_at_its_next_turn),
+        START_TEST(sick_first_host_returns_once_the_others_recover_without_it),
+        START_TEST(no_host_hurries_while_the_first_fails_too),
         START_TEST(undo_in_an_outage_stays_on_its_first_host_which_returns),
         START_TEST(later_host_that_fails_its_requests_takes_the_blame),
         START_TEST(late_hosts_wait_for_each_others_rates),

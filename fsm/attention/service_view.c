@@ -4,6 +4,7 @@
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
 #include "fsm/attention/service.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -208,6 +209,23 @@ static json_t *advice_json(struct advice advice)
                            advice.target, "purpose", advice.purpose, "command", advice.command);
 }
 
+static bool has_stopped_settings(const struct service_survey *self)
+{
+    const struct service_question *question = self->question;
+    struct arena arena;
+    bool is_found = false;
+    arena_init(&arena, PLAN_LINEUP_BYTES);
+    const struct restarts found = restart_read_all(view_reader(self->view), question->artifact, &arena);
+    for (const struct restart *each = found.all; each < found.all + found.count; each++) {
+        const struct plan_target scope = {.labels = each->request.labels,
+                                          .label_count = each->request.label_count};
+        is_found |= each->request.revision != NULL && restart_can_resume(each) &&
+                    !plan_target_contradicts(&scope, question->labels, question->label_count);
+    }
+    arena_done(&arena);
+    return is_found;
+}
+
 /* The commands for hosts that are down, without the one that is the advice already. */
 static void put_remedies(const struct service_survey *self, const struct advice *advice, json_t *json)
 {
@@ -216,6 +234,9 @@ static void put_remedies(const struct service_survey *self, const struct advice 
     others.unpin = advice->command == others.unpin ? NULL : others.unpin;
     if (self->question->cluster->takes_changes)
         host_remedies_list(&others, self->arena, list.remedies, &list.remedy_count);
+    if (has_stopped_settings(self))
+        list.remedies[list.remedy_count++] =
+            "a change of its settings has stopped, so see how to continue: autonomy status";
     finding_put_remedies(&list, json);
 }
 

@@ -13,6 +13,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/storage/start_store.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/wanted.h"
 
@@ -208,13 +209,15 @@ static void judge_stake(struct hearing *self, const struct host_artifact *row)
 
 /* --- the host itself --- */
 
-/* Another canary would take its place, so an unproven version would reach a second host. */
-static bool is_canary(const struct hearing *self, const struct host_artifact *row)
+/* Another canary would take its place, so an unproven change would reach a second host. */
+static bool is_canary(const struct hearing *self, const char *plan_id)
 {
     const struct reader reader = apply_reader(self->apply);
     struct plan plan;
     struct plan_node node;
-    return row->plan_id != NULL && plan_read_alone(reader, row->plan_id, self->apply->arena, &plan) &&
+    return plan_id != NULL &&
+           (plan_read_alone(reader, plan_id, self->apply->arena, &plan) ||
+            start_plan_read(reader, plan_id, self->apply->arena, &plan)) &&
            !plan_phase_terminal(plan.phase) && plan.current == 0 && plan.stage_count > 1 &&
            plan_node_read(reader, &plan, self->host->host_id, self->apply->arena, &node) && node.stage == 0 &&
            (node.state == NODE_OFFERED || node.state == NODE_ACTIVATED);
@@ -224,9 +227,13 @@ static void judge_artifact(struct hearing *self, const struct host_artifact *row
 {
     const struct host *host = self->host;
     const uint64_t now_ms = self->apply->time_ms;
-    if (is_canary(self, row))
+    if (is_canary(self, row->plan_id))
         OBSTACLE(self, "it is the canary of release %s, until that passes its first stage or is rolled back",
                  row->plan_id);
+    if (row->start.revision != NULL && !row->start.is_urgent && is_canary(self, row->start.plan_id))
+        OBSTACLE(self,
+                 "it is the first host of a change of the settings of %s, until that is proven or taken back",
+                 row->told.name);
     if (host_name_is_staged(row->told.name) || version_same(row->told.version, HOST_NO_VERSION))
         return;
     if (evidence_is_overdue(host, row, now_ms, BUDGET_ANSWER_MS))

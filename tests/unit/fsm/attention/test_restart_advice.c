@@ -3,6 +3,7 @@
 #include "unit/fsm/rollout/kinds/starts.h"
 
 #include "fsm/attention/conditions.h"
+#include "fsm/attention/service.h"
 #include "fsm/drill/drill.h"
 
 #define UNDO   "autonomy settings undo web --reason REASON"
@@ -177,6 +178,30 @@ static void drill_names_what_is_watching(void **state)
                            "web are being watched, and a fault would be blamed on the new settings"));
 }
 
+static size_t count_service_remedies(void)
+{
+    const struct attention_cluster cluster = {.name = "n1", .has_majority = true, .has_leader = true};
+    const struct service_question question = {
+        .artifact = "web", .now_ms = fixture->log->wall_ms, .cluster = &cluster};
+    struct error error = {0};
+    json_t *json = NULL;
+    struct view *view = view_open(fixture->fsm);
+    assert_int_equal(view_service(view, &question, &json, &error), ERROR_OK);
+    view_close(view);
+    const size_t count = json_array_size(json_object_get(json, "remedies"));
+    json_decref(json);
+    return count;
+}
+
+static void status_of_the_service_names_a_stopped_change(void **state)
+{
+    (void)state;
+    (void)set_pool(5, "");
+    assert_int_equal(count_service_remedies(), 0);
+    assert_result(VERB("stop"), RESULT_OK);
+    assert_int_equal(count_service_remedies(), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -188,6 +213,7 @@ int main(void)
         START_TEST(failed_restart_stays_a_row_and_warns_of_the_last_host),
         START_TEST(resume_that_would_be_refused_is_not_printed),
         START_TEST(drill_names_what_is_watching),
+        START_TEST(status_of_the_service_names_a_stopped_change),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -450,6 +450,15 @@ static void no_host_hurries_while_the_first_fails_too(void **state)
     assert_string_equal(await_turns(10), "");
 }
 
+static void first_host_is_not_drained_before_its_proof(void **state)
+{
+    (void)state;
+    (void)set_pool(1, "");
+    arrive(0);
+    const struct result result = run(fixture, "host.drain", "{\"host_id\": \"h0\", \"reason\": \"r\"}");
+    assert_non_null(strstr(fixture_json_text(result.body), "first host of a change"));
+}
+
 static void restore_pauses_it_until_a_person_resumes(void **state)
 {
     (void)state;
@@ -483,6 +492,7 @@ int main(void)
         START_TEST(undo_moves_only_the_hosts_that_took_it),
         START_TEST(undo_of_code_changes_no_revision),
         START_TEST(freeze_pauses_it_at_its_next_turn),
+        START_TEST(first_host_is_not_drained_before_its_proof),
         START_TEST(sick_first_host_returns_once_the_others_recover_without_it),
         START_TEST(no_host_hurries_while_the_first_fails_too),
         START_TEST(undo_in_an_outage_stays_on_its_first_host_which_returns),

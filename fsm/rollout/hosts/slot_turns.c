@@ -1,6 +1,7 @@
 /* Admits a host to a switch or lets it wait: for a slot, or for its partners under one_per. */
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
+#include "fsm/rollout/gates/gates.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/plan_table.h"
@@ -187,7 +188,9 @@ void slots_place(const struct slots *self, struct seat *seat)
         refusal.list == CLAIM_SERVING ||
         (refusal.list == CLAIM_OUT && find_slot(self) != SLOT_DOWN && plan->pool->restarts.down == 0 &&
          plan->budget.spared == NULL && !budget_has_failed_on_down_host(plan));
-    if (!is_refused || (keeps_order && is_queued && !guard_hurries_host(self, seat)))
+    const bool has_no_room =
+        plan->start.is_cure && plan_room(plan, plan->current) == 0; /* but for those that hurry */
+    if (!is_refused || ((keeps_order || has_no_room) && is_queued && !guard_hurries_host(self, seat)))
         refusal = (struct refusal){.list = CLAIM_NONE};
     else if (refusal.list == CLAIM_PARTNER && !is_queued)
         refusal.list = CLAIM_PARTNER_LATE;

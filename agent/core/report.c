@@ -124,8 +124,9 @@ void report_take_sample(struct unit_report *self, struct rate_meter *meter,
     const struct rate_counts totals = {sample->counted.ms, sample->counted.errors, sample->counted.requests};
     const bool is_blank = sample->unmeasured[0] && totals.requests == 0;
     self->sample = *sample;
-    self->window =
-        is_blank ? (struct rate_counts){0} : rate_measure(meter, self->worker.started_ms, totals, now_ms);
+    self->window = (struct rate_counts){0};
+    if (!is_blank)
+        self->window = rate_measure(meter, self->worker.started_ms, totals, now_ms);
 }
 
 void unit_note_look(struct unit_core *self, const struct unit_event *event)

@@ -276,7 +276,7 @@ bool verdict_is_up(const struct verdict *self)
 
 bool verdict_fails_most(const struct verdict *self)
 {
-    return verdict_is_up(self) && self->has_errors &&
+    return verdict_is_up(self) && self->has_errors && self->worker != NULL &&
            rate_fails_most(
                (struct rate_counts){.errors = self->worker->errors, .requests = self->worker->requests});
 }

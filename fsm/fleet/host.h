@@ -232,9 +232,9 @@ struct evidence {
     size_t excused_count;
     uint64_t asked, asked_ms; /* the index of an open question, or 0; the time of the newest */
     uint64_t answered_ms;     /* when the newest question was asked that has an answer */
-    bool is_proven;           /* the plan of its offer has completed */
     const char **ran;         /* versions that were healthy here, newest first */
     size_t ran_count;
+    bool is_proven;         /* the plan of its offer has completed */
     bool expects_recycling; /* there were clean exits before the offer, too */
     uint64_t paused_ms;     /* `healthy_ms` while a worker restarts after one */
     uint64_t down_ms;       /* since when it is down, not counting short runs between crashes */
@@ -243,8 +243,8 @@ struct evidence {
     uint64_t process;        /* as in its report */
     uint64_t counted_up_ms;  /* how much time its totals covered when it came up */
     bool lacks_rate;         /* it has had too few requests, and its predecessor had traffic */
-    uint64_t good_ms;        /* when the newest good window on record began; 0: there was none */
     bool is_sound;           /* the last process that could be judged was up, and wasn't failing */
+    uint64_t good_ms;        /* when the newest good window on record began; 0: there was none */
     uint64_t switched_ms;    /* when this process replaced a sound one; 0: it didn't, or before the trial */
     uint64_t overwhelmed_ms; /* since when such a process has failed nearly all its requests; 0: it hasn't */
 };

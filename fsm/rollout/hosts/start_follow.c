@@ -271,7 +271,7 @@ static void send_without_turn(struct slots *slots, struct seat *seat, enum start
 }
 
 /* It is up again without the revision. Its next try counts, so it gets only one. */
-static bool has_mended(const struct slots *slots, const struct seat *seat)
+static bool is_up_again(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
     const struct host_artifact *row = seats->row;
@@ -280,12 +280,13 @@ static bool has_mended(const struct slots *slots, const struct seat *seat)
            !standing_keeps_crashing(row, slots->apply->time_ms);
 }
 
-/* A host that was too sick to tell gets another try: once the first host shows that the change is sound, and once it has mended. */
+/* A host that was too sick to tell gets another try: once the first host shows that the change is sound, and once it is up again. */
 static void retry_sick_host(const struct slots *slots, struct seat *seat)
 {
     struct plan_node *node = &seat->node;
     if (node->state != NODE_FAILED || !(node->budget.failed_while_sick || guard_has_passed_over(seat)) ||
-        was_passed_by_person(seat) || (node->failed_ms >= seat->plan->retried_ms && !has_mended(slots, seat)))
+        was_passed_by_person(seat) ||
+        (node->failed_ms >= seat->plan->retried_ms && !is_up_again(slots, seat)))
         return;
     node->budget.passed_over_ms = 0;
     start_move_seat(slots->apply, seat, NODE_PENDING);
@@ -415,9 +416,7 @@ static void follow_cure(const struct slots *slots, const struct seat *seat)
 {
     const struct host_artifact *row = slots->seats->row;
     struct plan *plan = seat->plan;
-    const bool is_first =
-        plan->current > 0 ? seat->node.stage == 0 : text_same(plan->guard.canary, seat->node.node_id);
-    if (!is_first || !plan_is_under_way(plan))
+    if (!text_same(plan->guard.canary, seat->node.node_id) || !plan_is_under_way(plan))
         return;
     const bool is_cure = seat->node.exposed && evidence_has_good_rate(row, slots->apply->time_ms) &&
                          row->offered_ms <= row->start.given_ms;

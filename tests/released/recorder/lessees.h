@@ -82,6 +82,18 @@ static inline void lessee_take_settings(struct lessee *self, struct reader reade
     self->is_behind = !self->is_down;
 }
 
+static inline bool lessee_find_turn(struct reader reader, const struct host_artifact *row,
+                                    struct arena *arena, struct restart *out)
+{
+    const struct restarts found = restart_read_all(reader, row->told.name, arena);
+    for (uint32_t i = 0; i < found.count; i++)
+        if (text_same(found.all[i].restart_id, row->restart_id)) {
+            *out = found.all[i];
+            return out->phase == RESTART_RUNNING;
+        }
+    return false;
+}
+
 static inline void lessee_obey(struct lessee *self, struct reader reader, const char *host_id,
                                const struct host_orders *orders, struct arena *arena)
 {
@@ -91,7 +103,7 @@ static inline void lessee_obey(struct lessee *self, struct reader reader, const 
         host_read(reader, host_id, arena, &host) ? host_artifact(&host, "web") : NULL;
     const bool has_turn = row != NULL && row->restart_id != NULL && !row->holds_restart &&
                           !text_same(row->restart_id, self->restart.restart_id) &&
-                          restart_read_turn(reader, row, arena, &restart) && restart.phase == RESTART_RUNNING;
+                          lessee_find_turn(reader, row, arena, &restart);
     const json_t *offer = json_array_get(orders->offers, 0);
     const char *offer_id = json_string_value(json_object_get(offer, "offer_id"));
     const bool has_offer = offer_id != NULL && strcmp(offer_id, self->offer_id) != 0,

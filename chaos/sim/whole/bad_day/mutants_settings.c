@@ -27,7 +27,8 @@ WRAP(wanted_revision, struct wanted_start, const struct start_picture *host)
     const struct wanted_start wanted = REAL(wanted_revision)(host);
     const bool stays = host->has_failed && (wanted.move == START_BACK ? mutant_is("failed-host-stays")
                                                                       : mutant_is("both-never-tried"));
-    return stays ? (struct wanted_start){.move = START_STAY} : wanted;
+    const struct wanted_start stay = {.move = START_STAY};
+    return stays ? stay : wanted;
 }
 
 WRAP(guard_excuse_failure, bool, const struct apply *apply, const struct seats *seats, struct seat *seat)
@@ -48,8 +49,8 @@ WRAP(start_plan_has_nothing_to_do, bool, const struct plan *plan)
 
 WRAP(peers_find_rates, struct peer_rates, const struct peers *self, const char *version, enum failing failing)
 {
-    return mutant_is("worse-undo-stays") ? (struct peer_rates){.any_is_up = true}
-                                         : REAL(peers_find_rates)(self, version, failing);
+    const struct peer_rates alike = {.any_is_up = true};
+    return mutant_is("worse-undo-stays") ? alike : REAL(peers_find_rates)(self, version, failing);
 }
 
 WRAP(slots_find_harmed_neighbour, const char *, const struct slots *self)

@@ -50,8 +50,8 @@ static void environment_that_got_settings_after_production_stays(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        plan_test_at(environment_that_had_the_first_settings_stays, FSM_LEVEL),
-        plan_test_at(environment_that_got_settings_after_production_stays, FSM_LEVEL),
+        plan_test_at(environment_that_had_the_first_settings_stays, LEVEL_8),
+        plan_test_at(environment_that_got_settings_after_production_stays, LEVEL_8),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -74,7 +74,8 @@ bool recovery_tick(struct apply *apply)
     if (last.after_plan == NULL && last.after_host == NULL)
         return false;
     if (last.after_plan != NULL && last.after_plan[0] == '\0')
-        start_plans_pause_all(apply, RECOVERED_PAUSE);
+        start_plans_pause_all(apply, "the cluster was restored from a backup or lost its quorum, and may "
+                                     "have lost an order to stop it");
     if (last.after_plan != NULL)
         last.after_plan =
             visit_page(apply, plan_phase_key(PLAN_ACTIVE, ""), last.after_plan, TICK_PLANS_MAX, pause_plan);

@@ -39,7 +39,8 @@ def watching(look):
 def test_wrong_passwords_reach_one_host_which_returns():
     with redis_shop.shop() as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
         first, others = shop.hosts[0], shop.pids()[1:]
-        assert re.search(r"rolled back.*web-0 failed.*failed \d+ of \d+ requests", shop.set_password(WRONG, code=8, prove="5m"), re.S)
+        said = shop.set_password(WRONG, code=8, prove="5m")
+        assert re.search(r"rolled back.*web-0 failed.*failed \d+ of its first \d+ requests", said, re.S), said
         assert shop.passwords() == [OLD] * 3
         said = shop.set_password(WRONG + "!", code=8, prove="5m")
         assert "the password is malformed" in said and "***PASSWORD***" in said and shop.passwords() == [OLD] * 3, said

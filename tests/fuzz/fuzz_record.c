@@ -11,6 +11,7 @@
 #include "fsm/drill/messages.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
+#include "fsm/fleet/older/older.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/rollback/rollback.h"
@@ -35,6 +36,8 @@ static const struct schema *choose(uint8_t byte)
         return &roll_answer_schema;
     if (byte == UINT8_MAX - 2)
         return &repair_record_schema;
+    if (byte == UINT8_MAX - 3)
+        return &older_schema;
     return byte < STORED ? stored[byte] : fuzz_command_type((uint8_t)(byte - STORED))->schema;
 }
 

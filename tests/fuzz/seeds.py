@@ -599,6 +599,7 @@ def write_all(build, corpus):
     write(corpus / "record", "active-switches", b'\xff{"cluster_id":"c","index":9,"current":true,"switches":[{"name":"s","flags":["f"]}]}')
     write(corpus / "record", "roll-call", b'\xfe{"process":"p","index":9,"step":7,"sees_all":true,"trouble":"t"}')
     write(corpus / "record", "repair", b'\xfd{"node_id":1,"part":"log","at_ms":9,"is_repeat":true}')
+    write(corpus / "record", "restart", b'\xfc{"request":{"artifact":"a","reason":"r"},"restart_id":"1.2","started_by":"ann"}')
     write(corpus / "message", "pulse", b"\xdc\x00\x10\x0b\x00" + bytes(range(1, 11)) + b"\xc3\xc3\xc2\xa2eu")
     write(corpus / "message", "call", b"\x96\x0c\x00\x01\xcf" + b"\xff" * 8 + b"\x01\xc4\x03ask")
     write(corpus / "message", "call-check", b"\x94\x0d\x00\x01\x07")

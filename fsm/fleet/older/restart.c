@@ -30,8 +30,6 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
 
-/* Fuzzed by: route */
-
 void older_record_event(struct apply *apply, const struct older_restart *self, const char *event_name,
                         const char *action, enum audit_outcome outcome, const char *reason)
 {

@@ -72,6 +72,19 @@ static bool was_passed_by_person(const struct seat *seat)
     return seat->node.state == NODE_FAILED && seat->node.failed_ms < seat->plan->start.resumed_ms;
 }
 
+static bool was_too_sick(const struct seat *seat)
+{
+    const struct node_budget *own = &seat->node.budget;
+    return seat->node.state == NODE_FAILED &&
+           (own->failed_while_sick || own->passed_over_ms > seat->plan->retried_ms);
+}
+
+static bool is_excused(const struct seat *seat)
+{
+    return plan_kind(seat->plan)->way_back == BACK_BY_RETURN && seat->plan->retried_ms != 0 &&
+           was_too_sick(seat);
+}
+
 /* A host belongs to the stage in which it got its turn. */
 static void find_stage(const struct slots *slots, struct seat *seat)
 {
@@ -79,7 +92,8 @@ static void find_stage(const struct slots *slots, struct seat *seat)
     struct plan_node *node = &seat->node;
     const char *obstacle = find_obstacle(slots, seat);
     uint64_t stage = node->stage != PLAN_STAGE_NONE ? node->stage : plan->current;
-    if (obstacle != NULL || was_passed_by_person(seat) || guard_has_passed_over(seat))
+    if (obstacle != NULL || was_passed_by_person(seat) || guard_has_passed_over(seat) ||
+        (plan->phase == PLAN_COMPLETED && is_excused(seat)))
         stage = PLAN_STAGE_NONE;
     else if (node->state == NODE_PENDING && !node->called)
         stage = plan->stage_count - 1;
@@ -284,8 +298,7 @@ static bool is_up_again(const struct slots *slots, const struct seat *seat)
 static void retry_sick_host(const struct slots *slots, struct seat *seat)
 {
     struct plan_node *node = &seat->node;
-    if (node->state != NODE_FAILED || !(node->budget.failed_while_sick || guard_has_passed_over(seat)) ||
-        was_passed_by_person(seat) ||
+    if (!was_too_sick(seat) || was_passed_by_person(seat) ||
         (node->failed_ms >= seat->plan->retried_ms && !is_up_again(slots, seat)))
         return;
     node->budget.passed_over_ms = 0;
@@ -351,7 +364,7 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
     const uint64_t now_ms = slots->apply->time_ms;
     const bool is_on_trial = node->state == NODE_OFFERED || node->unproven;
     if (node->stage == PLAN_STAGE_NONE)
-        return START_MARK_NONE;
+        return is_excused(seat) ? START_MARK_EXCUSED : START_MARK_NONE;
     if (is_silent(&seats->host))
         return is_on_trial ? START_MARK_LOST : START_MARK_NONE;
     if (node->state == NODE_PENDING)

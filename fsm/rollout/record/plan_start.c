@@ -8,7 +8,7 @@ const char *const restart_phase_names[RESTART_PHASE_COUNT] = {"running", "stoppe
 const char *const restart_stop_names[STOP_COUNT] = {
     "none", "by_person", "paused", "failure", "hosts_down", "last_host", "partner", "unproven", "for_good"};
 static const char *const mark_names[START_MARK_COUNT] = {"none", "waits",   "repaired", "returning",
-                                                         "lost", "failing", "doubtful"};
+                                                         "lost", "failing", "doubtful", "excused"};
 
 static const struct field named_fields[] = {
     ROW(restart_named, host_id, FIELD_NAME, .required = true),
@@ -45,6 +45,7 @@ static const struct field start_fields[] = {
     ROW_AS(plan_start, marks[START_MARK_LOST], "lost", FIELD_U64),
     ROW_AS(plan_start, marks[START_MARK_FAILING], "failing", FIELD_U64),
     ROW_AS(plan_start, marks[START_MARK_DOUBTFUL], "doubtful", FIELD_U64),
+    ROW_AS(plan_start, marks[START_MARK_EXCUSED], "excused", FIELD_U64),
     ROW(plan_start, phase, FIELD_ENUM, .names = restart_phase_names, .names_count = RESTART_PHASE_COUNT),
     ROW(plan_start, stop, FIELD_ENUM, .names = restart_stop_names, .names_count = STOP_COUNT),
     ROW(plan_start, why_stopped, FIELD_TEXT),

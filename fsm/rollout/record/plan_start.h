@@ -45,6 +45,7 @@ enum start_mark {
     START_MARK_LOST,      /* it has gone silent before its proof */
     START_MARK_FAILING,   /* it waits for its turn, passes its probe, and fails nearly all requests */
     START_MARK_DOUBTFUL,  /* it has had its turn, and its failing requests keep it from being proven */
+    START_MARK_EXCUSED, /* it was down before settings that serve elsewhere, and still is. People see it as skipped */
     START_MARK_COUNT
 };
 

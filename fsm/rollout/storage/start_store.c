@@ -124,7 +124,7 @@ struct naming {
 static struct restart_hosts *choose_list(const struct naming *self, const struct plan_node *node)
 {
     if (node->state == NODE_FAILED)
-        return &self->census->failed;
+        return node->start.mark == START_MARK_EXCUSED ? &self->census->skipped : &self->census->failed;
     if (node->state == NODE_OFFERED || node->unproven || node->start.mark == START_MARK_WAITS)
         return &self->census->current;
     const bool is_left = node->stage == PLAN_STAGE_NONE || self->plan->phase == PLAN_COMPLETED;
@@ -175,10 +175,11 @@ struct start_census start_count_hosts(struct reader reader, const struct plan *p
     struct start_census census = {
         .restarted = plan_sum(plan, NODE_ACTIVATED) - unproven,
         .current.count = plan_sum(plan, NODE_OFFERED) + unproven + start->marks[START_MARK_WAITS],
-        .failed.count = plan_sum(plan, NODE_FAILED),
+        .failed.count = plan_sum(plan, NODE_FAILED) - start->marks[START_MARK_EXCUSED],
         .skipped.count = plan->phase == PLAN_COMPLETED
                              ? plan_sum(plan, NODE_PENDING) - start->marks[START_MARK_WAITS]
                              : plan->outside.state[NODE_PENDING]};
+    census.skipped.count += start->marks[START_MARK_EXCUSED];
     struct naming naming = {.reader = reader, .plan = plan, .arena = arena, .census = &census};
     for (size_t i = 0; names && i <= plan->stage_count; i++)
         name_hosts(&naming, i < plan->stage_count ? i : PLAN_STAGE_NONE);

@@ -331,6 +331,8 @@ static void host_that_was_too_sick_for_it_gets_it_once_it_is_up(void **state)
     for (const char *turns; *(turns = await_turns(150)) != '\0' && read_scope().pending != NULL;)
         end_order((uint32_t)(*turns - '0'), *turns == '4' ? STAYS_DOWN : ARRIVES);
     assert_string_equal(find_holders(revision), "111101");
+    assert_stands(RESTART_COMPLETED, STOP_NONE);
+    assert_int_equal(find_restart(NULL).skipped.count, 1);
     agents[4].is_down = false;
     revisions[4] = revision;
     tell(4, ", \"is_behind\": true");

@@ -2,7 +2,7 @@
  * of both, rolling upgrades, the raise of the level and a migration are tested with it (e2e/upgrade/test_levels.py).
  *
  * Its level: a flag that is set leaves one more record. It is harmless, and wherever a node behaves so below
- * that level, or doesn't from there on, digests differ. Schema 4: plans are found by their version, key 'Z'
+ * that level, or doesn't from there on, digests differ. Schema 4: plans are found by their version, key '9'
  * version \0 plan_id. From that level on new plans are; the migration files those from before.
  *
  * At every level, a flag called "ends.every.node" ends this build when it is defined (e2e/cluster/test_skip_entry.py). */
@@ -39,7 +39,7 @@ static void flag_set_next(struct apply *apply, const void *data)
 
 static struct store_key version_key(const char *version, const char *plan_id)
 {
-    struct store_key key = store_key1('Z', span_text(version));
+    struct store_key key = store_key1('9', span_text(version));
     store_key_append_u8(&key, 0);
     store_key_append(&key, span_text(plan_id));
     return key;

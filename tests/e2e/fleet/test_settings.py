@@ -36,6 +36,22 @@ def watching(look):
         thread.join()
 
 
+def find_holders(shop, password):
+    return {number for number, present in enumerate(shop.passwords()) if present == password}
+
+
+def crash_until_it_returns(shop, number, password, earlier):
+    """As in a release, a single exit only begins a host's proof again."""
+    def has_returned():
+        pids, present = shop.pids()[number], shop.passwords()[number]
+        if pids and present == password:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pids[0], signal.SIGKILL)
+        return present == earlier
+
+    wait_for("its return", has_returned, 90)
+
+
 def test_wrong_passwords_reach_one_host_which_returns():
     with redis_shop.shop() as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
         first, others = shop.hosts[0], shop.pids()[1:]
@@ -90,7 +106,7 @@ def test_later_failure_waits_for_a_person_and_undo_returns_the_others():
         change = pool.submit(shop.set_password, NEW, code=9, prove="6s")
         wait_for("the second host", lambda: shop.passwords()[1] == NEW, 90)
         assert "--despite settings" in release(shop.cluster, shop.pack("2"), code=1)
-        os.kill(shop.pids()[1][0], signal.SIGKILL)
+        crash_until_it_returns(shop, 1, NEW, OLD)
         change.result()
         assert shop.passwords() == [NEW, OLD, OLD]
         status = shop.read("status")
@@ -165,10 +181,10 @@ def test_broken_host_vetoes_nothing_and_a_repeated_undo_continues():
         assert shop.passwords() == [NEW] * 3
 
         undo = pool.submit(shop.run, "settings", "undo", "shop", *PROD, "--prove", "6s", code=9)
-        wait_for("the first host", lambda: shop.passwords()[0] == OLD)
+        first = wait_for("the first host", lambda: find_holders(shop, OLD))  # one that has just crashed isn't chosen
         assert "still running" in shop.run("settings", "undo", "shop", *PROD, code=1)
-        wait_for("the second host", lambda: shop.passwords()[1] == OLD, 90)
-        os.kill(shop.pids()[1][0], signal.SIGKILL)
+        (second,) = wait_for("the second host", lambda: find_holders(shop, OLD) - first, 90)
+        crash_until_it_returns(shop, second, OLD, NEW)
         undo.result()
         assert "continues" in shop.run("settings", "undo", "shop", *PROD, "--prove", "1s") and shop.passwords() == [OLD] * 3
 

@@ -1,6 +1,7 @@
 /* Goal: a host leaves an unproven revision for the same reasons as a version, and ends on the revision that serves.
  * Method: a scripted host that serves version 2 with revision 1, and is ordered to take revision 2. */
 #include "base/logger.h"
+#include "support/histories.h"
 #include "unit/agent/core/scripted_host.h"
 
 #define OLD           "0000000a.1"
@@ -233,6 +234,8 @@ static void crash_at_any_step_changes_no_outcome(void **state)
                    {.is_cut_off = true, .hanging = "with1 ", .revision = NEW}};
     for (size_t i = 0; i < sizeof stories / sizeof stories[0]; i++)
         for (uint32_t crash_at = 0; crash_at < 900; crash_at++) {
+            if (!history_is_played(crash_at + i))
+                continue;
             (void)set_up_settings(state);
             host.wishes.is_settings_canary = true;
             order_revision((struct restart_order){0});

@@ -70,7 +70,7 @@ static uint32_t filed(struct fsm *fsm)
 {
     uint32_t count = 0;
     struct view *view = view_open(fsm);
-    const struct store_key prefix = store_key1('Z', span_of(NULL, 0));
+    const struct store_key prefix = store_key1('9', span_of(NULL, 0));
     view_scan(view, &prefix, false, count_visit, &count);
     view_close(view);
     return count;

@@ -208,7 +208,8 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
     }
     if (!seat->node.ran && !host_row_has_offer(slots->seats->row) && !host_row_is_changing(slots->seats->row))
         return "its worker hasn't served with those settings";
-    if (!seats_blame(slots->seats, seat))
+    const bool had_no_order = !text_same(slots->seats->row->start.plan_id, plan->plan_id);
+    if (!seats_blame(slots->seats, seat) || (had_no_order && !plan->start.is_new)) /* its crashes are older */
         return NULL;
     if (neighbour != NULL)
         return arena_printf(slots->apply->arena, "%s has gone down there since", neighbour);

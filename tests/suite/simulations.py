@@ -42,6 +42,7 @@ PINNED = {
 # The same for days with changes of settings.
 PINNED_WITH_SETTINGS = {
     "undo_cuts_the_first_turn_short": "sim-whole --scenario explore-settings --seeds 25..25 --only 1",
+    "undo_spares_the_canary_of_a_fix": "sim-whole --scenario explore-settings --seeds 55..55 --only 5",
     "two_monitors_share_a_host": "sim-whole --scenario sick-day --minutes 1 --seeds 67..67",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
 }
@@ -68,7 +69,8 @@ FIXED = {
     "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..63",  # each row three times
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
-    "explore_settings": "sim-whole --scenario explore-settings --seeds 1..100",
+    "explore_settings": "sim-whole --scenario explore-settings --seeds 1..35",
+    "whole_explore_settings": "sim-whole --scenario explore-settings --seeds 36..100",
     "whole_situations": "sim-whole --scenario situations --seeds 1..54",  # each row three times
     "whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1",
     "whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2",

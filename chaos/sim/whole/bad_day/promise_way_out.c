@@ -313,6 +313,21 @@ static void leave_bad_settings(void)
         (void)people_undo_settings();
 }
 
+/* The undo spares the last serving host, and a release may need that host as its canary. The operator waits long before this step. */
+static void continue_undo_on_last_host(void)
+{
+    if (!day.has_settings || world.now_ms < person.moved_ms + PATIENCE_MS / 2)
+        return;
+    char *row = json_dumps(find_settings_row(), 0);
+    if (row == NULL || strstr(row, "is the last host that serves") == NULL) {
+        free(row);
+        return;
+    }
+    free(person.advice);
+    person.advice = row;
+    (void)resume_restart();
+}
+
 /* --- both --- */
 
 void way_out_check(void)
@@ -330,6 +345,7 @@ void way_out_check(void)
         arrived_ms = running > arrived ? world.now_ms : arrived_ms;
         arrived = amount_max(arrived, running);
         follow_advice();
+        continue_undo_on_last_host();
         PROMISE(world.now_ms < person.moved_ms + PATIENCE_MS,
                 world.now_ms < arrived_ms + PATIENCE_MS ? "way-out/slow" : "way-out/no-advice",
                 "%s doesn't serve the good version, and `status` has no command",

@@ -1,4 +1,5 @@
 /* The random days: `bad-day`, `sick-day`, `drain-day` and `recovery`. */
+#include "base/amount.h"
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
@@ -60,13 +61,14 @@ void day_await_comeback(void)
 {
     uint64_t end_ms = world.now_ms + COMEBACK_MS, down_ms = world.now_ms;
     const uint64_t rescued_ms = end_ms + fleet.count * RESCUE_MS;
-    for (; world.now_ms < down_ms + CALM_MS && world.now_ms < end_ms; day_pass_second()) {
+    for (;; day_pass_second()) { /* the last second counts, too: a rollback may continue in it */
         const bool is_stranded = way_up_is_owed();
         end_ms = is_stranded ? rescued_ms : end_ms;
         down_ms = promises_are_all_served() && !is_stranded ? down_ms : world.now_ms;
+        if (world.now_ms >= amount_min(down_ms + CALM_MS, end_ms) &&
+            world.now_ms >= fleet.replayed_ms + CALM_MS) /* for its probe and its `undrain` */
+            break;
     }
-    while (world.now_ms < fleet.replayed_ms + CALM_MS) /* for its probe and its `undrain` */
-        day_pass_second();
     promises_check_comeback();
     way_up_check();
 }

@@ -229,6 +229,7 @@ struct unit_core {
     uint64_t absence_ms;           /* when the report's `absence` was last set */
     uint64_t down_ms, retry_at_ms; /* since when nothing serves; when a failed version may be tried again */
     bool has_fallen_back;          /* to a version that nobody has ordered, since it last served for long */
+    bool is_try_counted;           /* one that starts and then fails its trial has two outcomes */
     uint32_t slow_starts;          /* of new versions that ran out of time, since the host last served */
     char reason[DETAIL_BYTES];     /* why the version on trial has failed */
 };

@@ -137,6 +137,7 @@ enum unit_state offer_begin(struct unit_core *self, const struct unit_event *eve
         return watch_begin(self, event);
     if (has_waited && self->is_prepared)
         return offer_confirm(self, event);
+    self->is_try_counted = false;
     log_info("unit", "an offer", "artifact=%s version=%s offer=%s action=%s", self->report.name,
              offer->release.version, offer->offer_id,
              offer->remove       ? "remove"

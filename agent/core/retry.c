@@ -18,7 +18,8 @@ uint64_t retry_start_ms(const struct version_traits *traits, uint64_t failures)
 
 void retry_note_outcome(struct unit_core *self, bool may_retry)
 {
-    self->report.retries = self->offer.is_retry ? self->report.retries + 1 : 0;
+    self->report.retries = self->offer.is_retry ? self->report.retries + !self->is_try_counted : 0;
+    self->is_try_counted = true;
     self->has_fallen_back = self->offer.is_retry && (self->has_fallen_back || self->offer.lease.is_needed);
     self->retry_at_ms = self->down_ms = 0;
     self->journal.may_retry = may_retry;

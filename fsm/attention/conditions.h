@@ -322,7 +322,7 @@ const char *restart_spell_resume(struct reader reader, const struct restart *res
 /** The same, past a failed host that doesn't serve. */
 const char *restart_spell_risky_resume(struct reader reader, const struct restart *restart,
                                        struct arena *arena);
-#define SETTINGS_UNDO_PURPOSE "take the settings back"
+#define SETTINGS_UNDO_PURPOSE "if the earlier settings still work, take the change back"
 /** @return NULL: the suspect has brought no new settings, or the command would take back another change */
 const char *settings_spell_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena);
 void settings_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);

@@ -72,7 +72,7 @@ struct advice service_advise(const struct service_survey *self)
                                arena_printf(arena, "autonomy flags undo %s --reason REASON",
                                             environment_spell(view_reader(self->view), flag, arena))};
     const char *old_settings = settings_spell_undo(self->view, &self->suspicion, arena);
-    if (old_settings != NULL)
+    if (old_settings != NULL && self->sick_count > 0)
         return (struct advice){ADVICE_UNDO_SETTINGS, self->suspicion.restart, SETTINGS_UNDO_PURPOSE,
                                old_settings};
     const char *stop = restart_spell_stop(self->view, &self->suspicion, arena);
@@ -88,7 +88,8 @@ struct advice service_advise(const struct service_survey *self)
             ADVICE_UNDO_RELEASE, plan->plan_id, "take the release back",
             arena_printf(arena, "autonomy rollout %s --reason REASON", release_spell_undo(plan, arena))};
     plan = self->plan;
-    const bool needs_person = plan != NULL && self->release.condition != RELEASE_DOWN &&
+    const bool is_innocent = self->release.condition == RELEASE_REGRESSED && self->suspicion.restart != NULL;
+    const bool needs_person = plan != NULL && !is_innocent && self->release.condition != RELEASE_DOWN &&
                               condition_rule(self->release.condition)->rank != RANK_NONE;
     if (self->suspicion.is_shared && !needs_person)
         return (struct advice){.command = NULL}; /* the hosts come back when the outage ends */

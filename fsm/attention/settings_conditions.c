@@ -127,13 +127,17 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
     const struct reader reader = view_reader(walk->view);
     const struct tryout hosts = judge_hosts(walk, restart, arena);
     const bool is_repair = hosts.harmed == 0 && hosts.sick_without > hosts.healthy_without,
-               replaces_lost = settings_replaces_lost(&restart->request);
+               replaces_lost = settings_replaces_lost(&restart->request),
+               is_first_own =
+                   scope->completed == NULL && scope->before != NULL; /* an undo would leave it no secrets */
     if (hosts.down_host != NULL)
         finding->remedies[finding->remedy_count++] =
             arena_printf(arena, "see why it doesn't serve: autonomy fleet describe %s", hosts.down_host);
-    if (replaces_lost || hosts.down_host != NULL || hosts.has_failed_everywhere || restart->is_automatic)
+    if (replaces_lost || hosts.down_host != NULL || hosts.has_failed_everywhere || restart->is_automatic ||
+        is_first_own)
         offer_correction(scope, replaces_lost ? " --despite adopted" : "", arena, finding);
-    if (!replaces_lost && (restart->request.is_undo ? hosts.has_failed_everywhere : !is_repair))
+    if (!replaces_lost && !is_first_own &&
+        (restart->request.is_undo ? hosts.has_failed_everywhere : !is_repair))
         offer_undo(reader, scope, arena, finding);
     if (!hosts.has_failed_everywhere)
         finding->remedies[finding->remedy_count++] =
@@ -142,7 +146,15 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
                 : restart_spell_resume(reader, restart, arena);
 }
 
-/* A stop after the revision has completed, as in `settings apply`, leaves nothing to take back. */
+/* The revision has completed. `settings apply` has made none, so it leaves nothing to take back. */
+static void advise_on_late_stop(struct reader reader, const struct settings_scope *scope,
+                                const struct restart *restart, struct arena *arena, struct finding *finding)
+{
+    finding->remedies[finding->remedy_count++] = restart_spell_resume(reader, restart, arena);
+    if (restart->failed.count > 0 && !restart->request.is_undo &&
+        revision_time_ms(restart->request.revision) >= restart->started_ms)
+        offer_undo(reader, scope, arena, finding);
+}
 static void report_unfinished(const struct scope_walk *walk, const struct settings_scope *scope,
                               struct arena *arena)
 {
@@ -166,7 +178,7 @@ static void report_unfinished(const struct scope_walk *walk, const struct settin
             : "Some hosts may have settings that never completed.";
     finding.since_ms = has_restart ? store_wall_ms(reader_meta(reader), restart.updated_ms) : 0;
     if (!is_open)
-        finding.remedies[finding.remedy_count++] = restart_spell_resume(reader, &restart, arena);
+        advise_on_late_stop(reader, scope, &restart, arena, &finding);
     else if (may_resume)
         advise_on_stop(walk, scope, &restart, arena, &finding);
     else if (has_restart && settings_replaces_lost(&restart.request))

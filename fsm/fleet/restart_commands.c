@@ -51,9 +51,10 @@ static bool check_start(struct apply *apply, const struct restart_request *reque
             (!request->is_undo || rival->request.is_undo) &&
             (apply->level < LEVEL_8 || rival->is_at_work || request->revision == NULL)) {
             apply_refuse(apply, RESULT_RESTART_PHASE,
-                         "a %s of \"%s\" by %s is still running; wait for its end, or stop it",
-                         apply->level >= LEVEL_8 && request->revision != NULL ? "change of the settings"
-                                                                              : "restart",
+                         "%s of \"%s\" by %s is still running; wait for its end, or stop it",
+                         apply->level < LEVEL_8 || request->revision == NULL ? "a restart"
+                         : rival->request.is_undo                            ? "an undo of the settings"
+                                                                             : "a change of the settings",
                          restart_scoped_name(rival, apply->arena), rival->started_by);
             return false;
         }

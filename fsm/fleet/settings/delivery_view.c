@@ -26,14 +26,17 @@ static size_t open_secrets(struct view *view, const struct settings_scope *scope
 struct span settings_find_sealed(struct view *view, const struct settings_scope *scope,
                                  const struct setting *secret, struct arena *arena)
 {
-    const struct revision completed =
-        settings_read_revision(view_reader(view), scope->artifact, scope->completed, arena);
-    for (const struct setting *one = completed.values; one < completed.values + completed.count; one++) {
-        struct setting opened = *one;
-        if (one->is_secret && strcmp(one->name, secret->name) == 0 &&
-            open_secrets(view, scope, &(struct revision){.values = &opened, .count = 1}, arena) == 0 &&
-            text_same(opened.value, secret->value))
-            return one->sealed;
+    const char *const ids[] = {scope->completed, scope->exposed, scope->before};
+    for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
+        const struct revision known =
+            settings_read_revision(view_reader(view), scope->artifact, ids[i], arena);
+        for (const struct setting *one = known.values; one < known.values + known.count; one++) {
+            struct setting opened = *one;
+            if (one->is_secret && strcmp(one->name, secret->name) == 0 &&
+                open_secrets(view, scope, &(struct revision){.values = &opened, .count = 1}, arena) == 0 &&
+                text_same(opened.value, secret->value))
+                return one->sealed;
+        }
     }
     return (struct span){0};
 }
@@ -75,8 +78,10 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
     struct settings_scope scope;
     if (settings_find_shared(reader, host, artifact, ordered, arena, &scope))
         return true; /* production's values never go to this host, so it returns to its own copy */
-    if (!settings_find_scope(reader, artifact, host->labels, host->label_count, arena, &scope) ||
-        !(text_same(ordered, scope.pending) || text_same(ordered, scope.withdrawn) ||
+    if (!settings_find_scope(reader, artifact, host->labels, host->label_count, arena, &scope))
+        return false;
+    const bool is_return = reader_meta(reader)->level >= LEVEL_8 && revisions_are_same(ordered, scope.before);
+    if (!(text_same(ordered, scope.pending) || text_same(ordered, scope.withdrawn) || is_return ||
           revisions_are_same(ordered, scope.completed)))
         return false;
     struct revision revision = settings_read_revision(reader, artifact, ordered, arena);

@@ -214,7 +214,8 @@ bool settings_deliver(struct view *view, const struct host *host, const char *ar
 /** The secrets that this node can't decrypt, as "A, B". @param patch  its keys don't count; may be NULL  @return NULL: none */
 const char *settings_name_lost(struct view *view, const struct settings_scope *scope, const char *id,
                                const struct settings_request *patch, struct arena *arena);
-/** The completed revision's ciphertext, if that secret has the same value. A repeated change is then seen as none.  @return empty: it differs */
+/** The ciphertext that the scope has of this value. A repeated change is then seen as none, and a secret that another environment has had
+ * is known again.  @return empty: the value is new */
 struct span settings_find_sealed(struct view *view, const struct settings_scope *scope,
                                  const struct setting *secret, struct arena *arena);
 /** The first request of an agent of 0.7.0 names no revisions, so those on record are filled in. */

@@ -130,6 +130,7 @@ const char *settings_name_exposed(struct reader reader, const struct settings_sc
 struct declaration {
     struct apply *apply;
     const struct environments *before, *after;
+    bool adds_one;
     const char *open;  /* an artifact with secrets that any new production host would get */
     const char *fault; /* why the declaration is refused */
 };
@@ -181,6 +182,13 @@ static bool check_scope(void *context, struct span key, struct span value)
                                    "%s has settings. Keep that environment, or first remove them: "
                                    "autonomy settings set %s --unset NAME,... --reason REASON",
                                    settings_name(&scope, apply->arena), settings_spell(&scope, apply->arena));
+    if (is_used && (scope.pending != NULL || scope.is_unsettled) && self->adds_one &&
+        find_environment_label(self->after, &scope) == NULL)
+        self->fault = arena_printf(
+            part.outer,
+            "a change of the settings of %s is unfinished, and the hosts of a new environment would keep "
+            "whatever they have now. Let it complete, or: autonomy settings undo %s --reason REASON",
+            settings_name(&scope, apply->arena), settings_spell(&scope, apply->arena));
     if (is_used && self->open == NULL && (scope.has_secrets || scope.pends_secrets) &&
         find_environment_label(self->before, &scope) == NULL)
         self->open = arena_printf(part.outer, "%s", scope.artifact);
@@ -218,6 +226,8 @@ bool settings_permit_environments(struct apply *apply, const struct environments
         return true;
     for (uint32_t i = PRODUCTION + 1; i < before->count; i++)
         drops_one |= !environments_keep(before, after, i);
+    for (uint32_t i = PRODUCTION + 1; i < after->count; i++)
+        self.adds_one |= !environments_keep(after, before, i);
     reader_scan(apply_reader(apply), &scopes, false, check_scope, &self);
     if (self.fault == NULL && self.open != NULL && drops_one)
         reader_scan(apply_reader(apply), &hosts, false, check_host, &self);

@@ -132,13 +132,16 @@ static const char *find_one_per(struct apply *apply, const struct restart_reques
     return label;
 }
 
-/* A host that fails a new revision returns to the completed one. In an undo of an unfinished one, it returns to that. */
+/* A host that fails a new revision returns to the completed one. In an undo of an unfinished one, it returns to that,
+ * and from the completed one to its predecessor. */
 static void join_scope(struct apply *apply, const struct restart_request *request, struct plan *plan)
 {
     struct settings_scope scope = settings_read_scope_of(apply_reader(apply), request, apply->arena);
     plan->start.group = arena_printf(apply->arena, "%s/%s", scope.artifact, scope.id);
     plan->start.is_new = text_same(scope.pending, request->revision);
-    plan->start.way_back = plan->start.is_new ? revision_or_none(scope.completed) : scope.withdrawn;
+    plan->start.way_back = plan->start.is_new ? revision_or_none(scope.completed)
+                           : request->is_undo ? scope.withdrawn
+                                              : revision_or_none(scope.before);
     plan->start.replaced = plan->start.is_new ? scope.withdrawn : NULL;
     scope.is_unsettled |= plan->start.is_new;
     scope.plan_id = plan->plan_id;

@@ -19,7 +19,19 @@ bool start_plan_has_trouble(const struct plan *plan)
 
 bool start_plan_awaits_late_host(const struct plan *plan)
 {
-    return plan->phase == PLAN_COMPLETED && plan->start.marks[START_MARK_REPAIRED] > 0;
+    return plan->phase == PLAN_COMPLETED && plan_orders_starts(plan) && !plan->start.is_retired &&
+           plan->start.marks[START_MARK_REPAIRED] + count_failed(plan) > 0;
+}
+
+bool start_plan_leaves_unfinished(const struct plan *plan)
+{
+    return plan->start.is_undo && !plan->start.is_new;
+}
+
+bool start_plan_watches(const struct plan *plan, const struct plan_node *node)
+{
+    return plan_is_under_way(plan) || (plan->phase == PLAN_COMPLETED && node->stage != PLAN_STAGE_NONE &&
+                                       !start_plan_leaves_unfinished(plan));
 }
 
 bool start_plan_has_nothing_to_do(const struct plan *plan)
@@ -110,5 +122,8 @@ uint64_t start_plan_due_ms(const struct plan *plan, uint64_t now_ms)
     if (plan->start.is_retired)
         return plan->start.is_swept ? 0 : now_ms;
     const bool may_stall = plan->start.phase == RESTART_RUNNING && find_stall(plan, UINT64_MAX) != STOP_NONE;
-    return may_stall || start_plan_awaits_late_host(plan) ? now_ms + BUDGET_ANSWER_MS / 3 : 0;
+    uint64_t due_ms = may_stall ? now_ms + BUDGET_ANSWER_MS / 3 : 0;
+    for (size_t i = 0; start_plan_awaits_late_host(plan) && i < plan->stage_count; i++)
+        due_ms = plan_earlier(due_ms, plan->stages[i].proven_ms);
+    return due_ms;
 }

@@ -10,15 +10,20 @@ struct start_stand {
 };
 struct start_stand start_plan_judge(const struct plan *plan, uint64_t now_ms);
 
+/** Is it the undo of a revision that never completed? Its end deletes that one. */
+bool start_plan_leaves_unfinished(const struct plan *plan);
+/** Does the plan still send this host back if it fails? After the end, that is so until a person has passed it. */
+bool start_plan_watches(const struct plan *plan, const struct plan_node *node);
+
 /* The rest answer false or 0 for a release. */
 
 /** Has a host failed or gone silent, or has the monitor decided? Then no further host gets a turn. */
 bool start_plan_has_trouble(const struct plan *plan);
-/** Has it completed, and a host that came late has no good rate yet? */
+/** Has it completed, and a host that came late isn't proven yet, or has failed? */
 bool start_plan_awaits_late_host(const struct plan *plan);
 /** Does it complete without a further host? A new revision needs one, unless no version has ever served in its scope. */
 bool start_plan_has_nothing_to_do(const struct plan *plan);
 /** Then it can't be resumed, since a completed revision goes to every new host without a proof. */
 bool start_plan_has_failed_everywhere(const struct plan *plan);
-/** When it needs a tick to notice a stall, or to delete its hosts' records; 0: never. */
+/** When it needs a tick to notice a stall, to look at a late host, or to delete its hosts' records; 0: never. */
 uint64_t start_plan_due_ms(const struct plan *plan, uint64_t now_ms);

@@ -97,7 +97,8 @@ static uint64_t rank_canary(const struct apply *apply, const struct seats *seats
         return 0; /* it is stranded on a bad version, so a bad fix costs no second host */
     bool is_calm =
         !comes_and_goes(apply, &seats->host) && (!plan->guard.spec.has_compare || seats->is.on != NULL);
-    is_calm &= !may_be_broken(seats);
+    is_calm &=
+        !may_be_broken(seats) && (plan_orders_starts(plan) || seats_find_unproven_settings(seats) == NULL);
     for (size_t i = 0; i < seats->host.artifact_count; i++)
         is_calm &= (!host_name_is_staged(seats->host.artifacts[i].told.name) ||
                     &seats->host.artifacts[i] == seats->row) &&
@@ -404,11 +405,15 @@ static uint64_t find_turn_ms(const struct seats *seats, const struct seat *seat)
 }
 
 /* A node counts a host's requests for one monitor at a time. A plan whose open stage depends on the host goes first, and then the one
- * that had the last turn. Errors after another plan's turn are always that plan's. */
+ * that had the last turn. Errors after another plan's turn are always that plan's, and those before the turn of an undo are the settings'. */
 static bool is_left_to_other_monitor(const struct seats *seats, const struct seat *seat)
 {
+    const struct plan *change = seats_find_unproven_settings(seats);
     if (!seat->node.exposed || seats->row == NULL)
         return false;
+    if (change != NULL && change != seat->plan && change->start.is_undo &&
+        change->start.phase == RESTART_RUNNING)
+        return true;
     for (const struct seat *other = seats->all; other < seats->all + seats->total; other++) {
         if (other == seat || !is_watched(other) ||
             !(plan_orders_starts(other->plan) || plan_orders_starts(seat->plan)))

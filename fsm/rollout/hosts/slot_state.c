@@ -278,7 +278,8 @@ static void follow_canary(const struct slots *self, enum slot from, enum slot to
     if (to == SLOT_NONE && end == HOST_DONE) {
         note_first_arrival(self, plan);
     } else if ((from == SLOT_SWITCHING || is_canary) && (end != HOST_UNDECIDED || to == SLOT_LOST)) {
-        const bool was_down = has_stayed_as_it_was(self, to);
+        const bool was_down = has_stayed_as_it_was(self, to) ||
+                              (budget->failed == NULL && seats_find_unproven_settings(self->seats) != NULL);
         if (was_down)
             budget->sick_tries = budget->failed == NULL ? 1 : budget->sick_tries + 1;
         budget->can_rescue |= budget->may_rescue && lease_is_known_to(&self->seats->host);

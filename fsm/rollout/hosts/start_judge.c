@@ -100,11 +100,15 @@ static void note_arrival(struct apply *apply, struct seat *seat)
 static void note_arrival_without_turn(struct slots *slots, struct seat *seat)
 {
     struct plan *plan = seat->plan;
-    const bool has_served = seat->node.ran || !seat->node.start.has_way_back;
+    const bool has_served = seat->node.ran || !text_same(slots->seats->row->start.plan_id, plan->plan_id);
     if (plan->current == 0 && seat->node.stage != PLAN_STAGE_NONE && guard_stage_is_empty(plan))
         plan_node_restage(slots->apply, plan, &seat->node, 0);
     note_arrival(slots->apply, seat);
     seat->node.ran = has_served;
+    if (plan->phase != PLAN_COMPLETED || seat->node.stage == PLAN_STAGE_NONE)
+        return;
+    seat->node.start.seen_ms = host_moment(slots->apply);
+    plan_node_mark(plan, &seat->node, START_MARK_REPAIRED);
 }
 
 /* --- the end of an order --- */
@@ -220,13 +224,19 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
     return guard_find_harm(slots->apply, slots->seats, seat);
 }
 
-/* A completed plan has no monitor either, and no host of it returns. But the other late hosts must not follow this one. */
+/* A completed plan has no monitor either. So a host that comes late is compared with those that have the change. */
 static const char *find_late_harm(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
-    return seat->node.start.mark == START_MARK_REPAIRED &&
-                   standing_failing(&seats->host, seats->row) > seat->node.start.failing &&
-                   has_warmed_up(seats, slots->apply->time_ms) && find_peer_rates(slots, seat).any_does_better
+    const uint64_t now_ms = slots->apply->time_ms;
+    if (seat->node.start.mark != START_MARK_REPAIRED || !seats_blame(seats, seat) ||
+        evidence_is_switching(seats->row) || now_ms < seat->node.start.seen_ms + WARM_MS)
+        return NULL;
+    if (standing_keeps_crashing(seats->row, now_ms) ||
+        standing_is_down_since(&seats->host, seats->row, now_ms - WARM_MS))
+        return find_peer_rates(slots, seat).any_is_up ? "its new worker doesn't stay up" : NULL;
+    return standing_failing(&seats->host, seats->row) > seat->node.start.failing &&
+                   has_warmed_up(seats, now_ms) && find_peer_rates(slots, seat).any_does_better
                ? FAILS_MORE
                : NULL;
 }
@@ -248,7 +258,8 @@ void start_judge_host(struct slots *slots, struct seat *seat)
     const struct order order = seat_read_order(seats, seat);
     if (order.is_open && text_same(order.plan_id, seat->plan->plan_id))
         return;
-    if (node->state == NODE_PENDING && seat_has_arrived(seats, seat))
+    if (node->state == NODE_PENDING && seat_has_arrived(seats, seat) &&
+        standing_of(&seats->host, NULL) != STANDING_DRAINED)
         note_arrival_without_turn(slots, seat);
     if (node->state == NODE_ACTIVATED && !node->ran && is_up(seats))
         node->ran = seat->changed = true;

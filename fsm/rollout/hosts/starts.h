@@ -1,7 +1,21 @@
-/* One host's seats in the start plans (record/plan_start.h) of an artifact. plan_lineup_settle() calls the first three. */
+/* One host's seats in the start plans (record/plan_start.h) of an artifact. The functions that begin with `starts_` are for the lineup. */
 #pragma once
 
 #include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/wanted/wanted_revision.h"
+
+/* --- start_members.c --- */
+
+bool start_has_order(const struct seats *seats, const struct seat *seat);
+bool start_host_is_silent(const struct host *host);
+bool start_is_in_scope(const struct slots *slots, const struct plan *plan);
+/** It was down before settings that serve elsewhere, and still is. */
+bool start_is_excused(const struct seat *seat);
+bool start_take_seat(const struct slots *slots, struct seat *seat);
+void start_find_stage(const struct slots *slots, struct seat *seat);
+void start_note_way_back(const struct slots *slots, struct seat *seat);
+void start_retry_sick_host(const struct slots *slots, struct seat *seat);
+void start_give_second_turn(const struct slots *slots, struct seat *seat);
 
 /* --- start_follow.c --- */
 
@@ -9,10 +23,17 @@
 void starts_recall(struct slots *slots);
 /** Judges what has come of the host's turns, and gives it the next order. Its offers have had their say. */
 void starts_give_order(struct slots *slots);
+struct wanted_start start_find_wish(const struct slots *slots, const struct seat *seat);
+bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool is_urgent);
+const char *start_find_way_back(const struct seat *seat);
+
+/* --- start_place.c --- */
+
 /** Files the seats as they are now, and saves them. */
 void starts_place(struct slots *slots);
 /** The host was removed from the fleet. */
 void starts_forget_host(struct apply *apply, struct plan *plan, const char *host_id);
+void start_set_mark(struct seat *seat, enum start_mark mark);
 
 /* --- start_order.c --- */
 

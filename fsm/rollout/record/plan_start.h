@@ -39,8 +39,8 @@ extern const struct schema restart_hosts_schema;
 /** What a plan counts of a host beside its state. */
 enum start_mark {
     START_MARK_NONE,
-    START_MARK_WAITS,     /* for its window or a hold */
-    START_MARK_REPAIRED,  /* it has hurried ahead or come late, and has no good rate yet */
+    START_MARK_WAITS,    /* for its window or a hold */
+    START_MARK_REPAIRED, /* it has hurried ahead and has no good rate yet, or has come late and isn't proven */
     START_MARK_RETURNING, /* it has failed, and it isn't known yet whether its way back serves */
     START_MARK_LOST,      /* it has gone silent before its proof */
     START_MARK_FAILING,   /* it waits for its turn, passes its probe, and fails nearly all requests */
@@ -81,13 +81,16 @@ struct plan_start {
 
 struct node_start {
     uint32_t mark;
-    uint64_t seen_ms; /* the moment of the newest order whose end the plan has taken */
+    uint64_t
+        seen_ms; /* the moment of the newest order whose end the plan has taken, or of its arrival without one */
     uint64_t lost_ms; /* the moment of START_MARK_LOST */
     uint64_t returns;
     uint64_t failing;     /* enum failing, before its first turn */
     const char *way_back; /* the revision that it had, if that isn't the plan's way back */
     bool has_way_back;
     bool is_skipped; /* by its agent */
+    bool was_down_on_both,
+        had_second_turn; /* which such a host gets once it is up: an outage may have failed its first */
 };
 
 extern const struct schema plan_start_schema, node_start_schema;

@@ -24,14 +24,24 @@ static const struct wanted_plan *find_decider(const struct seats *seats, const c
     return wanted_decider(seats->plans, seats->count, version);
 }
 
+static bool has_served_since(const struct wanted_host *is, const char *version, const char *earlier)
+{
+    for (size_t i = 0; i < is->ran_count; i++)
+        if (version_same(is->ran[i], version))
+            return text_is_listed(is->ran + i, is->ran_count - i, earlier);
+    return false;
+}
+
 /* An outage after a completed change must not start a version that nobody has ordered. @param its_plan  NULL: it is older than all */
 static bool is_forgotten(const struct seats *seats, const struct wanted_plan *its_plan, const char *version)
 {
     const uint64_t down_ms = seats->is.down_ms;
     for (const struct wanted_plan *newer = seats->plans;
          newer < (its_plan != NULL ? its_plan : seats->plans + seats->count); newer++)
-        if (newer->ran && (newer->phase == PLAN_COMPLETED ? newer->ended_ms < down_ms
-                                                          : seat_of(seats, newer)->plan->guard.has_completed))
+        if (newer->ran &&
+            (newer->phase == PLAN_COMPLETED ? newer->ended_ms < down_ms
+                                            : seat_of(seats, newer)->plan->guard.has_completed &&
+                                                  !has_served_since(&seats->is, version, newer->version)))
             return true;
     if (its_plan == NULL || !wanted_taken_back(its_plan))
         return false;

@@ -214,6 +214,16 @@ bool seats_blame(const struct seats *self, const struct seat *seat)
     return true;
 }
 
+const struct plan *seats_find_unproven_settings(const struct seats *self)
+{
+    for (const struct seat *seat = self->all + self->count; seat < self->all + self->total; seat++)
+        if (seat->there && seat->node.state != NODE_SUPERSEDED && plan_is_under_way(seat->plan) &&
+            plan_kind(seat->plan)->way_back == BACK_BY_RETURN &&
+            (seat_has_arrived(self, seat) ? seat->plan->start.is_new : seat->plan->start.is_undo))
+            return seat->plan;
+    return NULL;
+}
+
 bool seats_read(struct reader reader, struct arena *arena, const char *artifact, struct plan *plans,
                 size_t plan_count, const char *host_id, struct seats *out)
 {

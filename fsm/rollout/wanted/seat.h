@@ -61,6 +61,9 @@ struct order seat_read_order(const struct seats *self, const struct seat *seat);
 bool seats_have_no_later_order(const struct seats *self, const struct seat *seat);
 /** Is harm on the host held against this plan? Of two that are under way, the one that had its last turn takes the blame. */
 bool seats_blame(const struct seats *self, const struct seat *seat);
+/** The open change of settings that the host has got, or the undo that it lacks. Its worker then says little about a version.
+ * @return NULL: there is none */
+const struct plan *seats_find_unproven_settings(const struct seats *self);
 /** A time of the state as the reader's plans have theirs: in a view, by the wall clock. */
 uint64_t seats_moment(struct reader reader, uint64_t time_ms);
 /** The seat has changed, or its plan: the host's view of the plan follows. */

@@ -2,7 +2,7 @@
  *
  *   (1) A host that lacks what the plan brings gets it in its turn.
  *   (2) A host on which that has failed goes back, and then stays there.
- *   (3) If it serves on neither, it tries both at a rescue's pace, for as long as the plan is open. The pauses grow to ten minutes.
+ *   (3) If it serves on neither, it tries both at a rescue's pace, for as long as the plan watches it. The pauses grow to ten minutes.
  *   (4) A host that serves isn't sent back for ever: its way back may be what fails. */
 #pragma once
 
@@ -11,7 +11,7 @@
 #define WANTED_RETURNS_MAX 3u
 
 struct start_picture {
-    bool is_open; /* the plan */
+    bool is_open; /* the plan, for this host */
     bool has_arrived, has_failed;
     bool has_way_back;
     bool is_sent_back;  /* for a cross-check */

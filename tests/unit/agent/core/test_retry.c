@@ -17,6 +17,23 @@ static void versions_alternate_while_neither_starts(void **state)
     assert_false(host.core.report.wants_retry || host.core.report.failed);
 }
 
+/* The node chooses among the versions by that count, so a step of two would skip one of them for ever. */
+static void try_that_starts_and_fails_its_trial_counts_once(void **state)
+{
+    (void)state;
+    host.settings.limits.crash_seconds = 30;
+    host.broken = "start2 start3 ";
+    UPDATE('3');
+    EXPECT("stop2 start3 stop3 start2 ", false);
+    EXPECT("", false);
+    host.broken = "start2 ";
+    send_offer('3', (struct offer){.is_retry = true});
+    EXPECT("stop2 start3 ", true);
+    host.broken = "start2 start3 ";
+    EXPECT("stop3 start2 ", false);
+    assert_int_equal(host.core.report.retries, 1);
+}
+
 static void restored_data_bars_a_retry(void **state)
 {
     (void)state;
@@ -79,6 +96,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(versions_alternate_while_neither_starts, set_up),
+        cmocka_unit_test_setup(try_that_starts_and_fails_its_trial_counts_once, set_up),
         cmocka_unit_test_setup(restored_data_bars_a_retry, set_up),
         cmocka_unit_test_setup(refused_update_is_retried_but_no_refused_rollback, set_up),
         cmocka_unit_test_setup(serving_host_asks_for_no_retry, set_up),

@@ -419,10 +419,98 @@ static void late_hosts_wait_for_each_others_rates(void **state)
         tell(i, ", \"is_behind\": true");
     }
     arrive_failing(3);
+    assert_string_equal(await_turns(60), "3");
+    assert_ordered(3, REVISION_NONE);
+    end_order(3, ARRIVES);
     assert_string_equal(await_turns(200), "");
     assert_stands(RESTART_STOPPED, STOP_FAILURE);
     assert_result(VERB("resume"), RESULT_OK);
     assert_string_equal(end_all_orders(), "4");
+    assert_string_equal(find_holders(revision), "111011");
+}
+
+/* @param i  has been silent during the change */
+static void arrive_late(uint32_t i, const char *revision)
+{
+    agents[i].is_offline = false;
+    revisions[i] = revision;
+    tell(i, ", \"is_behind\": true");
+    arrive(i);
+}
+
+static void late_host_that_goes_down_tries_both(void **state)
+{
+    (void)state;
+    const char *earlier = complete_pool(5);
+    fall_silent(3);
+    const char *revision = set_pool(1, "");
+    assert_string_equal(end_all_orders(), "01245");
+    arrive_late(3, revision);
+    assert_string_equal(await_turns(10), "");
+    agents[3].is_down = true;
+    assert_string_equal(await_turns(30), "3");
+    assert_ordered(3, earlier);
+    end_order(3, ARRIVES);
+    agents[3].is_down = true;
+    assert_string_equal(await_turns(100), "3");
+    assert_ordered(3, revision);
+}
+
+static void late_host_keeps_it_once_it_is_proven(void **state)
+{
+    (void)state;
+    fall_silent(3);
+    const char *revision = set_pool(1, "");
+    assert_string_equal(end_all_orders(), "01245");
+    arrive_late(3, revision);
+    assert_string_equal(await_turns(80), "");
+    agents[3].is_down = true;
+    assert_string_equal(await_turns(200), "");
+    assert_stands(RESTART_COMPLETED, STOP_NONE);
+}
+
+static void outage_that_ends_on_the_way_back_costs_a_second_turn(void **state)
+{
+    (void)state;
+    const char *revision = set_pool(1, "");
+    for (uint32_t turn = 0; turn < 2; turn++) {
+        assert_string_equal(await_turns(30), "0");
+        assert_ordered(0, revision);
+        end_order(0, STAYS_DOWN);
+        assert_string_equal(await_turns(30), "");
+        assert_stands(RESTART_STOPPED, STOP_FAILURE);
+        agents[0].is_down = false;
+    }
+    assert_string_equal(await_turns(30), "");
+    assert_true(find_restart(NULL).is_rolled_back);
+}
+
+static void release_is_refused_while_a_stopped_change_leaves_hosts_unequal(void **state)
+{
+    (void)state;
+    static const char request[] =
+        "{\"plan_id\": \"p3\", \"artifact\": {\"name\": \"web\", \"version\": \"3\"}, \"reason\": \"r\", "
+        "\"publish\": true, \"stages\": [{}], \"guard\": {\"prove_seconds\": 20, \"despite\": [%s]}}";
+    (void)set_pool(1, "");
+    arrive(0);
+    assert_result(VERB("stop"), RESULT_OK);
+    assert_result(run(fixture, "rollout.create", request, ""), RESULT_INVALID);
+    assert_result(run(fixture, "rollout.create", request, "\"settings\""), RESULT_CREATED);
+    assert_string_equal(await_turns(30), "1"); /* it has the settings of most */
+}
+
+static void rollback_continues_past_the_host_with_unproven_settings(void **state)
+{
+    (void)state;
+    (void)set_pool(1, "");
+    arrive(0);
+    assert_result(VERB("stop"), RESULT_OK);
+    steer(STAGED);
+    assert_turns("0");
+    finish(0, RETURNS);
+    assert_string_equal(await_turns(30), "1");
+    finish(1, RETURNS);
+    assert_string_equal(await_turns(200), "");
 }
 
 static void sick_first_host_returns_once_the_others_recover_without_it(void **state)
@@ -500,6 +588,11 @@ int main(void)
         START_TEST(undo_in_an_outage_stays_on_its_first_host_which_returns),
         START_TEST(later_host_that_fails_its_requests_takes_the_blame),
         START_TEST(late_hosts_wait_for_each_others_rates),
+        START_TEST(late_host_that_goes_down_tries_both),
+        START_TEST(late_host_keeps_it_once_it_is_proven),
+        START_TEST(outage_that_ends_on_the_way_back_costs_a_second_turn),
+        START_TEST(release_is_refused_while_a_stopped_change_leaves_hosts_unequal),
+        START_TEST(rollback_continues_past_the_host_with_unproven_settings),
         START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),
         START_TEST(host_that_was_too_sick_for_it_gets_it_once_it_is_up),
         START_TEST(failed_correction_leaves_the_hosts_of_the_unfinished_change),

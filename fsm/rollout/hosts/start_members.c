@@ -1,0 +1,175 @@
+/* Which hosts a start plan has, in which stage, and which of those that failed get another turn. */
+#include "base/revision.h"
+#include "fsm/fleet/evidence.h"
+#include "fsm/fleet/restart.h"
+#include "fsm/fleet/settings/settings.h"
+#include "fsm/rollout/gates/start_gate.h"
+#include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/hosts/starts.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/turns/standing.h"
+
+bool start_has_order(const struct seats *seats, const struct seat *seat)
+{
+    const struct order order = seat_read_order(seats, seat);
+    return order.is_open && text_same(order.plan_id, seat->plan->plan_id);
+}
+
+bool start_host_is_silent(const struct host *host)
+{
+    return host->silent_ms != 0 || host->is_overdue;
+}
+
+bool start_is_in_scope(const struct slots *slots, const struct plan *plan)
+{
+    const struct host *host = &slots->seats->host;
+    const struct restart_request request = restart_request_of(plan);
+    return !plan->start.is_retired && restart_has_peer(apply_reader(slots->apply), &request, host) &&
+           !text_same(slots->seats->is.on, HOST_NO_VERSION) &&
+           (request.host_id == NULL || text_same(request.host_id, host->host_id));
+}
+
+/* A new revision needs half of all hosts, as a release does. Other plans only pass over those that are silent. */
+static const char *find_obstacle(const struct slots *slots, const struct seat *seat)
+{
+    const struct host *host = &slots->seats->host;
+    const struct plan *plan = seat->plan;
+    const struct restart_request request = restart_request_of(plan);
+    const bool is_proving = plan->start.is_new && !plan->start.is_undo && plan_is_under_way(plan);
+    if (seat->node.start.is_skipped)
+        return seat->node.detail != NULL ? seat->node.detail : "its agent has skipped it";
+    if (standing_of(host, NULL) == STANDING_DRAINED)
+        return restart_obstacle(host);
+    if (start_host_is_silent(host) && seat->node.start.lost_ms != 0 &&
+        seat->node.start.lost_ms < plan->start.resumed_ms)
+        return "it fell silent, and its worker may be down";
+    if (seat->node.state != NODE_PENDING)
+        return NULL;
+    if (restart_obstacle(host) != NULL && !(is_proving && start_host_is_silent(host)))
+        return restart_obstacle(host);
+    if (plan->start.is_new && plan_is_under_way(plan) && !evidence_has_served(slots->seats->row))
+        return "no version has served there, so its next worker gets them";
+
+    return settings_hinder_turn(apply_reader(slots->apply), &request, host, slots->apply->arena);
+}
+
+static bool was_passed_by_person(const struct seat *seat)
+{
+    return seat->node.state == NODE_FAILED && seat->node.failed_ms < seat->plan->start.resumed_ms;
+}
+
+static bool was_too_sick(const struct seat *seat)
+{
+    const struct node_budget *own = &seat->node.budget;
+    return seat->node.state == NODE_FAILED &&
+           (own->failed_while_sick || own->passed_over_ms > seat->plan->retried_ms);
+}
+
+bool start_is_excused(const struct seat *seat)
+{
+    return plan_kind(seat->plan)->way_back == BACK_BY_RETURN && seat->plan->retried_ms != 0 &&
+           was_too_sick(seat);
+}
+
+/* A host belongs to the stage in which it got its turn. */
+void start_find_stage(const struct slots *slots, struct seat *seat)
+{
+    struct plan *plan = seat->plan;
+    struct plan_node *node = &seat->node;
+    const char *obstacle = find_obstacle(slots, seat);
+    uint64_t stage = node->stage != PLAN_STAGE_NONE ? node->stage : plan->current;
+    if (obstacle != NULL || was_passed_by_person(seat) || guard_has_passed_over(seat) ||
+        (plan->phase == PLAN_COMPLETED && start_is_excused(seat)))
+        stage = PLAN_STAGE_NONE;
+    else if (node->state == NODE_PENDING && !node->called)
+        stage = plan->stage_count - 1;
+    if (node->state == NODE_PENDING && (obstacle != NULL || node->stage == PLAN_STAGE_NONE)) {
+        seat->changed |= !text_same(node->detail, obstacle);
+        node->detail = obstacle;
+    }
+    if (stage == node->stage)
+        return;
+    plan_node_restage(slots->apply, plan, node, stage);
+    seat->changed = true;
+}
+
+/* A host that gets its environment's first settings may still have production's. One that comes late holds the new revision before
+ * its turn, so the plan notes this when it meets the host, too. */
+void start_note_way_back(const struct slots *slots, struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    const struct plan_start *start = &seat->plan->start;
+    struct node_start *own = &seat->node.start;
+    struct settings_scope shared;
+    const char *held = seats->row->told.revision;
+    if (own->has_way_back && revisions_are_same(held, start->revision))
+        return;
+    const bool keeps_held = start->is_new && held != NULL &&
+                            (text_same(held, start->replaced) ||
+                             settings_find_shared(apply_reader(slots->apply), &seats->host, slots->artifact,
+                                                  held, slots->apply->arena, &shared));
+    own->way_back = keeps_held ? held : NULL;
+    own->has_way_back =
+        keeps_held ||
+        (start->way_back != NULL &&
+         (revisions_are_same(held, start->way_back) ||
+          (!start_plan_leaves_unfinished(seat->plan) && revisions_share_scope(held, start->revision))));
+}
+
+/* A host that has the revision already could prove nothing. @return whether the plan has the host */
+bool start_take_seat(const struct slots *slots, struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    struct plan *plan = seat->plan;
+    if (!start_is_in_scope(slots, plan)) {
+        if (plan->start.is_new && plan_is_under_way(plan)) /* it may hold a revision that this plan drops */
+            settings_note_exposure(slots->apply, &seats->host, plan->artifact.name);
+        return false;
+    }
+    if (!seat->there && !seat_has_arrived(seats, seat) &&
+        (plan_is_under_way(plan) || plan_kind(plan)->serves_late_hosts)) {
+        const struct candidate who = candidate_host(plan, &seats->host);
+        seat->there = seat->changed = plan_node_meet(slots->apply, plan, &who, &seat->node);
+        if (seat->there && evidence_has_served(seats->row))
+            start_note_way_back(slots, seat);
+    }
+    plan->start.has_users |= seat->there && evidence_has_served(seats->row);
+    return seat->there;
+}
+
+/* It is up again without the revision. Its next try counts, so it gets only one. */
+static bool is_up_again(const struct slots *slots, const struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    const struct host_artifact *row = seats->row;
+    return plan_kind(seat->plan)->way_back == BACK_BY_RETURN && row->restart_id == NULL &&
+           !seat_has_arrived(seats, seat) && standing_last(&seats->host, row) == STANDING_UP &&
+           !standing_keeps_crashing(row, slots->apply->time_ms);
+}
+
+/* That it serves on its way back now may only mean that an outage has ended. */
+void start_give_second_turn(const struct slots *slots, struct seat *seat)
+{
+    struct node_start *own = &seat->node.start;
+    if (seat->node.state != NODE_FAILED || !own->was_down_on_both || own->had_second_turn ||
+        was_passed_by_person(seat) || was_too_sick(seat) ||
+        !start_host_has_returned(slots->seats, seat, slots->apply->time_ms))
+        return;
+    own->had_second_turn = true;
+    own->returns = 0;
+    start_move_seat(slots->apply, seat, NODE_PENDING);
+    plan_renew_watch(slots->apply, seat->plan);
+}
+
+/* A host that was too sick to tell gets another try: once the first host shows that the change is sound, and once it is up again. */
+void start_retry_sick_host(const struct slots *slots, struct seat *seat)
+{
+    struct plan_node *node = &seat->node;
+    if (!was_too_sick(seat) || was_passed_by_person(seat) ||
+        (node->failed_ms >= seat->plan->retried_ms && !is_up_again(slots, seat)))
+        return;
+    node->budget.passed_over_ms = 0;
+    start_move_seat(slots->apply, seat, NODE_PENDING);
+}

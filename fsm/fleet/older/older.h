@@ -1,5 +1,5 @@
 /* The ways into the engine that runs restarts and changes of settings at level 7. At level 8 they are plans, and older_convert() makes
- * plans of its records. This folder goes whole with level 7. */
+ * plans of its records. The engine goes with level 7; conversion.c and the record that it reads stay. */
 #pragma once
 
 #include "fsm/fleet/restart.h"

@@ -412,7 +412,7 @@ static bool is_left_to_other_monitor(const struct seats *seats, const struct sea
     if (!seat->node.exposed || seats->row == NULL)
         return false;
     if (change != NULL && change != seat->plan && change->start.is_undo &&
-        change->start.phase == RESTART_RUNNING)
+        (change->start.phase == RESTART_RUNNING || standing_failing(&seats->host, seats->row) != FAILS_FEW))
         return true;
     for (const struct seat *other = seats->all; other < seats->all + seats->total; other++) {
         if (other == seat || !is_watched(other) ||

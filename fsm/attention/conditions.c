@@ -47,7 +47,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [RELEASE_FAILS]         = {"fails", RANK_HARM, UNDO,
         "fails on {of}", "{why}"},
     [RELEASE_REGRESSED]     = {"release_regressed", RANK_HARM, UNDO,
-        "began to fail {rate} of its requests on {of} after its release", "An outage would look the same, so nothing is rolled back automatically."},
+        "began to fail {rate} of its requests on {of} after {names}", "An outage would look the same, so nothing is rolled back automatically."},
     [RELEASE_OUTLASTED]     = {"errors_outlast_rollback", RANK_HARM, false,
         "was rolled back, but {rate} of requests still fail on {of}", "So the cause is uncertain. Look for an outage, or for damage that it left behind."},
     [RELEASE_DOWN]          = {"workers_down", RANK_HARM, false,

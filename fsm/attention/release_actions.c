@@ -34,16 +34,17 @@ struct restart_search {
     struct view *view;
     const struct plan *plan;
     uint64_t since_ms; /* of the trouble */
-    bool is_found;
+    const char *found;
 };
 
 /* The restart of one host doesn't clear a release. */
 static void consider_restart(struct restart_search *self, const struct restart *restart)
 {
     const uint64_t started_ms = store_wall_ms(reader_meta(view_reader(self->view)), restart->started_ms);
-    self->is_found |= restart->request.host_id == NULL && self->plan->ended_ms < started_ms &&
-                      started_ms <= self->since_ms && self->since_ms <= started_ms + SUSPECT_BEFORE_MS &&
-                      budget_meets_labels(self->plan, restart->request.labels, restart->request.label_count);
+    if (restart->request.host_id == NULL && self->plan->ended_ms < started_ms &&
+        started_ms <= self->since_ms && self->since_ms <= started_ms + SUSPECT_BEFORE_MS &&
+        budget_meets_labels(self->plan, restart->request.labels, restart->request.label_count))
+        self->found = restart->request.revision != NULL ? "a change of its settings" : "a restart";
 }
 
 static bool consider_scope(void *context, struct span key, struct span value)
@@ -58,29 +59,30 @@ static bool consider_scope(void *context, struct span key, struct span value)
         settings_find_restart(view_reader(self->view), &scope, &one, &change) && !change.is_rolled_back)
         consider_restart(self, &change);
     arena_done(&one);
-    return !self->is_found;
+    return self->found == NULL;
 }
 
-static bool follows_restart(struct view *view, const struct plan *plan, uint64_t since_ms,
-                            struct arena *arena)
+const char *release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
+                                      struct arena *arena)
 {
-    struct restart_search search = {view, plan, since_ms, false};
+    struct restart_search search = {view, plan, since_ms, NULL};
     if (plan->phase != PLAN_COMPLETED || since_ms <= plan->ended_ms)
-        return false;
+        return NULL;
     const struct restarts found = restart_read_all(view_reader(view), plan->artifact.name, arena);
     const struct store_key scopes = settings_scope_key(plan->artifact.name, "");
     for (const struct restart *each = found.all; each < found.all + found.count; each++)
         if (!each->is_rolled_back)
             consider_restart(&search, each);
     view_scan(view, &scopes, false, consider_scope, &search);
-    return search.is_found;
+    return search.found;
 }
 
 bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,
                              struct arena *arena)
 {
     const struct reader reader = view_reader(view);
-    return !release_has_no_way_back(reader, plan, arena) && !follows_restart(view, plan, since_ms, arena) &&
+    return !release_has_no_way_back(reader, plan, arena) &&
+           release_find_later_change(view, plan, since_ms, arena) == NULL &&
            !release_undo_uninstalls(view, plan, arena);
 }
 

@@ -295,6 +295,8 @@ static bool find_regression(struct release *self)
     found->total = regression->hosts;
     found->rate = words_percent(regression->error_rate_bps, self->arena);
     found->since_ms = regression->wall_ms;
+    const char *later = release_find_later_change(self->view, plan, regression->wall_ms, self->arena);
+    found->names = later != NULL ? later : "its release";
     if (is_released && regression->wall_ms < plan->ended_ms + SUSPECT_BEFORE_MS && !follows_rollback(self))
         release_offer_undo(self->view, self->plan, self->arena, &self->found);
     return true;

@@ -88,7 +88,9 @@ struct advice service_advise(const struct service_survey *self)
             ADVICE_UNDO_RELEASE, plan->plan_id, "take the release back",
             arena_printf(arena, "autonomy rollout %s --reason REASON", release_spell_undo(plan, arena))};
     plan = self->plan;
-    const bool is_innocent = self->release.condition == RELEASE_REGRESSED && self->suspicion.restart != NULL;
+    const bool is_innocent =
+        self->release.condition == RELEASE_REGRESSED &&
+        release_find_later_change(self->view, plan, self->release.since_ms, arena) != NULL;
     const bool needs_person = plan != NULL && !is_innocent && self->release.condition != RELEASE_DOWN &&
                               condition_rule(self->release.condition)->rank != RANK_NONE;
     if (self->suspicion.is_shared && !needs_person)

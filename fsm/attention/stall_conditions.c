@@ -160,13 +160,21 @@ static void add_override(struct view *view, struct finding *found, const struct 
 }
 
 /* The version to which the host should go back has never run with them. */
+static bool take_first_host(void *context, const struct plan_node *node)
+{
+    (void)text_print(context, NAME_BYTES_MAX + 1, "%s", node->node_id);
+    return false;
+}
+
 static void add_settings_undo(struct view *view, struct finding *found, const struct plan *plan,
                               struct arena *arena)
 {
     const struct reader reader = view_reader(view);
+    char failed[NAME_BYTES_MAX + 1] = "";
     struct settings_scope scope;
     struct host host;
-    if (plan->budget.failed == NULL || !host_read(reader, plan->budget.failed, arena, &host) ||
+    release_hosts(view, plan, NODE_REVERT_FAILED, take_first_host, failed);
+    if (!host_read(reader, plan->budget.failed != NULL ? plan->budget.failed : failed, arena, &host) ||
         !settings_find_scope(reader, plan->artifact.name, host.labels, host.label_count, arena, &scope))
         return;
     const struct host_artifact *row = host_artifact(&host, plan->artifact.name);

@@ -24,6 +24,7 @@
 #define LOOK_MS      10000u  /* between two looks at the canary */
 #define JUST_BACK_MS 120000u /* in which a restarted worker makes a poor baseline */
 #define DEFER_MIN_MS 300000u /* while the plan waits for that host, so that its stall shows */
+#define OUTAGE_MS    10000u  /* after which the first host would have reported an outage too */
 #define DAY_MS       86400000u
 #define DETAIL_BYTES 512u /* of a host's own words, in the reason for a rollback */
 
@@ -272,13 +273,21 @@ static void begin_turn(const struct apply *apply, const struct seats *seats, con
     plan->guard.misses = 0;
 }
 
+uint64_t guard_find_hurry_ms(const struct seats *seats, const struct plan *plan)
+{
+    const uint64_t since_ms =
+        plan_earlier(seats->row->evidence.down_ms, standing_failing_ms(&seats->host, seats->row));
+    return since_ms > plan->created_ms ? since_ms + OUTAGE_MS : 0;
+}
+
 /* Hosts that only fail their requests go first. One that is down may have a fault of its own, and then keeps its place for minutes.
  * A host that has got a version since the plan began may only be starting that. */
 bool guard_hurries_host(const struct slots *slots, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
     if (!plan_kind(plan)->hurries_repairs || !plan->start.is_cure ||
-        slots->seats->row->offered_ms > plan->stages[0].opened_ms)
+        slots->seats->row->offered_ms > plan->stages[0].opened_ms ||
+        slots->apply->time_ms < guard_find_hurry_ms(slots->seats, plan))
         return false;
     return start_host_only_fails_requests(slots->seats) ||
            (plan->start.marks[START_MARK_FAILING] == 0 &&

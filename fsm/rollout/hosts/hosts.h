@@ -22,6 +22,8 @@ void guard_check_way_back(struct seats *seats, struct seat *seat);
 bool guard_call_host(struct slots *slots, struct seat *seat);
 /** May it go ahead of the first host's proof, since it has nothing to lose? */
 bool guard_hurries_host(const struct slots *slots, const struct seat *seat);
+/** From when its trouble is old enough for that; 0: it has none, or had it before the plan. */
+uint64_t guard_find_hurry_ms(const struct seats *seats, const struct plan *plan);
 /** Why the change has failed on a host that runs it; NULL: it hasn't, or another plan takes the blame. */
 const char *guard_find_harm(struct apply *apply, const struct seats *seats, const struct seat *seat);
 /** May a waiting host be called? */

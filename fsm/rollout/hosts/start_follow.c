@@ -66,7 +66,9 @@ struct wanted_start start_find_wish(const struct slots *slots, const struct seat
         .is_hopeless = start_host_is_hopeless(seats),
         .returns = node->start.returns,
         .failed_ms = node->failed_ms != 0 ? amount_above(seats->row->start.ended_ms, node->failed_ms) : 0,
-        .rested_ms = amount_above(slots->apply->time_ms, seats->row->start.ended_ms)});
+        .rested_ms = start_host_has_outlived_outage(slots, seat)
+                         ? UINT64_MAX
+                         : amount_above(slots->apply->time_ms, seats->row->start.ended_ms)});
 }
 
 /* One order at a time, and a version goes first. An urgent order doesn't wait behind one that is held for a window. */
@@ -145,6 +147,7 @@ static void send_without_turn(struct slots *slots, struct seat *seat, enum start
 {
     struct plan *plan = seat->plan;
     if (start_host_is_free(slots, seat, true) && slots_admit(slots, seat, true)) {
+        seat->node.start.had_second_try |= move == START_AGAIN && start_host_has_outlived_outage(slots, seat);
         seat->node.start.returns += move == START_BACK && seat->node.state == NODE_FAILED;
         start_send_order(slots, seat, move == START_BACK ? start_find_way_back(seat) : plan->start.revision);
     }
@@ -165,7 +168,7 @@ void starts_give_order(struct slots *slots)
         start_retry_sick_host(slots, seat);
         start_find_stage(slots, seat);
         start_judge_host(slots, seat);
-        start_give_second_turn(slots, seat);
+
         guard_pass_over_host(slots, seat);
         start_find_stage(slots, seat);
     }

@@ -20,6 +20,25 @@ static bool is_up(const struct seats *seats)
     return standing_last(&seats->host, seats->row) == STANDING_UP;
 }
 
+static struct peer_rates find_peer_rates(const struct slots *slots, const struct seat *seat,
+                                         enum failing than)
+{
+    const struct peers peers = {
+        .reader = apply_reader(slots->apply), .host_id = slots->seats->host.host_id, .plan = seat->plan};
+    return peers_find_rates(&peers, NULL, than);
+}
+
+static bool has_good_peer(const struct slots *slots, const struct seat *seat)
+{
+    return find_peer_rates(slots, seat, FAILS_MANY).any_does_better;
+}
+
+static bool has_better_peer(const struct slots *slots, const struct seat *seat)
+{
+    return find_peer_rates(slots, seat, standing_failing(&slots->seats->host, slots->seats->row))
+        .any_does_better;
+}
+
 bool start_host_only_fails_requests(const struct seats *seats)
 {
     return is_up(seats) && standing_failing(&seats->host, seats->row) == FAILS_NEARLY_ALL;
@@ -40,14 +59,33 @@ bool start_host_is_hopeless(const struct seats *seats)
     return !is_up(seats) || start_host_only_fails_requests(seats);
 }
 
+static bool deserves_second_try(const struct seat *seat)
+{
+    const struct plan_node *node = &seat->node;
+    return node->state == NODE_FAILED && node->stage != PLAN_STAGE_NONE && node->start.may_be_outage &&
+           !node->start.had_second_try;
+}
+
+/* After an outage, its peers may need a little longer than it does. */
+bool start_host_is_settling(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
+{
+    return evidence_is_unrated(seats->row, now_ms) || standing_is_shaky(seats->row, now_ms) ||
+           (deserves_second_try(seat) && !has_warmed_up(seats, now_ms));
+}
+
 bool start_host_has_returned(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
 {
     const struct host_artifact *row = seats->row;
     return plan_kind(seat->plan)->way_back == BACK_BY_RETURN && seat->node.state == NODE_FAILED &&
            row->restart_id == NULL && !seat_has_arrived(seats, seat) && !start_host_is_hopeless(seats) &&
-           seats->host.silent_ms == 0 && !standing_is_shaky(row, now_ms) &&
-           !evidence_is_unrated(row, now_ms) &&
+           seats->host.silent_ms == 0 && !start_host_is_settling(seats, seat, now_ms) &&
            standing_failing(&seats->host, row) <= seat->node.start.failing;
+}
+
+bool start_host_has_outlived_outage(const struct slots *slots, const struct seat *seat)
+{
+    return deserves_second_try(seat) && plan_sum(seat->plan, NODE_ACTIVATED) > 0 &&
+           has_good_peer(slots, seat);
 }
 
 /* During an outage, the first host of an undo fails no more than before. But its old password may be revoked. */
@@ -78,12 +116,15 @@ void start_move_seat(struct apply *apply, struct seat *seat, enum node_state to)
         plan_move(apply, seat->plan);
 }
 
-static void fail_host(struct apply *apply, struct seat *seat, const char *why)
+static void fail_host(const struct slots *slots, struct seat *seat, const char *why)
 {
+    struct apply *apply = slots->apply;
     struct plan_node *node = &seat->node;
     start_move_seat(apply, seat, NODE_FAILED);
     node->ran = node->budget.failed_while_sick = false;
     node->failed_ms = host_moment(apply);
+    node->start.has_gone_back = false;
+    node->start.may_be_outage = seat->plan->node_count > 1 && !has_good_peer(slots, seat);
     node->detail = arena_text(apply->arena, why, utf8_fit(why, PLAN_DETAIL_BYTES_MAX));
     seat->plan->start.failure =
         arena_printf(seat->plan->arena, "it failed on %s: %s", node->node_id, node->detail);
@@ -138,7 +179,7 @@ static void take_turn(struct slots *slots, struct seat *seat)
         seat->node.start.is_skipped = true;
         seat->node.detail = start->detail;
     } else {
-        fail_host(slots->apply, seat,
+        fail_host(slots, seat,
                   start->outcome == HOST_RESTARTED ? "it has restarted without those settings"
                   : text_given(start->detail)      ? start->detail
                                                    : "it gave no reason");
@@ -164,14 +205,6 @@ static void take_end(struct slots *slots, struct seat *seat)
 
 /* --- the evidence since --- */
 
-static struct peer_rates find_peer_rates(const struct slots *slots, const struct seat *seat)
-{
-    const struct seats *seats = slots->seats;
-    const struct peers peers = {
-        .reader = apply_reader(slots->apply), .host_id = seats->host.host_id, .plan = seat->plan};
-    return peers_find_rates(&peers, NULL, standing_failing(&seats->host, seats->row));
-}
-
 /* An undo has no monitor, like a rollback. If all other hosts fail their requests as badly, it isn't the cause. */
 static bool has_got_worse(const struct slots *slots, const struct seat *seat)
 {
@@ -179,7 +212,7 @@ static bool has_got_worse(const struct slots *slots, const struct seat *seat)
     if (monitor_watches(seat->plan) || !seat->node.unproven ||
         standing_failing(&seats->host, seats->row) <= seat->node.start.failing)
         return false;
-    const struct peer_rates rates = find_peer_rates(slots, seat);
+    const struct peer_rates rates = find_peer_rates(slots, seat, standing_failing(&seats->host, seats->row));
     return rates.any_does_better || !rates.any_is_up;
 }
 
@@ -189,8 +222,7 @@ static bool lags_behind_peers(const struct slots *slots, const struct seat *seat
     const struct plan *plan = seat->plan;
     return plan->current == 0 && seat->node.stage == 0 && seat->node.start.failing == FAILS_NEARLY_ALL &&
            (plan->start.is_new || !plan->start.is_undo) &&
-           start_host_keeps_failing(slots->seats, slots->apply->time_ms) &&
-           find_peer_rates(slots, seat).any_does_better;
+           start_host_keeps_failing(slots->seats, slots->apply->time_ms) && has_better_peer(slots, seat);
 }
 
 /* The monitor judges all changed hosts together. If none of them stands out, the first one speaks for them. */
@@ -234,9 +266,9 @@ static const char *find_late_harm(const struct slots *slots, const struct seat *
         return NULL;
     if (standing_keeps_crashing(seats->row, now_ms) ||
         standing_is_down_since(&seats->host, seats->row, now_ms - WARM_MS))
-        return find_peer_rates(slots, seat).any_is_up ? "its new worker doesn't stay up" : NULL;
+        return has_good_peer(slots, seat) ? "its new worker doesn't stay up" : NULL;
     return standing_failing(&seats->host, seats->row) > seat->node.start.failing &&
-                   has_warmed_up(seats, now_ms) && find_peer_rates(slots, seat).any_does_better
+                   has_warmed_up(seats, now_ms) && has_better_peer(slots, seat)
                ? FAILS_MORE
                : NULL;
 }
@@ -250,6 +282,21 @@ static bool has_left(const struct seats *seats, const struct seat *seat)
            (!text_same(row->start.plan_id, seat->plan->plan_id) || text_same(row->start.revision, revision));
 }
 
+/* That it serves on its way back may only mean that an outage has ended. Its agent may also have taken the revision again. */
+static void review_failure(struct slots *slots, struct seat *seat)
+{
+    struct node_start *own = &seat->node.start;
+    if (own->has_gone_back)
+        take_retry(slots, seat);
+    if (!deserves_second_try(seat) || !start_host_has_returned(slots->seats, seat, slots->apply->time_ms) ||
+        (plan_sum(seat->plan, NODE_ACTIVATED) > 0 && !has_good_peer(slots, seat)))
+        return;
+    own->had_second_try = true;
+    own->returns = 0;
+    start_move_seat(slots->apply, seat, NODE_PENDING);
+    plan_renew_watch(slots->apply, seat->plan);
+}
+
 void start_judge_host(struct slots *slots, struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -258,6 +305,8 @@ void start_judge_host(struct slots *slots, struct seat *seat)
     const struct order order = seat_read_order(seats, seat);
     if (order.is_open && text_same(order.plan_id, seat->plan->plan_id))
         return;
+    if (node->state == NODE_FAILED)
+        review_failure(slots, seat);
     if (node->state == NODE_PENDING && seat_has_arrived(seats, seat) &&
         standing_of(&seats->host, NULL) != STANDING_DRAINED)
         note_arrival_without_turn(slots, seat);
@@ -271,5 +320,5 @@ void start_judge_host(struct slots *slots, struct seat *seat)
                        : plan_is_under_way(seat->plan) ? find_harm(slots, seat)
                                                        : find_late_harm(slots, seat);
     if (harm != NULL)
-        fail_host(slots->apply, seat, harm);
+        fail_host(slots, seat, harm);
 }

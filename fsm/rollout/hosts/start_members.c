@@ -149,20 +149,6 @@ static bool is_up_again(const struct slots *slots, const struct seat *seat)
            !standing_keeps_crashing(row, slots->apply->time_ms);
 }
 
-/* That it serves on its way back now may only mean that an outage has ended. */
-void start_give_second_turn(const struct slots *slots, struct seat *seat)
-{
-    struct node_start *own = &seat->node.start;
-    if (seat->node.state != NODE_FAILED || !own->was_down_on_both || own->had_second_turn ||
-        was_passed_by_person(seat) || was_too_sick(seat) ||
-        !start_host_has_returned(slots->seats, seat, slots->apply->time_ms))
-        return;
-    own->had_second_turn = true;
-    own->returns = 0;
-    start_move_seat(slots->apply, seat, NODE_PENDING);
-    plan_renew_watch(slots->apply, seat->plan);
-}
-
 /* A host that was too sick to tell gets another try: once the first host shows that the change is sound, and once it is up again. */
 void start_retry_sick_host(const struct slots *slots, struct seat *seat)
 {

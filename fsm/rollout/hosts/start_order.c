@@ -49,7 +49,9 @@ void start_send_order(struct slots *slots, struct seat *seat, const char *revisi
         .revision = revision,
         .is_urgent = plan->start.is_undo || seat->node.state != NODE_OFFERED,
         .given_ms = host_moment(apply),
-        .refused = is_forward && revision != NULL ? NULL : start->refused};
+        .refused = is_forward && revision != NULL                 ? NULL
+                   : plan->phase == PLAN_COMPLETED && !is_forward ? plan->start.revision
+                                                                  : start->refused};
     row->restart_id = start->id;
     row->holds_restart = false;
     row->harmed = is_forward ? NULL : row->harmed;

@@ -11,8 +11,9 @@
 #include "fsm/rollout/wanted/wanted_revision.h"
 
 #define RETURN_START_MS 10000u /* in which a host that has failed may still be starting its earlier worker */
-#define LATE_LOOK_MS    5000u  /* at a late host that has no good rate yet */
-#define RETURN_LOOK_MS  2000u  /* at a host that has to go back, and has found no slot */
+#define LATE_LOOK_MS                                                                                         \
+    5000u /* at a late host that isn't proven, or at the peers of one that an outage may have failed */
+#define RETURN_LOOK_MS 2000u /* at a host that has to go back, and has found no slot */
 
 /* After the last host that only fails its requests, a round finds those that are down (guard_hurries_host()). */
 void start_set_mark(struct seat *seat, enum start_mark mark)
@@ -77,7 +78,7 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
     const bool is_first_return =
         node->start.returns <= 1 && text_same(row->start.revision, start_find_way_back(seat));
     const bool is_settling = !start_host_is_hopeless(seats) && !seat_has_arrived(seats, seat) &&
-                             (evidence_is_unrated(row, now_ms) || standing_is_shaky(row, now_ms));
+                             start_host_is_settling(seats, seat, now_ms);
     const bool returns_by_itself =
                    node->start.returns == 0 && !start_has_order(seats, seat) && evidence_is_switching(row),
                is_too_early = start_host_is_hopeless(seats) &&
@@ -106,13 +107,19 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
         seat->changed |= plan_proof_set_timer(
             slots->apply, plan, node,
             find_mark(slots, seat) == START_MARK_REPAIRED && runs ? now_ms + LATE_LOOK_MS : 0);
+    if (node->stage != PLAN_STAGE_NONE && node->state == NODE_PENDING && !node->called &&
+        plan->start.is_cure && guard_find_hurry_ms(seats, plan) > now_ms)
+        seat->changed |= plan_proof_set_timer(slots->apply, plan, node, guard_find_hurry_ms(seats, plan));
     if (node->stage == PLAN_STAGE_NONE || node->state == NODE_PENDING || runs ||
         !start_plan_watches(plan, node))
         return;
     const struct wanted_start wish = start_find_wish(slots, seat);
     const bool is_undecided = find_mark(slots, seat) == START_MARK_RETURNING || wish.move != START_STAY;
+    const bool awaits_peers = node->start.may_be_outage && !node->start.had_second_try &&
+                              wish.later_ms != 0 && plan_sum(plan, NODE_ACTIVATED) > 0;
     const uint64_t later_ms = start_has_order(seats, seat) || start_host_is_silent(&seats->host) ? 0
                               : is_undecided ? RETURN_LOOK_MS
+                              : awaits_peers ? LATE_LOOK_MS
                                              : wish.later_ms;
     seat->changed |= plan_proof_set_timer(slots->apply, plan, node, later_ms != 0 ? now_ms + later_ms : 0);
 }
@@ -131,6 +138,16 @@ static void follow_cure(const struct slots *slots, const struct seat *seat)
         plan->revision++;
     }
     plan->start.is_cure = is_cure;
+}
+
+static void note_return(const struct seats *seats, struct seat *seat, enum start_mark mark)
+{
+    struct node_start *own = &seat->node.start;
+    const bool fails_there =
+        own->has_way_back && mark != START_MARK_RETURNING && start_host_is_hopeless(seats);
+    seat->changed |= !own->has_gone_back || (fails_there && !own->may_be_outage);
+    own->has_gone_back = true;
+    own->may_be_outage |= fails_there;
 }
 
 static void place_seat(struct slots *slots, struct seat *seat)
@@ -153,9 +170,8 @@ static void place_seat(struct slots *slots, struct seat *seat)
     seat->changed |= node->start.mark != mark || node->queued != queued || !text_same(node->detail, detail);
     if (mark == START_MARK_LOST && node->start.mark != START_MARK_LOST)
         node->start.lost_ms = host_moment(apply);
-    if (node->state == NODE_FAILED && mark != START_MARK_RETURNING && !node->start.was_down_on_both &&
-        node->start.has_way_back && !seat_has_arrived(seats, seat) && start_host_is_hopeless(seats))
-        node->start.was_down_on_both = seat->changed = true;
+    if (node->state == NODE_FAILED && !seat_has_arrived(seats, seat))
+        note_return(seats, seat, mark);
     node->detail = detail;
     start_set_mark(seat, mark);
     plan_node_queue(plan, node, queued);

@@ -15,7 +15,6 @@ bool start_take_seat(const struct slots *slots, struct seat *seat);
 void start_find_stage(const struct slots *slots, struct seat *seat);
 void start_note_way_back(const struct slots *slots, struct seat *seat);
 void start_retry_sick_host(const struct slots *slots, struct seat *seat);
-void start_give_second_turn(const struct slots *slots, struct seat *seat);
 
 /* --- start_follow.c --- */
 
@@ -50,6 +49,8 @@ void start_note_refusal(struct slots *slots, const char *revision);
 
 /** Moves the seat by the end of its order, and by the evidence since. */
 void start_judge_host(struct slots *slots, struct seat *seat);
+/** Has an outage failed the host, and ended on the hosts that have the change? */
+bool start_host_has_outlived_outage(const struct slots *slots, const struct seat *seat);
 /** Is it down, or does it fail nearly all its requests? Then a restart costs nothing. */
 bool start_host_is_hopeless(const struct seats *seats);
 /** It passes its probe, and fails nearly all requests. */
@@ -58,6 +59,8 @@ bool start_host_only_fails_requests(const struct seats *seats);
 bool start_host_keeps_failing(const struct seats *seats, uint64_t now_ms);
 /** Do its failing requests keep it from being proven? */
 bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat);
+/** Is it too early to say whether it serves on its way back? */
+bool start_host_is_settling(const struct seats *seats, const struct seat *seat, uint64_t now_ms);
 /** Has a host that failed gone back, and does it serve there? */
 bool start_host_has_returned(const struct seats *seats, const struct seat *seat, uint64_t now_ms);
 void start_move_seat(struct apply *apply, struct seat *seat, enum node_state to);

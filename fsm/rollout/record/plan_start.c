@@ -68,7 +68,8 @@ static const struct field node_fields[] = {
     ROW(node_start, has_way_back, FIELD_BOOL),
     ROW(node_start, way_back, FIELD_NAME),
     ROW(node_start, is_skipped, FIELD_BOOL),
-    ROW(node_start, was_down_on_both, FIELD_BOOL),
-    ROW(node_start, had_second_turn, FIELD_BOOL),
+    ROW(node_start, has_gone_back, FIELD_BOOL),
+    ROW(node_start, may_be_outage, FIELD_BOOL),
+    ROW(node_start, had_second_try, FIELD_BOOL),
 };
 const struct schema node_start_schema = SCHEMA("plan node's start", struct node_start, node_fields);

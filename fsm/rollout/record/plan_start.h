@@ -88,9 +88,10 @@ struct node_start {
     uint64_t failing;     /* enum failing, before its first turn */
     const char *way_back; /* the revision that it had, if that isn't the plan's way back */
     bool has_way_back;
-    bool is_skipped; /* by its agent */
-    bool was_down_on_both,
-        had_second_turn; /* which such a host gets once it is up: an outage may have failed its first */
+    bool is_skipped;     /* by its agent */
+    bool has_gone_back;  /* since it failed */
+    bool may_be_outage;  /* no other host did well when it failed, or it was down on its way back too */
+    bool had_second_try; /* which it gets once that outage is over */
 };
 
 extern const struct schema plan_start_schema, node_start_schema;

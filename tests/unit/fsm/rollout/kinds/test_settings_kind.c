@@ -421,6 +421,7 @@ static void late_hosts_wait_for_each_others_rates(void **state)
     arrive_failing(3);
     assert_string_equal(await_turns(60), "3");
     assert_ordered(3, REVISION_NONE);
+    assert_string_equal(read_row(3).start.refused, revision); /* or its next start would bring it back */
     end_order(3, ARRIVES);
     assert_string_equal(await_turns(200), "");
     assert_stands(RESTART_STOPPED, STOP_FAILURE);
@@ -483,6 +484,59 @@ static void outage_that_ends_on_the_way_back_costs_a_second_turn(void **state)
     }
     assert_string_equal(await_turns(30), "");
     assert_true(find_restart(NULL).is_rolled_back);
+}
+
+static void fail_in_outage(const char *way_back)
+{
+    (void)set_pool(1, "");
+    arrive(0);
+    arrive(1);
+    for (uint32_t i = 1; i < HOSTS; i++)
+        agents[i].is_down = true;
+    assert_turns(""); /* none hurries, since the first host may only be slow to report */
+    crash(0);
+    assert_string_equal(await_turns(30), "0");
+    assert_ordered(0, way_back);
+}
+
+static void outage_of_all_hosts_takes_no_change_back(void **state)
+{
+    (void)state;
+    fail_in_outage(complete_pool(5));
+    const char *revision = read_scope().pending;
+    for (uint32_t i = 1; i < HOSTS; i++)
+        agents[i].is_down = false;
+    end_order(0, ARRIVES);
+    (void)end_all_orders();
+    assert_string_equal(read_scope().completed, revision);
+    assert_string_equal(find_holders(revision), "111111");
+}
+
+static void host_on_a_revoked_password_leaves_it_when_the_outage_ends(void **state)
+{
+    (void)state;
+    fail_in_outage(complete_pool(5));
+    end_order(0, ARRIVES);
+    agents[0].is_down = true;
+    assert_string_equal(await_turns(15), "");
+    agents[1].is_down = false;
+    assert_string_equal(await_turns(10), "0");
+    assert_ordered(0, read_scope().pending);
+}
+
+static void host_that_takes_it_again_by_itself_is_not_sent_back(void **state)
+{
+    (void)state;
+    const char *earlier = complete_pool(5), *revision = set_pool(1, "");
+    arrive(0);
+    revisions[0] = earlier;
+    agents[0].is_down = true;
+    tell(0, "");
+    assert_string_equal(await_turns(15), "");
+    revisions[0] = revision;
+    agents[0].is_down = false;
+    tell(0, "");
+    assert_string_equal(end_all_orders(), "12345");
 }
 
 static void release_is_refused_while_a_stopped_change_leaves_hosts_unequal(void **state)
@@ -591,6 +645,9 @@ int main(void)
         START_TEST(late_host_that_goes_down_tries_both),
         START_TEST(late_host_keeps_it_once_it_is_proven),
         START_TEST(outage_that_ends_on_the_way_back_costs_a_second_turn),
+        START_TEST(outage_of_all_hosts_takes_no_change_back),
+        START_TEST(host_on_a_revoked_password_leaves_it_when_the_outage_ends),
+        START_TEST(host_that_takes_it_again_by_itself_is_not_sent_back),
         START_TEST(release_is_refused_while_a_stopped_change_leaves_hosts_unequal),
         START_TEST(rollback_continues_past_the_host_with_unproven_settings),
         START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),

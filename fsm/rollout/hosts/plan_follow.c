@@ -338,12 +338,19 @@ static void send_offer(struct party *self)
     self->slots.holds_offer = false;
 }
 
-/* A host that had to return from its destination tries once more when another has arrived there. */
+static bool has_left_settings_since_offer(const struct host_artifact *row)
+{
+    const struct host_start *start = &row->start;
+    return start->is_urgent && start->revision != NULL && start->has_ended &&
+           start->outcome == HOST_RESTARTED && start->given_ms > row->offered_ms;
+}
+
+/* A host that had to return from its destination tries once more when another has arrived there, or its settings were taken back. */
 static bool may_try_again(const struct party *self, const struct seat *home)
 {
-    return home != NULL && has_failed_to_revert(self) &&
-           self->seats.row->offered_ms < home->plan->budget.arrived_ms &&
-           self->seats.row->offered_ms > home->plan->budget.excused_ms;
+    const struct host_artifact *row = self->seats.row;
+    return home != NULL && has_failed_to_revert(self) && row->offered_ms > home->plan->budget.excused_ms &&
+           (row->offered_ms < home->plan->budget.arrived_ms || has_left_settings_since_offer(row));
 }
 
 /* An agent that couldn't store its refusal takes the offer again after a restart, which needs a new turn. */
@@ -377,6 +384,8 @@ static void offer_within_budget(struct party *self)
                         has_forgotten_refusal(self, home);
     if (!is_new && !slots_must_reenter(&self->slots))
         return;
+    if (may_try_again(self, home) && version_same(home->plan->budget.failed, self->seats.host.host_id))
+        home->plan->budget.failed = NULL; /* its failure no longer stalls the rollback */
     const bool has_returned = home == NULL && is_new &&
                               standing_last(&self->seats.host, row) != STANDING_UP &&
                               seats_action(&self->seats, &self->wanted) == HOST_REVERT;

@@ -282,17 +282,28 @@ static bool has_left(const struct seats *seats, const struct seat *seat)
            (!text_same(row->start.plan_id, seat->plan->plan_id) || text_same(row->start.revision, revision));
 }
 
-/* That it serves on its way back may only mean that an outage has ended. Its agent may also have taken the revision again. */
-static void review_failure(struct slots *slots, struct seat *seat)
+/* It serves with the revision: its agent has taken that again, or an outage has ended before the host could go back. */
+static void review_failure_in_place(struct slots *slots, struct seat *seat)
 {
+    const struct host_artifact *row = slots->seats->row;
+    const uint64_t now_ms = slots->apply->time_ms;
     struct node_start *own = &seat->node.start;
-    if (own->has_gone_back)
-        take_retry(slots, seat);
+    if (!evidence_has_good_rate(row, now_ms) ||
+        !(own->has_gone_back || (deserves_second_try(seat) && !standing_is_shaky(row, now_ms))))
+        return;
+    own->had_second_try |= !own->has_gone_back;
+    start_renew_trial(slots);
+    take_retry(slots, seat);
+}
+
+/* That it serves on its way back may only mean that an outage has ended. */
+static void review_return(struct slots *slots, struct seat *seat)
+{
     if (!deserves_second_try(seat) || !start_host_has_returned(slots->seats, seat, slots->apply->time_ms) ||
         (plan_sum(seat->plan, NODE_ACTIVATED) > 0 && !has_good_peer(slots, seat)))
         return;
-    own->had_second_try = true;
-    own->returns = 0;
+    seat->node.start.had_second_try = true;
+    seat->node.start.returns = 0;
     start_move_seat(slots->apply, seat, NODE_PENDING);
     plan_renew_watch(slots->apply, seat->plan);
 }
@@ -305,8 +316,10 @@ void start_judge_host(struct slots *slots, struct seat *seat)
     const struct order order = seat_read_order(seats, seat);
     if (order.is_open && text_same(order.plan_id, seat->plan->plan_id))
         return;
-    if (node->state == NODE_FAILED)
-        review_failure(slots, seat);
+    if (node->state == NODE_FAILED && seat_has_arrived(seats, seat))
+        review_failure_in_place(slots, seat);
+    else if (node->state == NODE_FAILED)
+        review_return(slots, seat);
     if (node->state == NODE_PENDING && seat_has_arrived(seats, seat) &&
         standing_of(&seats->host, NULL) != STANDING_DRAINED)
         note_arrival_without_turn(slots, seat);

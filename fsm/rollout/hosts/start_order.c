@@ -78,6 +78,16 @@ void start_hold_order(struct slots *slots, bool is_waiting)
     write_row(slots, &host, row);
 }
 
+void start_renew_trial(struct slots *slots)
+{
+    struct host host;
+    struct host_artifact *row = read_row(slots, &host);
+    if (row == NULL)
+        return;
+    evidence_begin_trial(slots->apply, &host, row);
+    write_row(slots, &host, row);
+}
+
 void start_note_refusal(struct slots *slots, const char *revision)
 {
     struct host host;

@@ -42,6 +42,8 @@ void start_refresh_row(struct slots *slots);
 void start_send_order(struct slots *slots, struct seat *seat, const char *revision);
 /** The host gets its order no more, unless it waits with it: then it says when its wait has ended. */
 void start_hold_order(struct slots *slots, bool is_waiting);
+/** Its crashes so far no longer count. */
+void start_renew_trial(struct slots *slots);
 /** Outside a turn, the host is no longer given this revision. */
 void start_note_refusal(struct slots *slots, const char *revision);
 

@@ -539,6 +539,22 @@ static void host_that_takes_it_again_by_itself_is_not_sent_back(void **state)
     assert_string_equal(end_all_orders(), "12345");
 }
 
+static void stalled_rollback_continues_once_the_settings_are_undone(void **state)
+{
+    (void)state;
+    (void)complete_pool(5);
+    steer(STAGED);
+    assert_turns("0");
+    finish(0, RETURNS);
+    assert_stall(STALL_FIRST_FAILED, "h0");
+    assert_result(run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_CREATED);
+    assert_turns("0");
+    end_order(0, ARRIVES);
+    assert_string_equal(await_turns(10), "0");
+    assert_string_equal(agents[0].next, "1");
+}
+
 static void release_is_refused_while_a_stopped_change_leaves_hosts_unequal(void **state)
 {
     (void)state;
@@ -648,6 +664,7 @@ int main(void)
         START_TEST(outage_of_all_hosts_takes_no_change_back),
         START_TEST(host_on_a_revoked_password_leaves_it_when_the_outage_ends),
         START_TEST(host_that_takes_it_again_by_itself_is_not_sent_back),
+        START_TEST(stalled_rollback_continues_once_the_settings_are_undone),
         START_TEST(release_is_refused_while_a_stopped_change_leaves_hosts_unequal),
         START_TEST(rollback_continues_past_the_host_with_unproven_settings),
         START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),

@@ -66,20 +66,27 @@ static bool deserves_second_try(const struct seat *seat)
            !node->start.had_second_try;
 }
 
+bool start_host_is_as_well_as_before(const struct seats *seats, const struct seat *seat)
+{
+    return !start_host_is_hopeless(seats) &&
+           standing_failing(&seats->host, seats->row) <= seat->node.start.failing;
+}
+
 /* After an outage, its peers may need a little longer than it does. */
 bool start_host_is_settling(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
 {
+    const uint64_t well_ms = seat->node.start.well_ms != 0 ? seat->node.start.well_ms : now_ms;
     return evidence_is_unrated(seats->row, now_ms) || standing_is_shaky(seats->row, now_ms) ||
-           (deserves_second_try(seat) && !has_warmed_up(seats, now_ms));
+           (deserves_second_try(seat) && start_host_is_as_well_as_before(seats, seat) &&
+            now_ms < well_ms + WARM_MS);
 }
 
 bool start_host_has_returned(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
 {
     const struct host_artifact *row = seats->row;
     return plan_kind(seat->plan)->way_back == BACK_BY_RETURN && seat->node.state == NODE_FAILED &&
-           row->restart_id == NULL && !seat_has_arrived(seats, seat) && !start_host_is_hopeless(seats) &&
-           seats->host.silent_ms == 0 && !start_host_is_settling(seats, seat, now_ms) &&
-           standing_failing(&seats->host, row) <= seat->node.start.failing;
+           row->restart_id == NULL && !seat_has_arrived(seats, seat) && seats->host.silent_ms == 0 &&
+           start_host_is_as_well_as_before(seats, seat) && !start_host_is_settling(seats, seat, now_ms);
 }
 
 bool start_host_has_outlived_outage(const struct slots *slots, const struct seat *seat)
@@ -124,6 +131,7 @@ static void fail_host(const struct slots *slots, struct seat *seat, const char *
     node->ran = node->budget.failed_while_sick = false;
     node->failed_ms = host_moment(apply);
     node->start.has_gone_back = false;
+    node->start.well_ms = 0;
     node->start.may_be_outage = seat->plan->node_count > 1 && !has_good_peer(slots, seat);
     node->detail = arena_text(apply->arena, why, utf8_fit(why, PLAN_DETAIL_BYTES_MAX));
     seat->plan->start.failure =

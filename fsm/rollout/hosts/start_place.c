@@ -140,12 +140,15 @@ static void follow_cure(const struct slots *slots, const struct seat *seat)
     plan->start.is_cure = is_cure;
 }
 
-static void note_return(const struct seats *seats, struct seat *seat, enum start_mark mark)
+static void note_return(const struct seats *seats, struct seat *seat, enum start_mark mark, uint64_t now_ms)
 {
     struct node_start *own = &seat->node.start;
+    const bool is_well = start_host_is_as_well_as_before(seats, seat);
     const bool fails_there =
         own->has_way_back && mark != START_MARK_RETURNING && start_host_is_hopeless(seats);
-    seat->changed |= !own->has_gone_back || (fails_there && !own->may_be_outage);
+    seat->changed |=
+        !own->has_gone_back || (fails_there && !own->may_be_outage) || is_well != (own->well_ms != 0);
+    own->well_ms = is_well ? plan_earlier(own->well_ms, now_ms) : 0;
     own->has_gone_back = true;
     own->may_be_outage |= fails_there;
 }
@@ -171,7 +174,7 @@ static void place_seat(struct slots *slots, struct seat *seat)
     if (mark == START_MARK_LOST && node->start.mark != START_MARK_LOST)
         node->start.lost_ms = host_moment(apply);
     if (node->state == NODE_FAILED && !seat_has_arrived(seats, seat))
-        note_return(seats, seat, mark);
+        note_return(seats, seat, mark, apply->time_ms);
     node->detail = detail;
     start_set_mark(seat, mark);
     plan_node_queue(plan, node, queued);

@@ -61,6 +61,7 @@ bool start_host_only_fails_requests(const struct seats *seats);
 bool start_host_keeps_failing(const struct seats *seats, uint64_t now_ms);
 /** Do its failing requests keep it from being proven? */
 bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat);
+bool start_host_is_as_well_as_before(const struct seats *seats, const struct seat *seat);
 /** Is it too early to say whether it serves on its way back? */
 bool start_host_is_settling(const struct seats *seats, const struct seat *seat, uint64_t now_ms);
 /** Has a host that failed gone back, and does it serve there? */

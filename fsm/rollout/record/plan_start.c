@@ -63,6 +63,7 @@ static const struct field node_fields[] = {
     ROW(node_start, mark, FIELD_ENUM, .names = mark_names, .names_count = START_MARK_COUNT),
     ROW(node_start, seen_ms, FIELD_U64),
     ROW(node_start, lost_ms, FIELD_U64),
+    ROW(node_start, well_ms, FIELD_U64),
     ROW(node_start, returns, FIELD_U64),
     ROW(node_start, failing, FIELD_U64, .max = FAILS_NEARLY_ALL),
     ROW(node_start, has_way_back, FIELD_BOOL),

@@ -84,6 +84,7 @@ struct node_start {
     uint64_t
         seen_ms; /* the moment of the newest order whose end the plan has taken, or of its arrival without one */
     uint64_t lost_ms; /* the moment of START_MARK_LOST */
+    uint64_t well_ms; /* since when it does as well on its way back as before its turn; 0: it doesn't */
     uint64_t returns;
     uint64_t failing;     /* enum failing, before its first turn */
     const char *way_back; /* the revision that it had, if that isn't the plan's way back */

@@ -5,6 +5,7 @@
 #include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/hosts/starts.h"
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/wanted/wanted_revision.h"
 
@@ -56,4 +57,21 @@ WRAP(peers_find_rates, struct peer_rates, const struct peers *self, const char *
 WRAP(slots_find_harmed_neighbour, const char *, const struct slots *self)
 {
     return mutant_is("neighbour-unheard") ? NULL : REAL(slots_find_harmed_neighbour)(self);
+}
+
+WRAP(start_plan_watches, bool, const struct plan *plan, const struct plan_node *node)
+{
+    return REAL(start_plan_watches)(plan, node) &&
+           (plan->phase != PLAN_COMPLETED || !mutant_is("late-host-stays"));
+}
+
+WRAP(start_renew_trial, void, struct slots *slots)
+{
+    if (!mutant_is("outage-crashes-count"))
+        REAL(start_renew_trial)(slots);
+}
+
+WRAP(seats_find_unproven_settings, const struct plan *, const struct seats *self)
+{
+    return mutant_is("unproven-canary") ? NULL : REAL(seats_find_unproven_settings)(self);
 }

@@ -218,6 +218,20 @@ static void errors_of_a_release_fail_no_change(void)
     expect_change_unharmed(1);
 }
 
+static void canary_has_the_completed_settings(void)
+{
+    open_with_settings(3);
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    pass_seconds(70);
+    day.prove_seconds = 60;
+    (void)people_release((struct sim_version){0}, true);
+    await_serving(2, 1, 2);
+    for (uint32_t i = 0; i < fleet.count; i++)
+        REQUIRE(fleet_number(WEB(i)->link.version) == 1 || worker_value(WEB(i)) == 1, "rules",
+                "the canary is the one host with unproven settings");
+}
+
 /* 1.1 needs value 1, and 1.2 dies after the value has changed. */
 static void undo_both(bool code_goes_first)
 {
@@ -371,6 +385,34 @@ static void first_host_that_returns_proves_the_change(void)
     REQUIRE(count_tried_value(2) == 1, "rules", "the bad value has reached a second host");
 }
 
+static void late_host_that_fails_returns(void)
+{
+    const uint32_t late = world_draw(0, 2);
+    open_with_settings(3);
+    agent_disconnect(&fleet.hosts[late], 5 * MINUTE_MS);
+    pass_seconds(120);
+    set_value((struct sim_value){0}, 30);
+    await_completed(2, 150);
+    await_value(2, 3, 240);
+    worker_fail_requests(WEB(late), true);
+    await_value(1, 1, 90);
+}
+
+/* --- an outage of all hosts --- */
+
+static void outage_takes_no_change_back(void)
+{
+    open_with_settings(3);
+    set_value((struct sim_value){0}, 60);
+    await_value(2, world_draw(1, 3), 200);
+    EACH_HOST (host)
+        worker_fail_requests(&host->programs[PROGRAM_WEB], true);
+    pass_seconds(world_draw(25, 90));
+    EACH_HOST (host)
+        worker_fail_requests(&host->programs[PROGRAM_WEB], false);
+    await_completed(2, 600);
+}
+
 void play_settings_rules(void)
 {
     static void (*const rows[])(void) = {
@@ -395,6 +437,9 @@ void play_settings_rules(void)
         first_host_that_returns_proves_the_change,
         no_undo_of_the_password_is_advised,
         errors_of_a_release_fail_no_change,
+        late_host_that_fails_returns,
+        outage_takes_no_change_back,
+        canary_has_the_completed_settings,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

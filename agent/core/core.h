@@ -141,8 +141,7 @@ struct version_traits {
         has_compare, no_rollback;
     bool may_back_up; /* it has a `before` hook, or says `restores: true` */
     bool says_restores;
-    bool is_kept; /* a keeper looks after its worker now */
-    bool has_start_within;
+    bool is_kept;      /* a keeper looks after its worker now */
     uint64_t start_ms; /* how long that may take to come up */
     uint64_t stop_ms, hooks_ms;
 };

@@ -11,9 +11,8 @@
 
 uint64_t retry_start_ms(const struct version_traits *traits, uint64_t failures)
 {
-    return traits->has_start_within || traits->start_ms >= START_MAX_MS
-               ? traits->start_ms
-               : backoff_ms(traits->start_ms, START_MAX_MS, failures);
+    return traits->start_ms >= START_MAX_MS ? traits->start_ms
+                                            : backoff_ms(traits->start_ms, START_MAX_MS, failures);
 }
 
 void retry_note_outcome(struct unit_core *self, bool may_retry)

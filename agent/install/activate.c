@@ -68,7 +68,6 @@ struct version_traits activate_traits(const struct unit *self, const struct arti
         .no_rollback = artifact->no_rollback,
         .may_back_up = artifact->before_count > 0 || artifact->restores,
         .says_restores = artifact->restores,
-        .has_start_within = worker->start_within_ms > 0,
         .start_ms = artifact->is_agent            ? AGENT_START_MS
                     : worker->start_within_ms > 0 ? worker->start_within_ms
                                                   : self->owner.settings->limits.start_seconds * 1000};

@@ -14,7 +14,7 @@
 #include "base/disk/file.h"
 #include "base/logger.h"
 
-#define INSTALLED_MANIFEST "name: " AGENT_COPY_NAME "\nversion: " OWN_COPY_INSTALLED "\nagent: true\n"
+#define INSTALLED_MANIFEST "name: " AGENT_COPY_NAME "\nversion: " AGENT_COPY_INSTALLED "\nagent: true\n"
 
 /* --- the version `installed` --- */
 
@@ -24,7 +24,7 @@ enum error_code own_copy_make_installed(const struct unit *self, struct release 
     path_join(folder, self->versions, LAUNCH_INSTALLED);
     path_join(manifest, folder, ARTIFACT_FILE);
     path_join(seal, self->seals, LAUNCH_INSTALLED);
-    *out = (struct release){.version = OWN_COPY_INSTALLED, .sha256 = LAUNCH_INSTALLED};
+    *out = (struct release){.version = AGENT_COPY_INSTALLED, .sha256 = LAUNCH_INSTALLED};
     if (disk_exists(manifest) && disk_exists(seal)) /* so a full disk doesn't bar the way back */
         return ERROR_OK;
     if (disk_folder_make(folder, error) != ERROR_OK ||

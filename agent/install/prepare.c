@@ -13,6 +13,7 @@
 #include "agent/install/unit_internal.h"
 #include "agent/launch/launched.h"
 #include "agent/retired/environment.h"
+#include "base/archive/agent_copy.h"
 #include "base/archive/tarball.h"
 #include "base/archive/tarball_artifact.h"
 #include "base/disk/disk.h"
@@ -348,7 +349,7 @@ void prepare_fetch(struct unit *self, struct unit_event *result)
     struct error error = {0}; /* may be left over from a try before room was made */
     char version[PATH_TEXT_BYTES];
     *release = *self->action.release;
-    if (launched_owns(self->name) && text_same(release->version, OWN_COPY_INSTALLED))
+    if (launched_owns(self->name) && text_same(release->version, AGENT_COPY_INSTALLED))
         result->failure =
             own_copy_make_installed(self, release, &error) == ERROR_OK ? FAILURE_NONE : FAILURE_DOWNLOAD;
     else if (prepare_check_signature(self, release, &error) != ERROR_OK)

@@ -171,7 +171,6 @@ action_fn look_at_start, look_at_version;
 
 /* --- own_copy.c --- */
 
-#define OWN_COPY_INSTALLED "installed" /* the version that stands for the agent of the host's package */
 /** Makes that version's folder, which has only a manifest. */
 enum error_code own_copy_make_installed(const struct unit *self, struct release *out,
                                         struct error *error) MUST_USE;

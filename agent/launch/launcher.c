@@ -144,6 +144,14 @@ static void ask_to_stop(struct launcher *self, int signal)
         self->child.signal = signal;
 }
 
+static bool is_newer_than_wanted(const struct launcher *self, const char *copy)
+{
+    char folder[PATH_TEXT_BYTES], wanted[PATH_TEXT_BYTES];
+    (void)text_print(folder, sizeof folder, "%s/versions/%s", self->folder, copy);
+    (void)text_print(wanted, sizeof wanted, "%s/versions/%s", self->folder, self->news.wanted);
+    return agent_copy_is_newer(folder, wanted);
+}
+
 /** A link that can't be read hasn't moved. A copy that was left for an older one is no fallback any more. */
 static void follow_link(struct launcher *self)
 {
@@ -157,6 +165,8 @@ static void follow_link(struct launcher *self)
     memset(self->failed_s, 0, sizeof self->failed_s);
     if (is_installed(wanted) || text_same(wanted, self->news.proven[1]))
         set_proven(self, is_installed(wanted) ? "" : wanted, "");
+    for (size_t i = 0; i < LAUNCH_PROVEN_MAX && is_newer_than_wanted(self, self->news.proven[0]); i++)
+        set_proven(self, self->news.proven[1], "");
     if (self->child.pid != 0 && !text_same(choose_copy(self), self->news.running))
         ask_to_stop(self, SIGTERM);
 }

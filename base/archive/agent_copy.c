@@ -114,3 +114,14 @@ enum error_code agent_copy_check(const char *folder, const struct agent_copy_tru
             return ERROR_OK;
     return error_set(error, ERROR_DENIED, "its files aren't those that a key of agent_keys has signed");
 }
+
+bool agent_copy_is_newer(const char *folder, const char *other_folder)
+{
+    char line[SIGNED_BYTES], other[SIGNED_BYTES], newer[SEMVER_BYTES_MAX];
+    struct error error = {0};
+    if (read_signed(folder, line, &error) != ERROR_OK || read_signed(other_folder, other, &error) != ERROR_OK)
+        return false;
+    line[strcspn(line, " ")] = '\0';
+    (void)text_print(newer, sizeof newer, ">%.*s", (int)strcspn(other, " "), other);
+    return semver_meets(line, newer);
+}

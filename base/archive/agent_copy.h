@@ -14,8 +14,9 @@
 
 #include "base/archive/artifact.h"
 
-#define AGENT_COPY_NAME    "edged"
-#define AGENT_COPY_PROGRAM "sbin/edged"
+#define AGENT_COPY_NAME      "edged"
+#define AGENT_COPY_PROGRAM   "sbin/edged"
+#define AGENT_COPY_INSTALLED "installed" /* the version that stands for the agent of the host's package */
 
 /* The labels of hosts that have opted in. */
 #define AGENT_COPY_SCOPE_LABEL "edged.upgrades"
@@ -46,3 +47,5 @@ struct agent_copy_trust {
  * @return ERROR_DENIED, ERROR_NOT_FOUND, ERROR_IO, with a message that names no path */
 enum error_code agent_copy_check(const char *folder, const struct agent_copy_trust *trust, bool *is_outdated,
                                  struct error *error) MUST_USE;
+/** By the versions that they claim. False if one can't be read. */
+bool agent_copy_is_newer(const char *folder, const char *other_folder);

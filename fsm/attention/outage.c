@@ -13,6 +13,7 @@ static const struct field outage_fields[] = {
     ROW(outage, detail, FIELD_TEXT, .max = NOTICE_TEXT_BYTES_MAX),
     ROW(outage, remedy, FIELD_TEXT, .max = NOTICE_TEXT_BYTES_MAX),
     ROW(outage, host_id, FIELD_NAME),
+    ROW(outage, host_bits, FIELD_U64, .level = LEVEL_8),
 };
 const struct schema outage_schema = SCHEMA("outage", struct outage, outage_fields);
 

@@ -23,6 +23,7 @@ struct outage {
     const char *plan_id;  /* that its alert has named; NULL: none */
     const char *text, *detail, *remedy;
     const char *host_id; /* the sickest */
+    uint64_t host_bits;  /* of the hosts that it has alerted for, by a hash of their names. Since level 8 */
 
     /* only in the leader's memory */
     bool is_worse, is_delayed;

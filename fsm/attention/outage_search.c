@@ -9,10 +9,13 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/wanted.h"
 
+#define HOST_BITS 53u /* which JSON keeps */
+
 struct artifact_state {
     struct outage recorded;
     struct serving_counts counts;
     const char *host_id; /* the first one that is harmed */
+    uint64_t host_bits;
     bool is_named_host_changing, awaits_rate;
     bool has_named_host;        /* the host that is on record hasn't recovered */
     uint64_t harmed;            /* hosts, by a release */
@@ -64,6 +67,8 @@ static void count_host(void *context, const struct host *host, struct arena *are
             state->has_named_host = verdict.state != SERVING_YES;
             state->is_named_host_changing = verdict.state == SERVING_CHANGING;
         }
+        if (verdict_is_harm(&verdict) && reader_meta(view_reader(self->view))->level >= LEVEL_8)
+            state->host_bits |= 1ull << span_hash(span_text(host->host_id)) % HOST_BITS;
         if (verdict_is_harm(&verdict) && state->host_id == NULL)
             state->host_id = arena_printf(self->arena, "%s", host->host_id);
     }
@@ -244,11 +249,12 @@ static bool is_recovery_known(const struct artifact_state *state)
            state->counts.lost <= state->counts.up;
 }
 
-/* If the named host has recovered and as many are sick as before, another has taken its place. */
+/* If as many are sick as before, one may still have taken the place of another. */
 static bool has_new_host(const struct artifact_state *state)
 {
     const struct outage *before = &state->recorded;
-    return count_sick(&state->counts) + (before->host_id != NULL && !state->has_named_host) > before->hosts;
+    return count_sick(&state->counts) + (before->host_id != NULL && !state->has_named_host) > before->hosts ||
+           (before->host_bits != 0 && (state->host_bits & ~before->host_bits) != 0);
 }
 
 /* An improvement is recorded without an alert, so that a relapse is news again. */
@@ -267,6 +273,7 @@ static bool find_change(const struct artifact_state *state, const char *artifact
                            .host_id = state->host_id != NULL ? state->host_id : before->host_id};
     out->has_spread = !outage_is_worse(before, out) && has_new_host(state);
     out->is_worse = out->has_spread || outage_is_worse(before, out);
+    out->host_bits = state->host_bits | (out->is_worse ? before->host_bits : 0);
     out->looks_min = !out->is_worse    ? OUTAGE_CALM_LOOKS
                      : has_only_errors ? OUTAGE_ERROR_LOOKS
                      : out->has_spread ? OUTAGE_GROWTH_LOOKS

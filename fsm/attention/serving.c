@@ -221,7 +221,8 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
         return self;
     if (maintenance_has_begun(host))
         return (struct verdict){.state = SERVING_ABSENT, .is_in_maintenance = true};
-    self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
+    if (!host_row_is_agent(host, row)) /* at level 7, its reading is the sum of all workers */
+        self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
     self.hides_output =
         self.worker != NULL && !audience_sees_scope(view, row->told.name, host->labels, host->label_count);
     const uint64_t recorded_ms = host->silent_ms != 0 ? host->silent_ms : row->since_ms;

@@ -166,6 +166,17 @@ static bool take_first_host(void *context, const struct plan_node *node)
     return false;
 }
 
+/* Would `settings undo` take back a change that the version before this plan's has never met? */
+static bool has_changed_since(struct reader reader, const struct settings_scope *scope,
+                              const struct plan *plan, struct arena *arena)
+{
+    const struct settings_history history = settings_read_history(reader, scope, arena);
+    const struct revision_note *note = settings_find_note(&history, scope->completed);
+    return scope->pending == NULL && !scope->is_unsettled && note != NULL && note->undoes == 0 &&
+           note->made_ms > plan->created_ms &&
+           (note == history.notes || history.notes[0].undoes == note->number);
+}
+
 static void add_settings_undo(struct view *view, struct finding *found, const struct plan *plan,
                               struct arena *arena)
 {
@@ -184,6 +195,12 @@ static void add_settings_undo(struct view *view, struct finding *found, const st
                          "%s has settings that aren't proven yet, so take those back first: autonomy "
                          "settings undo %s --reason REASON",
                          host.host_id, settings_spell(&scope, arena));
+    else if (has_changed_since(reader, &scope, plan, arena))
+        found->remedies[found->remedy_count++] = arena_printf(
+            arena,
+            "if the old version needs the settings from before the last change, take that back too: "
+            "autonomy settings undo %s --reason REASON",
+            settings_spell(&scope, arena));
 }
 
 void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,

@@ -17,6 +17,8 @@
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/wanted.h"
 
+#define DOWN_FOR_LONG_MS                                                                                     \
+    60000u /* after which a worker needs no witness; a shorter outage may be over in a moment */
 #define OUT_HOSTS_MAX   1000u /* in maintenance at once: each is read for each artifact */
 #define OBSTACLES_BYTES 600u  /* after which further ones are left out */
 
@@ -188,6 +190,9 @@ static void judge_stake(struct hearing *self, const struct host_artifact *row)
                     .row = row,
                     .despite = {drain->despite_max_parallel, drain->despite_one_per, drain->despite_down}}};
     struct turn_request *request = &stake.request;
+    request->despite[TURN_WITNESS] |=
+        self->apply->level >= LEVEL_8 && row->evidence.has_worker &&
+        standing_is_down_since(self->host, row, self->apply->time_ms - DOWN_FOR_LONG_MS);
     restart_budget_init(&stake.budget, self->apply, &alike);
     request->grouping = restart_budget_find_grouping(&stake.budget, self->host);
     request->is_surveying = request->grouping != NULL && request->grouping->budget.is_surveying;

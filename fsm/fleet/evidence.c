@@ -44,6 +44,7 @@ static const struct field evidence_fields[] = {
     ROW(evidence, is_sound, FIELD_BOOL, .level = LEVEL_8),
     ROW(evidence, switched_ms, FIELD_U64, .level = LEVEL_8),
     ROW(evidence, overwhelmed_ms, FIELD_U64, .level = LEVEL_8),
+    ROW(evidence, is_agent, FIELD_BOOL, .level = LEVEL_8),
 };
 const struct schema evidence_schema = SCHEMA("host evidence", struct evidence, evidence_fields);
 
@@ -52,10 +53,25 @@ bool evidence_is_reader(const struct host_told *files, const char *worker)
     return files->reader_count == 0 || text_is_listed(files->readers, files->reader_count, worker);
 }
 
+bool evidence_has_readers(const struct host_artifact *row)
+{
+    return row->told.files && !row->evidence.is_agent;
+}
+
+/* A new agent must keep the workers up that were up before it. After its proof, their trouble is their own. */
+static bool judges_agent(const struct host_artifact *agent, const struct host_artifact *worker)
+{
+    return agent->version != NULL && agent->action == HOST_ACTIVATE && !agent->evidence.is_proven &&
+           !evidence_was_failing(agent, worker->told.name) && !evidence_is_switching(worker) &&
+           worker->offered_ms <= agent->offered_ms && worker->start.given_ms <= agent->offered_ms;
+}
+
 static bool is_judged_by(const struct host_artifact *row, const struct host_artifact *worker)
 {
     if (row->evidence.has_worker)
         return worker == row;
+    if (row->evidence.is_agent && !judges_agent(row, worker))
+        return false;
     return worker->evidence.has_worker && worker->on != NULL &&
            evidence_is_reader(&row->told, worker->told.name);
 }
@@ -335,6 +351,7 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
         const struct host_told *told = host_told_of(report, row->told.name);
+        row->evidence.is_agent = apply->level >= LEVEL_8 && host_row_is_agent(host, row);
         changed[i] |= apply->level >= LEVEL_8 && take_rate(row, told, apply->time_ms);
         exits[i] = take_counters(&row->evidence, told, apply->time_ms);
         if (host_row_is_uninstalled(row)) {
@@ -415,8 +432,11 @@ const char *evidence_say_trouble(const struct host_artifact *row, struct arena *
     const struct evidence *self = &row->evidence;
     if (self->has_worker || self->culprit == NULL)
         return NULL;
-    return arena_printf(arena, "%s, which may read these files, %s", self->culprit,
-                        self->healthy_ms == 0 ? "is unhealthy" : "has restarted since they came");
+    return arena_printf(arena, "%s%s %s", self->culprit,
+                        self->is_agent ? "" : ", which may read these files,",
+                        self->healthy_ms == 0 ? "is unhealthy"
+                        : self->is_agent      ? "has restarted under this agent"
+                                              : "has restarted since they came");
 }
 
 void evidence_note_proof(struct apply *apply, const char *host_id, const char *artifact)
@@ -433,7 +453,8 @@ bool evidence_count_requests(const struct host *host, const struct host_artifact
 {
     bool counts = false;
     for (size_t i = 0;
-         row != NULL && (row->evidence.has_worker || row->told.files) && i < host->artifact_count; i++)
+         row != NULL && (row->evidence.has_worker || evidence_has_readers(row)) && i < host->artifact_count;
+         i++)
         if (is_judged_by(row, &host->artifacts[i]) && host->artifacts[i].evidence.counts) {
             monitor_counts_add(sum, host->artifacts[i].evidence.counted);
             counts = true;
@@ -446,7 +467,7 @@ struct baseline evidence_find_baseline(const struct host *host, const struct hos
     struct baseline sum = {.is_reversible = row->told.is_reversible};
     if (row->evidence.has_worker)
         return row->evidence.recent;
-    for (size_t i = 0; row->told.files && i < host->artifact_count; i++) {
+    for (size_t i = 0; evidence_has_readers(row) && i < host->artifact_count; i++) {
         const struct evidence *reader = &host->artifacts[i].evidence;
         if (!is_judged_by(row, &host->artifacts[i]) || !reader->counts)
             continue;
@@ -461,7 +482,7 @@ uint64_t evidence_count_neighbours(const struct host *host, const struct host_ar
                                    uint64_t recent_ms)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < host->artifact_count; i++) {
+    for (size_t i = 0; i < host->artifact_count && !row->evidence.is_agent; i++) {
         const struct host_artifact *other = &host->artifacts[i];
         const uint64_t exited_ms = other->evidence.exited_ms;
         count += other->evidence.has_worker && !is_judged_by(row, other) && !evidence_is_switching(other) &&

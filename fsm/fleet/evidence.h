@@ -22,6 +22,8 @@ struct peers;
 
 extern const struct schema evidence_schema;
 
+/** Is it of files, whose requests and errors are those of their readers? The agent has no worker either, but is no service. */
+bool evidence_has_readers(const struct host_artifact *row);
 /** Is the worker with this name one by which the files are judged? */
 bool evidence_is_reader(const struct host_told *files, const char *worker);
 /** Updates all rows, which already have what the report says.

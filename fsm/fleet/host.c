@@ -511,10 +511,15 @@ uint64_t host_moment(const struct apply *apply)
     return apply->time_ms > last_ms ? apply->time_ms : last_ms + 1;
 }
 
-bool host_row_is_agent(const struct host *host, const struct host_artifact *row)
+bool host_is_agent(const char *artifact, const struct field_pair *labels, size_t label_count)
 {
-    for (size_t i = 0; text_same(row->told.name, AGENT_COPY_NAME) && i < host->label_count; i++)
-        if (text_same(host->labels[i].key, AGENT_COPY_SCOPE_LABEL))
+    for (size_t i = 0; text_same(artifact, AGENT_COPY_NAME) && i < label_count; i++)
+        if (text_same(labels[i].key, AGENT_COPY_SCOPE_LABEL))
             return true;
     return false;
+}
+
+bool host_row_is_agent(const struct host *host, const struct host_artifact *row)
+{
+    return host_is_agent(row->told.name, host->labels, host->label_count);
 }

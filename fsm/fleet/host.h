@@ -247,6 +247,7 @@ struct evidence {
     uint64_t good_ms;        /* when the newest good window on record began; 0: there was none */
     uint64_t switched_ms;    /* when this process replaced a sound one; 0: it didn't, or before the trial */
     uint64_t overwhelmed_ms; /* since when such a process has failed nearly all its requests; 0: it hasn't */
+    bool is_agent;           /* host_row_is_agent() */
 };
 
 /** What a host had of an artifact while it was ahead. */
@@ -435,6 +436,7 @@ bool host_is_changing(const struct host *host);
 bool host_name_is_staged(const char *name);
 /** Is this artifact the host's own agent? That is no service, and no maintenance stops it. */
 bool host_row_is_agent(const struct host *host, const struct host_artifact *row);
+bool host_is_agent(const char *artifact, const struct field_pair *labels, size_t label_count);
 /** Takes those rows out of a record that is only read. */
 void host_hide_staged(struct host *host);
 /** Does its agent know staged changes and needs? */

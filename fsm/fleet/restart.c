@@ -4,6 +4,7 @@
 
 #include "fsm/fleet/older/older.h"
 #include "fsm/rollout/kinds/kinds.h"
+#include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 
@@ -45,6 +46,8 @@ struct restart restart_of_plan(struct reader reader, const struct plan *plan, bo
         .why_stopped = start->why_stopped,
         .is_rolled_back = plan->phase == PLAN_ROLLED_BACK,
         .is_automatic = start->is_automatic,
+        .is_open = !plan_phase_terminal(plan->phase),
+        .has_reached_hosts = plan_sum(plan, NODE_ACTIVATED) > 0,
         .may_continue = start->phase == RESTART_STOPPED && !start->is_retired && plan_is_offering(plan),
         .has_continued = start->has_continued,
         .is_at_work = start->phase == RESTART_RUNNING && (waiting == 0 || census.current.count > waiting),

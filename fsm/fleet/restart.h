@@ -38,6 +38,7 @@ struct restart {
     bool may_continue;               /* it has stopped, and continues automatically once the cause is gone */
     bool has_continued;              /* it has done so */
     bool is_at_work;                 /* it runs, and doesn't only wait for windows and holds */
+    bool is_open, has_reached_hosts; /* its plan; false at level 7 */
     uint64_t started_ms, updated_ms; /* the state's time, also in views */
     uint64_t restarted;
     struct restart_hosts current, failed, skipped;

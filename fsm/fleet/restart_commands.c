@@ -40,24 +40,38 @@ void restart_take_over(struct apply *apply, const char *artifact)
         older_convert(apply, artifact);
 }
 
+/* Since level 8, a change of settings replaces another, as a release does. It must not cancel an undo. */
+static bool is_held_up_by(const struct apply *apply, const struct restart_request *request,
+                          const struct restart *rival)
+{
+    if (rival->phase != RESTART_RUNNING || rival->is_automatic ||
+        (request->is_undo && !rival->request.is_undo))
+        return false;
+    return apply->level < LEVEL_8 || request->revision == NULL ||
+           (rival->request.is_undo && rival->is_at_work);
+}
+
 static bool check_start(struct apply *apply, const struct restart_request *request,
                         const struct restarts *rivals)
 {
     struct host host;
     if (!apply_named(apply, "restarting workers"))
         return false;
-    for (const struct restart *rival = rivals->all; rival < rivals->all + rivals->count; rival++)
-        if (rival->phase == RESTART_RUNNING && !rival->is_automatic &&
-            (!request->is_undo || rival->request.is_undo) &&
-            (apply->level < LEVEL_8 || rival->is_at_work || request->revision == NULL)) {
-            apply_refuse(apply, RESULT_RESTART_PHASE,
-                         "%s of \"%s\" by %s is still running; wait for its end, or stop it",
-                         apply->level < LEVEL_8 || request->revision == NULL ? "a restart"
-                         : rival->request.is_undo                            ? "an undo of the settings"
-                                                                             : "a change of the settings",
-                         restart_scoped_name(rival, apply->arena), rival->started_by);
-            return false;
-        }
+    for (const struct restart *rival = rivals->all; rival < rivals->all + rivals->count; rival++) {
+        if (!is_held_up_by(apply, request, rival))
+            continue;
+        const char *name = restart_scoped_name(rival, apply->arena);
+        apply_refuse(
+            apply, RESULT_RESTART_PHASE,
+            "%s of \"%s\" by %s is still running; wait for its end, or stop it%s",
+            apply->level < LEVEL_8 || request->revision == NULL ? "a restart" : "an undo of the settings",
+            name, rival->started_by,
+            apply->level < LEVEL_8
+                ? ""
+                : arena_printf(apply->arena, ": autonomy fleet restarts stop %s --id %s --reason REASON",
+                               request->artifact, rival->restart_id));
+        return false;
+    }
     if (request->host_id != NULL && !(host_read(apply_reader(apply), request->host_id, apply->arena, &host) &&
                                       restart_concerns(apply_reader(apply), request, &host))) {
         apply_refuse(apply, RESULT_HOST_NOT_FOUND, "no host \"%s\" has %s; see autonomy fleet list",

@@ -84,6 +84,17 @@ static json_t *restart_json(struct view *view, const struct restart *self)
     return view_shown(view, json, "restart", self->request.artifact);
 }
 
+/* The other hosts go back in a plan of their own. */
+static void add_return(struct view *view, const struct restart *self, struct arena *arena, json_t *json)
+{
+    struct restart undo;
+    if (!self->is_rolled_back)
+        return;
+    const struct settings_scope scope = settings_read_scope_of(view_reader(view), &self->request, arena);
+    if (settings_find_restart(view_reader(view), &scope, arena, &undo) && undo.is_automatic)
+        json_object_set_new(json, "return_phase", json_string(restart_phase_names[undo.phase]));
+}
+
 enum error_code view_restart(struct view *self, const struct restart_verb *which, json_t **out,
                              struct error *error)
 {
@@ -95,6 +106,7 @@ enum error_code view_restart(struct view *self, const struct restart_verb *which
     if (name_valid(artifact) && restart_find(view_reader(self), which, &arena, &restart)) {
         restart_name_hosts(view_reader(self), &restart, &arena);
         json = restart_json(self, &restart);
+        add_return(self, &restart, &arena, json);
         json_object_set_new(json, "current_hosts", named_json(&restart.current));
         json_object_set_new(json, "failed_hosts", named_json(&restart.failed));
         json_object_set_new(json, "skipped_hosts", named_json(&restart.skipped));
@@ -203,6 +215,8 @@ static const struct field restart_fields[] = {
     SHAPE_TEXT("environment", .help = "absent for production, and for all hosts", OR_LEFT_OUT),
     SHAPE_TEXT("settings", .help = "if it carries settings: change, undo, or rolled_back", OR_LEFT_OUT),
     SHAPE_WORD("phase", restart_phase_names),
+    SHAPE_WORD("return_phase", restart_phase_names,
+               .help = "after a rollback: of the other hosts that had it", OR_LEFT_OUT),
     SHAPE_TEXT("why_stopped", OR_NULL),
     SHAPE_WORD("cause", restart_stop_names, .help = "of a stop; after for_good, it can't be resumed",
                OR_LEFT_OUT),

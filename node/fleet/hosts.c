@@ -360,7 +360,9 @@ static void pass_samples(const struct hosts *self, struct host_report *report, b
             told->worker = monitor_describe_worker(self->monitors, report->host_id, told->name, &reading);
     }
     for (size_t i = 0; i < report->artifact_count; i++)
-        if (report->artifacts[i].files)
+        if (report->artifacts[i].files &&
+            (self->service->level < LEVEL_8 ||
+             !host_is_agent(report->artifacts[i].name, report->labels, report->label_count)))
             pass_readers(self, report, &report->artifacts[i], readings, arena);
 }
 

@@ -26,7 +26,7 @@ static size_t open_secrets(struct view *view, const struct settings_scope *scope
 struct span settings_find_sealed(struct view *view, const struct settings_scope *scope,
                                  const struct setting *secret, struct arena *arena)
 {
-    const char *const ids[] = {scope->completed, scope->exposed, scope->before};
+    const char *const ids[] = {scope->completed, scope->pending, scope->exposed, scope->before};
     for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
         const struct revision known =
             settings_read_revision(view_reader(view), scope->artifact, ids[i], arena);

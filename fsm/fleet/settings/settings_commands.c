@@ -340,6 +340,13 @@ static bool drops_pending(const struct change *self, const struct revision *base
     return differs_unnamed(self, &pending, base) || differs_unnamed(self, base, &pending);
 }
 
+static bool repeats_pending(const struct change *self, const struct revision *next)
+{
+    const struct revision pending = settings_read_revision(apply_reader(self->apply), self->scope.artifact,
+                                                           self->scope.pending, self->apply->arena);
+    return self->scope.pending != NULL && describe_changes(&pending, next, self->apply->arena) == NULL;
+}
+
 static void add_revision(struct change *self, struct revision *revision, uint64_t undoes)
 {
     struct apply *apply = self->apply;
@@ -373,18 +380,10 @@ static void add_revision(struct change *self, struct revision *revision, uint64_
 
 /* --- its plan --- */
 
-static void record_change(void *context, const struct restart *begun)
+static void answer_with(const struct change *self, const struct restart *begun)
 {
-    const struct change *self = context;
     struct apply *apply = self->apply;
     const struct environments all = environments_read(apply_reader(apply), apply->arena);
-    const char *labels = plan_labels_join(self->scope.labels, self->scope.label_count, apply->arena);
-    struct field_pair fields[] = {
-        {"changes", audit_value_text(apply->arena, span_text(self->deed))},
-        {"labels", labels != NULL ? audit_value_text(apply->arena, span_text(labels)) : "any"},
-        {"restart_id", begun->restart_id},
-        {"revision", apply_number(apply, self->number)}};
-    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
     struct bytes *answer = apply_created(apply);
     value_map(answer, 4);
     value_text(answer, "artifact", self->scope.artifact);
@@ -397,6 +396,35 @@ static void record_change(void *context, const struct restart *begun)
                    ? ""
                    : arena_printf(apply->arena, "%s=%s", all.label,
                                   begun->environment != NULL ? begun->environment : all.names[PRODUCTION]));
+}
+
+static void record_change(void *context, const struct restart *begun)
+{
+    const struct change *self = context;
+    struct apply *apply = self->apply;
+    const char *labels = plan_labels_join(self->scope.labels, self->scope.label_count, apply->arena);
+    struct field_pair fields[] = {
+        {"changes", audit_value_text(apply->arena, span_text(self->deed))},
+        {"labels", labels != NULL ? audit_value_text(apply->arena, span_text(labels)) : "any"},
+        {"restart_id", begun->restart_id},
+        {"revision", apply_number(apply, self->number)}};
+    apply_record_attempt(apply, fields, sizeof fields / sizeof fields[0]);
+    answer_with(self, begun);
+}
+
+/* A job that is repeated, or a second responder, follows the plan that does it already. @return whether there is one */
+static bool follow_running(struct change *self, bool is_undo, const char *deed)
+{
+    struct apply *apply = self->apply;
+    struct restart running;
+    if (apply->level < LEVEL_8 ||
+        !settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &running) ||
+        !running.is_open || running.phase != RESTART_RUNNING || running.request.is_undo != is_undo)
+        return false;
+    self->number = self->history.notes[0].number;
+    self->deed = deed;
+    answer_with(self, &running);
+    return true;
 }
 
 static void start_change(struct change *self, uint64_t number, const char *deed)
@@ -468,7 +496,8 @@ static void set_settings(struct apply *apply, const void *body)
                      settings_name(&self.scope, apply->arena));
         return;
     }
-    if (!permit_set(&self))
+    if ((repeats_pending(&self, &next) && follow_running(&self, false, "is on its way already")) ||
+        !permit_set(&self))
         return;
     add_revision(&self, &next, 0);
     start_change(&self, self.history.notes[0].number, self.changes);
@@ -524,9 +553,15 @@ static void undo_settings(struct apply *apply, const void *body)
     if (!begin_change(&self, apply, body, "undo", SETTINGS_UNDO_SECONDS))
         return;
     const uint64_t asked = self.request->number, completed = number_of(&self, self.scope.completed);
-    const struct revision_note *newest = self.history.notes;
+    const struct revision_note *newest = self.history.notes,
+                               *in_force = settings_find_note(&self.history, self.scope.completed);
     const bool is_unfinished = self.scope.pending != NULL || self.scope.is_unsettled;
     self.restart.is_undo = true;
+    if (self.history.count > 0 &&
+        (asked == 0 || asked == (newest->undoes != 0 ? newest->undoes : newest->number)) &&
+        follow_running(&self, true,
+                       newest->undoes != 0 ? "is on its way already" : "is being taken back already"))
+        return;
     if (self.history.count == 0)
         apply_refuse(apply, RESULT_SETTINGS_NOT_FOUND, "%s has no settings",
                      settings_name(&self.scope, apply->arena));
@@ -542,6 +577,13 @@ static void undo_settings(struct apply *apply, const void *body)
         apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,
                      "revision %" PRIu64 " isn't the one in force; see: autonomy settings history %s", asked,
                      settings_spell(&self.scope, apply->arena));
+    else if (apply->level >= LEVEL_8 && in_force != NULL && in_force->undoes != 0)
+        apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,
+                     "the last change has been taken back already. To go further back, set the earlier "
+                     "values again; see: "
+                     "autonomy settings history %s. To bring revision %" PRIu64
+                     " back instead, add --revision %" PRIu64,
+                     settings_spell(&self.scope, apply->arena), in_force->undoes, completed);
     else
         apply_refuse(apply, RESULT_SETTINGS_UNCHANGED, "the last change has been taken back already%s",
                      completed == 0

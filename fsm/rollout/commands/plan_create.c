@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/archive/agent_copy.h"
 #include "fsm/fleet/host.h"
 #include "fsm/retired/marks.h"
 #include "fsm/rollout/commands/commands.h"
@@ -104,6 +105,11 @@ static bool check_request(struct apply *apply, struct reader reader, const struc
     if (host_name_is_staged(artifact->name) && request->flags.key_count == 0)
         return apply_refuse_field(apply, "artifact.name",
                                   "names that begin with " STAGED_NAME " are reserved");
+    if (apply->level >= LEVEL_8 && text_same(artifact->name, AGENT_COPY_NAME) &&
+        text_same(artifact->version, HOST_NO_VERSION))
+        return apply_refuse_field(apply, "artifact.version",
+                                  "a host can't be without its agent. To return to that of its package: "
+                                  "autonomy rollout undo " AGENT_COPY_NAME " --to " AGENT_COPY_INSTALLED);
     if (artifact->no_rollback && text_given(artifact->previous_version))
         return apply_refuse_field(apply, "artifact.previous_version",
                                   "leave it out: this version has no_rollback");

@@ -101,14 +101,6 @@ static bool has_same_scope(const struct plan *plan, const struct plan *other)
            last->label_count == plan->stages[0].spec.target.label_count;
 }
 
-/* A canary with other settings than the next host proves nothing about that one. */
-static bool has_left_hosts_unequal(struct reader reader, const struct restart *change, struct arena *arena)
-{
-    struct plan plan;
-    return start_plan_read(reader, change->restart_id, arena, &plan) && plan_is_under_way(&plan) &&
-           change->phase == RESTART_STOPPED && (plan_sum(&plan, NODE_ACTIVATED) > 0 || plan.start.is_undo);
-}
-
 static const char *find_settings_change(struct reader reader, const struct plan *plan)
 {
     const struct restarts found = restart_read_all(reader, plan->artifact.name, plan->arena);
@@ -116,12 +108,12 @@ static const char *find_settings_change(struct reader reader, const struct plan 
         const struct restart_request reach = restart_narrow(reader, &one->request, plan->arena);
         if (reach.revision == NULL || !budget_meets_labels(plan, reach.labels, reach.label_count))
             continue;
-        if (one->phase == RESTART_RUNNING && (one->is_at_work || plan->level < LEVEL_8))
+        if (one->phase == RESTART_RUNNING && (one->is_at_work || one->is_open || plan->level < LEVEL_8))
             return arena_printf(
                 plan->arena,
                 "%s is changing the settings of these hosts, and a failure couldn't be told from that one's",
                 one->started_by);
-        if (plan->level >= LEVEL_8 && has_left_hosts_unequal(reader, one, plan->arena))
+        if (one->is_open && (one->has_reached_hosts || one->request.is_undo))
             return "a change of settings has stopped halfway, so the canary may have other settings than the "
                    "next host; autonomy status says how to end it";
     }

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_status.h"
@@ -24,7 +25,8 @@
 #define LOOK_MS      10000u  /* between two looks at the canary */
 #define JUST_BACK_MS 120000u /* in which a restarted worker makes a poor baseline */
 #define DEFER_MIN_MS 300000u /* while the plan waits for that host, so that its stall shows */
-#define OUTAGE_MS    10000u  /* after which the first host would have reported an outage too */
+#define OUTAGE_MS                                                                                            \
+    10000u /* after which the first host would have reported an outage too, and a new version has a rate */
 #define DAY_MS       86400000u
 #define DETAIL_BYTES 512u /* of a host's own words, in the reason for a rollback */
 
@@ -277,16 +279,16 @@ uint64_t guard_find_hurry_ms(const struct seats *seats, const struct plan *plan)
 {
     const uint64_t since_ms =
         plan_earlier(seats->row->evidence.down_ms, standing_failing_ms(&seats->host, seats->row));
-    return since_ms > plan->created_ms ? since_ms + OUTAGE_MS : 0;
+    const uint64_t newest_ms = amount_max(since_ms, seats->row->offered_ms);
+    return since_ms != 0 && newest_ms > plan->created_ms ? newest_ms + OUTAGE_MS : 0;
 }
 
-/* Hosts that only fail their requests go first. One that is down may have a fault of its own, and then keeps its place for minutes.
- * A host that has got a version since the plan began may only be starting that. */
+/* Hosts that only fail their requests go first. One that is down may have a fault of its own, and then keeps its place for minutes. */
 bool guard_hurries_host(const struct slots *slots, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
     if (!plan_kind(plan)->hurries_repairs || !plan->start.is_cure ||
-        slots->seats->row->offered_ms > plan->stages[0].opened_ms ||
+        evidence_is_switching(slots->seats->row) ||
         slots->apply->time_ms < guard_find_hurry_ms(slots->seats, plan))
         return false;
     return start_host_only_fails_requests(slots->seats) ||

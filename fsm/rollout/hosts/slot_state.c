@@ -3,6 +3,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/lease.h"
+#include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
@@ -10,8 +11,9 @@
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
-#define RECALL_MS 60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
-#define WARY_MS   60000u /* in which a short outage ends */
+#define RECALL_MS     60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
+#define WARY_MS       60000u /* in which a short outage ends */
+#define LONG_WATCH_MS 60000u /* of the first host that goes back */
 #define QUICK_LOOK_HOSTS_MAX 1000u /* each look takes a round through all hosts */
 
 /* --- the host --- */
@@ -220,11 +222,46 @@ static void set_canary(struct plan *plan, const char *host_id, uint64_t until_ms
     plan->budget.canary_ms = until_ms;
 }
 
-/* A destination may die just after its start, or fail its requests, so serving hosts wait a little longer. */
+static bool suffers_from(const struct plan *plan, const struct host *host, const struct host_artifact *row)
+{
+    return row != NULL && version_same(host_last_status(row).version, plan->artifact.version) &&
+           standing_of(host, NULL) < STANDING_SILENT &&
+           (standing_last(host, row) != STANDING_UP || row->told.restarts > 0 ||
+            standing_failing(host, row) != FAILS_FEW);
+}
+
+struct hurry_search {
+    const struct plan *plan;
+    bool is_found;
+};
+
+static bool check_peer(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct hurry_search *search = context;
+    search->is_found = suffers_from(search->plan, host, row);
+    return !search->is_found;
+}
+
+/* A version that the cluster has found bad may harm its hosts in ways that their grades don't show. */
+static bool may_watch_long(const struct slots *self, const struct plan *plan)
+{
+    struct hurry_search search = {.plan = plan};
+    if (self->apply->level < LEVEL_8 || plan->budget.is_final || plan->guard.regression.failing > 0 ||
+        plan_was_moved_automatically(plan))
+        return false;
+    peers_visit(&(struct peers){.reader = apply_reader(self->apply),
+                                .host_id = self->seats->host.host_id,
+                                .plan = plan},
+                check_peer, &search);
+    return !search.is_found;
+}
+
+/* A destination may die after its start, or fail its requests, so serving hosts wait. They wait longer while they all do well. */
 static uint64_t find_watch_end_ms(const struct slots *self, const struct plan *plan, uint64_t arrived_ms)
 {
     const uint64_t proof_ms = stage_healthy_seconds(&plan->stages[plan->current]) * 1000;
-    return amount_max(arrived_ms + amount_min(proof_ms, BUDGET_ANSWER_MS),
+    const bool is_long = proof_ms > BUDGET_ANSWER_MS && may_watch_long(self, plan);
+    return amount_max(arrived_ms + amount_min(proof_ms, is_long ? LONG_WATCH_MS : BUDGET_ANSWER_MS),
                       evidence_unrated_until_ms(&self->seats->row->evidence));
 }
 
@@ -233,10 +270,14 @@ static void watch_first_arrival(const struct slots *self)
     const struct seats *seats = self->seats;
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {
         struct plan_budget *budget = &seat->plan->budget;
-        if (self->apply->level >= LEVEL_8 && seats->row != NULL && has_canary(seat->plan) &&
-            budget->arrived_ms != 0 && budget->canary_ms != 0 &&
-            version_same(budget->canary, seats->host.host_id))
+        if (self->apply->level < LEVEL_8 || seats->row == NULL || !has_canary(seat->plan) ||
+            budget->arrived_ms == 0 || budget->canary_ms == 0 || budget->canary == NULL)
+            continue;
+        if (version_same(budget->canary, seats->host.host_id))
             budget->canary_ms = find_watch_end_ms(self, seat->plan, budget->arrived_ms);
+        else if (budget->canary_ms > budget->arrived_ms + BUDGET_ANSWER_MS &&
+                 suffers_from(seat->plan, &seats->host, seats->row))
+            plan_settle_ask(self->apply->errands, budget->canary, self->artifact);
     }
 }
 

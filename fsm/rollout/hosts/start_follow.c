@@ -71,6 +71,17 @@ struct wanted_start start_find_wish(const struct slots *slots, const struct seat
                          : amount_above(slots->apply->time_ms, seats->row->start.ended_ms)});
 }
 
+/* Other settings may cure a sick host. A plain restart would only hold its slot. */
+static bool gives_way_to_settings(const struct seats *seats, const struct seat *seat)
+{
+    for (const struct seat *other = seats->all + seats->count;
+         plan_kind(seat->plan)->way_back == BACK_NEVER && other < seats->all + seats->total; other++)
+        if (other->is_member && other->node.state == NODE_PENDING && other->node.stage != PLAN_STAGE_NONE &&
+            plan_kind(other->plan)->way_back == BACK_BY_RETURN && other->plan->start.phase == RESTART_RUNNING)
+            return start_host_is_hopeless(seats);
+    return false;
+}
+
 /* One order at a time, and a version goes first. An urgent order doesn't wait behind one that is held for a window. */
 bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool is_urgent)
 {
@@ -81,7 +92,7 @@ bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool
     return (row->restart_id == NULL || passes_held) && !host_row_has_offer(row) && slots->admitted == NULL &&
            !host_activity_is_switch(host_last_status(row).activity) && slot != SLOT_SWITCHING &&
            slot != SLOT_RECALLED && !start_host_is_silent(&slots->seats->host) && !slots_is_away(slots) &&
-           slots->seats->host.followed == NULL;
+           slots->seats->host.followed == NULL && !gives_way_to_settings(slots->seats, seat);
 }
 
 /* An unfinished revision that the plan has replaced is deleted at its end. */

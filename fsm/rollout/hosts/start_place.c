@@ -108,8 +108,10 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
             slots->apply, plan, node,
             find_mark(slots, seat) == START_MARK_REPAIRED && runs ? now_ms + LATE_LOOK_MS : 0);
     if (node->stage != PLAN_STAGE_NONE && node->state == NODE_PENDING && !node->called &&
-        plan->start.is_cure && guard_find_hurry_ms(seats, plan) > now_ms)
-        seat->changed |= plan_proof_set_timer(slots->apply, plan, node, guard_find_hurry_ms(seats, plan));
+        plan->start.is_cure && guard_find_hurry_ms(seats, plan) > now_ms) {
+        (void)plan_proof_set_timer(slots->apply, plan, node, guard_find_hurry_ms(seats, plan));
+        node->answers = seat->changed = true; /* or the timer wouldn't have it compared */
+    }
     if (node->stage == PLAN_STAGE_NONE || node->state == NODE_PENDING || runs ||
         !start_plan_watches(plan, node))
         return;
@@ -138,6 +140,8 @@ static void follow_cure(const struct slots *slots, const struct seat *seat)
         plan->revision++;
     }
     plan->start.is_cure = is_cure;
+    plan->start.is_repair =
+        is_cure && (seat->node.start.failing == FAILS_NEARLY_ALL || seat->node.budget.was_down);
 }
 
 static void note_return(const struct seats *seats, struct seat *seat, enum start_mark mark, uint64_t now_ms)

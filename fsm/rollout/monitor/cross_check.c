@@ -19,7 +19,7 @@ static bool is_measured_reader(const struct plan *plan, const struct host *host,
                                const struct host_artifact *row)
 {
     const struct host_artifact *files = host_artifact(host, plan->artifact.name);
-    return files != NULL && files->told.files && row->evidence.has_worker && row->evidence.counts &&
+    return files != NULL && evidence_has_readers(files) && row->evidence.has_worker && row->evidence.counts &&
            row->on != NULL && evidence_is_reader(&files->told, row->told.name);
 }
 

@@ -143,7 +143,7 @@ static uint64_t find_rate_ms(const struct apply *apply, const struct plan *plan,
 bool plan_proof_weigh(struct apply *apply, struct plan *plan, struct plan_node *node,
                       const struct evidence *evidence)
 {
-    if (plan->phase == PLAN_COMPLETED && evidence->has_worker && !evidence->is_proven)
+    if (plan->phase == PLAN_COMPLETED && (evidence->has_worker || evidence->is_agent) && !evidence->is_proven)
         evidence_note_proof(apply, node->node_id, plan->artifact.name);
     if (node->stage == PLAN_STAGE_NONE || plan_phase_terminal(plan->phase) ||
         (node->stage < plan->current && node->answers && !node->unproven && !plan_is_guarded(plan)))

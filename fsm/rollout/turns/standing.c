@@ -16,7 +16,7 @@ enum standing standing_last(const struct host *host, const struct host_artifact 
         return STANDING_DRAINED;
     if (row != NULL && is_up(host, row))
         return STANDING_UP;
-    for (size_t i = 0; row != NULL && row->told.files && i < host->artifact_count; i++) {
+    for (size_t i = 0; row != NULL && evidence_has_readers(row) && i < host->artifact_count; i++) {
         const struct host_artifact *other = &host->artifacts[i];
         if (other->evidence.has_worker && evidence_is_reader(&row->told, other->told.name) &&
             is_up(host, other))
@@ -58,7 +58,7 @@ bool standing_is_shaky(const struct host_artifact *row, uint64_t now_ms)
 /* @return the row itself, unless it is of files and one of their readers fails its requests */
 static const struct host_artifact *find_failing(const struct host *host, const struct host_artifact *row)
 {
-    for (size_t i = 0; row != NULL && row->told.files && i < host->artifact_count; i++) {
+    for (size_t i = 0; row != NULL && evidence_has_readers(row) && i < host->artifact_count; i++) {
         const struct host_artifact *other = &host->artifacts[i];
         if (other->evidence.failing_ms != 0 && evidence_is_reader(&row->told, other->told.name))
             return other;

@@ -8,6 +8,7 @@
 #include "fsm/fleet/lease.h"
 #include "fsm/fleet/older/rates.h"
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/turns/standing.h"
 
@@ -170,7 +171,7 @@ static bool count_peer(void *context, const struct host *host, const struct host
         if (has_stake ? lack == LACK_AWAITED : !is_left_out(self, host, row, row))
             add_name(&self->down, host, self->arena);
         self->has_untried |= !has_stake && self->plan != NULL && row->pin == NULL &&
-                             !text_same(row->plan_id, self->plan->plan_id);
+                             !text_same(plan_read_order(self->plan, host, row).plan_id, self->plan->plan_id);
         return true;
     }
     if (!is_fresh && row->evidence.asked == 0)
@@ -186,9 +187,19 @@ static bool allows_all_at_once(const struct census *self)
     const uint64_t limit = self->search->limit;
     const bool lets_down_first = self->has_untried && self->down.count > 0 &&
                                  self->plan->phase == PLAN_ACTIVE && plan_is_guarded(self->plan) &&
-                                 self->plan->current > 0;
+                                 (self->plan->current > 0 || self->plan->level >= LEVEL_8);
     return !lets_down_first && self->candidates < WITNESS_NAMES_MAX && limit > self->peers &&
            (self->plan == NULL || limit >= self->plan->node_count);
+}
+
+/* It passes its probe, but serves no one. Hosts that are down still go first. */
+static bool has_nothing_to_lose(const struct census *self, uint32_t level)
+{
+    const struct witness_search *search = self->search;
+    const struct host_artifact *row = host_artifact(search->host, peers_artifact(&search->peers));
+    return level >= LEVEL_8 && self->failing == FAILS_NEARLY_ALL && row->evidence.has_worker &&
+           !self->has_untried && self->candidates + self->busy == 0 &&
+           self->now_ms >= row->evidence.failing_ms + BUDGET_ANSWER_MS;
 }
 
 struct witness witness_find(const struct witness_search *search, struct arena *arena)
@@ -213,7 +224,7 @@ struct witness witness_find(const struct witness_search *search, struct arena *a
         census.allowed = LACK_EXCUSED;
         peers_visit(&search->peers, count_peer, &census);
     }
-    if (census.is_found || allows_all_at_once(&census))
+    if (census.is_found || allows_all_at_once(&census) || has_nothing_to_lose(&census, meta->level))
         return (struct witness){.verdict = WITNESS_FOUND};
     if (census.candidates + census.busy == 0)
         return (struct witness){.verdict = census.down.count > 0 ? WITNESS_MISSING : WITNESS_FOUND,

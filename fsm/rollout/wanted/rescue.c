@@ -41,7 +41,8 @@ static bool is_forgotten(const struct seats *seats, const struct wanted_plan *it
         if (newer->ran &&
             (newer->phase == PLAN_COMPLETED ? newer->ended_ms < down_ms
                                             : seat_of(seats, newer)->plan->guard.has_completed &&
-                                                  !has_served_since(&seats->is, version, newer->version)))
+                                                  (seat_of(seats, newer)->plan->level < LEVEL_8 ||
+                                                   !has_served_since(&seats->is, version, newer->version))))
             return true;
     if (its_plan == NULL || !wanted_taken_back(its_plan))
         return false;

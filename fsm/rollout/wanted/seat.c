@@ -201,8 +201,22 @@ bool seats_have_no_later_order(const struct seats *self, const struct seat *seat
     return self->row == NULL || (self->row->offered_ms <= given_ms && self->row->start.given_ms <= given_ms);
 }
 
+static bool awaits_repair(const struct seats *self, const struct seat *seat)
+{
+    for (const struct seat *other = self->all + self->count; other < self->all + self->total; other++)
+        if (other != seat && other->there && other->node.state == NODE_PENDING &&
+            other->node.stage != PLAN_STAGE_NONE && other->plan->start.is_repair &&
+            other->plan->start.phase == RESTART_RUNNING && plan_is_under_way(other->plan) &&
+            plan_kind(other->plan)->way_back == BACK_BY_RETURN)
+            return self->row != NULL &&
+                   (self->row->told.facts.failing == FAILS_NEARLY_ALL || self->row->evidence.down_ms != 0);
+    return false;
+}
+
 bool seats_blame(const struct seats *self, const struct seat *seat)
 {
+    if (awaits_repair(self, seat))
+        return false;
     for (const struct seat *other = self->all;
          !seats_have_no_later_order(self, seat) && other < self->all + self->total; other++) {
         const uint32_t state = other->node.state;

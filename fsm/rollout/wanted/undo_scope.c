@@ -1,4 +1,5 @@
 /* Which plans `undo --labels` and `undo --to` select. A rollback always takes a whole plan. */
+#include "base/archive/agent_copy.h"
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/wanted/undo.h"
@@ -81,8 +82,12 @@ void undo_apply_labels(struct undo *self)
 
 /* --- a destination --- */
 
+/* No release has brought the installed agent, which came before them all. */
 static bool follows_destination(const struct undo *self, const struct undo_plan *plan)
 {
+    if (reader_meta(self->reader)->level >= LEVEL_8 && text_same(self->artifact, AGENT_COPY_NAME) &&
+        text_same(self->to, AGENT_COPY_INSTALLED))
+        return true;
     for (const struct undo_plan *older = plan; older < self->all + self->count; older++)
         if ((version_same(older->version, self->to) ||
              version_same(older->plan->artifact.previous_version, self->to)) &&

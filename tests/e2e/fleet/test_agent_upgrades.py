@@ -16,6 +16,7 @@ import tarfile
 from edge import Archive, Host, add_file, edgectl, get, has_ended, manifest, text_of
 from harness import BIN, Cluster, cli, cli_env, main, wait_for
 from network import free_port
+from rollout.test_monitor_hosts import visitors
 from rollout.test_release import release, run
 
 ARCH = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
@@ -62,8 +63,8 @@ class Fleet:
             add_file(tar, "top/sbin/edged", script.encode(), 0o755)
         return path
 
-    def upgrade(self, *words, code=0, key="agent.key"):
-        return run(self.cluster, "fleet", "upgrade", *words, "--sign", self.folder / key, "--prove", "1s", code=code)
+    def upgrade(self, *words, code=0, key="agent.key", prove="1s"):
+        return run(self.cluster, "fleet", "upgrade", *words, "--sign", self.folder / key, "--prove", prove, code=code)
 
     def builds(self):
         return [build_of(host) for host in self.hosts]
@@ -177,17 +178,42 @@ def test_a_later_fallback_shows_in_status_and_can_be_undone():
         assert agent_of(host) == host.process.pid and not host.about("edged")
 
 
-def test_hosts_that_are_down_get_no_agent_without_a_canary():
+def test_an_agent_is_judged_by_itself_and_by_the_workers_that_were_up():
     with fleet(3) as all_:
         worker = {"command": ["sleep", "1000"], "probe": {"command": ["sh", "-c", "test ! -e $EDGED_DATA/down"], "every": "200ms"}}
         release(all_.cluster, Archive(all_.folder, {"name": "web", "version": "1", "worker": worker}))
-        for host in all_.hosts[:2]:
-            (host.artifact("web") / "data/down").touch()
-        wait_for("the outage", lambda: "2 of 3 hosts have a worker" in all_.read("status"))
+        downs = [host.artifact("web") / "data/down" for host in all_.hosts]
+        for down in downs:
+            down.touch()
+        wait_for("the outage", lambda: "3 of 3 hosts have a worker" in all_.read("status"))
         assert "given up" not in all_.read("status")
-        assert "aren't healthy on web-0, web-1" in all_.upgrade(all_.tarball("a"), code=1)
-        all_.upgrade(all_.tarball("a"), "--canary", "web-0", "--wait", "8s", code=11)
-        assert all_.builds() == ["a", "installed", "installed"]
+        all_.upgrade(all_.tarball("crash", "echo $$ >>$(dirname $2)/ran; exit 7"), code=8)
+        assert sum((host.folder / "ran").exists() for host in all_.hosts) == 1
+        all_.upgrade(all_.tarball("a"))
+        all_.upgrade(all_.tarball("b"))
+        assert all_.builds() == ["b"] * 3
+
+        assert "can't be without its agent" in run(all_.cluster, "release", "--remove", "edged", code=1)
+        run(all_.cluster, "rollout", "undo", "edged", "--to", "installed", "--yes", "--wait")
+        assert all_.builds() == ["installed"] * 3
+
+        for down in downs:
+            down.unlink()
+        wait_for("the recovery", lambda: "No problems" in all_.read("status"))
+        harmful = all_.tarball("c", "touch $(dirname $2)/state/artifacts/web/data/down")
+        all_.upgrade(harmful, "--wait", "15s", prove="5s", code=11)
+        assert sorted(all_.builds()) == ["c", "installed", "installed"]
+
+
+def test_a_service_that_fails_its_requests_is_no_fault_of_the_agent():
+    port = free_port()
+    metrics = {"url": f"http://127.0.0.1:{port}/metrics", "errors": "web_errors_total", "requests": "web_requests_total"}
+    with fleet(1) as all_, visitors(port):
+        release(all_.cluster, Archive(all_.folder, manifest("web", "1", port, metrics=metrics)))
+        all_.upgrade(all_.tarball("a"), "--wait", "5s", prove="10m", code=11)
+        release(all_.cluster, Archive(all_.folder, manifest("web", "2", port, ("--error-rate", "60"), metrics=metrics)), code=8, prove="30s")
+        assert all_.cluster.nodes[0].ask("GET", f"/v1/rollouts/edged-{all_.version}_a").json["phase"] == "active"
+        assert all_.builds() == ["a"] and "agent" not in all_.read("status") and "fails" not in all_.read("status", "edged")
 
 
 if __name__ == "__main__":

@@ -284,6 +284,16 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                             lists[i][1], *detail ? ": " : "", detail);
         is_complete = false;
     }
+    if (member_is(cli, restart, "return_phase", "running"))
+        return note_state(cli, CLI_UNDER_WAY,
+                          arena_printf(&cli->arena, "%s Other hosts are going back.", text));
+    if (member_is(cli, restart, "return_phase", "stopped"))
+        return note_state(
+            cli, CLI_HOSTS_FAILED,
+            arena_printf(
+                &cli->arena,
+                "%s The return of the other hosts has stopped; `autonomy status` says how to continue.",
+                text));
     if (is_rolled_back)
         return note_state(cli, CLI_ROLLED_BACK, text);
     if (member_is(cli, restart, "phase", "stopped"))

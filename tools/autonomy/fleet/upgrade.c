@@ -3,10 +3,12 @@
 #include <string.h>
 
 #include "base/archive/agent_copy.h"
+#include "base/levels.h"
 #include "base/semver.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/voice.h"
+#include "tools/autonomy/cluster/level.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/fleet/agent_archive.h"
 #include "tools/autonomy/rollout/plan_text.h"
@@ -118,8 +120,10 @@ static enum cli_exit judge_survey(struct cli *cli, const struct survey *self)
         return cli_fail(cli, CLI_FAILED,
                         "nothing was released: all these hosts have a newer agent. To go back: autonomy "
                         "rollout undo edged");
-    /* A release spares the last host that serves, and tries all that are down without waiting for a proof. */
-    if (self->sick.count > 0 && self->taking.count < self->sick.count + 2 && !cli_on(cli, "canary"))
+    /* At level 7, an agent is as sick as its workers, and all sick hosts get it without waiting for a proof. */
+    uint32_t level = 0;
+    if (self->sick.count > 0 && self->taking.count < self->sick.count + 2 && !cli_on(cli, "canary") &&
+        (level_read(cli, &level) != CLI_DONE || level < LEVEL_8))
         return cli_fail(cli, CLI_FAILED,
                         "nothing was released: too few hosts serve to try the agent on one. Workers aren't "
                         "healthy on %s. Fix them first, or name the first host with --canary",

@@ -322,6 +322,20 @@ static void no_undo_of_the_password_is_advised(void)
     expect_password_to_outlast_outage();
 }
 
+static void password_is_revoked_during_the_proof(void)
+{
+    open_with_settings(4);
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    pass_seconds(world_draw(1, 100));
+    day.values[1].fails_from_ms = world.now_ms;
+    for (uint32_t i = 0; i < fleet.count; i++) {
+        WEB(i)->keeper.has_errors = worker_value(WEB(i)) == 1;
+        program_wake(WEB(i));
+    }
+    await_value(2, 4, 75);
+}
+
 /* --- harm that shows late, or elsewhere --- */
 
 static void hang_after_the_proof_stops_spreading(void)
@@ -440,6 +454,7 @@ void play_settings_rules(void)
         late_host_that_fails_returns,
         outage_takes_no_change_back,
         canary_has_the_completed_settings,
+        password_is_revoked_during_the_proof,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

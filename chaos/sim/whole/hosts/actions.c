@@ -39,7 +39,6 @@ static struct version_traits read_traits(const struct sim_program *self, const s
                                    .has_undrain = version.has_drain,
                                    .stop_ms = 15 * SECOND_MS,
                                    .no_rollback = version.no_rollback,
-                                   .has_start_within = version.start_within_ms != 0,
                                    .start_ms = version.start_within_ms != 0
                                                    ? version.start_within_ms
                                                    : self->core.settings->limits.start_seconds * SECOND_MS};

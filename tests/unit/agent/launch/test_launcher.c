@@ -40,6 +40,7 @@
 #define FOREIGN   '5' /* signed with another key */
 #define CHANGED   '6'
 #define ADDED_TO  '7'
+#define EARLIER   '8' /* good, but of a lower version */
 
 enum deed { END, LINK, BEATS, IS_ACCEPTED, IS_SILENT, CRASHES, SIGNAL };
 struct step {
@@ -136,7 +137,7 @@ static void meet_new_agent(void)
         CHECK(waitid(P_PID, (id_t)world.agent, &about, WEXITED | WNOWAIT | WNOHANG) == 0, "it is our child");
         clock_sleep(1);
     }
-    CHECK(world.runs < OUTDATED, "copy %c must never run", world.runs);
+    CHECK(world.runs < OUTDATED || world.runs == EARLIER, "copy %c must never run", world.runs);
     world.starts++;
     world.is_new = false;
 }
@@ -236,6 +237,7 @@ static void make_copy(char copy, struct span secret)
 {
     char digest[LAUNCH_DIGEST_BYTES] = "", folder[PATH_TEXT_BYTES], path[PATH_TEXT_BYTES], script[128];
     struct error error = {0};
+    const char *version = copy == OUTDATED ? "0.1.0" : copy == EARLIER ? "98.0.0" : "99.0.0";
     memset(digest, copy, sizeof digest - 1);
     (void)text_print(folder, sizeof folder, "%s/versions/%s", world.folder, digest);
     path_join(path, folder, AGENT_COPY_ARCH "/sbin");
@@ -244,9 +246,7 @@ static void make_copy(char copy, struct span secret)
     (void)text_print(script, sizeof script, "#!/bin/sh\ntrap 'exit 0' %d\nprintf %c >&%d\nread line <&%d\n",
                      SIGPWR, copy, NAMES_FD, NEVER_FD);
     assert_int_equal(file_make(path, span_text(script), 0755, true, &error), ERROR_OK);
-    assert_int_equal(
-        agent_copy_sign(folder, AGENT_COPY_ARCH, copy == OUTDATED ? "0.1.0" : "99.0.0", secret, &error),
-        ERROR_OK);
+    assert_int_equal(agent_copy_sign(folder, AGENT_COPY_ARCH, version, secret, &error), ERROR_OK);
     if (copy == CHANGED)
         assert_int_equal(truncate(path, (off_t)strlen(script) - 1), 0);
     path_join(path, folder, AGENT_COPY_ARCH "/libc.so.6");
@@ -274,7 +274,7 @@ static int set_up(void **state)
     bytes_init(&other_secret, 0);
     signature_keygen(&secret, world.key);
     signature_keygen(&other_secret, other_key);
-    for (int copy = '1'; copy <= ADDED_TO; copy++)
+    for (int copy = '1'; copy <= EARLIER; copy++)
         make_copy((char)copy, bytes_span(copy == FOREIGN ? &other_secret : &secret));
     bytes_done(&secret);
     bytes_done(&other_secret);
@@ -358,12 +358,20 @@ static void undone_copy_is_no_fallback(void **state)
          0);
 }
 
+static void copies_that_one_undo_has_passed_are_no_fallback(void **state)
+{
+    (void)state;
+    play(STORY(PROVES('2'), PROVES('3'), {LINK, EARLIER, 4, EARLIER, NULL},
+               {CRASHES, 0, 3, INSTALLED, KILLED}),
+         0);
+}
+
 static void only_signed_and_current_copies_run(void **state)
 {
     (void)state;
     play(STORY(PROVES('1'), {LINK, FOREIGN, 3, '1', NOT_AS_SIGNED}, {LINK, CHANGED, 3, '1', NOT_AS_SIGNED},
                {LINK, ADDED_TO, 3, '1', NOT_AS_SIGNED},
-               {LINK, '8', 3, '1', "it has no signed agent for " AGENT_COPY_ARCH},
+               {LINK, '9', 3, '1', "it has no signed agent for " AGENT_COPY_ARCH},
                {LINK, OUTDATED, 200, INSTALLED, NULL}),
          0);
     assert_int_equal(world.starts, 3);
@@ -402,6 +410,7 @@ int main(void)
                                        TEST(proven_copy_is_left_only_after_three_failures_in_ten_minutes),
                                        TEST(boot_remembers_proofs_and_repeats_a_trial),
                                        TEST(undone_copy_is_no_fallback),
+                                       TEST(copies_that_one_undo_has_passed_are_no_fallback),
                                        TEST(only_signed_and_current_copies_run),
                                        TEST(shutdown_reaches_an_agent_that_can_drain),
                                        TEST(any_call_may_fail)};

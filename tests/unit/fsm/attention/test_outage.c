@@ -142,6 +142,18 @@ static void long_sick_hosts_do_not_hide_the_fleet(void **state)
     }
 }
 
+static void host_that_fails_while_another_recovers_alerts(void **state)
+{
+    struct fixture *self = begin(state);
+    crash(self, 3, 0);
+    assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), WEB_BEGAN);
+    crash(self, 2, 0);
+    host_says(self, "h7", "\"artifacts\": [{\"name\": \"web\", \"version\": \"1\", \"restarts\": 3}]");
+    assert_string_equal(alerts_after(self, OUTAGE_GROWTH_LOOKS), WEB_BEGAN);
+    crash(self, 3, 0); /* they flap */
+    assert_string_equal(alerts_after(self, OUTAGE_CALM_LOOKS), "");
+}
+
 static void silence_alerts_and_ends_nothing(void **state)
 {
     struct fixture *self = begin(state);
@@ -302,6 +314,7 @@ int main(void)
         outage_test(outage_that_ends_while_it_spreads_still_alerts),
         outage_test(second_service_on_the_same_hosts_alerts),
         outage_test(long_sick_hosts_do_not_hide_the_fleet),
+        outage_test(host_that_fails_while_another_recovers_alerts),
         outage_test(errors_keep_an_outage_open),
         outage_test(errors_that_outlast_one_report_begin_an_outage),
         outage_test(minor_errors_neither_alert_nor_swallow_an_alert),

@@ -61,7 +61,7 @@ static bool is_forgotten_in_rollback(size_t position)
     assert_ok(SEND("rollout.recover",
                    "{'plan_id': 'p2', 'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'}"));
     for (uint32_t second = 0; !text_given(preview_report(describe_agent(lost)).offer_id); second++) {
-        assert_true(second < 60);
+        assert_true(second < 90);
         pass_time(fixture, 1000);
         settle();
     }

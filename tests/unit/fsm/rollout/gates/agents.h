@@ -124,11 +124,32 @@ FIXTURE_FN void finish(uint32_t i, enum end end)
     self->is_down = end == STAYS_DOWN;
 }
 
+FIXTURE_FN bool is_first_return_watched(void)
+{
+    const char *plan_ids[8];
+    struct plan plan;
+    bool is_watched = false;
+    struct view *view = view_open(fixture->fsm);
+    const uint32_t count = plan_started(view_reader(view), "web", &fixture->arena, 8, plan_ids);
+    for (uint32_t i = 0; i < count && plan_read(view_reader(view), plan_ids[i], &fixture->arena, &plan); i++)
+        is_watched |= plan.budget.canary_ms != 0;
+    view_close(view);
+    return is_watched;
+}
+
+/* Until a host that has just switched holds up no other. */
+FIXTURE_FN void wait_for_next_turn(void)
+{
+    wait_seconds(16);
+    if (is_first_return_watched())
+        wait_seconds(45);
+}
+
 /* @return the version of each host */
 FIXTURE_FN const char *finish_all(size_t at_most)
 {
     const char *versions = "";
-    for (const char *turns; *(turns = find_turns()) != '\0'; wait_seconds(16)) {
+    for (const char *turns; *(turns = find_turns()) != '\0'; wait_for_next_turn()) {
         assert_in_range(strlen(turns), 1, at_most);
         for (; *turns != '\0'; turns++)
             finish((uint32_t)(*turns - '0'), ARRIVES);

@@ -227,7 +227,7 @@ static void stall_ends_when_the_canary_stays_up(void **state)
     agents[0].is_crashing = true;
     assert_turns("");
     wait_seconds(16);
-    wait_seconds(16);
+    wait_for_next_turn();
     assert_turns("12");
 }
 
@@ -247,7 +247,7 @@ static void host_that_forgets_its_refusal_needs_a_new_turn(void **state)
     steer(STAGED);
     assert_turns("0");
     finish(0, ARRIVES);
-    wait_seconds(16);
+    wait_for_next_turn();
     finish(1, RETURNS);
     assert_turns("2");
     agents[1] = (struct agent){.version = "2"};

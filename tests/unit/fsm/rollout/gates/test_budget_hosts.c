@@ -72,7 +72,7 @@ static void stall_names_a_host_of_another_plan_of_the_same_undo(void **state)
     act(fixture, "p3", "rollout.recover", STAGED ", \"with_plans\": [\"p2\"]");
     assert_turns("0");
     finish(0, ARRIVES);
-    wait_seconds(16);
+    wait_for_next_turn();
     assert_turns("1");
     finish(1, STAYS_DOWN);
     assert_stall(STALL_HOSTS_DOWN, "h1");

@@ -25,6 +25,59 @@ static void plan_and_its_rollback_take_one_host_at_a_time(void **state)
     assert_string_equal(finish_all(1), "111111");
 }
 
+static void begin_watch_of_rollback(const char *more)
+{
+    create("p2", 2, "\"healthy_seconds\": 300, " MANUAL, "");
+    assert_string_equal(finish_all(1), "222222");
+    steer(TEXT(STAGED "%s", more));
+    assert_turns("0");
+    finish(0, ARRIVES);
+    wait_seconds(16);
+}
+
+static void first_host_back_is_watched_for_a_minute(void **state)
+{
+    (void)state;
+    begin_watch_of_rollback("");
+    wait_seconds(40);
+    assert_turns("");
+    wait_seconds(5);
+    assert_turns("1");
+}
+
+static void host_that_falls_sick_ends_the_long_watch(void **state)
+{
+    (void)state;
+    begin_watch_of_rollback("");
+    assert_turns("");
+    agents[4].is_crashing = true;
+    wait_seconds(1);
+    assert_int_equal(strlen(find_turns()), 1);
+}
+
+static void down_host_is_the_canary_however_wide_the_budget(void **state)
+{
+    (void)state;
+    for (uint32_t i = 1; i < HOSTS; i++)
+        agents[i].is_down = true;
+    wait_seconds(70);
+    create("p2", 2, "", ", \"guard\": {\"prove_seconds\": 60, \"max_parallel\": 9}");
+    wait_seconds(20);
+    assert_int_equal(strlen(find_turns()), 1);
+    assert_string_not_equal(find_turns(), "0");
+}
+
+static void worker_that_has_long_been_down_needs_no_witness(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i].is_down = true;
+    wait_seconds(10);
+    assert_refused(0, "", "no other host can serve web");
+    wait_seconds(60);
+    assert_string_equal(ask_turn(0, ""), "");
+}
+
 static void first_installations_take_no_turns(void **state)
 {
     (void)state;
@@ -125,6 +178,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(plan_and_its_rollback_take_one_host_at_a_time),
+        TEST(first_host_back_is_watched_for_a_minute),
+        TEST(host_that_falls_sick_ends_the_long_watch),
+        TEST_WITH(down_host_is_the_canary_however_wide_the_budget, FSM_LEVEL, .version = "1",
+                  .takes_leases = true),
+        TEST_WITH(worker_that_has_long_been_down_needs_no_witness, FSM_LEVEL, .version = "1",
+                  .takes_leases = true),
         TEST_WITH(first_installations_take_no_turns, FSM_LEVEL, .version = ""),
         TEST_WITH(running_plan_keeps_its_pace_but_goes_back_within_the_budget, LEVEL_7, .version = "1"),
         TEST(repeat_leaves_an_immediate_rollback_immediate),

@@ -16,7 +16,7 @@ static void roll_back_first_host(const char *how)
     steer(how);
     assert_turns("0");
     finish(0, ARRIVES);
-    wait_seconds(16);
+    wait_for_next_turn();
 }
 
 static void stage_that_still_switches_holds_the_next_although_a_host_is_silent(void **state)

@@ -238,7 +238,7 @@ static void rollback_passes_its_own_host_that_still_downloads(void **state)
     wait_seconds(16);
     assert_turns("01");
     finish(1, ARRIVES);
-    wait_seconds(16);
+    wait_for_next_turn();
     assert_turns("02");
     assert_false(gets_lease(0));
 }

@@ -555,6 +555,59 @@ static void stalled_rollback_continues_once_the_settings_are_undone(void **state
     assert_string_equal(agents[0].next, "1");
 }
 
+static void second_undo_says_that_it_would_bring_the_change_back(void **state)
+{
+    (void)state;
+    static const char request[] = "{\"artifact\": \"web\", \"reason\": \"r\"}";
+    const char *detail;
+    (void)complete_pool(5);
+    (void)complete_pool(6);
+    assert_result(run(fixture, "settings.undo", request), RESULT_CREATED);
+    assert_string_equal(end_all_orders(), "012345");
+    assert_true(
+        value_get_text(run(fixture, "settings.undo", request).body, "detail", &fixture->arena, &detail));
+    assert_non_null(strstr(detail, "To bring revision 2 back instead, add --revision 3"));
+}
+
+static void running_change_is_followed_or_replaced(void **state)
+{
+    (void)state;
+    const char *first = set_pool(1, ""), *change = find_restart(NULL).restart_id;
+    assert_string_equal(set_pool(1, ""), first);
+    assert_string_equal(find_restart(NULL).restart_id, change);
+    const char *second = set_pool(2, "");
+    assert_int_equal(find_restart(change).stop, STOP_FOR_GOOD);
+    assert_string_equal(end_all_orders(), "012345");
+    assert_string_equal(find_holders(second), "111111");
+}
+
+static void last_host_that_fails_every_request_is_not_spared(void **state)
+{
+    (void)state;
+    (void)complete_pool(5);
+    for (uint32_t i = 1; i < HOSTS; i++)
+        fall_silent(i);
+    tell(0, FAILING);
+    wait_seconds(20);
+    (void)set_pool(6, "");
+    assert_string_equal(await_turns(30), "0");
+}
+
+static void restart_leaves_sick_hosts_to_a_change_of_settings(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i].is_down = true;
+    wait_seconds(20);
+    restart();
+    assert_string_equal(await_turns(30), "0");
+    const char *revision = set_pool(1, "");
+    end_order(0, STAYS_DOWN);
+    const char *turns = await_turns(30);
+    assert_int_equal(strlen(turns), 1);
+    assert_string_equal(read_row((uint32_t)(*turns - '0')).start.revision, revision);
+}
+
 static void release_is_refused_while_a_stopped_change_leaves_hosts_unequal(void **state)
 {
     (void)state;
@@ -665,6 +718,10 @@ int main(void)
         START_TEST(host_on_a_revoked_password_leaves_it_when_the_outage_ends),
         START_TEST(host_that_takes_it_again_by_itself_is_not_sent_back),
         START_TEST(stalled_rollback_continues_once_the_settings_are_undone),
+        START_TEST(second_undo_says_that_it_would_bring_the_change_back),
+        START_TEST(running_change_is_followed_or_replaced),
+        START_TEST(last_host_that_fails_every_request_is_not_spared),
+        START_TEST(restart_leaves_sick_hosts_to_a_change_of_settings),
         START_TEST(release_is_refused_while_a_stopped_change_leaves_hosts_unequal),
         START_TEST(rollback_continues_past_the_host_with_unproven_settings),
         START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),

@@ -71,7 +71,7 @@ static void reach_turn(uint32_t last)
     for (uint32_t i = 0; i < last; i++) {
         assert_turns(TEXT("%u", i));
         finish(i, ARRIVES);
-        wait_seconds(16);
+        wait_for_next_turn();
     }
     assert_turns(TEXT("%u", last));
 }

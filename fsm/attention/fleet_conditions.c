@@ -403,7 +403,7 @@ static void survey_settings(struct fleet_survey *self, const struct host *host,
         survey_shared_settings(self, host, row, &need.scope, arena);
         return;
     }
-    const bool is_refused = need.revision != NULL && text_same(row->start.refused, need.revision);
+    const bool is_refused = settings_have_failed(row, need.revision);
     const char *fault = need.obstacle != SETTINGS_UNHINDERED ? settings_obstacle_texts[need.obstacle]
                         : row->told.revision_fault != NULL   ? row->told.revision_fault
                         : is_refused ? "they have failed there, so it keeps its earlier ones"

@@ -290,12 +290,15 @@ static bool find_regression(struct release *self)
     const bool is_released = !aftercare_follows_rollback(plan);
     if (regression->failing == 0 || (is_released && !plan_stages_flags(plan) && plan_exposed(plan) == 0))
         return false;
+    const char *later = release_find_later_change(self->view, plan, regression->wall_ms, self->arena);
+    if (later != NULL &&
+        serving_is_calm(self->view)) /* its monitor still has the errors of earlier workers */
+        return false;
     found->condition = is_released ? RELEASE_REGRESSED : RELEASE_OUTLASTED;
     found->count = regression->failing;
     found->total = regression->hosts;
     found->rate = words_percent(regression->error_rate_bps, self->arena);
     found->since_ms = regression->wall_ms;
-    const char *later = release_find_later_change(self->view, plan, regression->wall_ms, self->arena);
     found->names = later != NULL ? later : "its release";
     if (is_released && regression->wall_ms < plan->ended_ms + SUSPECT_BEFORE_MS && !follows_rollback(self))
         release_offer_undo(self->view, self->plan, self->arena, &self->found);

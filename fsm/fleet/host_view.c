@@ -300,6 +300,7 @@ static void add_order_with_settings(struct reader reader, const struct host *hos
                                .label_count = report->label_count,
                                .proof = report->proof,
                                .moved_ms = is_moving ? reader_meta(reader)->time_ms : host->moved_ms,
+                               .maintenance = host->maintenance,
                                .artifacts = host->artifacts,
                                .artifact_count = host->artifact_count};
     if (settings_deliver(reader.view, &asker, row->told.name, now, ordered, has_offer, arena, out) ||

@@ -80,10 +80,11 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
         return true; /* production's values never go to this host, so it returns to its own copy */
     if (!settings_find_scope(reader, artifact, host->labels, host->label_count, arena, &scope))
         return false;
-    const bool is_return = reader_meta(reader)->level >= LEVEL_8 && revisions_are_same(ordered, scope.before);
-    if (!(text_same(ordered, scope.pending) || text_same(ordered, scope.withdrawn) || is_return ||
-          revisions_are_same(ordered, scope.completed)))
-        return false;
+    if (!text_same(ordered, scope.pending) && !text_same(ordered, scope.withdrawn) &&
+        !revisions_are_same(ordered, scope.completed) &&
+        (reader_meta(reader)->level < LEVEL_8 || !revisions_are_same(ordered, scope.before)))
+        return reader_meta(reader)->level >= LEVEL_8 &&
+               revisions_share_scope(ordered, scope.id); /* a return to its own copy */
     struct revision revision = settings_read_revision(reader, artifact, ordered, arena);
     bool has_secrets = false;
     for (size_t i = 0; i < revision.count; i++)
@@ -107,7 +108,7 @@ bool settings_deliver(struct view *view, const struct host *host, const char *ar
                deliver_ordered(view, host, artifact, ordered, arena, out);
     struct settings_need need = settings_find_need(view_reader(view), host, artifact, held, arena);
     const struct host_artifact *row = host_artifact(host, artifact);
-    if (row != NULL && row->start.refused != NULL && text_same(row->start.refused, need.revision))
+    if (settings_have_failed(row, need.revision))
         need.revision = NULL; /* outside a turn, it would have no way back */
     if (!has_offer && (now == NULL || text_same(now->version, HOST_NO_VERSION)))
         need.revision = held != NULL ? REVISION_NONE : NULL;

@@ -162,6 +162,9 @@ struct settings_need {
 struct settings_need settings_find_need(struct reader reader, const struct host *host, const char *artifact,
                                         const char *held, struct arena *arena);
 
+/** Has the host returned from this revision? It then gets it only in a turn. @param row  may be NULL */
+bool settings_have_failed(const struct host_artifact *row, const char *revision);
+
 struct settings_scope settings_read_scope_of(struct reader reader, const struct restart_request *request,
                                              struct arena *arena);
 /** @return why the host is skipped; NULL: it isn't, or the request is a plain restart */

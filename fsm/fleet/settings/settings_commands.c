@@ -287,13 +287,17 @@ static bool patch_revision(struct change *self, const struct revision *base, str
 {
     struct apply *apply = self->apply;
     const struct settings_request *request = self->request;
+    const struct revision pending =
+        settings_read_revision(apply_reader(apply), self->scope.artifact,
+                               apply->level >= LEVEL_8 ? self->scope.pending : NULL, apply->arena);
     *out = (struct revision){
         .values = arena_new(apply->arena, (base->count + request->value_count + 1) * sizeof *out->values)};
     for (size_t i = 0; i < request->unset_count; i++) {
         const char *name = request->unset[i], *fault = setting_find_name_fault(name, apply->arena);
         if (fault == NULL && find_setting(request->values, request->value_count, name) != NULL)
             fault = arena_printf(apply->arena, "%s is both set and removed", name);
-        if (fault == NULL && find_setting(base->values, base->count, name) == NULL)
+        if (fault == NULL && find_setting(base->values, base->count, name) == NULL &&
+            find_setting(pending.values, pending.count, name) == NULL)
             fault = arena_printf(apply->arena, "there is no setting %s", name);
         if (fault != NULL)
             return apply_refuse_field(apply, "unset", fault);

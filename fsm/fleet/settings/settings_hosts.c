@@ -106,8 +106,12 @@ struct settings_need settings_find_need(struct reader reader, const struct host 
         return need;
     if (is_unknown(reader, host, artifact, scope, held, arena))
         need.obstacle = SETTINGS_AHEAD;
+    const bool has_no_worker = reader_meta(reader)->level >= LEVEL_8 &&
+                               host->maintenance.state >= MAINTENANCE_OUT &&
+                               host->maintenance.state <= MAINTENANCE_UNDRAINING;
+    const bool awaits_turn = scope->is_unsettled && (!has_no_worker || text_same(held, scope->pending));
     if (need.obstacle != SETTINGS_UNHINDERED ||
-        (stays && scope->is_unsettled && revision_time_ms(held) > revision_time_ms(scope->completed)))
+        (stays && awaits_turn && revision_time_ms(held) > revision_time_ms(scope->completed)))
         return need;
     if (scope->completed != NULL)
         need.obstacle = find_inability(reader, scope, scope->has_secrets, host, arena);
@@ -116,6 +120,17 @@ struct settings_need settings_find_need(struct reader reader, const struct host 
     else if (!stays && !is_shared && !revisions_are_same(held, NULL))
         need.revision = REVISION_NONE; /* it must at least give up those of the scope that it has left */
     return need;
+}
+
+/* A revision contains the one before it, which the host has passed over as well. */
+bool settings_have_failed(const struct host_artifact *row, const char *revision)
+{
+    const char *refused = row != NULL ? row->start.refused : NULL;
+    return refused != NULL && revision != NULL &&
+           (text_same(refused, revision) ||
+            (revisions_share_scope(refused, revision) &&
+             revision_time_ms(row->told.revision) < revision_time_ms(revision) &&
+             revision_time_ms(revision) < revision_time_ms(refused)));
 }
 
 /* --- turns --- */

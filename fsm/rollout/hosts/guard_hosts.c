@@ -10,6 +10,7 @@
 #include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
+#include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/gates/guard.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
@@ -100,8 +101,9 @@ static uint64_t rank_canary(const struct apply *apply, const struct seats *seats
         return 0; /* it is stranded on a bad version, so a bad fix costs no second host */
     bool is_calm =
         !comes_and_goes(apply, &seats->host) && (!plan->guard.spec.has_compare || seats->is.on != NULL);
-    is_calm &=
-        !may_be_broken(seats) && (plan_orders_starts(plan) || seats_find_unproven_settings(seats) == NULL);
+    is_calm &= !may_be_broken(seats) &&
+               (plan_orders_starts(plan) ? !settings_have_failed(seats->row, plan->start.way_back)
+                                         : seats_find_unproven_settings(seats) == NULL);
     for (size_t i = 0; i < seats->host.artifact_count; i++)
         is_calm &= (!host_name_is_staged(seats->host.artifacts[i].told.name) ||
                     &seats->host.artifacts[i] == seats->row) &&

@@ -2,6 +2,7 @@
  * right. As with versions, comparing again does no harm. */
 #include "base/amount.h"
 #include "fsm/fleet/host_status.h"
+#include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/gates/gates.h"
@@ -82,7 +83,8 @@ static bool gives_way_to_settings(const struct seats *seats, const struct seat *
     return false;
 }
 
-/* One order at a time, and a version goes first. An urgent order doesn't wait behind one that is held for a window. */
+/* One order at a time, and a version goes first. An urgent order doesn't wait behind one that is held for a window.
+ * An order would keep the completed revision from a host that is about to start after its maintenance. */
 bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool is_urgent)
 {
     const struct host_artifact *row = slots->seats->row;
@@ -92,7 +94,8 @@ bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool
     return (row->restart_id == NULL || passes_held) && !host_row_has_offer(row) && slots->admitted == NULL &&
            !host_activity_is_switch(host_last_status(row).activity) && slot != SLOT_SWITCHING &&
            slot != SLOT_RECALLED && !start_host_is_silent(&slots->seats->host) && !slots_is_away(slots) &&
-           slots->seats->host.followed == NULL && !gives_way_to_settings(slots->seats, seat);
+           slots->seats->host.followed == NULL && !gives_way_to_settings(slots->seats, seat) &&
+           !maintenance_awaits_start(&slots->seats->host, row);
 }
 
 /* An unfinished revision that the plan has replaced is deleted at its end. */

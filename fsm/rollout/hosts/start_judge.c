@@ -182,7 +182,8 @@ static void take_turn(struct slots *slots, struct seat *seat)
                start->given_ms) { /* another version has come in between, and may be the cause */
         start_move_seat(slots->apply, seat, NODE_PENDING);
         seat->node.ran = false;
-    } else if (start->outcome == HOST_RESTART_SKIPPED && (row->told.files || is_up(slots->seats))) {
+    } else if (start->outcome == HOST_RESTART_SKIPPED &&
+               (row->told.files || is_up(slots->seats) || !evidence_has_served(row))) {
         start_move_seat(slots->apply, seat, NODE_PENDING);
         seat->node.start.is_skipped = true;
         seat->node.detail = start->detail;

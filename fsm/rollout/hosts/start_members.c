@@ -49,6 +49,9 @@ static const char *find_obstacle(const struct slots *slots, const struct seat *s
         return NULL;
     if (restart_obstacle(host) != NULL && !(is_proving && start_host_is_silent(host)))
         return restart_obstacle(host);
+    if (start_plan_leaves_unfinished(plan) && settings_have_failed(slots->seats->row, plan->start.revision) &&
+        !revisions_are_same(slots->seats->row->told.revision, plan->start.way_back))
+        return "they have failed there, so it keeps its earlier ones";
     if (plan->start.is_new && plan_is_under_way(plan) && !evidence_has_served(slots->seats->row))
         return "no version has served there, so its next worker gets them";
 
@@ -95,7 +98,7 @@ void start_find_stage(const struct slots *slots, struct seat *seat)
     seat->changed = true;
 }
 
-/* A host that gets its environment's first settings may still have production's. One that comes late holds the new revision before
+/* A host may have returned from the completed revision, or still have production's before its environment's first. One that comes late holds the new revision before
  * its turn, so the plan notes this when it meets the host, too. */
 void start_note_way_back(const struct slots *slots, struct seat *seat)
 {
@@ -106,8 +109,9 @@ void start_note_way_back(const struct slots *slots, struct seat *seat)
     const char *held = seats->row->told.revision;
     if (own->has_way_back && revisions_are_same(held, start->revision))
         return;
+    const bool is_older = start->way_back != NULL && settings_have_failed(seats->row, start->way_back);
     const bool keeps_held = start->is_new && held != NULL &&
-                            (text_same(held, start->replaced) ||
+                            (is_older || text_same(held, start->replaced) ||
                              settings_find_shared(apply_reader(slots->apply), &seats->host, slots->artifact,
                                                   held, slots->apply->arena, &shared));
     own->way_back = keeps_held ? held : NULL;

@@ -49,7 +49,7 @@ void start_send_order(struct slots *slots, struct seat *seat, const char *revisi
         .revision = revision,
         .is_urgent = plan->start.is_undo || seat->node.state != NODE_OFFERED,
         .given_ms = host_moment(apply),
-        .refused = is_forward && revision != NULL                 ? NULL
+        .refused = text_same(revision, start->refused)            ? NULL
                    : plan->phase == PLAN_COMPLETED && !is_forward ? plan->start.revision
                                                                   : start->refused};
     row->restart_id = start->id;

@@ -608,6 +608,53 @@ static void restart_leaves_sick_hosts_to_a_change_of_settings(void **state)
     assert_string_equal(read_row((uint32_t)(*turns - '0')).start.revision, revision);
 }
 
+static void correction_does_not_wait_for_the_down_host_of_a_typo(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i].is_down = true;
+    wait_seconds(20);
+    (void)set_pool(1, "");
+    assert_string_equal(await_turns(30), "0");
+    tell(0, ", \"facts\": {\"installed\": \"2\", \"activity\": \"restarting\"}");
+    assert_turns("0");
+    const char *revision = set_pool(2, "");
+    wait_seconds(5);
+    assert_string_equal(read_row(1).start.revision, revision);
+}
+
+static void passed_host_keeps_and_returns_to_what_it_serves_with(void **state)
+{
+    (void)state;
+    const char *working = complete_pool(5), *passed = set_pool(6, "");
+    arrive(0);
+    assert_string_equal(await_turns(150), "1");
+    end_order(1, RETURNS);
+    assert_string_equal(await_turns(30), "");
+    assert_result(VERB("resume"), RESULT_OK);
+    assert_string_equal(end_all_orders(), "2345");
+    (void)set_pool(7, "");
+    arrive(0);
+    arrive(1);
+    crash(1);
+    assert_ordered(1, working);
+    end_order(1, ARRIVES);
+    assert_string_equal(await_turns(30), "");
+    const struct host_artifact row = read_row(1);
+    assert_true(settings_have_failed(&row, passed));
+}
+
+static void correction_may_drop_a_name_that_the_stopped_change_has_added(void **state)
+{
+    (void)state;
+    (void)set_pool(1, "");
+    assert_result(VERB("stop"), RESULT_OK);
+    assert_result(run(fixture, "settings.set",
+                      "{\"artifact\": \"web\", \"reason\": \"r\", \"unset\": [\"POOL\"], \"values\": "
+                      "[{\"name\": \"A\", \"value\": \"1\"}]}"),
+                  RESULT_CREATED);
+}
+
 static void release_is_refused_while_a_stopped_change_leaves_hosts_unequal(void **state)
 {
     (void)state;
@@ -722,6 +769,9 @@ int main(void)
         START_TEST(running_change_is_followed_or_replaced),
         START_TEST(last_host_that_fails_every_request_is_not_spared),
         START_TEST(restart_leaves_sick_hosts_to_a_change_of_settings),
+        START_TEST(correction_does_not_wait_for_the_down_host_of_a_typo),
+        START_TEST(passed_host_keeps_and_returns_to_what_it_serves_with),
+        START_TEST(correction_may_drop_a_name_that_the_stopped_change_has_added),
         START_TEST(release_is_refused_while_a_stopped_change_leaves_hosts_unequal),
         START_TEST(rollback_continues_past_the_host_with_unproven_settings),
         START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),

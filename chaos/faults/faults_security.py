@@ -1,6 +1,7 @@
 """Faults of proofs, with --secure: tokens that are revoked and expire, new authorities, and somebody who has none of them."""
 import http.client
 import json
+import signal
 import time
 from typing import Any
 
@@ -69,10 +70,11 @@ def new_authority(run: Any) -> None:
         if answer[0] != 200:
             raise Violation(f"no new authority: {answer}")
         # Each is known by the one before, so nobody may miss one. An agent learns of it with its next connection, which may be ten minutes away.
-        # test_edge_connections.py waits that long.
-        for host in hosts:
-            host.end()
-            host.start()
+        # test_edge_connections.py waits that long; here the nodes close the connections, and the agents keep running.
+        for node in run.cluster.nodes if hosts else []:
+            node.end(signal.SIGTERM)
+            node.start()
+            run.cluster.wait_well(f"the restart of {node.name}")
         wait_for("every host to know the new authority", lambda: all(host.authority() != old for host, old in zip(hosts, before)), PATIENCE_S)
 
 

@@ -3,7 +3,10 @@
 #include <string.h>
 
 #include "fsm/fleet/host.h"
+#include "fsm/recovered.h"
+#include "fsm/retired/change.h"
 #include "fsm/retired/decisions.h"
+#include "fsm/retired/retired.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/progress/progress.h"
 #include "fsm/rollout/record/record.h"
@@ -150,4 +153,50 @@ void retired_redo_promotion(struct apply *apply, const struct audit_record *reco
     plan.budget.excused_ms = excused_ms;
     stage->forced = text_same(audit_field(record, "forced"), "true");
     plan_save(apply, &plan);
+}
+
+/* --- what may have been recorded --- */
+
+struct active_plan {
+    struct arena *arena;
+    size_t head;
+    const char *plan_id;
+};
+
+static bool take_plan_id(void *context, struct span key, struct span value)
+{
+    struct active_plan *self = context;
+    (void)value;
+    self->plan_id = arena_text(self->arena, (const char *)key.data + self->head, key.bytes - self->head);
+    return false;
+}
+
+/* @param after  "": the first is wanted  @return NULL: there is no other */
+static const char *find_active_plan(struct apply *apply, const char *after)
+{
+    const struct store_key all = plan_phase_key(PLAN_ACTIVE, ""), limit = store_key_after(&all);
+    struct store_key first = plan_phase_key(PLAN_ACTIVE, after);
+    struct active_plan next = {.arena = apply->arena, .head = all.length};
+    store_key_append_u8(&first, 0);
+    reader_scan_range(apply_reader(apply), &first, &limit, take_plan_id, &next);
+    return next.plan_id;
+}
+
+enum error_code retired_pause_releases(struct fsm *fsm, struct error *error)
+{
+    struct retired_change change;
+    struct apply *apply = &change.apply;
+    retired_change_begin(&change, fsm);
+    for (const char *plan_id = ""; (plan_id = find_active_plan(apply, plan_id)) != NULL;) {
+        struct apply_part part;
+        struct plan plan;
+        char why[PLAN_WHY_BYTES];
+        apply_part_begin(apply, &part);
+        if (plan_read(apply_reader(apply), plan_id, apply->arena, &plan) &&
+            plan_allows(&plan, PLAN_EVENT_PAUSE, why) == RESULT_OK)
+            (void)plan_pause(apply, &plan, RECOVERED_PAUSE, &(struct plan_verdict){0});
+        apply_part_end(apply, &part);
+        (void)retired_change_settle(&change);
+    }
+    return retired_change_end(&change, error);
 }

@@ -15,6 +15,7 @@ struct replay {
     struct conversion *conversion;
     struct fsm *fsm;
     struct fsm_state state;
+    bool lacks_records;
 };
 
 /* The founder was the only voter, so a log is committed at least as far as its first record. */
@@ -46,6 +47,7 @@ static enum error_code replay_entry(void *context, const struct entry *entry, st
     const struct audit_record *records = tail_take(conversion->tail, entry->index, &count);
     if (retired_replay(self->fsm, entry, records, count, &result, error) != ERROR_OK)
         return error->code;
+    self->lacks_records |= records == NULL && entry->type == ENTRY_COMMAND;
     if (count > 0 && !result_succeeded(result.code)) {
         conversion->refused++;
         name_refusal(records, count, &result);
@@ -68,7 +70,7 @@ static enum error_code replay_log(struct conversion *self, struct fsm *fsm, stru
             ? ERROR_OK
             : consensus_look(log, state_folder, replay.state.index + 1, replay_entry, &replay, &why);
     if (is_complete(&replay)) /* the visitor has ended the look with an error */
-        return ERROR_OK;
+        return replay.lacks_records ? retired_pause_releases(fsm, error) : ERROR_OK;
     *error = why;
     return code != ERROR_OK
                ? code

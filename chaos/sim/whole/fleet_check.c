@@ -228,17 +228,24 @@ static bool waits_for_wave(const struct fleet_look *look, const char *version)
     return false;
 }
 
-/* Plans with a limit must stop no further host while one that any of them has tried doesn't serve. */
+/* Do the hosts that plans have tried, and that don't serve, use up the limit of one of them? */
 static bool is_host_left_down(const struct fleet_look *look)
 {
+    uint64_t down = 0, limit = 0;
     struct plan_node node;
-    for (const struct plan *plan = look->plans; plan < look->plans + look->plan_count; plan++)
-        EACH_HOST (host)
-            if (!worker_serves(&host->programs[PROGRAM_WEB]) &&
-                plan_node_read(look->reader, plan, host->name, look->arena, &node) &&
-                node.state == NODE_FAILED && budget_is_limited(plan, node.stage))
-                return true;
-    return false;
+    EACH_HOST (host) {
+        bool is_down = false;
+        for (const struct plan *plan = look->plans; plan < look->plans + look->plan_count; plan++) {
+            if (worker_serves(&host->programs[PROGRAM_WEB]) ||
+                !plan_node_read(look->reader, plan, host->name, look->arena, &node) ||
+                node.state != NODE_FAILED)
+                continue;
+            is_down = true;
+            limit = plan_earlier(limit, plan->one_per != NULL ? 1 : budget_limit(plan, node.stage));
+        }
+        down += is_down;
+    }
+    return limit != 0 && down >= limit;
 }
 
 /* Does a plan wait because no other host can stand in for its next one, which is still so? */

@@ -233,8 +233,8 @@ static bool have_enough_tried(const struct plan *plan)
                    tried = failed + own->slots[SLOT_SWITCHING];
     if (!plan_is_withdrawn(plan))
         return own->spared != NULL && plan->current == 0 && own->sick_tries >= BUDGET_FIRST_TRIES_MAX;
-    if (own->failed == NULL)
-        return false;
+    if (own->failed == NULL || (plan->level >= LEVEL_8 && own->spared != NULL && own->wary_ms == 0))
+        return false; /* the last host that serves waits for all their tries */
     if (own->wary_ms != 0)
         return count_first_tries(plan) <= failed;
     return tried >= BUDGET_FIRST_TRIES_MAX ||

@@ -115,8 +115,9 @@ uint64_t guard_room_for_repairs(const struct plan *plan)
         start_plan_has_trouble(plan))
         return 0;
     const struct totals sum = add_stages(plan);
-    return amount_above(plan->stages[plan->current].spec.max_parallel,
-                        amount_max(sum.switching, plan->start.marks[START_MARK_REPAIRED]) + sum.called);
+    return amount_above(
+        plan->stages[plan->current].spec.max_parallel,
+        amount_max(plan->budget.slots[SLOT_SWITCHING], plan->start.marks[START_MARK_REPAIRED]) + sum.called);
 }
 
 bool guard_stage_is_empty(const struct plan *plan)

@@ -392,12 +392,15 @@ static enum slot follow_waiting_host(const struct slots *self, enum slot slot)
     return read_order(self).is_open ? SLOT_PARKED : find_final_slot(self);
 }
 
-/* It was down already, and may take minutes to fail a start that nobody wants any more. The next repair needn't wait for that. */
-static bool is_start_abandoned(const struct slots *self)
+/* It was down already, and may take minutes to fail its start. Other repairs don't wait for that once nobody wants the start any more,
+ * or the same one has cured another host. */
+static bool delays_repairs(const struct slots *self)
 {
     const struct plan *plan = self->holder->plan;
-    return plan_orders_starts(plan) && !plan_is_offering(plan) && self->holder->node.budget.was_down &&
-           standing_is_down(&self->seats->host, self->seats->row);
+    return plan_orders_starts(plan) && self->holder->node.budget.was_down &&
+           standing_is_down(&self->seats->host, self->seats->row) &&
+           (!plan_is_offering(plan) ||
+            (plan->start.is_cure && self->apply->time_ms >= read_order(self).given_ms + BUDGET_ANSWER_MS));
 }
 
 static enum slot find_next_slot(const struct slots *self)
@@ -417,7 +420,7 @@ static enum slot find_next_slot(const struct slots *self)
         return SLOT_PARKED;
     if (slot == SLOT_PREPARING && has_offer && !has_begun && !is_unreachable(self))
         return gives_way(self) ? slot : SLOT_PARKED; /* it must be admitted again, also if it has gone down */
-    if (slot == SLOT_EXCUSED || is_excused(self) || is_start_abandoned(self))
+    if (slot == SLOT_EXCUSED || is_excused(self) || delays_repairs(self))
         return SLOT_EXCUSED;
     if (slot == SLOT_DOWN && !has_offer && !is_unreachable(self))
         return SLOT_DOWN; /* its agent's own retries are no progress, and must not hide a stall */

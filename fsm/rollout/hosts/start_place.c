@@ -69,7 +69,7 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
     if (node->state == NODE_ACTIVATED && seat->plan->phase == PLAN_COMPLETED)
         return is_on_late_trial(slots, seat) ? START_MARK_REPAIRED : START_MARK_NONE;
     if (node->state != NODE_FAILED)
-        return node->start.mark == START_MARK_REPAIRED && is_on_trial &&
+        return node->start.mark == START_MARK_REPAIRED && is_on_trial && node->budget.slot != SLOT_EXCUSED &&
                        (node->state == NODE_OFFERED || !evidence_has_good_rate(row, now_ms))
                    ? START_MARK_REPAIRED
                    : START_MARK_NONE;
@@ -119,7 +119,10 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
     const bool is_undecided = find_mark(slots, seat) == START_MARK_RETURNING || wish.move != START_STAY;
     const bool awaits_peers = node->start.may_be_outage && !node->start.had_second_try &&
                               wish.later_ms != 0 && plan_sum(plan, NODE_ACTIVATED) > 0;
-    const uint64_t later_ms = start_has_order(seats, seat) || start_host_is_silent(&seats->host) ? 0
+    const bool may_delay_repairs =
+        plan->start.is_cure && node->budget.was_down && node->budget.slot == SLOT_SWITCHING;
+    const uint64_t later_ms = may_delay_repairs ? LATE_LOOK_MS
+                              : start_has_order(seats, seat) || start_host_is_silent(&seats->host) ? 0
                               : is_undecided ? RETURN_LOOK_MS
                               : awaits_peers ? LATE_LOOK_MS
                                              : wish.later_ms;

@@ -107,7 +107,9 @@ static bool is_left_out(const struct census *self, const struct host *host, cons
     if (plan == NULL || !plan_is_withdrawn(plan) || host_row_is_changing(row) ||
         !(is_bystander || standing_is_down_since(host, down, plan->stages[0].opened_ms)))
         return false;
-    return are_tries_over(self) || host_row_has_nothing(row) ||
+    const bool is_untried = plan->level >= LEVEL_8 && down == row && row->action != HOST_REVERT &&
+                            row->pin == NULL && !row->told.by_hand;
+    return (are_tries_over(self) && !is_untried) || host_row_has_nothing(row) ||
            !text_same(host_last_status(row).version, plan->artifact.version);
 }
 

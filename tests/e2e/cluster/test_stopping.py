@@ -3,6 +3,7 @@ import datetime
 import json
 import os
 import signal
+import threading
 
 from edge import Archive, add_file
 from harness import Cluster, cli, cli_env, main, wait_for
@@ -20,14 +21,20 @@ def kinds(node):
 
 def test_check_knows_which_node_is_needed():
     with Cluster(3) as cluster:
-        wait_for("a sound cluster", lambda: check(cluster).returncode == 0)
-        assert "no member is named" in check(cluster, "--without", "n9").stderr
+        assert check(cluster, "--wait").returncode == 0
+        assert "no member is named" in check(cluster, "--without", "n9", "--wait", "1h").stderr
         leader = cluster.wait_leader()
         frozen, other = (node for node in cluster.nodes if node is not leader)
         env = cli_env(cluster, AUTONOMY_ORCHESTRATOR_URL=other.url, AUTONOMY_TIMEOUT="30s")
         frozen.kill(signal.SIGSTOP)
         wait_for("a refusal", lambda: f"{frozen.name} is out of contact" in cli(env, "cluster", "check", check=False).stdout)
-        assert cli(env, "cluster", "check", "--without", other.name, check=False).returncode == 1
+        assert cli(env, "cluster", "check", "--without", other.name, "--wait", "1s", check=False).returncode == 1
+        thaw = threading.Timer(1, frozen.kill, [signal.SIGCONT])
+        thaw.start()
+        assert "any one voter" in cli(env, "cluster", "check", "--wait").stdout
+        thaw.join()
+        frozen.kill(signal.SIGSTOP)
+        wait_for("a refusal", lambda: f"{frozen.name} is out of contact" in cli(env, "cluster", "check", check=False).stdout)
         assert json.loads(cli(env, "cluster", "check", "--without", frozen.name, "--output", "json").stdout)["passed"]
         leader.kill()
         wait_for("the loss", lambda: "takes no changes" in cli(env, "cluster", "check", "--without", frozen.name, check=False).stdout)

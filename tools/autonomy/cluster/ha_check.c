@@ -2,6 +2,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
@@ -10,6 +11,7 @@
 #include "tools/autonomy/commands.h"
 
 #define STATUS_PATH "/v1/ha/status"
+#define PAUSE_MS    250u
 
 static const json_t *find_member(struct cli *cli, const json_t *status, const char *key, const char *value)
 {
@@ -92,13 +94,29 @@ static enum cli_exit judge_status(struct cli *cli, const json_t *status)
     return obstacle == NULL ? CLI_DONE : CLI_FAILED;
 }
 
+/* A name that no member has ends the wait, too. */
+static bool is_decided(struct cli *cli, const json_t *status)
+{
+    const char *name = cli_value(cli, "without");
+    const json_t *without = name != NULL ? find_member(cli, status, "name", name) : NULL;
+    return name != NULL && without == NULL ? takes_changes(cli, status)
+                                           : find_obstacle(cli, status, without) == NULL;
+}
+
 static enum cli_exit run_ha_check(struct cli *cli)
 {
+    const uint64_t end_ms = clock_monotonic_ms() + (cli_on(cli, "wait") ? cli_duration_ms(cli, "wait") : 0);
     json_t *status = NULL;
-    enum cli_exit exit = cli_call(cli, "GET", STATUS_PATH, NULL, &status);
-    if (exit == CLI_DONE) {
+    enum cli_exit exit;
+    while ((exit = cli_call(cli, "GET", STATUS_PATH, NULL, &status)) == CLI_DONE) {
         prefer_leader(cli, &status);
-        exit = judge_status(cli, status);
+        if (clock_monotonic_ms() >= end_ms || is_decided(cli, status)) {
+            exit = judge_status(cli, status);
+            break;
+        }
+        json_decref(status);
+        status = NULL;
+        clock_sleep(PAUSE_MS);
     }
     json_decref(status);
     return exit;
@@ -110,6 +128,12 @@ static const struct flag with_check[] = {
      .names = NAMES_MEMBERS,
      .value = "NODE",
      .help = "the node that you want to stop; any one voter when absent"},
+    {.name = "wait",
+     .type = FLAG_DURATION,
+     .optional = true,
+     .value = "[DURATION]",
+     .fallback = "1m",
+     .help = "keep asking until the check passes, for at most DURATION"},
     {0}};
 
 const struct command ha_check_row = {
@@ -121,6 +145,6 @@ const struct command ha_check_row = {
         "Exits with 0 if the cluster takes changes, and would still do so without that node and keep its "
         "archives; otherwise with 1, or with 3 if no node answers. A cluster of one passes while it takes "
         "changes.",
-    .example = "autonomy cluster check --without n2",
+    .example = "autonomy cluster check --without n2 --wait",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "cluster status has can_stop for each member"},
 };

@@ -5,6 +5,7 @@
 #include "fsm/cluster/leadership.h"
 #include "fsm/cluster/migration_internal.h"
 #include "fsm/retired/retired.h"
+#include "fsm/rollout/storage/storage.h"
 #include "unit/fsm/retired/facts.h"
 
 #define PLAN_P                                                                                               \
@@ -226,6 +227,17 @@ static void a_restart_that_had_failed_stays_stopped(void **state)
     assert_string_equal(fact(*state, "restart web"), "stopped");
 }
 
+static void releases_are_paused_if_records_were_lost(void **state)
+{
+    struct fixture *self = *state;
+    struct plan plan;
+    assert_int_equal(retired_pause_releases(self->fsm, &(struct error){0}), ERROR_OK);
+    struct view *view = view_open(self->fsm);
+    assert_true(plan_read(view_reader(view), "p", &self->arena, &plan));
+    view_close(view);
+    assert_int_equal(plan.phase, PLAN_PAUSED);
+}
+
 static void a_member_of_an_old_level_is_added(void **state)
 {
     struct fixture *self = *state;
@@ -271,6 +283,7 @@ int main(void)
         TEST(a_restart_that_had_completed_restarts_no_host_again),
         TEST(a_restart_that_had_failed_stays_stopped),
         TEST(a_member_of_an_old_level_is_added),
+        TEST(releases_are_paused_if_records_were_lost),
         TEST(a_migration_that_was_under_way_is_finished),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

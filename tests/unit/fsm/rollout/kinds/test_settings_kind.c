@@ -655,6 +655,21 @@ static void correction_may_drop_a_name_that_the_stopped_change_has_added(void **
                   RESULT_CREATED);
 }
 
+static void host_that_stays_down_holds_up_no_other_repair(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < HOSTS; i++)
+        agents[i].is_down = true;
+    wait_seconds(20);
+    (void)set_pool(1, "");
+    assert_string_equal(await_turns(30), "0");
+    end_order(0, ARRIVES);
+    assert_turns("1");
+    for (uint32_t i = 0; i < 4; i++)
+        wait_seconds(5);
+    assert_turns("12");
+}
+
 static void release_is_refused_while_a_stopped_change_leaves_hosts_unequal(void **state)
 {
     (void)state;
@@ -772,6 +787,7 @@ int main(void)
         START_TEST(correction_does_not_wait_for_the_down_host_of_a_typo),
         START_TEST(passed_host_keeps_and_returns_to_what_it_serves_with),
         START_TEST(correction_may_drop_a_name_that_the_stopped_change_has_added),
+        START_TEST(host_that_stays_down_holds_up_no_other_repair),
         START_TEST(release_is_refused_while_a_stopped_change_leaves_hosts_unequal),
         START_TEST(rollback_continues_past_the_host_with_unproven_settings),
         START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),

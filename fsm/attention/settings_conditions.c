@@ -1,4 +1,5 @@
 /* Changes of settings that are unfinished, and secrets that must be set again. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "base/output.h"
@@ -133,8 +134,15 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
     if (hosts.down_host != NULL)
         finding->remedies[finding->remedy_count++] =
             arena_printf(arena, "see why it doesn't serve: autonomy fleet describe %s", hosts.down_host);
+    const bool is_failed_undo = restart->request.is_undo && restart->failed.count > 0;
+    if (is_failed_undo && scope->pending != NULL)
+        finding->remedies[finding->remedy_count++] = arena_printf(
+            arena,
+            "if the earlier settings no longer work, give the undo up: autonomy settings undo %s --revision "
+            "%" PRIu64 " --reason REASON",
+            settings_spell(scope, arena), settings_read_history(reader, scope, arena).notes[0].number);
     if (replaces_lost || hosts.down_host != NULL || hosts.has_failed_everywhere || restart->is_automatic ||
-        is_first_own)
+        is_first_own || is_failed_undo)
         offer_correction(scope, replaces_lost ? " --despite adopted" : "", arena, finding);
     if (!replaces_lost && !is_first_own &&
         (restart->request.is_undo ? hosts.has_failed_everywhere : !is_repair))

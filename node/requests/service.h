@@ -299,6 +299,7 @@ struct service_status {
     char leader_acquired_at[32]; /* RFC 3339; "" unknown */
     struct {
         uint64_t node_id;
+        uint32_t role; /* on record, which follows the configuration by one entry */
         char name[NAME_BYTES_MAX + 1];
         char url[ADDRESS_BYTES_MAX];
         char browser_url[ADDRESS_BYTES_MAX]; /* "": `url` */

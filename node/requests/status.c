@@ -393,6 +393,7 @@ static void fill_members(const struct service *self, struct service_status *out)
     while (out->member_count < NODES_MAX && (row = members_next(&self->members, row))) {
         size_t at = out->member_count++;
         out->members[at].node_id = row->node_id;
+        out->members[at].role = row->role;
         memcpy(out->members[at].name, row->name, sizeof out->members[at].name);
         memcpy(out->members[at].url, row->url, sizeof out->members[at].url);
         memcpy(out->members[at].browser_url, row->browser_url, sizeof out->members[at].browser_url);

@@ -12,6 +12,7 @@
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 
 #define NAMES_BYTES_MAX 250u /* of a list in a sentence */
@@ -200,7 +201,9 @@ static const char *find_release(const struct change *self)
         struct plan plan;
         apply_part_begin(apply, &part);
         if (plan_read_alone(apply_reader(apply), plan_ids[i], apply->arena, &plan) &&
-            plan.phase == PLAN_ACTIVE && budget_meets_labels(&plan, reach.labels, reach.label_count))
+            (plan.phase == PLAN_ACTIVE ||
+             (apply->level >= LEVEL_8 && plan.phase == PLAN_PAUSED && plan_exposed(&plan) > 0)) &&
+            budget_meets_labels(&plan, reach.labels, reach.label_count))
             found = plan_ids[i];
         apply_part_end(apply, &part);
     }

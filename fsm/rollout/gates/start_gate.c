@@ -45,7 +45,8 @@ bool start_plan_has_nothing_to_do(const struct plan *plan)
 bool start_plan_has_failed_everywhere(const struct plan *plan)
 {
     const uint64_t failed = plan_sum(plan, NODE_FAILED);
-    return plan->start.is_new && plan_is_under_way(plan) && failed > 0 && failed == plan->node_count;
+    return (plan->start.is_new || plan->start.is_undo) && plan_is_under_way(plan) && failed > 0 &&
+           failed == plan->node_count;
 }
 
 /* @return STOP_NONE: no host holds it up */

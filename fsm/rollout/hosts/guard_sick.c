@@ -55,11 +55,20 @@ static bool can_be_sick(const struct seats *seats)
     return !host_row_has_nothing(seats->row);
 }
 
+/* An empty host that is the canary only to spare the last one that serves may be a broken machine. */
+static bool is_untested_machine(const struct seats *seats, const struct seat *seat)
+{
+    return seat->plan->level >= LEVEL_8 && seat->plan->budget.spared != NULL && seat->plan->current == 0 &&
+           seat->node.state == NODE_FAILED && host_row_has_nothing(seats->row);
+}
+
 /* A version that can't be undone is judged by its first canary, whatever that is. */
 static bool was_sick_before(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
     if (seat->node.state == NODE_FAILED && seat->node.budget.failed_while_sick)
+        return true;
+    if (applies(seats, plan) && !plan->artifact.no_rollback && is_untested_machine(seats, seat))
         return true;
     return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) && can_be_sick(seats) &&
            seats->row->harmed == NULL &&
@@ -99,7 +108,8 @@ static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)
     const bool has_tried = seat->node.state == NODE_FAILED ? seat->node.failed_ms > plan->retried_ms
                                                            : seat_has_arrived(seats, seat);
     return has_tried && was_sick_before(seats, seat) &&
-           (plan->current > 0 || may_replace_canary(seats, seat));
+           (plan->current > 0 || (plan_kind(plan)->hurries_repairs && seat->node.stage > 0) ||
+            may_replace_canary(seats, seat));
 }
 
 /* A host whose record has the version already takes the canary's place without being called. */

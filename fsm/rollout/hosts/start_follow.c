@@ -1,6 +1,7 @@
 /* A host follows the start plans: it is compared with what they want (wanted/wanted_revision.h), and its order and its seats are put
  * right. As with versions, comparing again does no harm. */
 #include "base/amount.h"
+#include "base/revision.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/restart.h"
@@ -27,7 +28,9 @@ static bool may_keep_order(const struct slots *slots, const struct seat *seat)
     return start_is_in_scope(slots, seat->plan) &&
            standing_of(&slots->seats->host, NULL) != STANDING_DRAINED &&
            (gives_turns(seat->plan) ||
-            (slots->seats->row->start.is_urgent && seat->node.state == NODE_FAILED));
+            (slots->seats->row->start.is_urgent &&
+             (seat->node.state == NODE_FAILED ||
+              !text_same(slots->seats->row->start.revision, seat->plan->start.revision))));
 }
 
 void starts_recall(struct slots *slots)
@@ -168,6 +171,16 @@ static void send_without_turn(struct slots *slots, struct seat *seat, enum start
     seat->refusal = (struct refusal){.is_refused = false};
 }
 
+/* It has missed the completed revision, whose plan this one has replaced. */
+static bool needs_way_back_now(const struct slots *slots, const struct seat *seat)
+{
+    const struct host_told *told = &slots->seats->row->told;
+    const struct plan_start *start = &seat->plan->start;
+    return start->is_new && start->phase == RESTART_STOPPED && plan_is_under_way(seat->plan) &&
+           told->is_behind && revisions_are_same(told->revision, start->way_back) &&
+           start_host_is_hopeless(slots->seats);
+}
+
 void starts_give_order(struct slots *slots)
 {
     struct seats *seats = slots->seats;
@@ -191,7 +204,9 @@ void starts_give_order(struct slots *slots)
             standing_of(&seats->host, NULL) == STANDING_DRAINED)
             continue;
         const enum start_move move = start_find_wish(slots, seat).move;
-        if (move == START_IN_TURN)
+        if (move == START_IN_TURN && needs_way_back_now(slots, seat))
+            send_without_turn(slots, seat, START_BACK);
+        else if (move == START_IN_TURN)
             give_turn(slots, seat);
         else if (move == START_BACK && !seat->node.start.has_way_back)
             seat->plan->guard.score.detail.signs.cross_check = CROSS_ABANDONED;

@@ -83,10 +83,14 @@ static void add_way(struct ways *self, const char *version)
     self->all[self->count++] = (struct rescue){version, seat_of(seats, is_older ? home : to)->plan, is_older};
 }
 
-/* A host that is offline for as long as a version serves never reports it as healthy. */
+/* A host that is offline for as long as a version serves never reports it as healthy. But it says if that version kept exiting. */
 static bool may_have_served(const struct seats *seats, const struct wanted_plan *plan)
 {
-    return plan->ran || (plan->failed_ms != 0 && seat_of(seats, plan)->plan->revert.nodes > 0);
+    const struct plan *record = seat_of(seats, plan)->plan;
+    const bool was_tried = plan->failed_ms != 0 || version_same(record->guard.canary, seats->host.host_id);
+    return plan->ran || (plan->failed_ms != 0 && record->revert.nodes > 0) ||
+           (record->level >= LEVEL_8 && was_tried && seats->row != NULL &&
+            seats->row->told.facts.failure == FAILURE_CRASH && seats->row->told.failed);
 }
 
 /* The newest version that may have served unseen. One that a person has kept is also a way up for hosts that never had it. */

@@ -112,7 +112,7 @@ static const char *say_why_needed(struct arena *arena, const struct service_stat
 
 #define MEMBER(ROW)                                                                                          \
     ROW(TEXT, "name", status_text(status_name(&request->arena, node, row->node_id)), OR_NULL)                \
-    ROW(WORD, "role", json_string(member_role_names[row->role]), member_role_names)                          \
+    ROW(WORD, "role", json_string(member_role_names[role]), member_role_names)                               \
     ROW(TEXT, "url", status_text(url), OR_NULL)                                                              \
     ROW(TEXT, "address", status_text(row->address), OR_NULL)                                                 \
     ROW(YES_NO, "reachable", json_boolean(self || row->connected))                                           \
@@ -142,8 +142,11 @@ static json_t *member(struct request *request, const struct service_status *node
 {
     const bool self = row->node_id == node->consensus.node_id;
     const char *url = "", *version = "", *why_needed = say_why_needed(&request->arena, node, row);
+    uint32_t role = row->role;
     for (uint32_t i = 0; i < node->member_count; i++)
         if (node->members[i].node_id == row->node_id) {
+            /* A failover goes by the record. Without a quorum, that can't follow. */
+            role = role == MEMBER_ROLE_VOTER && node->cluster_write_ready ? node->members[i].role : role;
             url = node->members[i].url;
             version = node->members[i].version;
         }

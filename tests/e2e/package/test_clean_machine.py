@@ -360,8 +360,7 @@ def cluster_of_both(here: Place, there: Place) -> None:
     """The node there fetches the state from the one here, follows it, and leads it."""
     first = here.start_node("first", 7000)
     second = there.start_node("second", 7003, join=first)
-    # A failover goes by the state's record of the roles, which follows a moment after the status.
-    wait_for("two voters", lambda: [m["role"] for m in here.autonomy(first, "cluster", "upgrade", "status")["members"]] == ["voter"] * 2)
+    wait_for("two voters", lambda: [m["role"] for m in here.autonomy(first, "cluster", "status")["members"]] == ["voter"] * 2)
     here.autonomy(first, "ha", "failover", "trigger", "--target-node", "second", "--reason", "a test")
     here.write(first, 1000, WRITES)
     there.autonomy(second, "ha", "failover", "trigger", "--target-node", "first", "--reason", "a test")

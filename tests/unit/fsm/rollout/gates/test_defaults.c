@@ -67,6 +67,23 @@ static void down_host_is_the_canary_however_wide_the_budget(void **state)
     assert_string_not_equal(find_turns(), "0");
 }
 
+static void last_host_goes_back_after_all_that_are_down(void **state)
+{
+    (void)state;
+    char tried[HOSTS + 1] = "000000";
+    ship(1, "");
+    for (uint32_t i = 1; i < HOSTS; i++)
+        agents[i].is_down = true;
+    wait_seconds(70);
+    steer(STAGED);
+    for (uint32_t round = 0; round < 60 && strchr(find_turns(), '0') == NULL; round++, wait_seconds(20))
+        for (const char *turn = find_turns(); *turn != '\0'; turn++) {
+            tried[*turn - '0'] = '1';
+            finish((uint32_t)(*turn - '0'), STAYS_DOWN);
+        }
+    assert_string_equal(tried, "011111");
+}
+
 static void worker_that_has_long_been_down_needs_no_witness(void **state)
 {
     (void)state;
@@ -180,6 +197,8 @@ int main(void)
         TEST(plan_and_its_rollback_take_one_host_at_a_time),
         TEST(first_host_back_is_watched_for_a_minute),
         TEST(host_that_falls_sick_ends_the_long_watch),
+        TEST_WITH(last_host_goes_back_after_all_that_are_down, FSM_LEVEL, .version = "1",
+                  .takes_leases = true),
         TEST_WITH(down_host_is_the_canary_however_wide_the_budget, FSM_LEVEL, .version = "1",
                   .takes_leases = true),
         TEST_WITH(worker_that_has_long_been_down_needs_no_witness, FSM_LEVEL, .version = "1",

@@ -670,6 +670,35 @@ static void host_that_stays_down_holds_up_no_other_repair(void **state)
     assert_turns("12");
 }
 
+static void failing_late_host_gets_the_completed_settings_beside_a_stopped_change(void **state)
+{
+    (void)state;
+    fall_silent(3);
+    const char *completed = set_pool(5, "");
+    assert_string_equal(end_all_orders(), "01245");
+    (void)set_pool(6, "");
+    assert_result(VERB("stop"), RESULT_OK);
+    agents[3].is_offline = false;
+    agents[3].is_down = true;
+    revisions[3] = completed;
+    tell(3, ", \"is_behind\": true");
+    assert_string_equal(await_turns(10), "3");
+    assert_ordered(3, completed);
+}
+
+static void undo_that_has_failed_on_every_host_is_not_resumed(void **state)
+{
+    (void)state;
+    (void)set_pool(5, "");
+    arrive(0);
+    assert_result(run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_CREATED);
+    assert_string_equal(await_turns(30), "0");
+    end_order(0, RETURNS);
+    assert_string_equal(await_turns(30), "");
+    assert_result(VERB("resume"), RESULT_RESTART_PHASE);
+}
+
 static void release_is_refused_while_a_stopped_change_leaves_hosts_unequal(void **state)
 {
     (void)state;
@@ -788,6 +817,8 @@ int main(void)
         START_TEST(passed_host_keeps_and_returns_to_what_it_serves_with),
         START_TEST(correction_may_drop_a_name_that_the_stopped_change_has_added),
         START_TEST(host_that_stays_down_holds_up_no_other_repair),
+        START_TEST(failing_late_host_gets_the_completed_settings_beside_a_stopped_change),
+        START_TEST(undo_that_has_failed_on_every_host_is_not_resumed),
         START_TEST(release_is_refused_while_a_stopped_change_leaves_hosts_unequal),
         START_TEST(rollback_continues_past_the_host_with_unproven_settings),
         START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),

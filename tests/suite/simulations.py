@@ -73,7 +73,7 @@ FIXED = {
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
     "explore_settings": "sim-whole --scenario explore-settings --seeds 1..35",
     "whole_explore_settings": "sim-whole --scenario explore-settings --seeds 36..100",
-    "whole_situations": "sim-whole --scenario situations --seeds 1..54",  # each row three times
+    "whole_situations": "sim-whole --scenario situations --seeds 1..60",  # each row three times
     "whole_cross_checks": "sim-whole --scenario cross-check --seeds 1..60 --minutes 1",
     "whole_flag_differences": "sim-whole --scenario flag-differences --seeds 1..40 --minutes 2",
     "whole_environments": "sim-whole --scenario environments --seeds 1..60",

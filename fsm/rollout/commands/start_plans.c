@@ -292,9 +292,9 @@ bool start_plan_resume(struct apply *apply, struct plan *plan, const char *reaso
     return true;
 }
 
-static void pause_new_revision(struct apply *apply, struct plan *plan, void *why)
+static void pause_unless_undo(struct apply *apply, struct plan *plan, void *why)
 {
-    if (plan->phase == PLAN_ACTIVE && plan->start.is_new && !plan->start.is_undo)
+    if (plan->phase == PLAN_ACTIVE && !plan->start.is_undo)
         start_plan_pause(apply, plan, STOP_PAUSED, why);
 }
 
@@ -326,6 +326,6 @@ void start_plans_pause_all(struct apply *apply, const char *why)
                 ? start_read_ids(apply_reader(apply), start_busy_key(search.found), apply->arena)
                 : (struct start_ids){.count = 0};
         for (size_t i = 0; i < busy.count; i++)
-            plan_with(apply, busy.ids[i], pause_new_revision, (void *)(uintptr_t)why);
+            plan_with(apply, busy.ids[i], pause_unless_undo, (void *)(uintptr_t)why);
     }
 }

@@ -212,7 +212,7 @@ def test_a_service_that_fails_its_requests_is_no_fault_of_the_agent():
         release(all_.cluster, Archive(all_.folder, manifest("web", "1", port, metrics=metrics)))
         all_.upgrade(all_.tarball("a"), "--wait", "5s", prove="10m", code=11)
         release(all_.cluster, Archive(all_.folder, manifest("web", "2", port, ("--error-rate", "60"), metrics=metrics)), code=8, prove="30s")
-        assert all_.cluster.nodes[0].ask("GET", f"/v1/rollouts/edged-{all_.version}_a").json["phase"] == "active"
+        assert all_.cluster.nodes[0].ask("GET", f"/v1/rollouts/edged-{all_.version}_a").json()["phase"] == "active"
         assert all_.builds() == ["a"] and "agent" not in all_.read("status") and "fails" not in all_.read("status", "edged")
 
 

@@ -491,6 +491,40 @@ static void skip_excuses_no_later_failure(void)
     pass_seconds(180);
 }
 
+static void version_serves_only_while_its_host_is_offline(void)
+{
+    open_sick_fleet(1);
+    complete_release((struct sim_version){0});
+    day.prove_seconds = 300;
+    release_version((struct sim_version){0});
+    await_link(0, "1.2");
+    agent_disconnect(&fleet.hosts[0], 80 * SECOND_MS);
+    await_service(0, "1.2");
+    day.versions[1].is_outdated = true;
+    trouble_set_outage(OUTAGE_EXITS);
+    pass_seconds(30);
+    (void)people_send("/v1/rollouts/h2/recover", "{'strategy': 'rollback', 'reason': 'r'}");
+    pass_seconds(60);
+    trouble_set_outage(OUTAGE_NONE);
+    await_service(0, "1.2");
+}
+
+static void broken_empty_machine_is_the_canary(void)
+{
+    fleet.starts_empty = true;
+    open_sick_fleet(2);
+    complete_release((struct sim_version){0});
+    (void)people_send("/v1/rollouts/h1/recover", "{'strategy': 'rollback', 'policy': 'keep', 'reason': 'r'}");
+    fleet_add_host();
+    fleet.hosts[2].broken_below = DAY_VERSIONS_MAX;
+    break_host(1, DAY_VERSIONS_MAX);
+    pass_seconds(70);
+    release_version((struct sim_version){0});
+    pass_seconds(300);
+    REQUIRE(!text_same(member_text(world_do("GET", "/v1/rollouts/h2", NULL), "phase"), "rolled_back"),
+            "situation", "a good version is rolled back");
+}
+
 /* --- the table --- */
 
 /* clang-format off */
@@ -517,6 +551,8 @@ static const struct situation {
     SITUATION(skip_excuses_no_later_failure),
     SITUATION(rollback_outlives_a_host),
     SITUATION(staging_stands_in_for_production),
+    SITUATION(version_serves_only_while_its_host_is_offline),
+    SITUATION(broken_empty_machine_is_the_canary),
 };
 /* clang-format on */
 #define SITUATIONS (sizeof situations / sizeof situations[0])

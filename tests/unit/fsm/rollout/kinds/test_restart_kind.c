@@ -191,6 +191,18 @@ static void twenty_are_kept_and_releases_notice_none(void **state)
     assert_string_equal(finish_all(2), "111111"); /* a slow host lets another pass */
 }
 
+static void restore_pauses_it(void **state)
+{
+    (void)state;
+    restart();
+    assert_turns("0");
+    end_order(0, ARRIVES);
+    assert_result(run(fixture, "backup.restored", "{\"backup_id\": \"b\", \"from_cluster\": \"abc\"}"),
+                  RESULT_OK);
+    assert_string_equal(await_turns(150), "");
+    assert_stands(RESTART_STOPPED, STOP_PAUSED);
+}
+
 static void removed_host_leaves_no_record(void **state)
 {
     (void)state;
@@ -218,6 +230,7 @@ int main(void)
         START_TEST(host_that_a_release_took_down_goes_first),
         START_TEST(release_counts_the_host_that_a_restart_took_down),
         START_TEST(twenty_are_kept_and_releases_notice_none),
+        START_TEST(restore_pauses_it),
         START_TEST(removed_host_leaves_no_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

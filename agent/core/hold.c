@@ -115,7 +115,9 @@ enum hold_verdict hold_judge(struct unit_core *self, const struct unit_event *ev
     const struct hold *hold = &self->hold;
     end_other_hold(self);
     const bool serves = self->report.well && self->report.failing == FAILS_FEW;
-    if (event->is_window_closed && !(self->offer.name[0] && self->offer.despite_window && !serves))
+    const bool despite_window =
+        self->offer.name[0] ? self->offer.despite_window : self->restart.asked.despite_window;
+    if (event->is_window_closed && !(despite_window && !serves))
         return wait_for_window(self, event);
     if (hold->cause == HOLD_UNCONFIRMED && event->wishes->heard_ms <= hold->free_ms)
         return HOLD_WAITS;

@@ -213,8 +213,9 @@ enum unit_state after_restart_loading(struct unit_core *self, const struct unit_
         SET_TEXT(reason, "%s %s has no worker", report->name, self->journal.now.version);
         return finish_restart(self, event, has_failed(event) ? event->error.message : reason);
     }
-    self->drain_must_pass =
-        report->well && !self->is_offer_dealt && !is_returning(self) && !self->revisions.owes_restart;
+    const struct restart_order *order = &event->wishes->restart;
+    self->drain_must_pass = report->well && !self->is_offer_dealt && !is_returning(self) &&
+                            !self->revisions.owes_restart && !order->is_urgent && !order->despite_drain;
     undrain_forget_failures(self);
     report->well = false;
     report->worker = (struct keeper_status){0};

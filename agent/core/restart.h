@@ -26,6 +26,7 @@ struct restart_order {
     char revision
         [REVISION_ID_BYTES]; /* of the settings that the new worker gets (revisions.h); "": those that it has */
     bool is_urgent;          /* it takes settings back, and waits for nothing but its lease */
+    bool despite_drain, despite_window;
 };
 
 /** The newest one that was begun, as it is on disk. */

@@ -31,7 +31,7 @@ struct offer_record {
 struct restart_order_record {
     const char *restart_id, *name, *revision;
     uint64_t healthy_seconds;
-    bool awaits_rate, at_once;
+    bool awaits_rate, at_once, despite_drain, despite_window;
     struct lease_terms lease;
 };
 struct relay_order_record {
@@ -113,6 +113,8 @@ static const struct field restart_fields[] = {
     ROW(restart_order_record, awaits_rate, FIELD_BOOL),
     ROW(restart_order_record, revision, FIELD_NAME, .max = REVISION_ID_BYTES - 1),
     ROW(restart_order_record, at_once, FIELD_BOOL),
+    ROW(restart_order_record, despite_drain, FIELD_BOOL),
+    ROW(restart_order_record, despite_window, FIELD_BOOL),
     ROW_AS(restart_order_record, lease.is_needed, "needs_lease", FIELD_BOOL),
     ROW_AS(restart_order_record, lease.granted, "lease", FIELD_U64),
 };
@@ -305,6 +307,8 @@ static void take_restarts(const struct answer_record *record, struct sync_answer
         out->restarts[i].order.awaits_rate = record->restarts[i].awaits_rate;
         out->restarts[i].order.lease = record->restarts[i].lease;
         out->restarts[i].order.is_urgent = record->restarts[i].at_once;
+        out->restarts[i].order.despite_drain = record->restarts[i].despite_drain;
+        out->restarts[i].order.despite_window = record->restarts[i].despite_window;
         COPY(out->restarts[i].order.revision, record->restarts[i].revision);
     }
 }

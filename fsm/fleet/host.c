@@ -225,6 +225,8 @@ static const struct field start_fields[] = {
     ROW(host_start, plan_id, FIELD_NAME),
     ROW(host_start, revision, FIELD_NAME),
     ROW(host_start, is_urgent, FIELD_BOOL),
+    ROW(host_start, despite_drain, FIELD_BOOL),
+    ROW(host_start, despite_window, FIELD_BOOL),
     ROW(host_start, given_ms, FIELD_U64),
     ROW(host_start, has_ended, FIELD_BOOL),
     ROW(host_start, ended_ms, FIELD_U64),

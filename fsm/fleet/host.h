@@ -274,7 +274,8 @@ struct host_start {
     const char *id, *plan_id; /* NULL: there was none */
     const char *revision;     /* that the new worker gets; NULL: the one that the host has */
     bool is_urgent;           /* it waits for no window or hold */
-    uint64_t given_ms;        /* a moment */
+    bool despite_drain, despite_window;
+    uint64_t given_ms; /* a moment */
     bool has_ended;
     uint64_t ended_ms;
     uint32_t outcome; /* enum host_restart_outcome */

@@ -643,7 +643,12 @@ static const struct field restart_order_fields[] = {
                  .help = "if the old worker had requests, also wait for the new one's error rate",
                  OR_LEFT_OUT),
     SHAPE_TEXT("revision", .help = "of the settings that the new worker gets, or none", OR_LEFT_OUT),
-    SHAPE_YES_NO("at_once", .help = "an undo: neither the window nor a hold applies", OR_LEFT_OUT),
+    SHAPE_YES_NO("at_once",
+                 .help = "an undo: neither the window, a hold nor a `drain` that fails holds it up",
+                 OR_LEFT_OUT),
+    SHAPE_YES_NO("despite_drain", .help = "a `drain` that fails doesn't hold it up", OR_LEFT_OUT),
+    SHAPE_YES_NO("despite_window", .help = "a host that doesn't serve needn't wait for its window",
+                 OR_LEFT_OUT),
     LEASE_SHAPES,
 };
 static const struct schema restart_order_shape = SHAPE("host restart order", restart_order_fields);

@@ -23,7 +23,9 @@ struct restart_request restart_request_of(const struct plan *plan)
                                     .host_id = plan->start.host_id,
                                     .revision = plan->start.revision,
                                     .is_undo = plan->start.is_undo,
-                                    .despite_adopted = plan->start.despite_adopted};
+                                    .despite_adopted = plan->start.despite_adopted,
+                                    .despite_drain = plan->budget.despite_drain,
+                                    .despite_window = plan->budget.despite_window};
 }
 
 static uint64_t find_state_ms(struct reader reader, uint64_t plan_ms)

@@ -22,7 +22,7 @@ struct restart_request { /* fleet.restart */
     const char *host_id; /* the only one to restart */
     /* Of a change of settings (settings/settings.h). */
     const char *revision; /* that its hosts get, or REVISION_NONE; NULL: it is a plain restart */
-    bool is_undo, despite_adopted;
+    bool is_undo, despite_adopted, despite_drain, despite_window;
 };
 extern const struct schema restart_request_schema;
 

@@ -24,10 +24,12 @@ json_t *restart_order_json(struct reader reader, const struct host_artifact *row
                                          : older_read_order(reader, row, arena);
     if (!order.is_due)
         return NULL;
-    return json_pack("{s:s, s:s, s:I, s:o*, s:s*, s:o*}", "restart_id", row->restart_id, "name",
+    return json_pack("{s:s, s:s, s:I, s:o*, s:s*, s:o*, s:o*, s:o*}", "restart_id", row->restart_id, "name",
                      row->told.name, "healthy_seconds", (json_int_t)order.healthy_seconds, "awaits_rate",
                      order.awaits_rate ? json_true() : NULL, "revision", order.revision, "at_once",
-                     order.is_urgent ? json_true() : NULL);
+                     order.is_urgent ? json_true() : NULL, "despite_drain",
+                     row->start.despite_drain ? json_true() : NULL, "despite_window",
+                     row->start.despite_window ? json_true() : NULL);
 }
 
 const char *restart_find_ordered(struct reader reader, const struct host_artifact *row, struct arena *arena)

@@ -92,12 +92,13 @@ class Shop:
         self.ports.append(port)
         return host
 
-    def pack(self, version):
+    def pack(self, version, **more):
         url = "http://127.0.0.1:${PORT}"
         worker = {"command": [sys.executable, "-S", "shop.py", "${PORT}", str(self.redis_port)],
                   "probe": {"http": f"{url}/health", "every": "300ms"},
                   "metrics": {"url": f"{url}/metrics", "requests": "requests_total", "errors": 'requests_total{code=~"5.."}'}}
-        return Archive(self.cluster.folder, {"name": "shop", "version": version, "worker": worker}, lambda tar: add_file(tar, "shop.py", WORKER))
+        return Archive(self.cluster.folder, {"name": "shop", "version": version, "worker": worker, **more},
+                       lambda tar: add_file(tar, "shop.py", WORKER))
 
     def run(self, *words, code=0):
         return run(self.cluster, *words, code=code)

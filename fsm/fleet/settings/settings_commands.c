@@ -29,7 +29,7 @@
             .help = "after the first host; 1 by default"),                                                   \
         ROW(settings_request, despite, FIELD_TEXTS,                                                          \
             .count_offset = offsetof(struct settings_request, despite_count), .max = 8,                      \
-            .help = "release, policy, one_per, adopted, plain, or the name of a freeze")
+            .help = "release, policy, one_per, adopted, plain, drain, window, or the name of a freeze")
 
 static const struct field set_fields[] = {
     REQUEST_ROWS("how long the first host is watched; 300 by default"),
@@ -89,6 +89,24 @@ static bool check_labels(struct change *self)
                               "another scope has the same short id; choose other label values");
 }
 
+static bool check_overrides(const struct change *self)
+{
+    static const char *const checks[] = {"release", "policy", "one_per", "adopted",
+                                         "plain",   "drain",  "window",  "empty"};
+    struct apply *apply = self->apply;
+    for (size_t i = 0; i < self->request->despite_count && apply->level >= LEVEL_8; i++) {
+        const char *name = self->request->despite[i];
+        struct kill_switch freeze;
+        if (!text_is_listed(checks, sizeof checks / sizeof checks[0], name) &&
+            !(name_valid(name) && kill_switch_read(apply_reader(apply), name, apply->arena, &freeze)))
+            return apply_refuse_field(
+                apply, "despite",
+                arena_printf(apply->arena, "%.100s is no check of a change of settings, and no freeze",
+                             name));
+    }
+    return true;
+}
+
 /* @return false after a refusal */
 static bool begin_change(struct change *self, struct apply *apply, const struct settings_request *request,
                          const char *action, uint64_t prove_seconds)
@@ -108,12 +126,14 @@ static bool begin_change(struct change *self, struct apply *apply, const struct 
         .max_parallel = request->max_parallel != 0 ? request->max_parallel : 1,
         .healthy_seconds = request->prove_seconds != 0 ? request->prove_seconds : prove_seconds,
         .despite_one_per = overrides(self, "one_per"),
-        .despite_adopted = overrides(self, "adopted")};
+        .despite_adopted = overrides(self, "adopted"),
+        .despite_drain = overrides(self, "drain"),
+        .despite_window = overrides(self, "window")};
     apply_attempt(
         apply, AUDIT_ROLLOUT, EVENT_SETTINGS_CHANGED, action, "artifact",
         environment_name_in(reader, request->artifact, request->labels, request->label_count, apply->arena),
         request->reason);
-    return apply_named(apply, "changing settings") && check_labels(self);
+    return apply_named(apply, "changing settings") && check_labels(self) && check_overrides(self);
 }
 
 struct scope_survey {
@@ -426,7 +446,8 @@ static bool follow_running(struct change *self, bool is_undo, const char *deed)
     struct restart running;
     if (apply->level < LEVEL_8 ||
         !settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &running) ||
-        !running.is_open || running.phase != RESTART_RUNNING || running.request.is_undo != is_undo)
+        !running.is_open || running.phase != RESTART_RUNNING || running.request.is_undo != is_undo ||
+        (!is_undo && self->restart.despite_window > running.request.despite_window))
         return false;
     self->number = self->history.notes[0].number;
     self->deed = deed;
@@ -491,11 +512,13 @@ static void set_settings(struct apply *apply, const void *body)
         self.changes = "keeps the values that it shared with production";
     if ((self.changes == NULL && (self.scope.pending != NULL || self.scope.is_unsettled)) ||
         drops_pending(&self, &base)) {
-        apply_refuse(apply, RESULT_RESTART_PHASE,
-                     "revision %" PRIu64
-                     " is unfinished, and this would drop it unseen: it %s. Let it complete, or see "
-                     "autonomy status for how to end it",
-                     self.history.notes[0].number, self.history.notes[0].changes);
+        apply_refuse(
+            apply, RESULT_RESTART_PHASE,
+            "revision %" PRIu64 " is unfinished, and this would drop it unseen: it %s. %s",
+            self.history.notes[0].number, self.history.notes[0].changes,
+            apply->level < LEVEL_8 || self.changes == NULL
+                ? "Let it complete, or see autonomy status for how to end it"
+                : "To replace it now, name those settings too, with their new values or their old ones");
         return;
     }
     if (self.changes == NULL) {

@@ -48,6 +48,8 @@ void start_send_order(struct slots *slots, struct seat *seat, const char *revisi
         .plan_id = plan->plan_id,
         .revision = revision,
         .is_urgent = plan->start.is_undo || seat->node.state != NODE_OFFERED,
+        .despite_drain = plan->budget.despite_drain,
+        .despite_window = plan->budget.despite_window,
         .given_ms = host_moment(apply),
         .refused = text_same(revision, start->refused)            ? NULL
                    : plan->phase == PLAN_COMPLETED && !is_forward ? plan->start.revision

@@ -189,6 +189,23 @@ def test_broken_host_vetoes_nothing_and_a_repeated_undo_continues():
         assert "continues" in shop.run("settings", "undo", "shop", *PROD, "--prove", "1s") and shop.passwords() == [OLD] * 3
 
 
+def test_drain_hook_that_the_settings_break_stops_no_undo_and_no_fix():
+    with redis_shop.shop() as shop:
+        def set_token(token, *words, code=0):
+            said = shop.run("settings", "set", "shop", *PROD, f"BALANCER={token}", "--prove", "1s", *words, code=code)
+            return said, {environment_of(host).get("BALANCER") for host in shop.hosts}
+
+        release(shop.cluster, shop.pack("2", drain=["sh", "-c", 'test "$BALANCER" != gone']), *PROD, "--wait")
+        assert set_token("gone")[1] == {"gone"}
+        shop.run("settings", "undo", "shop", *PROD, "--prove", "1s")
+        assert not any("BALANCER" in environment_of(host) for host in shop.hosts)
+        set_token("gone")
+        said, tokens = set_token("new", code=8)
+        assert "`drain` hook" in said and tokens == {"gone"}, said
+        assert "drian is no check" in set_token("new", "--despite", "drian", code=1)[0]
+        assert set_token("new", "--despite", "drain")[1] == {"new"}
+
+
 def test_host_that_was_passed_keeps_what_works_and_a_drained_one_shows_no_secret():
     with redis_shop.shop() as shop:
         assert shop.change_user(f">{NEW}")

@@ -54,6 +54,17 @@ def test_repair_hurries_past_a_drained_host():
         assert "settings undo" not in list_advice(shop) and "restarts resume shop" in shop.conditions()["settings_unfinished"]
 
 
+def test_revoked_password_is_replaced_outside_the_window():
+    with redis_shop.shop(count=2) as shop:
+        for host in shop.hosts:
+            move_window(host, 6)
+        assert shop.change_user(f">{NEW}", f"<{OLD}")
+        shop.set_password(NEW, "--wait", "5s", code=11)
+        assert shop.passwords() == [OLD] * 2
+        shop.set_password(NEW, "--despite", "window")
+        assert shop.passwords() == [NEW] * 2 and all(get(port) for port in shop.ports)
+
+
 def test_repair_passes_a_closed_window_and_status_names_its_host():
     with redis_shop.shop(4) as shop:
         move_window(shop.hosts[0], 6)

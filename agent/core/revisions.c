@@ -149,7 +149,9 @@ bool revision_plan_turn(struct unit_core *self, const struct unit_wishes *wishes
     /* As with a rollback, a failed trial would undo an undo. */
     own->on_trial = !older_gave_order(order) && !order->is_urgent && own->next[0] &&
                     !revisions_are_same(own->next, own->fallback);
-    own->is_canary = own->on_trial && wishes->is_settings_canary;
+    /* A host that is cut off gains nothing from settings that didn't serve. */
+    own->is_canary =
+        own->on_trial && wishes->is_settings_canary && (inherits || self->report.failing != FAILS_NEARLY_ALL);
     return true;
 }
 

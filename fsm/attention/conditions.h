@@ -269,6 +269,9 @@ bool release_has_no_way_back(struct reader reader, const struct plan *plan, stru
 /** @return "a restart" or "a change of its settings", if one came between the completed plan and the trouble; otherwise NULL */
 const char *release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
                                       struct arena *arena);
+/** Did that change's first host fail its requests before its turn? A monitor notices that later than the host does. */
+bool release_failed_before_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
+                                        struct arena *arena);
 /** Has the plan a way back that uninstalls no serving host, and did no restart come between it and the trouble?
  * @param since_ms  when that began; 0: not known */
 bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,

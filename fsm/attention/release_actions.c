@@ -35,6 +35,7 @@ struct restart_search {
     const struct plan *plan;
     uint64_t since_ms; /* of the trouble */
     const char *found;
+    bool has_met_trouble;
 };
 
 /* The restart of one host doesn't clear a release. */
@@ -43,8 +44,10 @@ static void consider_restart(struct restart_search *self, const struct restart *
     const uint64_t started_ms = store_wall_ms(reader_meta(view_reader(self->view)), restart->started_ms);
     if (restart->request.host_id == NULL && self->plan->ended_ms < started_ms &&
         started_ms <= self->since_ms && self->since_ms <= started_ms + SUSPECT_BEFORE_MS &&
-        budget_meets_labels(self->plan, restart->request.labels, restart->request.label_count))
+        budget_meets_labels(self->plan, restart->request.labels, restart->request.label_count)) {
         self->found = restart->request.revision != NULL ? "a change of its settings" : "a restart";
+        self->has_met_trouble = restart->has_met_trouble;
+    }
 }
 
 static bool consider_scope(void *context, struct span key, struct span value)
@@ -62,19 +65,31 @@ static bool consider_scope(void *context, struct span key, struct span value)
     return self->found == NULL;
 }
 
-const char *release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
-                                      struct arena *arena)
+static struct restart_search find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
+                                               struct arena *arena)
 {
-    struct restart_search search = {view, plan, since_ms, NULL};
+    struct restart_search search = {.view = view, .plan = plan, .since_ms = since_ms};
     if (plan->phase != PLAN_COMPLETED || since_ms <= plan->ended_ms)
-        return NULL;
+        return search;
     const struct restarts found = restart_read_all(view_reader(view), plan->artifact.name, arena);
     const struct store_key scopes = settings_scope_key(plan->artifact.name, "");
     for (const struct restart *each = found.all; each < found.all + found.count; each++)
         if (!each->is_rolled_back)
             consider_restart(&search, each);
     view_scan(view, &scopes, false, consider_scope, &search);
-    return search.found;
+    return search;
+}
+
+const char *release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
+                                      struct arena *arena)
+{
+    return find_later_change(view, plan, since_ms, arena).found;
+}
+
+bool release_failed_before_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
+                                        struct arena *arena)
+{
+    return find_later_change(view, plan, since_ms, arena).has_met_trouble;
 }
 
 bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,

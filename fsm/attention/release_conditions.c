@@ -292,8 +292,9 @@ static bool find_regression(struct release *self)
         return false;
     const char *later = release_find_later_change(self->view, plan, regression->wall_ms, self->arena);
     if (later != NULL &&
-        serving_is_calm(self->view)) /* its monitor still has the errors of earlier workers */
-        return false;
+        (serving_is_calm(self->view) ||
+         release_failed_before_later_change(self->view, plan, regression->wall_ms, self->arena)))
+        return false; /* its monitor has the errors of earlier workers */
     found->condition = is_released ? RELEASE_REGRESSED : RELEASE_OUTLASTED;
     found->count = regression->failing;
     found->total = regression->hosts;

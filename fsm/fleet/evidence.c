@@ -399,7 +399,7 @@ void evidence_begin_trial(struct apply *apply, const struct host *host, struct h
     self->culprit = NULL;
     self->crashes = self->unhealthy_ms = self->excused_count = 0;
     self->is_proven = self->expects_recycling = false;
-    self->is_sound &= is_up(row);
+    self->is_sound &= is_up(row) || row->restart_id != NULL; /* that order may have stopped it */
     self->switched_ms = self->overwhelmed_ms = 0;
     self->excused = arena_new(apply->arena, EVIDENCE_EXCUSED_MAX * sizeof *self->excused);
     for (size_t i = 0; i < host->artifact_count && self->excused_count < EVIDENCE_EXCUSED_MAX; i++) {

@@ -34,12 +34,13 @@ struct restart {
     enum restart_stop stop;
     const char *why_stopped;
     bool is_rolled_back;
-    bool is_automatic;               /* it follows a rollback */
-    bool may_continue;               /* it has stopped, and continues automatically once the cause is gone */
-    bool has_continued;              /* it has done so */
-    bool is_at_work;                 /* it runs, and doesn't only wait for windows and holds */
-    bool is_open, has_reached_hosts; /* its plan; false at level 7 */
-    uint64_t started_ms, updated_ms; /* the state's time, also in views */
+    bool is_automatic;  /* it follows a rollback */
+    bool may_continue;  /* it has stopped, and continues automatically once the cause is gone */
+    bool has_continued; /* it has done so */
+    bool is_at_work;    /* it runs, and doesn't only wait for windows and holds */
+    bool is_open, has_reached_hosts, is_spreading; /* its plan; false at level 7 */
+    bool has_met_trouble;                          /* see plan_start */
+    uint64_t started_ms, updated_ms;               /* the state's time, also in views */
     uint64_t restarted;
     struct restart_hosts current, failed, skipped;
 };

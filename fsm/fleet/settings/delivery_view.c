@@ -98,6 +98,18 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
     return add_revision(view, &scope, revision, arena, out);
 }
 
+/* The earlier version may need the earlier settings. So a rollback brings those of an undo that a host has proven. */
+static bool comes_with_rollback(struct reader reader, const struct host *host,
+                                const struct host_artifact *row, const struct settings_scope *scope,
+                                struct arena *arena)
+{
+    struct restart undo;
+    return reader_meta(reader)->level >= LEVEL_8 && row != NULL && row->action == HOST_REVERT &&
+           scope->pending != NULL && settings_find_restart(reader, scope, arena, &undo) &&
+           undo.request.is_undo && undo.phase == RESTART_RUNNING && undo.is_spreading &&
+           settings_hinder_turn(reader, &undo.request, host, arena) == NULL;
+}
+
 bool settings_deliver(struct view *view, const struct host *host, const char *artifact,
                       const struct host_told *now, const char *ordered, bool has_offer, struct arena *arena,
                       struct host_orders *out)
@@ -108,6 +120,8 @@ bool settings_deliver(struct view *view, const struct host *host, const char *ar
                deliver_ordered(view, host, artifact, ordered, arena, out);
     struct settings_need need = settings_find_need(view_reader(view), host, artifact, held, arena);
     const struct host_artifact *row = host_artifact(host, artifact);
+    if (has_offer && comes_with_rollback(view_reader(view), host, row, &need.scope, arena))
+        need.revision = revisions_are_same(held, need.scope.pending) ? NULL : need.scope.pending;
     if (settings_have_failed(row, need.revision))
         need.revision = NULL; /* outside a turn, it would have no way back */
     if (!has_offer && (now == NULL || text_same(now->version, HOST_NO_VERSION)))

@@ -262,6 +262,13 @@ static bool skip_stage(struct apply *apply, struct plan *plan, const char *reaso
 bool start_plan_resume(struct apply *apply, struct plan *plan, const char *reason)
 {
     const enum restart_stop stop = plan->start.stop;
+    const char *freeze = start_plan_find_freeze(apply_reader(apply), plan);
+    if (freeze != NULL) {
+        apply_refuse_with(apply, RESULT_SWITCH_ACTIVE, "kill_switch", freeze,
+                          "%s is frozen by kill switch %s; resume it once that is off", plan->artifact.name,
+                          freeze);
+        return false;
+    }
     if (start_plan_has_failed_everywhere(plan)) {
         apply_refuse(
             apply, RESULT_RESTART_PHASE,

@@ -82,7 +82,7 @@ static struct start_stand judge_active(const struct plan *plan, uint64_t now_ms)
     if (count_failed(plan) + marks[START_MARK_LOST] > 0)
         return stop_for(STOP_FAILURE,
                         marks[START_MARK_LOST] > 0 ? BLOCKER_CANARY_SILENT : BLOCKER_FAILED_HOSTS);
-    if (plan->start.is_undo && marks[START_MARK_DOUBTFUL] > 0)
+    if (plan->current == 0 && marks[START_MARK_DOUBTFUL] > 0)
         return stop_for(STOP_UNPROVEN, BLOCKER_UNDECIDED);
     if (plan->unsettled)
         return (struct start_stand){plan->start.phase, plan->start.stop, BLOCKER_COMPARING};

@@ -338,9 +338,15 @@ static void send_offer(struct party *self)
     self->slots.holds_offer = false;
 }
 
-static bool has_left_settings_since_offer(const struct host_artifact *row)
+/* Only once the undo has passed its first host do the others get its settings with the rollback (settings_deliver()). */
+static bool has_left_settings_since_offer(const struct seats *seats)
 {
+    const struct host_artifact *row = seats->row;
     const struct host_start *start = &row->start;
+    for (const struct seat *seat = seats->all + seats->count; seat < seats->all + seats->total; seat++)
+        if (seat->plan->start.is_undo && seat->plan->start.is_new &&
+            seat->plan->start.phase == RESTART_RUNNING && seat->plan->current == 0)
+            return false;
     return start->is_urgent && start->revision != NULL && start->has_ended &&
            start->outcome == HOST_RESTARTED && start->given_ms > row->offered_ms;
 }
@@ -350,7 +356,7 @@ static bool may_try_again(const struct party *self, const struct seat *home)
 {
     const struct host_artifact *row = self->seats.row;
     return home != NULL && has_failed_to_revert(self) && row->offered_ms > home->plan->budget.excused_ms &&
-           (row->offered_ms < home->plan->budget.arrived_ms || has_left_settings_since_offer(row));
+           (row->offered_ms < home->plan->budget.arrived_ms || has_left_settings_since_offer(&self->seats));
 }
 
 /* An agent that couldn't store its refusal takes the offer again after a restart, which needs a new turn. */

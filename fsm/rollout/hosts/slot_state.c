@@ -367,7 +367,9 @@ static enum slot find_final_slot(const struct slots *self)
 {
     if (!is_down(self))
         return SLOT_NONE;
-    return self->holder->node.budget.was_down && !has_harmed_neighbour(self) ? SLOT_EXCUSED : SLOT_DOWN;
+    const struct node_budget *own = &self->holder->node.budget;
+    const bool was_sick = own->was_down || (own->was_crashing && plan_orders_starts(self->holder->plan));
+    return was_sick && !has_harmed_neighbour(self) ? SLOT_EXCUSED : SLOT_DOWN;
 }
 
 /* The version that the host had has failed its trial while the offer waited. */

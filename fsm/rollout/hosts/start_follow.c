@@ -113,11 +113,7 @@ const char *start_find_way_back(const struct seat *seat)
 
 static bool is_frozen(const struct slots *slots, struct plan *plan)
 {
-    const struct restart_request request = restart_request_of(plan);
-    const char *freeze =
-        plan->phase == PLAN_ACTIVE
-            ? settings_find_freeze(apply_reader(slots->apply), &request, plan->created_ms, plan->arena)
-            : NULL;
+    const char *freeze = start_plan_find_freeze(apply_reader(slots->apply), plan);
     if (freeze != NULL)
         start_plan_pause(
             slots->apply, plan, STOP_PAUSED,
@@ -152,6 +148,7 @@ static void give_turn(struct slots *slots, struct seat *seat)
         return;
     const bool hurries = seat->node.stage > 0 && guard_hurries_host(slots, seat);
     seat->node.start.failing = standing_failing(&slots->seats->host, slots->seats->row);
+    plan->start.has_met_trouble |= seat->node.stage == 0 && seat->node.start.failing != FAILS_FEW;
     start_note_way_back(slots, seat);
     start_move_seat(slots->apply, seat, NODE_OFFERED);
     start_send_order(slots, seat, plan->start.revision);

@@ -95,15 +95,15 @@ bool start_host_has_outlived_outage(const struct slots *slots, const struct seat
            has_good_peer(slots, seat);
 }
 
-/* During an outage, the first host of an undo fails no more than before. But its old password may be revoked. */
+/* During an outage, the first host fails no more than before. But its password may be wrong, or it may have a fault of its own. */
 bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
-    const bool tries_undo =
-        plan->start.is_undo && !plan->start.is_automatic && plan->current == 0 && plan_is_under_way(plan);
+    const bool has_no_baseline = (plan->start.is_undo || seat->node.start.failing == FAILS_NEARLY_ALL) &&
+                                 !plan->start.is_automatic && plan->current == 0 && plan_is_under_way(plan);
     if (seat->node.state != NODE_ACTIVATED || !is_up(seats) || !seat_has_arrived(seats, seat))
         return false;
-    if (tries_undo && start_host_only_fails_requests(seats))
+    if (has_no_baseline && start_host_only_fails_requests(seats))
         return true;
     return !plan->start.is_undo && standing_failing(&seats->host, seats->row) > seat->node.start.failing &&
            plan_is_under_way(plan) && plan->current > 0;
@@ -225,11 +225,14 @@ static bool has_got_worse(const struct slots *slots, const struct seat *seat)
     return rates.any_does_better || !rates.any_is_up;
 }
 
-/* A first host that failed as badly before its turn passes every comparison with its own past. */
+/* A first host that failed as badly before its turn passes every comparison with its own past.
+ * Its peers may take longer to show an outage that has just begun. */
 static bool lags_behind_peers(const struct slots *slots, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
     return plan->current == 0 && seat->node.stage == 0 && seat->node.start.failing == FAILS_NEARLY_ALL &&
+           slots->apply->time_ms >=
+               standing_failing_ms(&slots->seats->host, slots->seats->row) + 2 * WARM_MS &&
            (plan->start.is_new || !plan->start.is_undo) &&
            start_host_keeps_failing(slots->seats, slots->apply->time_ms) && has_better_peer(slots, seat);
 }
@@ -243,13 +246,22 @@ static bool takes_blame(const struct seats *seats, const struct seat *seat)
     return seat->node.stage == 0 && (plan->current == 0 || seat->node.start.has_way_back);
 }
 
+/* The monitor's baseline is mostly older than an outage, so a host that failed nearly everything before its turn is compared with its peers. */
+static bool shares_old_trouble(const struct slots *slots, const struct seat *seat)
+{
+    return seat->plan->current == 0 && seat->node.start.failing == FAILS_NEARLY_ALL &&
+           !has_better_peer(slots, seat);
+}
+
 static const char *find_harm(struct slots *slots, struct seat *seat)
 {
     struct plan *plan = seat->plan;
     const char *neighbour = slots_find_harmed_neighbour(slots), *suspicion = plan->start.suspicion;
     if (suspicion != NULL && takes_blame(slots->seats, seat)) {
         plan->start.suspicion = NULL;
-        return suspicion;
+        if (!shares_old_trouble(slots, seat))
+            return suspicion;
+        plan_renew_watch(slots->apply, plan);
     }
     if (!seat->node.ran && !host_row_has_offer(slots->seats->row) && !host_row_is_changing(slots->seats->row))
         return "its worker hasn't served with those settings";

@@ -64,7 +64,7 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
                : start_host_only_fails_requests(seats) ? START_MARK_FAILING
                                                        : START_MARK_NONE;
     if (start_host_is_doubtful(seats, seat) &&
-        (!seat->plan->start.is_undo || start_host_keeps_failing(seats, now_ms)))
+        (seat->plan->current > 0 || start_host_keeps_failing(seats, now_ms)))
         return START_MARK_DOUBTFUL;
     if (node->state == NODE_ACTIVATED && seat->plan->phase == PLAN_COMPLETED)
         return is_on_late_trial(slots, seat) ? START_MARK_REPAIRED : START_MARK_NONE;

@@ -57,6 +57,7 @@ void plan_record(struct apply *apply, const struct plan *plan, const char *stage
 /** Brings the phase that people see up to date, and does what follows from it. plan_save() calls it. */
 void start_plan_follow(struct apply *apply, struct plan *plan);
 /** It gives no turn until a person resumes it. */
+const char *start_plan_find_freeze(struct reader reader, const struct plan *plan);
 void start_plan_pause(struct apply *apply, struct plan *plan, enum restart_stop stop, const char *why);
 void start_plan_end_for_good(struct apply *apply, struct plan *plan, const char *why);
 void start_plan_record(struct apply *apply, const struct plan *plan, const char *event_name,

@@ -51,7 +51,11 @@ static const char *say_blocker(const struct plan *plan, enum plan_blocker blocke
     case BLOCKER_UNDECIDED:
         return plan->start.is_undo ? "its first host still fails nearly all requests, so the earlier "
                                      "settings may not work either. It continues when that host answers them"
-                                   : blocker_rule(blocker)->text;
+               : plan->current == 0 && plan->start.marks[START_MARK_DOUBTFUL] > 0
+                   ? "its first host still fails nearly all requests, as it did before. It continues when "
+                     "that host "
+                     "answers them; if that host has a fault of its own, resume it"
+                   : blocker_rule(blocker)->text;
     case BLOCKER_UNMEASURED:
         return "its requests can't be judged: a release or rollback has its hosts, or their counters can't "
                "be read";
@@ -105,6 +109,13 @@ void start_plan_pause(struct apply *apply, struct plan *plan, enum restart_stop 
     show_phase(apply, plan, RESTART_STOPPED, stop, why);
     if (stop != STOP_BY_PERSON)
         start_plan_record(apply, plan, EVENT_FLEET_RESTART_FAILED, "stop", AUDIT_FAILURE, why);
+}
+
+const char *start_plan_find_freeze(struct reader reader, const struct plan *plan)
+{
+    const struct restart_request request = restart_request_of(plan);
+    return plan_is_under_way(plan) ? settings_find_freeze(reader, &request, plan->created_ms, plan->arena)
+                                   : NULL;
 }
 
 static void complete_revision(struct apply *apply, const struct plan *plan)

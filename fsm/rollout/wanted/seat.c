@@ -217,12 +217,15 @@ bool seats_blame(const struct seats *self, const struct seat *seat)
 {
     if (awaits_repair(self, seat))
         return false;
+    /* A rollback takes no host back for its errors, so settings that are on trial there must answer for those. */
+    const bool is_on_trial = seat->plan->start.is_new && !seat->plan->start.is_undo && seat->node.unproven &&
+                             self->row != NULL && self->row->told.facts.failing == FAILS_NEARLY_ALL;
     for (const struct seat *other = self->all;
          !seats_have_no_later_order(self, seat) && other < self->all + self->total; other++) {
         const uint32_t state = other->node.state;
         if (other->there && seats_have_no_later_order(self, other) && plan_is_under_way(other->plan) &&
             plan_kind(other->plan)->way_back != BACK_NEVER && state != NODE_PENDING && state != NODE_FAILED &&
-            state != NODE_SUPERSEDED)
+            state != NODE_SUPERSEDED && !(is_on_trial && plan_is_withdrawn(other->plan)))
             return false;
     }
     return true;

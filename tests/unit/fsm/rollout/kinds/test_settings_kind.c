@@ -269,6 +269,7 @@ static void freeze_pauses_it_at_its_next_turn(void **state)
     (void)(run(fixture, "switch.activate", "{\"name\": \"stop\", \"reason\": \"r\"}"));
     assert_string_equal(await_turns(150), "");
     assert_stands(RESTART_STOPPED, STOP_PAUSED);
+    assert_result(VERB("resume"), RESULT_SWITCH_ACTIVE);
 }
 
 static void first_host_may_reboot_but_not_stay_away(void **state)
@@ -551,7 +552,8 @@ static void stalled_rollback_continues_once_the_settings_are_undone(void **state
                   RESULT_CREATED);
     assert_turns("0");
     end_order(0, ARRIVES);
-    assert_string_equal(await_turns(10), "0");
+    assert_string_equal(await_turns(5), "");
+    assert_string_equal(await_turns(15), "0");
     assert_string_equal(agents[0].next, "1");
 }
 
@@ -754,6 +756,20 @@ static void no_host_hurries_while_the_first_fails_too(void **state)
     assert_string_equal(await_turns(10), "");
 }
 
+static void first_host_that_fails_as_before_stops_it_until_a_person_resumes(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < HOSTS; i++)
+        tell(i, FAILING);
+    assert_turns("");
+    (void)set_pool(1, "");
+    arrive_failing(0);
+    assert_string_equal(await_turns(20), "");
+    assert_stands(RESTART_STOPPED, STOP_UNPROVEN);
+    assert_result(VERB("resume"), RESULT_OK);
+    assert_string_equal(await_turns(5), "1");
+}
+
 static void first_host_is_not_drained_before_its_proof(void **state)
 {
     (void)state;
@@ -796,6 +812,7 @@ int main(void)
         START_TEST(undo_moves_only_the_hosts_that_took_it),
         START_TEST(undo_of_code_changes_no_revision),
         START_TEST(freeze_pauses_it_at_its_next_turn),
+        START_TEST(first_host_that_fails_as_before_stops_it_until_a_person_resumes),
         START_TEST(first_host_is_not_drained_before_its_proof),
         START_TEST(sick_first_host_returns_once_the_others_recover_without_it),
         START_TEST(no_host_hurries_while_the_first_fails_too),

@@ -139,7 +139,7 @@ void up_note_offers(void);
 /** The offer of a retry isn't on record, so its turn comes when the host begins it. */
 void up_note_retry(const struct sim_host *host);
 /** Without a plan, the cluster knows no one_per. */
-bool up_has_plan(void);
+bool up_knows_one_per(const struct sim_host *host, enum move move);
 /** Hosts that a release, rollback or restart took down before that time; those that come after a drain don't count it.
  * `except` is out for another reason from now on. */
 uint32_t up_count_out(const struct sim_host *except, uint64_t before_ms);

@@ -69,8 +69,8 @@ static void check_turn(const struct sim_host *mine, uint32_t out)
         out += absence_of(host)->is_missed && is_peer;
         peers += is_peer;
         witnesses += is_up;
-        PROMISE(is_up || !is_peer || !day.has_one_per || day.ignores_one_per || !up_has_plan() ||
-                    mine->site == NULL || host->site == NULL,
+        PROMISE(is_up || !is_peer || !up_knows_one_per(mine, MOVE_NONE) || mine->site == NULL ||
+                    host->site == NULL,
                 "maintenance/partner", "%s is drained beside its partner %s", mine->name,
                 truth_describe(host));
     }

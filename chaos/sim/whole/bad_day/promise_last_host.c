@@ -58,7 +58,7 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
     if (!day.is_sick || !serves(mine) || truth_has_held(mine, FACT_UNPROBED, world.now_ms - SECOND_MS))
         return;
     services[mine - fleet.hosts].begun_ms = world.now_ms;
-    if (mine->site != NULL && day.has_one_per && !day.ignores_one_per && up_has_plan())
+    if (mine->site != NULL && up_knows_one_per(mine, move))
         check_partners(mine);
     EACH_HOST (host) {
         const struct service *other = &services[host - fleet.hosts];

@@ -18,7 +18,7 @@ static struct outage {
     bool has_given_up;                   /* the switch that took it out */
 } outages[FLEET_HOSTS_MAX];
 
-static bool has_plan; /* without one, the cluster knows no one_per */
+static uint64_t first_plan_ms; /* until then, the cluster knows no one_per; 0: there is none yet */
 
 static struct outage *outage_of(const struct sim_host *host)
 {
@@ -62,7 +62,10 @@ void up_note_offers(void)
     const struct reader reader = view_reader(reference_view());
     struct arena arena;
     arena_init(&arena, FLEET_ARENA);
-    has_plan = has_plan || plan_newest(reader, "web", &arena) != NULL;
+    struct plan first;
+    const char *plan_id = first_plan_ms == 0 ? plan_newest(reader, "web", &arena) : NULL;
+    if (plan_id != NULL && plan_read_alone(reader, plan_id, &arena, &first))
+        first_plan_ms = first.created_ms;
     EACH_HOST (host) {
         struct outage *outage = outage_of(host);
         const struct host_artifact *row = host_read_artifact(reader, host->name, "web", &arena);
@@ -136,9 +139,20 @@ static struct count count_outages(const struct sim_host *mine)
     return count;
 }
 
-bool up_has_plan(void)
+/* A restart or a change of settings takes one_per from the plans that it finds at its start. */
+bool up_knows_one_per(const struct sim_host *host, enum move move)
 {
-    return has_plan;
+    const struct reader reader = view_reader(reference_view());
+    struct arena arena;
+    struct plan plan;
+    arena_init(&arena, FLEET_ARENA);
+    const struct host_artifact *row =
+        move == MOVE_RESTART ? host_read_artifact(reader, host->name, "web", &arena) : NULL;
+    const bool is_earlier = row != NULL && row->start.plan_id != NULL &&
+                            start_plan_read(reader, row->start.plan_id, &arena, &plan) &&
+                            plan.created_ms < first_plan_ms;
+    arena_done(&arena);
+    return day.has_one_per && !day.ignores_one_per && first_plan_ms != 0 && !is_earlier;
 }
 
 uint32_t up_count_out(const struct sim_host *except, uint64_t before_ms)
@@ -174,6 +188,6 @@ void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, boo
             : move == MOVE_ROLLBACK                                  ? "stays-up/rollback"
                                                                      : "stays-up/shared",
             "with %s, we have taken down%s, and %u may be", host->name, count.names, day.max_parallel);
-    PROMISE(count.partners == 0 || !day.has_one_per || day.ignores_one_per || !has_plan, "stays-up/one-per",
+    PROMISE(count.partners == 0 || !up_knows_one_per(host, move), "stays-up/one-per",
             "%s stops while its partner is out, among%s", host->name, count.names);
 }

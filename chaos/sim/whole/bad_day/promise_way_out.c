@@ -31,6 +31,14 @@ static void note_overrides(const char *text)
     }
 }
 
+static bool has_learnt_override(const char *name)
+{
+    for (uint32_t i = 0; i < sizeof overrides / sizeof overrides[0]; i++)
+        if (strcmp(overrides[i], name) == 0)
+            return (person.despite >> i & 1) != 0;
+    return false;
+}
+
 static void count_command(const char *path, const char *json)
 {
     PROMISE(++person.commands <= COMMANDS_MAX, "way-out/commands",
@@ -189,13 +197,25 @@ void way_out_follow_status(void)
     follow_status();
 }
 
+static bool is_bad_value(uint32_t number)
+{
+    return day.values[number].flaw != FLAW_NONE || day.values[number].is_outdated ||
+           day.values[number].breaks_app;
+}
+
+/* Bad settings stay the completed ones until a sound version has proven their correction, and the canary may have had them. */
+static bool has_overridden_bad_settings(void)
+{
+    return has_learnt_override("settings") && is_bad_value(settings_read_orders().completed);
+}
+
 static void follow_advice(void)
 {
     const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
     const json_t *plan = world_do("GET", text_of("/v1/rollouts/h%u", number), NULL);
     if (strcmp(member_text(plan, "phase"), "rolled_back") == 0) {
         note_overrides(member_text(plan, "last_reason"));
-        PROMISE(person.despite != despite, "way-out/rolled-back",
+        PROMISE(person.despite != despite || has_overridden_bad_settings(), "way-out/rolled-back",
                 "a good version is rolled back without advice: %s", member_text(plan, "last_reason"));
         release_good_version();
         return;
@@ -204,14 +224,6 @@ static void follow_advice(void)
 }
 
 /* --- settings --- */
-
-static bool has_learnt_override(const char *name)
-{
-    for (uint32_t i = 0; i < sizeof overrides / sizeof overrides[0]; i++)
-        if (strcmp(overrides[i], name) == 0)
-            return (person.despite >> i & 1) != 0;
-    return false;
-}
 
 /* A change that is still at work refuses another, and its refusal says to stop it. */
 static void set_good_value(void)
@@ -292,12 +304,6 @@ static void bring_good_settings(void)
                 truth_describe(find_host_without_value()));
     }
     person.commands = 0;
-}
-
-static bool is_bad_value(uint32_t number)
-{
-    return day.values[number].flaw != FLAW_NONE || day.values[number].is_outdated ||
-           day.values[number].breaks_app;
 }
 
 /* No version is good with bad settings, so those go first: an unfinished change by an undo, and a completed one by a new value. */

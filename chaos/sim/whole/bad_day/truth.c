@@ -86,7 +86,8 @@ static uint32_t read_facts(const struct sim_host *host)
         [FACT_UNPROBED] =
             !is_up || (truth_has_held(host, FACT_UNPROBED, world.now_ms) &&
                        (is_switching || program->core.report.absence != ABSENCE_NONE ||
-                        program->core.state == STATE_LOADING_DEBT || program->core.state == STATE_REPAYING)),
+                        program->core.journal.owes_apply || program->core.state == STATE_LOADING_DEBT ||
+                        program->core.state == STATE_REPAYING)),
         [FACT_STEADY] = is_steady,
         [FACT_SHAKY] = is_shaky(host),
         [FACT_SWITCHING] = is_switching || program->core.report.absence != ABSENCE_NONE || is_empty ||

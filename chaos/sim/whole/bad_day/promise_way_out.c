@@ -317,6 +317,10 @@ static void leave_bad_settings(void)
         bring_good_settings();
     else if (orders.is_unfinished && (has_bad_host || is_bad_value(orders.pending)))
         (void)people_undo_settings();
+    /* A release is refused until the correction has ended, so the operator waits a while before overriding that. */
+    for (const uint64_t until_ms = world.now_ms + PATIENCE_MS / 2;
+         is_bad_value(settings_read_orders().completed) && world.now_ms < until_ms;)
+        world_run(LOOK_MS);
 }
 
 /* The undo spares the last serving host, and a release may need that host as its canary. The operator waits long before this step. */
@@ -332,6 +336,16 @@ static void continue_undo_on_last_host(void)
     free(person.advice);
     person.advice = row;
     (void)resume_restart();
+}
+
+/* A bad version can have the correction rolled back, so the operator repeats it once a good one runs. */
+static void correct_settings_again(uint32_t running)
+{
+    if (!day.has_settings || running == 0 || !is_bad_value(settings_read_orders().completed))
+        return;
+    read_status();
+    if (strstr(person.advice, "correct it: autonomy settings set") != NULL)
+        set_good_value();
 }
 
 /* --- both --- */
@@ -352,6 +366,7 @@ void way_out_check(void)
         arrived = amount_max(arrived, running);
         follow_advice();
         continue_undo_on_last_host();
+        correct_settings_again(running);
         PROMISE(world.now_ms < person.moved_ms + PATIENCE_MS,
                 world.now_ms < arrived_ms + PATIENCE_MS ? "way-out/slow" : "way-out/no-advice",
                 "%s doesn't serve the good version, and `status` has no command",

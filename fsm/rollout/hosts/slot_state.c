@@ -363,13 +363,25 @@ static enum slot find_slot_after_recall(const struct slots *self, bool has_begun
     return plan_phase_terminal(self->holder->plan->phase) ? SLOT_EXCUSED : find_silent_slot(self->holder);
 }
 
+/* It was crashing before its turn, and would keep a repair from hosts that fail nearly all their requests. */
+static bool blocks_hopeless_peers(const struct slots *self)
+{
+    const struct seat *seat = self->holder;
+    const struct peers peers = {
+        .reader = apply_reader(self->apply), .host_id = self->seats->host.host_id, .plan = seat->plan};
+    if (!plan_orders_starts(seat->plan) || !seat->node.budget.was_crashing)
+        return false;
+    const struct peer_rates rates = peers_find_rates(&peers, NULL, FAILS_NEARLY_ALL);
+    return rates.any_is_up && !rates.any_does_better;
+}
+
 static enum slot find_final_slot(const struct slots *self)
 {
     if (!is_down(self))
         return SLOT_NONE;
-    const struct node_budget *own = &self->holder->node.budget;
-    const bool was_sick = own->was_down || (own->was_crashing && plan_orders_starts(self->holder->plan));
-    return was_sick && !has_harmed_neighbour(self) ? SLOT_EXCUSED : SLOT_DOWN;
+    return (self->holder->node.budget.was_down || blocks_hopeless_peers(self)) && !has_harmed_neighbour(self)
+               ? SLOT_EXCUSED
+               : SLOT_DOWN;
 }
 
 /* The version that the host had has failed its trial while the offer waited. */

@@ -70,7 +70,7 @@ struct wanted_start start_find_wish(const struct slots *slots, const struct seat
         .is_hopeless = start_host_is_hopeless(seats),
         .returns = node->start.returns,
         .failed_ms = node->failed_ms != 0 ? amount_above(seats->row->start.ended_ms, node->failed_ms) : 0,
-        .rested_ms = start_host_has_outlived_outage(slots, seat)
+        .rested_ms = !seat_has_arrived(seats, seat) && start_host_has_outlived_outage(slots, seat)
                          ? UINT64_MAX
                          : amount_above(slots->apply->time_ms, seats->row->start.ended_ms)});
 }
@@ -163,6 +163,7 @@ static void send_without_turn(struct slots *slots, struct seat *seat, enum start
     if (start_host_is_free(slots, seat, true) && slots_admit(slots, seat, true)) {
         seat->node.start.had_second_try |= move == START_AGAIN && start_host_has_outlived_outage(slots, seat);
         seat->node.start.returns += move == START_BACK && seat->node.state == NODE_FAILED;
+        seat->changed = true;
         start_send_order(slots, seat, move == START_BACK ? start_find_way_back(seat) : plan->start.revision);
     }
     seat->refusal = (struct refusal){.is_refused = false};

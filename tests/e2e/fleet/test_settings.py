@@ -182,7 +182,7 @@ def test_broken_host_vetoes_nothing_and_a_repeated_undo_continues():
 
         undo = pool.submit(shop.run, "settings", "undo", "shop", *PROD, "--prove", "6s", code=9)
         first = wait_for("the first host", lambda: find_holders(shop, OLD))  # one that has just crashed isn't chosen
-        assert "still running" in shop.run("settings", "undo", "shop", *PROD, code=1)
+        assert "on its way already" in shop.run("settings", "undo", "shop", *PROD, "--wait", "1s", code=11)
         (later,) = wait_for("a later host", lambda: find_holders(shop, OLD) - first - {0}, 90)  # its crashes would excuse host 0
         crash_until_it_returns(shop, later, OLD, NEW)
         undo.result()

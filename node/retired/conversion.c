@@ -47,12 +47,16 @@ static enum error_code replay_entry(void *context, const struct entry *entry, st
     const struct audit_record *records = tail_take(conversion->tail, entry->index, &count);
     if (retired_replay(self->fsm, entry, records, count, &result, error) != ERROR_OK)
         return error->code;
-    self->lacks_records |= records == NULL && entry->type == ENTRY_COMMAND;
+
     if (count > 0 && !result_succeeded(result.code)) {
         conversion->refused++;
         name_refusal(records, count, &result);
     }
+    const uint64_t seq_before = self->state.audit_seq;
     fsm_describe(self->fsm, &self->state);
+    /* After a crash, the last entries mostly had no records. A gap in the trail shows a loss, and so does a new record. */
+    self->lacks_records |= records == NULL && (entry->index < tail_last_index(conversion->tail) ||
+                                               self->state.audit_seq > seq_before);
     conversion->index = entry->index;
     return ERROR_OK;
 }

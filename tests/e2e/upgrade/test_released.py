@@ -230,6 +230,7 @@ def test_a_killed_node_opens_without_its_last_records_and_moves_no_host() -> Non
     for release, (name, harm) in itertools.product([RELEASED / "0.4.0", RELEASED / "0.6.0"], HARMS.items()):
         with opened(release, "killed.tar.xz", harm=harm) as node:
             assert ask(node, "/v1/audit/verify")["valid"], name
+            assert ask(node, "/v1/rollouts/soaking")["phase"] == "paused", (release.name, name)
             unpack(release, "hosts-killed.tar.xz", node.folder / "hosts")
             with Pair(node.folder / "hosts", [node.url]).running() as pair:
                 wait_for("the worker", lambda p=pair: get(p.port).startswith(f"{ARTIFACT} {RUNS}"))

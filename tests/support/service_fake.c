@@ -285,7 +285,7 @@ static void fill_status(struct service_status *status)
     };
     for (uint32_t i = 0; i < 3; i++) {
         status->members[i].node_id = i + 1;
-        status->members[i].role = i < 2 ? MEMBER_ROLE_VOTER : MEMBER_ROLE_STANDBY;
+        status->members[i].role = i < 2 ? MEMBER_VOTER : MEMBER_STANDBY;
         snprintf(status->members[i].name, sizeof(status->members[i].name), "n%u", i + 1);
         snprintf(status->members[i].url, sizeof(status->members[i].url), "http://127.0.0.1:%u", 7101 + i);
         struct consensus_member *row = &status->consensus.members[i];

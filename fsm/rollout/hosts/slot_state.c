@@ -260,7 +260,7 @@ static bool may_watch_long(const struct slots *self, const struct plan *plan)
 static uint64_t find_watch_end_ms(const struct slots *self, const struct plan *plan, uint64_t arrived_ms)
 {
     const uint64_t proof_ms = stage_healthy_seconds(&plan->stages[plan->current]) * 1000;
-    const bool is_long = proof_ms > BUDGET_ANSWER_MS && may_watch_long(self, plan);
+    const bool is_long = plan_is_guarded(plan) && proof_ms > BUDGET_ANSWER_MS && may_watch_long(self, plan);
     return amount_max(arrived_ms + amount_min(proof_ms, is_long ? LONG_WATCH_MS : BUDGET_ANSWER_MS),
                       evidence_unrated_until_ms(&self->seats->row->evidence));
 }

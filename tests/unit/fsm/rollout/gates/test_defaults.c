@@ -1,6 +1,6 @@
 /* Goal: an ordinary plan without a limit has the budget of a release, and a rollback without a pace is staged.
  * Method: the hosts of agents.h, in plans that leave both out; the tests look at which hosts have an order. */
-#include "unit/fsm/rollout/gates/agents.h"
+#include "unit/fsm/rollout/kinds/starts.h"
 
 #define DEADLINE   "\"deadline_seconds\": 100, \"on_deadline\": \"rollback\", \"healthy_seconds\": 1, "
 #define HEALTH     "\"gates\": [{\"kind\": \"health\"}]"
@@ -27,8 +27,11 @@ static void plan_and_its_rollback_take_one_host_at_a_time(void **state)
 
 static void begin_watch_of_rollback(const char *more)
 {
-    create("p2", 2, "\"healthy_seconds\": 300, " MANUAL, "");
-    assert_string_equal(finish_all(1), "222222");
+    create("p2", 2, "", GUARD);
+    for (uint32_t i = 0; i < HOSTS; i++) {
+        assert_int_equal(strlen(await_turns(150)), 1);
+        finish((uint32_t)(find_turns()[0] - '0'), ARRIVES);
+    }
     steer(TEXT(STAGED "%s", more));
     assert_turns("0");
     finish(0, ARRIVES);

@@ -203,19 +203,13 @@ static bool is_bad_value(uint32_t number)
            day.values[number].breaks_app;
 }
 
-/* Bad settings stay the completed ones until a sound version has proven their correction, and the canary may have had them. */
-static bool has_overridden_bad_settings(void)
-{
-    return has_learnt_override("settings") && is_bad_value(settings_read_orders().completed);
-}
-
 static void follow_advice(void)
 {
     const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
     const json_t *plan = world_do("GET", text_of("/v1/rollouts/h%u", number), NULL);
     if (strcmp(member_text(plan, "phase"), "rolled_back") == 0) {
         note_overrides(member_text(plan, "last_reason"));
-        PROMISE(person.despite != despite || has_overridden_bad_settings(), "way-out/rolled-back",
+        PROMISE(person.despite != despite, "way-out/rolled-back",
                 "a good version is rolled back without advice: %s", member_text(plan, "last_reason"));
         release_good_version();
         return;

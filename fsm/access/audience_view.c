@@ -6,7 +6,7 @@
 #include "base/output.h"
 #include "fsm/access/roles.h"
 #include "fsm/fleet/host.h"
-#include "fsm/fleet/older/older.h"
+#include "fsm/fleet/stored/restart_record.h"
 #include "fsm/permissions.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/storage/storage.h"

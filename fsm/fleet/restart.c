@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "fsm/fleet/older/older.h"
+#include "fsm/fleet/stored/restart_record.h"
 #include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"

@@ -5,6 +5,7 @@
 #include "fsm/commands.h"
 #include "fsm/fleet/older/older.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/fleet/stored/conversion.h"
 #include "fsm/rollout/commands/start_plans.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/policy/enforce.h"

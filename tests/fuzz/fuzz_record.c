@@ -11,7 +11,7 @@
 #include "fsm/drill/messages.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/kill_switch.h"
-#include "fsm/fleet/older/older.h"
+#include "fsm/fleet/stored/restart_record.h"
 #include "fsm/fsm.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/rollback/rollback.h"

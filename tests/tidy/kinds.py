@@ -13,7 +13,7 @@ FOLDERS = ("agent", "fsm", "node", "tools")
 KINDS, OLDER = "fsm/rollout/kinds/", "fsm/fleet/older/"
 STORED = {f"fsm/rollout/record/{name}" for name in ("plan.h", "plan_schema.c", "plan_invariants.c")}  # they define a sound record
 ROWS_MAX = 12
-WAYS_MAX = 15  # twelve run the engine, and three read or convert its records
+WAYS_MAX = 12
 
 PROSE = re.compile(r"""/\*.*?\*/|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'""", re.S)
 # A plan that lacks a version or a revision shows its kind as well.

@@ -24,7 +24,7 @@ ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/agents.", "fsm/fleet/host_row
                  "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/rollout/turns/standing.",
                  "fsm/fleet/lease.", "fsm/fleet/maintenance.", "fsm/fleet/host_offer.",
                  "fsm/rollout/record/", "fsm/rollout/kinds/", "fsm/rollout/storage/",
-                 "fsm/fleet/restart_request.", "fsm/fleet/older/older.", "fsm/fleet/older/restart_record.", "fsm/fleet/restart.",
+                 "fsm/fleet/restart_request.", "fsm/fleet/older/older.", "fsm/fleet/stored/restart_record.", "fsm/fleet/older/restart_orders.", "fsm/fleet/restart.",
                  "fsm/fleet/host_labels_record.", *(f"fsm/fleet/settings/settings{name}." for name in ("", "_record", "_environments", "_hosts")),
                  "fsm/rollout/gates/", "fsm/fleet/older/budget_restart.", "fsm/fleet/older/rates.", "fsm/rollout/turns/", "fsm/fleet/evidence_harm.",
                  "fsm/rollout/wanted/", "fsm/rollout/wanted/rescue.", "fsm/rollout/wanted/wanted_revision.",

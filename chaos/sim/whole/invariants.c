@@ -5,7 +5,7 @@
 #include "base/arena.h"
 #include "chaos/sim/whole/world.h"
 #include "fsm/fleet/host.h"
-#include "fsm/fleet/older/restart_record.h"
+#include "fsm/fleet/stored/restart_record.h"
 #include "fsm/rollout/storage/start_store.h"
 
 #define HOLDERS_MAX 1024u

@@ -1,7 +1,7 @@
 /* The hosts that a restart has taken from the budget. */
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/older/older.h"
-#include "fsm/fleet/older/restart_record.h"
+#include "fsm/fleet/stored/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"

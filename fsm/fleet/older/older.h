@@ -1,15 +1,11 @@
-/* The ways into the engine that runs restarts and changes of settings at level 7. At level 8 they are plans, and older_convert() makes
- * plans of its records. The engine goes with level 7; conversion.c and the record that it reads stay. */
+/* The ways into the engine that runs restarts and changes of settings at level 7. At level 8 they are plans, and ../stored makes
+ * plans of its records. This folder goes with level 7. */
 #pragma once
 
-#include "fsm/fleet/restart.h"
+#include "fsm/fleet/stored/restart_record.h"
 #include "fsm/rollout/gates/budget.h"
 
-extern const struct schema older_schema; /* its record begins with a struct restart_request */
-
-struct store_key older_key(const char *name); /* "": the prefix of all */
-/** @return false: the artifact has no restart in the environment of this scoped name */
-bool older_describe(struct reader reader, const char *name, struct arena *arena, struct restart *out);
+#define RESTART_TICK_HOSTS_MAX 512u /* that one tick looks at */
 
 struct older_order {
     bool is_due; /* its restart runs */
@@ -19,6 +15,9 @@ struct older_order {
 };
 struct older_order older_read_order(struct reader reader, const struct host_artifact *row,
                                     struct arena *arena);
+/** The restart in which the row has its turn. @return false: there is none */
+bool older_read_turn(struct reader reader, const struct host_artifact *row, struct arena *arena,
+                     struct older_restart *out);
 struct budget_restarts older_read_budget(struct reader reader, const char *artifact, struct arena *arena);
 /** Has a tick look at the artifact's restarts that wait for the budget. */
 void older_wake(struct apply *apply, const char *artifact);
@@ -46,5 +45,3 @@ void older_lose_host(struct apply *apply, struct host *host, bool is_removed);
 /** At level 8, it converts some records. */
 void older_tick(struct apply *apply);
 bool older_wants_tick(struct view *view);
-/** @param artifact  NULL: a few of any */
-void older_convert(struct apply *apply, const char *artifact);

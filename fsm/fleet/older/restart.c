@@ -97,7 +97,7 @@ static void stop_because(struct apply *apply, struct older_restart *self, const 
                        self->is_rolled_back ? EVENT_SETTINGS_ROLLED_BACK : EVENT_FLEET_RESTART_FAILED, "stop",
                        AUDIT_FAILURE, output_remove(why, apply->arena));
     restart_recall_orders(apply, self);
-    restart_budget_tell(apply, self, self->out, self->out_count);
+    older_release_hosts(apply, self, self->out, self->out_count);
 }
 
 /* The caller has made room in `out`, writes the host, and saves the restart. */
@@ -139,7 +139,7 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
         return;
     const bool had_slot = text_is_listed(self.out, self.out_count, host->host_id);
     restart_drop_name(self.out, &self.out_count, host->host_id);
-    restart_budget_tell(apply, &self, &host->host_id, 1);
+    older_release_hosts(apply, &self, &host->host_id, 1);
     row->holds_restart |= was_pending && !waits && self.phase == RESTART_RUNNING;
     if (!row->holds_restart || self.phase != RESTART_RUNNING) {
         row->holds_restart |= waits;
@@ -209,7 +209,7 @@ static void count_turn(struct apply *apply, struct older_restart *self, const ch
 {
     restart_drop_name(self->turns, &self->turn_count, host_id);
     restart_drop_name(self->out, &self->out_count, host_id);
-    restart_budget_tell(apply, self, &host_id, 1);
+    older_release_hosts(apply, self, &host_id, 1);
     if (outcome == HOST_RESTARTED)
         self->restarted++;
     else if (outcome == HOST_RESTART_SKIPPED)

@@ -63,15 +63,3 @@ void restart_budget_survey(struct apply *apply, const struct older_restart *rest
     }
     restart_budget_done(&self);
 }
-
-void restart_budget_tell(struct apply *apply, const struct older_restart *restart, const char **host_ids,
-                         size_t count)
-{
-    const char *artifact = restart->request.artifact;
-    if (count == 0)
-        return;
-    for (size_t i = 0; apply->errands != NULL && i < count; i++)
-        plan_settle_ask(apply->errands, host_ids[i], artifact);
-    if (apply->errands == NULL && plan_newest(apply_reader(apply), artifact, apply->arena) != NULL)
-        plan_round_join(apply, artifact, host_ids, count);
-}

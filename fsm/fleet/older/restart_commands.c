@@ -12,14 +12,14 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
 
-/* Whatever is written wakes the host. @param restart_id  NULL: their turns are over */
-static void write_turns(struct apply *apply, struct older_restart *self, const char *restart_id)
+/* Whatever is written wakes the host. */
+static void write_turns(struct apply *apply, struct older_restart *self)
 {
     /* While it was stopped, plans may have taken its slots. */
     const bool yields = self->phase == RESTART_RUNNING &&
                         plan_newest(apply_reader(apply), self->request.artifact, apply->arena) != NULL;
     self->is_blocked |= yields;
-    restart_budget_tell(apply, self, self->turns, self->turn_count);
+    older_release_hosts(apply, self, self->turns, self->turn_count);
     for (size_t i = 0; i < self->turn_count; i++) {
         struct apply_part part;
         struct host host;
@@ -28,22 +28,14 @@ static void write_turns(struct apply *apply, struct older_restart *self, const c
                                         ? host_artifact(&host, self->request.artifact)
                                         : NULL;
         if (row != NULL) {
-            row->restart_id = restart_id;
-            row->holds_restart = restart_id != NULL &&
-                                 (row->holds_restart || (yields && standing_last(&host, row) == STANDING_UP));
+            row->restart_id = self->restart_id;
+            row->holds_restart |= yields && standing_last(&host, row) == STANDING_UP;
             if (row->holds_restart)
                 restart_drop_name(self->out, &self->out_count, host.host_id);
             host_write(apply, &host);
         }
         apply_part_end(apply, &part);
     }
-}
-
-void older_drop(struct apply *apply, struct older_restart *self)
-{
-    const struct store_key key = older_key(older_scoped_name(self, apply->arena));
-    write_turns(apply, self, NULL);
-    store_delete(apply->store, &key);
 }
 
 void older_begin_restart(struct apply *apply, const struct restart *begun, const struct restarts *rivals,
@@ -54,7 +46,7 @@ void older_begin_restart(struct apply *apply, const struct restart *begun, const
         if (!older_read(apply_reader(apply), restart_scoped_name(rival, apply->arena), apply->arena, &self))
             continue;
         if (text_same(self.environment, begun->environment))
-            write_turns(apply, &self, NULL);
+            older_end_turns(apply, &self);
         else
             older_drop(apply, &self);
     }
@@ -83,7 +75,7 @@ void older_change_phase(struct apply *apply, struct restart *shown, const struct
         stops ? arena_printf(apply->arena, "%s stopped it: %s", apply->principal, verb->reason) : NULL;
     if (stops)
         restart_recall_orders(apply, &restart);
-    write_turns(apply, &restart, restart.restart_id);
+    write_turns(apply, &restart);
     older_record_event(apply, &restart, event_name, action, AUDIT_SUCCESS, verb->reason);
     restart_save(apply, &restart);
     if (!stops)

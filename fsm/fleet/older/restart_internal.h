@@ -3,16 +3,14 @@
 
 #include "fsm/apply.h"
 #include "fsm/fleet/older/older.h"
-#include "fsm/fleet/older/restart_record.h"
 #include "fsm/fleet/restart_budget.h"
+#include "fsm/fleet/stored/conversion.h"
 
 void restart_save(struct apply *apply, struct older_restart *self);
 void older_record_event(struct apply *apply, const struct older_restart *self, const char *event_name,
                         const char *action, enum audit_outcome outcome, const char *reason);
 /** An order may be on its way when the restart stops, so its host keeps the slot until it has answered. */
 void restart_recall_orders(struct apply *apply, const struct older_restart *self);
-/** Deletes its record, and ends its hosts' turns. */
-void older_drop(struct apply *apply, struct older_restart *self);
 void restart_drop_name(const char **names, size_t *count, const char *name);
 
 /* --- restart_budget.c --- */
@@ -23,9 +21,6 @@ struct turn restart_budget_judge(struct restart_budget *self, const struct older
                                  const struct host *host, enum turn_asker asker);
 /** Has the plans with one_per ask their hosts afresh. */
 void restart_budget_survey(struct apply *apply, const struct older_restart *restart);
-/** These hosts may have given up their slots. */
-void restart_budget_tell(struct apply *apply, const struct older_restart *restart, const char **host_ids,
-                         size_t count);
 
 /* --- settings_turns.c --- */
 

@@ -1,7 +1,7 @@
 /* Goal: a restart gives each host one turn, a few at a time, stops at a failure, and is nothing to plans; a host that waits
  * says why, and is left in peace.
  * Method: reports of hosts as a node commits them, ticks, and what the state has for each host afterwards. */
-#include "fsm/fleet/older/restart_record.h"
+#include "fsm/fleet/older/older.h"
 #include "support/fleet_fixture.h"
 
 #define HOSTS 6u

@@ -1,9 +1,7 @@
-/* The record of a restart at level 7. */
+/* The record of a restart at level 7. It outlives its engine (../older), since a restore can bring it into any later level. */
 #pragma once
 
-#include "fsm/fleet/older/older.h"
-
-#define RESTART_TICK_HOSTS_MAX 512u /* that one tick looks at */
+#include "fsm/fleet/restart.h"
 
 struct older_restart {
     struct restart_request request;
@@ -31,6 +29,8 @@ struct older_restart {
     bool is_rolled_back;     /* it has stopped, and its revision is given up */
 };
 
+extern const struct schema older_schema;
+
 /** The newest restart of an artifact in each environment, production's first. */
 struct older_restarts {
     struct older_restart *all;
@@ -40,10 +40,9 @@ struct older_restarts {
 /** Its artifact, as a scoped name. Keys and audit records go by that. */
 const char *older_scoped_name(const struct older_restart *self, struct arena *arena);
 struct restart older_summarize(const struct older_restart *self);
+struct store_key older_key(const char *name); /* "": the prefix of all */
 struct store_key older_due_key(const char *name);
-/* These two return false if there is none. */
+/* These two return false if the artifact has no restart in the environment of this scoped name. */
 bool older_read(struct reader reader, const char *name, struct arena *arena, struct older_restart *out);
-/** The one in which the row has its turn. */
-bool older_read_turn(struct reader reader, const struct host_artifact *row, struct arena *arena,
-                     struct older_restart *out);
+bool older_describe(struct reader reader, const char *name, struct arena *arena, struct restart *out);
 struct older_restarts older_read_all(struct reader reader, const char *artifact, struct arena *arena);

@@ -1,11 +1,53 @@
 /* Makes plans of the restarts that a raise to level 8 has found, or that a restore has brought into it. No host moves until a person acts:
  * an unfinished change of settings becomes a paused plan, and all others are only kept to be looked at. */
-#include "fsm/fleet/older/restart_internal.h"
+#include "fsm/fleet/stored/conversion.h"
+
+#include "fsm/apply.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/commands/start_plans.h"
+#include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/storage.h"
 
 #define TICK_RESTARTS_MAX 4u
+
+void older_release_hosts(struct apply *apply, const struct older_restart *restart, const char **host_ids,
+                         size_t count)
+{
+    const char *artifact = restart->request.artifact;
+    if (count == 0)
+        return;
+    for (size_t i = 0; apply->errands != NULL && i < count; i++)
+        plan_settle_ask(apply->errands, host_ids[i], artifact);
+    if (apply->errands == NULL && plan_newest(apply_reader(apply), artifact, apply->arena) != NULL)
+        plan_round_join(apply, artifact, host_ids, count);
+}
+
+void older_end_turns(struct apply *apply, const struct older_restart *restart)
+{
+    older_release_hosts(apply, restart, restart->turns, restart->turn_count);
+    for (size_t i = 0; i < restart->turn_count; i++) {
+        struct apply_part part;
+        struct host host;
+        apply_part_begin(apply, &part);
+        struct host_artifact *row = host_read(apply_reader(apply), restart->turns[i], apply->arena, &host)
+                                        ? host_artifact(&host, restart->request.artifact)
+                                        : NULL;
+        if (row != NULL) {
+            row->restart_id = NULL;
+            row->holds_restart = false;
+            host_write(apply, &host);
+        }
+        apply_part_end(apply, &part);
+    }
+}
+
+void older_drop(struct apply *apply, const struct older_restart *restart)
+{
+    const struct store_key key = older_key(older_scoped_name(restart, apply->arena));
+    older_end_turns(apply, restart);
+    store_delete(apply->store, &key);
+}
 
 static bool is_unfinished(struct apply *apply, const struct restart *shown)
 {

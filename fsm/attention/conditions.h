@@ -266,12 +266,14 @@ const char *release_name(const struct plan *plan, struct arena *arena);
 bool release_would_stay(struct reader reader, const struct plan *plan, struct arena *arena);
 /** Has the plan completed, so that such a rollback wouldn't even stop it? */
 bool release_has_no_way_back(struct reader reader, const struct plan *plan, struct arena *arena);
-/** @return "a restart" or "a change of its settings", if one came between the completed plan and the trouble; otherwise NULL */
-const char *release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
-                                      struct arena *arena);
-/** Did that change's first host fail its requests before its turn? A monitor notices that later than the host does. */
-bool release_failed_before_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
-                                        struct arena *arena);
+/** What came between a completed plan and its trouble. */
+struct later_change {
+    const char *name; /* "a restart" or "a change of its settings"; NULL: nothing did */
+    bool
+        has_met_trouble; /* its first host was failing already, which a monitor notices later than the host does */
+};
+struct later_change release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
+                                              struct arena *arena);
 /** Has the plan a way back that uninstalls no serving host, and did no restart come between it and the trouble?
  * @param since_ms  when that began; 0: not known */
 bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,

@@ -34,8 +34,7 @@ struct restart_search {
     struct view *view;
     const struct plan *plan;
     uint64_t since_ms; /* of the trouble */
-    const char *found;
-    bool has_met_trouble;
+    struct later_change found;
 };
 
 /* The restart of one host doesn't clear a release. */
@@ -45,8 +44,8 @@ static void consider_restart(struct restart_search *self, const struct restart *
     if (restart->request.host_id == NULL && self->plan->ended_ms < started_ms &&
         started_ms <= self->since_ms && self->since_ms <= started_ms + SUSPECT_BEFORE_MS &&
         budget_meets_labels(self->plan, restart->request.labels, restart->request.label_count)) {
-        self->found = restart->request.revision != NULL ? "a change of its settings" : "a restart";
-        self->has_met_trouble = restart->has_met_trouble;
+        self->found.name = restart->request.revision != NULL ? "a change of its settings" : "a restart";
+        self->found.has_met_trouble = restart->has_met_trouble;
     }
 }
 
@@ -62,34 +61,22 @@ static bool consider_scope(void *context, struct span key, struct span value)
         settings_find_restart(view_reader(self->view), &scope, &one, &change) && !change.is_rolled_back)
         consider_restart(self, &change);
     arena_done(&one);
-    return self->found == NULL;
+    return self->found.name == NULL;
 }
 
-static struct restart_search find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
-                                               struct arena *arena)
+struct later_change release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
+                                              struct arena *arena)
 {
     struct restart_search search = {.view = view, .plan = plan, .since_ms = since_ms};
     if (plan->phase != PLAN_COMPLETED || since_ms <= plan->ended_ms)
-        return search;
+        return search.found;
     const struct restarts found = restart_read_all(view_reader(view), plan->artifact.name, arena);
     const struct store_key scopes = settings_scope_key(plan->artifact.name, "");
     for (const struct restart *each = found.all; each < found.all + found.count; each++)
         if (!each->is_rolled_back)
             consider_restart(&search, each);
     view_scan(view, &scopes, false, consider_scope, &search);
-    return search;
-}
-
-const char *release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
-                                      struct arena *arena)
-{
-    return find_later_change(view, plan, since_ms, arena).found;
-}
-
-bool release_failed_before_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
-                                        struct arena *arena)
-{
-    return find_later_change(view, plan, since_ms, arena).has_met_trouble;
+    return search.found;
 }
 
 bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,
@@ -97,7 +84,7 @@ bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_
 {
     const struct reader reader = view_reader(view);
     return !release_has_no_way_back(reader, plan, arena) &&
-           release_find_later_change(view, plan, since_ms, arena) == NULL &&
+           release_find_later_change(view, plan, since_ms, arena).name == NULL &&
            !release_undo_uninstalls(view, plan, arena);
 }
 

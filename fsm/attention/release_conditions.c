@@ -290,17 +290,16 @@ static bool find_regression(struct release *self)
     const bool is_released = !aftercare_follows_rollback(plan);
     if (regression->failing == 0 || (is_released && !plan_stages_flags(plan) && plan_exposed(plan) == 0))
         return false;
-    const char *later = release_find_later_change(self->view, plan, regression->wall_ms, self->arena);
-    if (later != NULL &&
-        (serving_is_calm(self->view) ||
-         release_failed_before_later_change(self->view, plan, regression->wall_ms, self->arena)))
+    const struct later_change later =
+        release_find_later_change(self->view, plan, regression->wall_ms, self->arena);
+    if (later.name != NULL && (later.has_met_trouble || serving_is_calm(self->view)))
         return false; /* its monitor has the errors of earlier workers */
     found->condition = is_released ? RELEASE_REGRESSED : RELEASE_OUTLASTED;
     found->count = regression->failing;
     found->total = regression->hosts;
     found->rate = words_percent(regression->error_rate_bps, self->arena);
     found->since_ms = regression->wall_ms;
-    found->names = later != NULL ? later : "its release";
+    found->names = later.name != NULL ? later.name : "its release";
     if (is_released && regression->wall_ms < plan->ended_ms + SUSPECT_BEFORE_MS && !follows_rollback(self))
         release_offer_undo(self->view, self->plan, self->arena, &self->found);
     return true;

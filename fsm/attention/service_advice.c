@@ -90,7 +90,7 @@ struct advice service_advise(const struct service_survey *self)
     plan = self->plan;
     const bool is_innocent =
         self->release.condition == RELEASE_REGRESSED &&
-        release_find_later_change(self->view, plan, self->release.since_ms, arena) != NULL;
+        release_find_later_change(self->view, plan, self->release.since_ms, arena).name != NULL;
     const bool needs_person = plan != NULL && !is_innocent && self->release.condition != RELEASE_DOWN &&
                               condition_rule(self->release.condition)->rank != RANK_NONE;
     if (self->suspicion.is_shared && !needs_person)

@@ -202,12 +202,52 @@ static void status_of_the_service_names_a_stopped_change(void **state)
     assert_int_equal(count_service_remedies(), 1);
 }
 
+static void regress_after_change(const char *facts)
+{
+    for (uint32_t i = 0; i < HOSTS; i++)
+        tell(i, facts);
+    assert_turns("");
+    (void)set_pool(5, "");
+    assert_turns("0");
+    take_down("5");
+    assert_result(
+        run(fixture, "monitor.regression",
+            "{\"plan_id\": \"p3\", \"failing\": 6, \"hosts\": 6, \"errors\": 90, \"requests\": 100}"),
+        RESULT_OK);
+}
+
+static void ship_guarded(void)
+{
+    create("p3", 3, "", GUARD);
+    for (const char *turns; *(turns = await_turns(150)) != '\0';)
+        finish((uint32_t)(*turns - '0'), ARRIVES);
+    assert_int_equal(read_plan("p3").phase, PLAN_COMPLETED);
+}
+
+static void errors_are_dated_after_a_change_that_met_none(void **state)
+{
+    (void)state;
+    ship_guarded();
+    regress_after_change("");
+    assert_says("after a change of its settings");
+}
+
+static void errors_are_not_dated_after_their_repair(void **state)
+{
+    (void)state;
+    ship_guarded();
+    regress_after_change(", \"facts\": {\"installed\": \"3\", \"health\": \"healthy\", \"failing\": 2}");
+    assert_says_not("began to fail");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         START_TEST(only_hosts_with_the_change_bring_an_undo),
         START_TEST(restart_of_one_host_neither_hides_the_undo_nor_is_blamed),
         START_TEST(trouble_from_before_the_turn_brings_no_undo),
+        START_TEST(errors_are_dated_after_a_change_that_met_none),
+        START_TEST(errors_are_not_dated_after_their_repair),
         START_TEST(stopped_repair_is_only_resumed),
         START_TEST(partner_is_passed_by_a_new_restart),
         START_TEST(failed_restart_stays_a_row_and_warns_of_the_last_host),

@@ -343,12 +343,15 @@ static struct override describe_restart(struct reader reader, const struct resta
                                         struct arena *arena)
 {
     const struct plan_target scope = {.labels = request->labels, .label_count = request->label_count};
-    const char *what = request->despite_one_per ? "one_per" : NULL;
+    const bool skips_window =
+        request->despite_window && !request->is_undo && reader_meta(reader)->level >= LEVEL_8;
+    const char *what = request->despite_one_per ? "one_per" : skips_window ? "window" : NULL;
     struct policy_rules rules;
     policy_rules_init_scope(&rules, reader, request->artifact, &scope);
     const uint64_t pace = rules.required != NULL ? find_restart_pace(reader, &rules, request) : UINT64_MAX;
     if (request->max_parallel > pace && !request->is_undo)
-        what = arena_printf(arena, "%smax_parallel %" PRIu64, what != NULL ? "one_per and " : "", pace);
+        what = arena_printf(arena, "%s%smax_parallel %" PRIu64, what != NULL ? what : "",
+                            what != NULL ? " and " : "", pace);
     const char *policy = take_required(&rules, arena);
     return (struct override){what != NULL ? policy : NULL, what, "artifact", request->artifact,
                              request->reason};

@@ -361,7 +361,11 @@ void evidence_take_report(struct apply *apply, struct host *host, const struct h
         was_rolled_back |= has_dropped_change(row);
         const bool ran_before =
             is_up(row) && text_is_listed(row->evidence.ran, row->evidence.ran_count, row->told.version);
-        was_rolled_back |= remember_version(&row->evidence, row->told.version, apply->arena) && ran_before;
+        const bool has_switched = remember_version(&row->evidence, row->told.version, apply->arena);
+        was_rolled_back |= has_switched && ran_before;
+        if (has_switched &&
+            row->start.given_ms > row->offered_ms) /* they were the earlier version's, in a restart */
+            row->evidence.crashes = 0;
     }
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct evidence *self = &host->artifacts[i].evidence;

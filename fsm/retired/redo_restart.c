@@ -28,7 +28,7 @@ void retired_redo_restart_stop(struct apply *apply, const struct audit_record *r
     restart.why_stopped = record->reason;
     restart.has_stopped_itself = record->outcome == AUDIT_FAILURE;
     restart_recall_orders(apply, &restart);
-    restart_budget_tell(apply, &restart, restart.out, restart.out_count);
+    older_release_hosts(apply, &restart, restart.out, restart.out_count);
     restart_save(apply, &restart);
 }
 
@@ -53,7 +53,7 @@ void retired_redo_restart_end(struct apply *apply, const struct audit_record *re
     const char *restarted = audit_field(record, "restarted");
     if (!load_restart(apply, record, &restart) || restart.phase == RESTART_COMPLETED)
         return;
-    restart_budget_tell(apply, &restart, restart.turns, restart.turn_count);
+    older_release_hosts(apply, &restart, restart.turns, restart.turn_count);
     for (size_t i = 0; i < restart.turn_count; i++)
         end_turn(apply, restart.turns[i], restart.request.artifact);
     restart.phase = RESTART_COMPLETED;

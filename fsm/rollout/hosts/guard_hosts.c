@@ -448,7 +448,9 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct plan_node *node = &seat->node;
     const struct peers peers = find_peers(apply, seat);
     const char *failure = find_failure(apply, seats, seat);
-    const bool is_shielded = is_left_to_other_monitor(seats, seat);
+    const bool is_shielded =
+        is_left_to_other_monitor(seats, seat) ||
+        (node->start.mark == START_MARK_REPAIRED && node->start.failing == FAILS_NEARLY_ALL);
     struct monitor_counts counted = {0};
     plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
     guard->has_started |= node->exposed;

@@ -37,7 +37,7 @@ static bool serves_steadily(const struct seats *seats, uint64_t now_ms)
 }
 
 /* A canary that couldn't leave the version isn't replaced. If no host serves, neither is the last of the first tries. */
-static bool may_replace_canary(const struct seats *seats, const struct seat *seat)
+bool guard_may_replace_canary(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
     return (seat->node.state == NODE_FAILED ||
@@ -109,7 +109,7 @@ static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)
                                                            : seat_has_arrived(seats, seat);
     return has_tried && was_sick_before(seats, seat) &&
            (plan->current > 0 || (plan_kind(plan)->hurries_repairs && seat->node.stage > 0) ||
-            may_replace_canary(seats, seat));
+            guard_may_replace_canary(seats, seat));
 }
 
 /* A host whose record has the version already takes the canary's place without being called. */
@@ -147,7 +147,8 @@ void guard_pass_over_host(const struct slots *slots, struct seat *seat)
     if (guard_has_passed_over(seat)) {
         const bool is_back = has_answered(seats, plan) &&
                              standing_last(&seats->host, seats->row) == STANDING_UP &&
-                             (seat->node.state != NODE_FAILED || seat_has_arrived(seats, seat));
+                             (seat->node.state != NODE_FAILED ||
+                              (seat_has_arrived(seats, seat) && !start_host_stays_sick(seat)));
         seat->node.budget.passed_over_ms = is_back ? 0 : seat->node.budget.passed_over_ms;
         seat->changed |= is_back;
     } else if ((is_absent_canary(slots, seat) || has_stayed_sick(seats, seat)) && seat->there) {

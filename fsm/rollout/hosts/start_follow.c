@@ -179,6 +179,13 @@ static bool needs_way_back_now(const struct slots *slots, const struct seat *sea
            start_host_is_hopeless(slots->seats);
 }
 
+/* A host that is passed over leaves unproven settings. One that only fails as before keeps those that serve elsewhere. */
+static bool must_return_once(const struct seats *seats, const struct seat *seat)
+{
+    return seat->node.start.returns == 0 && !(start_is_excused(seat) && start_host_stays_sick(seat) &&
+                                              standing_last(&seats->host, seats->row) == STANDING_UP);
+}
+
 void starts_give_order(struct slots *slots)
 {
     struct seats *seats = slots->seats;
@@ -208,7 +215,7 @@ void starts_give_order(struct slots *slots)
             give_turn(slots, seat);
         else if (move == START_BACK && !seat->node.start.has_way_back)
             seat->plan->guard.score.detail.signs.cross_check = CROSS_ABANDONED;
-        else if (move != START_STAY && (seat->node.stage != PLAN_STAGE_NONE || seat->node.start.returns == 0))
+        else if (move != START_STAY && (seat->node.stage != PLAN_STAGE_NONE || must_return_once(seats, seat)))
             send_without_turn(slots, seat, move);
     }
 }

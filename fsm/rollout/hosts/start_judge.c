@@ -237,6 +237,17 @@ static bool lags_behind_peers(const struct slots *slots, const struct seat *seat
            start_host_keeps_failing(slots->seats, slots->apply->time_ms) && has_better_peer(slots, seat);
 }
 
+/* It may have a fault of its own, so other hosts have their try, as if it had stayed down. */
+static bool is_too_sick_to_tell(const struct slots *slots, const struct seat *seat)
+{
+    if (seat->node.start.failing != FAILS_NEARLY_ALL || !seat->node.unproven ||
+        !plan_is_under_way(seat->plan) || !start_host_keeps_failing(slots->seats, slots->apply->time_ms))
+        return false;
+    return seat->node.stage > 0 ? has_better_peer(slots, seat)
+                                : start_host_is_doubtful(slots->seats, seat) && seat->plan->retried_ms == 0 &&
+                                      guard_may_replace_canary(slots->seats, seat);
+}
+
 /* The monitor judges all changed hosts together. If none of them stands out, the first one speaks for them. */
 static bool takes_blame(const struct seats *seats, const struct seat *seat)
 {
@@ -310,7 +321,8 @@ static void review_failure_in_place(struct slots *slots, struct seat *seat)
     const uint64_t now_ms = slots->apply->time_ms;
     struct node_start *own = &seat->node.start;
     if (!evidence_has_good_rate(row, now_ms) ||
-        !(own->has_gone_back || (deserves_second_try(seat) && !standing_is_shaky(row, now_ms))))
+        !(own->has_gone_back ||
+          ((deserves_second_try(seat) || start_host_stays_sick(seat)) && !standing_is_shaky(row, now_ms))))
         return;
     own->had_second_try |= !own->has_gone_back;
     start_renew_trial(slots);
@@ -348,6 +360,13 @@ void start_judge_host(struct slots *slots, struct seat *seat)
         node->ran = seat->changed = true;
     if (node->state != NODE_ACTIVATED || node->stage == PLAN_STAGE_NONE)
         return;
+    if (seat_has_arrived(seats, seat) && is_too_sick_to_tell(slots, seat)) {
+        fail_host(slots, seat, "it fails nearly all its requests, as it did before");
+        node->budget.failed_while_sick = true;
+        if (node->stage == 0)
+            plan_renew_watch(slots->apply, seat->plan);
+        return;
+    }
     const char *fault = seats->row->told.revision_fault;
     const char *harm = has_left(seats, seat)
                            ? (text_given(fault) ? fault : "its agent has returned to the earlier settings")

@@ -76,6 +76,11 @@ bool start_is_excused(const struct seat *seat)
            was_too_sick(seat);
 }
 
+bool start_host_stays_sick(const struct seat *seat)
+{
+    return seat->node.start.failing == FAILS_NEARLY_ALL && was_too_sick(seat);
+}
+
 /* A host belongs to the stage in which it got its turn. */
 void start_find_stage(const struct slots *slots, struct seat *seat)
 {
@@ -150,7 +155,8 @@ static bool is_up_again(const struct slots *slots, const struct seat *seat)
     const struct host_artifact *row = seats->row;
     return plan_kind(seat->plan)->way_back == BACK_BY_RETURN && row->restart_id == NULL &&
            !seat_has_arrived(seats, seat) && standing_last(&seats->host, row) == STANDING_UP &&
-           !standing_keeps_crashing(row, slots->apply->time_ms);
+           !standing_keeps_crashing(row, slots->apply->time_ms) &&
+           (!start_host_stays_sick(seat) || evidence_has_good_rate(row, slots->apply->time_ms));
 }
 
 /* A host that was too sick to tell gets another try: once the first host shows that the change is sound, and once it is up again. */

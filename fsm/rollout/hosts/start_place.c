@@ -11,9 +11,8 @@
 #include "fsm/rollout/wanted/wanted_revision.h"
 
 #define RETURN_START_MS 10000u /* in which a host that has failed may still be starting its earlier worker */
-#define LATE_LOOK_MS                                                                                         \
-    5000u /* at a late host that isn't proven, or at the peers of one that an outage may have failed */
-#define RETURN_LOOK_MS 2000u /* at a host that has to go back, and has found no slot */
+#define LATE_LOOK_MS    5000u  /* at a host whose verdict depends on its peers, since they send it no news */
+#define RETURN_LOOK_MS  2000u  /* at a host that has to go back, and has found no slot */
 
 /* After the last host that only fails its requests, a round finds those that are down (guard_hurries_host()). */
 void start_set_mark(struct seat *seat, enum start_mark mark)
@@ -103,6 +102,10 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
                                           runs && !start_host_is_doubtful(seats, seat)
                                               ? &seats->row->evidence
                                               : &(struct evidence){.healthy_ms = 0});
+    if (runs && node->unproven && node->start.mark == START_MARK_REPAIRED &&
+        start_host_only_fails_requests(seats))
+        seat->changed |= plan_proof_set_timer(slots->apply, plan, node,
+                                              plan_earlier(node->proven_ms, now_ms + LATE_LOOK_MS));
     if (node->stage != PLAN_STAGE_NONE && plan->phase == PLAN_COMPLETED)
         seat->changed |= plan_proof_set_timer(
             slots->apply, plan, node,

@@ -11,6 +11,8 @@ bool start_host_is_silent(const struct host *host);
 bool start_is_in_scope(const struct slots *slots, const struct plan *plan);
 /** It was down before settings that serve elsewhere, and still is. */
 bool start_is_excused(const struct seat *seat);
+/** It failed nearly all requests before its turn, so its failure since says nothing about the change. */
+bool start_host_stays_sick(const struct seat *seat);
 bool start_take_seat(const struct slots *slots, struct seat *seat);
 void start_find_stage(const struct slots *slots, struct seat *seat);
 void start_note_way_back(const struct slots *slots, struct seat *seat);

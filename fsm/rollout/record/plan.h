@@ -445,7 +445,7 @@ struct plan_node {
     bool parked;        /* see plan_counts */
     const char *output; /* the last lines of the version, which it has left in a rollback */
     /* Since level 8: */
-    bool is_shielded; /* another plan had its last turn, and takes the blame */
+    bool is_shielded; /* from the monitor: its errors are another plan's, or older than its repair */
     struct node_start start;
 };
 

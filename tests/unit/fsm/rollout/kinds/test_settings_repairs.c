@@ -86,23 +86,40 @@ static void arrive_failing(uint32_t i)
     agents[i].more = TEXT("%s" FAILING, agents[i].more);
 }
 
-static void undo_in_an_outage_stays_on_its_first_host_which_returns(void **state)
+static void fail_everywhere(void)
+{
+    for (uint32_t i = 0; i < HOSTS; i++)
+        tell(i, FAILING);
+    assert_turns("");
+}
+
+/* The first host goes back before the next one has its try. */
+static void hand_over(uint32_t i, const char *way_back)
+{
+    arrive_failing(i);
+    assert_string_equal(await_turns(30), TEXT("%u", i));
+    assert_ordered(i, way_back);
+    arrive_failing(i);
+}
+
+static void undo_in_an_outage_stays_on_one_host_which_returns(void **state)
 {
     (void)state;
     (void)complete_pool(5);
     const char *working = complete_pool(6);
-    for (uint32_t i = 0; i < HOSTS; i++)
-        tell(i, FAILING);
-    assert_turns("");
+    fail_everywhere();
     assert_result(run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
                   RESULT_CREATED);
-    arrive_failing(0);
+    hand_over(0, working);
+    hand_over(1, working);
+    arrive_failing(2);
     assert_string_equal(await_turns(200), "");
     assert_stands(RESTART_STOPPED, STOP_UNPROVEN);
-    for (uint32_t i = 1; i < HOSTS; i++)
-        tell(i, "");
-    assert_string_equal(await_turns(60), "0");
-    assert_ordered(0, working);
+    assert_string_equal(find_holders(working), "110111");
+    for (uint32_t i = 0; i < HOSTS; i++)
+        tell(i, i == 2 ? FAILING : "");
+    assert_string_equal(await_turns(60), "2");
+    assert_ordered(2, working);
 }
 
 static void later_host_that_fails_its_requests_takes_the_blame(void **state)
@@ -312,9 +329,7 @@ static void failing_late_host_gets_the_completed_settings_beside_a_stopped_chang
 static void sick_first_host_returns_once_the_others_recover_without_it(void **state)
 {
     (void)state;
-    for (uint32_t i = 0; i < HOSTS; i++)
-        tell(i, FAILING);
-    assert_turns("");
+    fail_everywhere();
     (void)set_pool(1, "");
     arrive_failing(0);
     assert_turns("");
@@ -336,18 +351,64 @@ static void no_host_hurries_while_the_first_fails_too(void **state)
     assert_string_equal(await_turns(10), "");
 }
 
-static void first_host_that_fails_as_before_stops_it_until_a_person_resumes(void **state)
+static void three_first_hosts_that_fail_as_before_stop_it_until_a_person_resumes(void **state)
 {
     (void)state;
-    for (uint32_t i = 0; i < HOSTS; i++)
-        tell(i, FAILING);
-    assert_turns("");
-    (void)set_pool(1, "");
-    arrive_failing(0);
-    assert_string_equal(await_turns(20), "");
+    fail_everywhere();
+    const char *revision = set_pool(1, "");
+    hand_over(0, REVISION_NONE);
+    hand_over(1, REVISION_NONE);
+    arrive_failing(2);
+    assert_string_equal(await_turns(200), "");
+    assert_string_equal(find_holders(revision), "001000");
     assert_stands(RESTART_STOPPED, STOP_UNPROVEN);
     assert_result(VERB("resume"), RESULT_OK);
-    assert_string_equal(await_turns(5), "1");
+    assert_string_equal(await_turns(5), "3");
+}
+
+static void host_with_a_fault_of_its_own_keeps_no_repair_from_the_others(void **state)
+{
+    (void)state;
+    fail_everywhere();
+    const char *revision = set_pool(1, "");
+    hand_over(0, REVISION_NONE);
+    for (const char *turns; *(turns = await_turns(25)) != '\0';)
+        if (*turns == '0')
+            arrive_failing(0);
+        else
+            end_order((uint32_t)(*turns - '0'), ARRIVES);
+    assert_string_equal(find_holders(revision), "111111");
+    assert_string_equal(end_all_orders(), "");
+    assert_stands(RESTART_COMPLETED, STOP_NONE);
+    assert_int_equal(find_restart(NULL).skipped.count, 1);
+}
+
+static void restart_passes_a_host_that_fails_as_before(void **state)
+{
+    (void)state;
+    fail_everywhere();
+    restart();
+    arrive_failing(0);
+    assert_string_equal(await_turns(25), "1");
+}
+
+static void repaired_first_host_stays_through_an_outage_of_all(void **state)
+{
+    (void)state;
+    fail_everywhere();
+    const char *revision = set_pool(1, "");
+    for (uint32_t i = 0; i < HOSTS; i++)
+        end_order((uint32_t)(*await_turns(25) - '0'), ARRIVES);
+    assert_turns("");
+    tell(0, FAILING);
+    assert_string_equal(await_turns(20), ""); /* the others may only be slow to show it */
+    for (uint32_t checks = 0; checks < 10; checks++) {
+        fail_everywhere();
+        watch(1000, 1000);
+        wait_seconds(5);
+    }
+    assert_string_equal(find_holders(revision), "111111");
+    assert_int_equal(find_restart(NULL).failed.count, 0);
 }
 
 int main(void)
@@ -358,7 +419,7 @@ int main(void)
         START_TEST(late_host_gets_its_turn),
         START_TEST(host_that_was_too_sick_for_it_gets_it_once_it_is_up),
         START_TEST(host_that_fails_its_requests_is_repaired_before_one_that_is_down),
-        START_TEST(undo_in_an_outage_stays_on_its_first_host_which_returns),
+        START_TEST(undo_in_an_outage_stays_on_one_host_which_returns),
         START_TEST(later_host_that_fails_its_requests_takes_the_blame),
         START_TEST(late_hosts_wait_for_each_others_rates),
         START_TEST(late_host_that_goes_down_tries_both),
@@ -372,7 +433,10 @@ int main(void)
         START_TEST(failing_late_host_gets_the_completed_settings_beside_a_stopped_change),
         START_TEST(sick_first_host_returns_once_the_others_recover_without_it),
         START_TEST(no_host_hurries_while_the_first_fails_too),
-        START_TEST(first_host_that_fails_as_before_stops_it_until_a_person_resumes),
+        START_TEST(three_first_hosts_that_fail_as_before_stop_it_until_a_person_resumes),
+        START_TEST(host_with_a_fault_of_its_own_keeps_no_repair_from_the_others),
+        START_TEST(restart_passes_a_host_that_fails_as_before),
+        START_TEST(repaired_first_host_stays_through_an_outage_of_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

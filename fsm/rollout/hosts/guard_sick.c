@@ -2,6 +2,7 @@
  *
  * One that was down when its turn began is in no stage until it recovers, so it neither fills a quota nor fails the release. One that
  * was serving keeps its place, and its failure counts as soon as the earlier version serves again. */
+#include "base/revision.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/guard.h"
@@ -62,6 +63,16 @@ static bool is_untested_machine(const struct seats *seats, const struct seat *se
            seat->node.state == NODE_FAILED && host_row_has_nothing(seats->row);
 }
 
+/* If the earlier version serves again only with other settings, those that it had may have failed both. */
+static bool has_other_settings_since(const struct seats *seats, const struct seat *seat)
+{
+    const struct host_start *start = &seats->row->start;
+    return seat->node.state == NODE_FAILED && start->revision != NULL &&
+           revisions_are_same(start->revision, seats->row->told.revision) &&
+           (!start->has_ended || start->ended_ms > seat->node.failed_ms) &&
+           !text_same(start->plan_id, seat->plan->plan_id);
+}
+
 /* A version that can't be undone is judged by its first canary, whatever that is. */
 static bool was_sick_before(const struct seats *seats, const struct seat *seat)
 {
@@ -73,6 +84,7 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
     return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) && can_be_sick(seats) &&
            seats->row->harmed == NULL &&
            (standing_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
+            has_other_settings_since(seats, seat) ||
             (seat->node.state == NODE_FAILED &&
              (seat->node.budget.was_crashing ||
               (seat->node.budget.was_down && standing_is_down(&seats->host, seats->row)))));

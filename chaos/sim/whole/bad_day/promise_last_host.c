@@ -41,6 +41,13 @@ static bool may_be_unheard(const struct sim_host *host)
             world.now_ms > day.sick_ms + ANSWER_MS);
 }
 
+/* By promise 2, such a host doesn't serve. */
+static bool has_failed_every_request(const struct sim_host *host)
+{
+    const struct worker_counts counted = worker_sample(&host->programs[PROGRAM_WEB]).counted;
+    return counted.ms >= ANSWER_MS && counted.errors == counted.requests;
+}
+
 static void check_partners(const struct sim_host *mine)
 {
     const uint64_t since_ms = world.now_ms - LEASE_MS - TRUTH_REPORT_MS;
@@ -60,6 +67,8 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
     services[mine - fleet.hosts].begun_ms = world.now_ms;
     if (mine->site != NULL && up_knows_one_per(mine, move))
         check_partners(mine);
+    if (has_failed_every_request(mine))
+        return;
     EACH_HOST (host) {
         const struct service *other = &services[host - fleet.hosts];
         if (host == mine || host->is_removed)

@@ -333,6 +333,10 @@ const char *restart_spell_risky_resume(struct reader reader, const struct restar
 #define SETTINGS_UNDO_PURPOSE "if the earlier settings still work, take the change back"
 /** @return NULL: the suspect has brought no new settings, or the command would take back another change */
 const char *settings_spell_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena);
+struct settings_scope;
+/** The command that takes back the scope's newest change, or continues its undo. */
+const char *settings_spell_newest_undo(struct reader reader, const struct settings_scope *scope,
+                                       struct arena *arena);
 void settings_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 

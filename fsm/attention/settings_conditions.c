@@ -17,6 +17,22 @@ struct scope_walk {
     void *context;
 };
 
+/* With the number, a second responder can't take back the fix that the first has made meanwhile. */
+const char *settings_spell_newest_undo(struct reader reader, const struct settings_scope *scope,
+                                       struct arena *arena)
+{
+    const struct settings_history history = settings_read_history(reader, scope, arena);
+    const struct revision_note *in_force = settings_find_note(&history, scope->completed),
+                               *undone = scope->pending != NULL || scope->is_unsettled || in_force == NULL
+                                             ? history.notes
+                                             : in_force;
+    const uint64_t number = history.count == 0                     ? 0
+                            : settings_is_undoing(scope, &history) ? undone->undoes
+                                                                   : undone->number;
+    return arena_printf(arena, "autonomy settings undo %s --revision %" PRIu64 " --reason REASON",
+                        settings_spell(scope, arena), number);
+}
+
 const char *settings_spell_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena)
 {
     struct restart restart;
@@ -29,10 +45,8 @@ const char *settings_spell_undo(struct view *view, const struct suspicion *suspi
     const struct settings_scope scope = settings_read_scope(view_reader(view), request->artifact,
                                                             request->labels, request->label_count, arena);
     const char *undone = scope.pending != NULL || scope.is_unsettled ? scope.pending : scope.completed;
-    return text_same(undone, request->revision)
-               ? arena_printf(arena, "autonomy settings undo %s --reason REASON",
-                              settings_spell(&scope, arena))
-               : NULL;
+    return text_same(undone, request->revision) ? settings_spell_newest_undo(view_reader(view), &scope, arena)
+                                                : NULL;
 }
 
 static struct finding begin_finding(struct reader reader, const struct settings_scope *scope,
@@ -115,10 +129,10 @@ static void offer_undo(struct reader reader, const struct settings_scope *scope,
 {
     const struct settings_history history = settings_read_history(reader, scope, arena);
     finding->remedies[finding->remedy_count++] = arena_printf(
-        arena, "%s: autonomy settings undo %s --reason REASON",
+        arena, "%s: %s",
         settings_is_undoing(scope, &history) ? "continue the undo"
                                              : "if the earlier settings still work, take it back",
-        settings_spell(scope, arena));
+        settings_spell_newest_undo(reader, scope, arena));
 }
 
 /* A correction begins on a host that is down, so it costs no other. An undo would end a repair. */
@@ -142,7 +156,7 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
             "%" PRIu64 " --reason REASON",
             settings_spell(scope, arena), settings_read_history(reader, scope, arena).notes[0].number);
     if (replaces_lost || hosts.down_host != NULL || hosts.has_failed_everywhere || restart->is_automatic ||
-        is_first_own || is_failed_undo)
+        is_first_own || is_failed_undo || (restart->request.is_undo && restart->stop == STOP_LAST_HOST))
         offer_correction(scope, replaces_lost ? " --despite adopted" : "", arena, finding);
     if (!replaces_lost && !is_first_own &&
         (restart->request.is_undo ? hosts.has_failed_everywhere : !is_repair))

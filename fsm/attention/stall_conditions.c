@@ -191,16 +191,22 @@ static void add_settings_undo(struct view *view, struct finding *found, const st
     const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
     if (row != NULL && scope.pending != NULL && text_same(row->told.revision, scope.pending))
         found->remedies[found->remedy_count++] =
+            arena_printf(arena, "%s has settings that aren't proven yet, so take those back first: %s",
+                         host.host_id, settings_spell_newest_undo(reader, &scope, arena));
+    else if (has_changed_since(reader, &scope, plan, arena) && row != NULL &&
+             text_same(row->told.version, plan->artifact.version) &&
+             settings_read_history(reader, &scope, arena).notes[0].outcome == REVISION_ROLLED_BACK)
+        found->remedies[found->remedy_count++] =
             arena_printf(arena,
-                         "%s has settings that aren't proven yet, so take those back first: autonomy "
-                         "settings undo %s --reason REASON",
-                         host.host_id, settings_spell(&scope, arena));
+                         "if each version needs its own settings, leave %s down on the old version, and then "
+                         "undo the settings again: "
+                         "autonomy rollout %s --final --reason REASON",
+                         host.host_id, release_spell_undo(plan, arena));
     else if (has_changed_since(reader, &scope, plan, arena))
         found->remedies[found->remedy_count++] = arena_printf(
             arena,
-            "if the old version needs the settings from before the last change, take that back too: "
-            "autonomy settings undo %s --reason REASON",
-            settings_spell(&scope, arena));
+            "if the old version needs the settings from before the last change, take that back too: %s",
+            settings_spell_newest_undo(reader, &scope, arena));
 }
 
 void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,

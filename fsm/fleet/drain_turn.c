@@ -41,6 +41,7 @@ struct stake {
     struct turn_request request;
     uint64_t drained;
     const char *some_drained;
+    bool has_long_been_down; /* on this host */
 };
 
 static void add_obstacle(struct hearing *self, const char *text)
@@ -87,6 +88,8 @@ static void count_drained_host(const struct hearing *self, struct stake *stake, 
     const struct host_artifact *row = host_artifact(&other, stake->name);
     if (!standing_is_down(&other, row) || version_same(row->told.version, HOST_NO_VERSION))
         return;
+    if (stake->has_long_been_down && other.maintenance.state == MAINTENANCE_RETURNING)
+        return; /* its maintenance is over, and isn't why the worker is down there */
     if (group_of(&other, label) != 0 && group_of(&other, label) == group_of(self->host, label))
         stake->request.drained_partner = host_id;
     if (stake->request.peers.restart != NULL || plan_has_host(stake->plan, &other)) {
@@ -190,9 +193,10 @@ static void judge_stake(struct hearing *self, const struct host_artifact *row)
                     .row = row,
                     .despite = {drain->despite_max_parallel, drain->despite_one_per, drain->despite_down}}};
     struct turn_request *request = &stake.request;
-    request->despite[TURN_WITNESS] |=
+    stake.has_long_been_down =
         self->apply->level >= LEVEL_8 && row->evidence.has_worker &&
         standing_is_down_since(self->host, row, self->apply->time_ms - DOWN_FOR_LONG_MS);
+    request->despite[TURN_WITNESS] |= stake.has_long_been_down;
     restart_budget_init(&stake.budget, self->apply, &alike);
     request->grouping = restart_budget_find_grouping(&stake.budget, self->host);
     request->is_surveying = request->grouping != NULL && request->grouping->budget.is_surveying;

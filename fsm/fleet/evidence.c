@@ -45,6 +45,7 @@ static const struct field evidence_fields[] = {
     ROW(evidence, switched_ms, FIELD_U64, .level = LEVEL_8),
     ROW(evidence, overwhelmed_ms, FIELD_U64, .level = LEVEL_8),
     ROW(evidence, is_agent, FIELD_BOOL, .level = LEVEL_8),
+    ROW(evidence, undrained_ms, FIELD_U64, .level = LEVEL_8),
 };
 const struct schema evidence_schema = SCHEMA("host evidence", struct evidence, evidence_fields);
 
@@ -329,6 +330,7 @@ static void date_downtime(struct host_artifact *row, uint64_t was_healthy_ms, ui
     if ((is_healthy && row->told.restarts == 0) ||
         (was_healthy_ms != 0 && now_ms >= was_healthy_ms + EVIDENCE_STEADY_MS) || is_unused)
         self->down_ms = 0;
+    self->undrained_ms = self->down_ms != 0 ? self->undrained_ms : 0;
     if (!is_healthy && self->down_ms == 0 && !is_unused)
         self->down_ms = now_ms;
 }

@@ -247,7 +247,9 @@ struct evidence {
     uint64_t good_ms;        /* when the newest good window on record began; 0: there was none */
     uint64_t switched_ms;    /* when this process replaced a sound one; 0: it didn't, or before the trial */
     uint64_t overwhelmed_ms; /* since when such a process has failed nearly all its requests; 0: it hasn't */
-    bool is_agent;           /* host_row_is_agent() */
+    uint64_t
+        undrained_ms; /* when it left maintenance, if it has been down since before that. Since level 8 */
+    bool is_agent;    /* host_row_is_agent() */
 };
 
 /** What a host had of an artifact while it was ahead. */

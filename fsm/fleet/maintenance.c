@@ -47,7 +47,7 @@ void maintenance_set_state(struct apply *apply, struct host *host, enum maintena
         struct host_artifact *row = &host->artifacts[i];
         row->since_ms = apply->time_ms; /* or a start would count as late at once */
         if (was_out && row->evidence.down_ms != 0 && apply->level >= LEVEL_8)
-            row->evidence.down_ms = apply->time_ms; /* a change that it has missed may be why it stays down */
+            row->evidence.undrained_ms = apply->time_ms;
     }
 }
 

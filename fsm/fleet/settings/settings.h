@@ -63,6 +63,7 @@ struct revision_note {
     uint64_t undoes;     /* the number of the one that it takes back; 0: none */
     uint64_t made_ms;
     uint32_t outcome;
+    uint64_t digest; /* of its values, which are deleted with it; since level 8 */
 };
 
 struct settings_history {

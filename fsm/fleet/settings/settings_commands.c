@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/schema/shape.h"
 #include "fsm/commands.h"
 #include "fsm/flags/freeze.h"
@@ -29,7 +30,8 @@
             .help = "after the first host; 1 by default"),                                                   \
         ROW(settings_request, despite, FIELD_TEXTS,                                                          \
             .count_offset = offsetof(struct settings_request, despite_count), .max = 8,                      \
-            .help = "release, policy, one_per, adopted, plain, drain, window, or the name of a freeze")
+            .help = "release, policy, one_per, adopted, plain, drain, window, withdrawn, or the name of a "  \
+                    "freeze")
 
 static const struct field set_fields[] = {
     REQUEST_ROWS("how long the first host is watched; 300 by default"),
@@ -91,8 +93,8 @@ static bool check_labels(struct change *self)
 
 static bool check_overrides(const struct change *self)
 {
-    static const char *const checks[] = {"release", "policy", "one_per", "adopted",
-                                         "plain",   "drain",  "window",  "empty"};
+    static const char *const checks[] = {"release", "policy", "one_per", "adopted",  "plain",
+                                         "drain",   "window", "empty",   "withdrawn"};
     struct apply *apply = self->apply;
     for (size_t i = 0; i < self->request->despite_count && apply->level >= LEVEL_8; i++) {
         const char *name = self->request->despite[i];
@@ -374,6 +376,37 @@ static bool repeats_pending(const struct change *self, const struct revision *ne
     return self->scope.pending != NULL && describe_changes(&pending, next, self->apply->arena) == NULL;
 }
 
+/* Two secrets are the same only if they have the same ciphertext. @return 0 below level 8 */
+static uint64_t digest_values(const struct apply *apply, const struct revision *revision)
+{
+    struct bytes packed;
+    bytes_init(&packed, 0);
+    for (const struct setting *one = revision->values; one < revision->values + revision->count; one++)
+        schema_pack(&setting_schema, one, &packed);
+    uint8_t sum[DIGEST_BYTES];
+    uint64_t digest = 1;
+    hash_once(packed.data, packed.length, sum);
+    for (size_t i = 0; i < 6; i++) /* a stored number has 53 bits */
+        digest = digest << 8 | sum[i];
+    bytes_done(&packed);
+    return apply->level >= LEVEL_8 ? digest : 0;
+}
+
+/* A job that is repeated must not bring back what a person has just undone. */
+static bool permit_repeat(const struct change *self, const struct revision *next)
+{
+    const struct revision_note *note = self->history.notes, *end = note + self->history.count;
+    note += note < end && note->undoes != 0;
+    if (note == end || note->outcome != REVISION_UNDONE || note->digest == 0 ||
+        overrides(self, "withdrawn") || note->digest != digest_values(self->apply, next))
+        return true;
+    apply_refuse(self->apply, RESULT_NEEDS_OVERRIDE,
+                 "these values were undone as revision %" PRIu64
+                 ". To set them again, add --despite withdrawn",
+                 note->number);
+    return false;
+}
+
 static void add_revision(struct change *self, struct revision *revision, uint64_t undoes)
 {
     struct apply *apply = self->apply;
@@ -387,8 +420,9 @@ static void add_revision(struct change *self, struct revision *revision, uint64_
     revision->artifact = scope->artifact;
     revision->id = arena_printf(apply->arena, "%s.%" PRIu64, scope->id, time_ms);
     history.notes[0] =
-        (struct revision_note){revision->id,      apply->principal, self->request->reason, self->changes,
-                               newest.number + 1, undoes,           apply_wall_ms(apply),  REVISION_PENDING};
+        (struct revision_note){revision->id,         apply->principal,  self->request->reason,
+                               self->changes,        newest.number + 1, undoes,
+                               apply_wall_ms(apply), REVISION_PENDING,  digest_values(apply, revision)};
     for (size_t i = 0; i < self->history.count && history.count < SETTINGS_HISTORY_MAX; i++) {
         struct revision_note note = self->history.notes[i];
         note.outcome = note.outcome == REVISION_PENDING ? REVISION_SUPERSEDED : note.outcome;
@@ -439,14 +473,17 @@ static void record_change(void *context, const struct restart *begun)
     answer_with(self, begun);
 }
 
-/* A job that is repeated, or a second responder, follows the plan that does it already. @return whether there is one */
+/* A job that is repeated, or a second responder, follows the plan that does it already. It overrides no person's stop.
+ * @return whether there is one */
 static bool follow_running(struct change *self, bool is_undo, const char *deed)
 {
     struct apply *apply = self->apply;
     struct restart running;
     if (apply->level < LEVEL_8 ||
         !settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &running) ||
-        !running.is_open || running.phase != RESTART_RUNNING || running.request.is_undo != is_undo ||
+        !running.is_open ||
+        (running.phase != RESTART_RUNNING && (is_undo || running.stop != STOP_BY_PERSON)) ||
+        running.request.is_undo != is_undo ||
         (!is_undo && self->restart.despite_window > running.request.despite_window))
         return false;
     self->number = self->history.notes[0].number;
@@ -526,8 +563,8 @@ static void set_settings(struct apply *apply, const void *body)
                      settings_name(&self.scope, apply->arena));
         return;
     }
-    if ((repeats_pending(&self, &next) && follow_running(&self, false, "is on its way already")) ||
-        !permit_set(&self))
+    if ((repeats_pending(&self, &next) && follow_running(&self, false, "exists already")) ||
+        !permit_repeat(&self, &next) || !permit_set(&self))
         return;
     add_revision(&self, &next, 0);
     start_change(&self, self.history.notes[0].number, self.changes);

@@ -47,6 +47,7 @@ static const struct field note_fields[] = {
     ROW(revision_note, made_ms, FIELD_TIME),
     ROW(revision_note, outcome, FIELD_ENUM, .names = revision_outcome_names,
         .names_count = REVISION_OUTCOMES),
+    ROW(revision_note, digest, FIELD_U64, .omit_empty = true, .level = LEVEL_8),
 };
 static const struct schema note_schema = SCHEMA("revision note", struct revision_note, note_fields);
 

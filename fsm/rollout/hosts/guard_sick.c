@@ -12,6 +12,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/slot_store.h"
+#include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
 static bool applies(const struct seats *seats, const struct plan *plan)
@@ -137,6 +138,39 @@ static bool is_absent_canary(const struct slots *slots, const struct seat *seat)
         slots_ask_host(slots);
     plan->budget.look_ms = plan_earlier(plan->budget.look_ms, slots->apply->time_ms + BUDGET_ANSWER_MS);
     return false;
+}
+
+struct outage_search {
+    const char *worker;
+    uint64_t now_ms;
+    uint32_t peers, sick;
+};
+
+static bool count_sick_peer(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct outage_search *self = context;
+    const struct host_artifact *worker = host_artifact(host, self->worker);
+    if (worker == NULL || standing_of(host, NULL) >= STANDING_SILENT || row->evidence.culprit != NULL)
+        return true; /* a culprit: that host has the new agent, too */
+    self->peers++;
+    self->sick += evidence_is_failing(worker, self->now_ms);
+    return true;
+}
+
+/* Workers don't count against an old agent, so its hosts look healthy whatever happens to them. */
+void guard_excuse_agent(struct slots *slots, const struct seat *seat)
+{
+    const struct seats *seats = slots->seats;
+    if (!applies(seats, seat->plan) || !seats->row->evidence.is_agent ||
+        seats->row->evidence.culprit == NULL || seat->node.state != NODE_ACTIVATED)
+        return;
+    struct outage_search search = {.worker = seats->row->evidence.culprit, .now_ms = slots->apply->time_ms};
+    peers_visit(&(struct peers){.reader = apply_reader(slots->apply),
+                                .host_id = seats->host.host_id,
+                                .plan = seat->plan},
+                count_sick_peer, &search);
+    if (2 * search.sick > search.peers)
+        start_renew_trial(slots); /* which excuses the workers that fail now */
 }
 
 bool guard_has_passed_over(const struct seat *seat)

@@ -40,6 +40,8 @@ void guard_watch_canary(struct apply *apply, struct plan *plan);
 void guard_pass_over_host(const struct slots *slots, struct seat *seat);
 /** Was the host sick before? Then its failure rolls nothing back. If no other host can take its place, the plan waits. */
 bool guard_excuse_failure(const struct apply *apply, const struct seats *seats, struct seat *seat);
+/** A worker that fails on most hosts with the old agent too no longer counts against the new one. */
+void guard_excuse_agent(struct slots *slots, const struct seat *seat);
 bool guard_has_passed_over(const struct seat *seat);
 bool guard_may_replace_canary(const struct seats *seats, const struct seat *seat);
 

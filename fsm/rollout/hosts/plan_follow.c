@@ -714,6 +714,7 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
     date_failures(&party);
     stay(&party);
     for (uint32_t i = 0; i < count; i++) {
+        guard_excuse_agent(&party.slots, &party.seats.all[i]);
         guard_pass_over_host(&party.slots, &party.seats.all[i]);
         if (is_guarded(&party.seats.all[i])) {
             guard_defer_host(&party.slots, &party.seats.all[i]);

@@ -38,7 +38,8 @@ bool standing_is_down(const struct host *host, const struct host_artifact *row)
 bool standing_is_down_since(const struct host *host, const struct host_artifact *row, uint64_t time_ms)
 {
     return row != NULL && (row->evidence.down_ms != 0 || !host_row_has_nothing(row)) &&
-           standing_last(host, row) != STANDING_UP && row->evidence.down_ms <= time_ms;
+           standing_last(host, row) != STANDING_UP && row->evidence.down_ms <= time_ms &&
+           row->evidence.undrained_ms <= time_ms;
 }
 
 /* Agents call a worker crashing for an hour after its last exit, which is too long to hold up a rollback. */

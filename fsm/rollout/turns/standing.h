@@ -20,7 +20,8 @@ enum standing standing_last(const struct host *host, const struct host_artifact 
 
 /** Does it have a version, and any standing but STANDING_UP? */
 bool standing_is_down(const struct host *host, const struct host_artifact *row);
-/** Has it been down, or failed to start its first version, ever since that time? */
+/** Has it been down, or failed to start its first version, ever since that time? Not across an undrain: a change that it
+ * has missed may be why it stays down. */
 bool standing_is_down_since(const struct host *host, const struct host_artifact *row, uint64_t time_ms);
 /** Does its worker keep exiting? It may be up between two exits. */
 bool standing_keeps_crashing(const struct host_artifact *row, uint64_t now_ms);

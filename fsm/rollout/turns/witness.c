@@ -107,9 +107,9 @@ static bool is_left_out(const struct census *self, const struct host *host, cons
     if (plan == NULL || !plan_is_withdrawn(plan) || host_row_is_changing(row) ||
         !(is_bystander || standing_is_down_since(host, down, plan->stages[0].opened_ms)))
         return false;
-    const bool is_untried = plan->level >= LEVEL_8 && down == row && row->action != HOST_REVERT &&
-                            row->pin == NULL && !row->told.by_hand;
-    return (are_tries_over(self) && !is_untried) || host_row_has_nothing(row) ||
+    const bool awaits_revert = plan->level >= LEVEL_8 && down == row && row->action != HOST_REVERT &&
+                               row->pin == NULL && !row->told.by_hand;
+    return (are_tries_over(self) && !awaits_revert) || host_row_has_nothing(row) ||
            !text_same(host_last_status(row).version, plan->artifact.version);
 }
 
@@ -135,6 +135,12 @@ static bool is_unsteady(const struct host_artifact *row, uint64_t now_ms)
             now_ms < evidence->exited_ms + BUDGET_ANSWER_MS);
 }
 
+static bool is_untried(const struct census *self, const struct host *host, const struct host_artifact *row)
+{
+    return self->plan != NULL && row->pin == NULL &&
+           !text_same(plan_read_order(self->plan, host, row).plan_id, self->plan->plan_id);
+}
+
 /* @return whether the peer is no witness for one of these reasons, which only an override or a rollback's haste lifts */
 static bool rule_out_peer(struct census *self, const struct host *host, const struct host_artifact *row)
 {
@@ -144,9 +150,10 @@ static bool rule_out_peer(struct census *self, const struct host *host, const st
         is_awaited = host->maintenance.since_ms > despite_ms;
     else if (evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
         is_awaited = !self->goes_back && despite_ms == 0;
-    else if (standing_failing(host, row) > self->failing && !host_row_is_changing(row))
+    else if (standing_failing(host, row) > self->failing && !host_row_is_changing(row)) {
         is_awaited = failing_ms > despite_ms && !(self->goes_back && failing_ms <= self->began_ms);
-    else
+        self->has_untried |= is_untried(self, host, row) && self->plan->level >= LEVEL_8;
+    } else
         return false;
     if (is_awaited)
         add_name(&self->down, host, self->arena);
@@ -172,8 +179,7 @@ static bool count_peer(void *context, const struct host *host, const struct host
             self->worker = arena_printf(self->arena, "%s", worker);
         if (has_stake ? lack == LACK_AWAITED : !is_left_out(self, host, row, row))
             add_name(&self->down, host, self->arena);
-        self->has_untried |= !has_stake && self->plan != NULL && row->pin == NULL &&
-                             !text_same(plan_read_order(self->plan, host, row).plan_id, self->plan->plan_id);
+        self->has_untried |= !has_stake && is_untried(self, host, row);
         return true;
     }
     if (!is_fresh && row->evidence.asked == 0)

@@ -106,7 +106,7 @@ def test_undo_is_advised_for_the_change_that_sick_hosts_have():
         assert shop.change_user(f"<{NEW}")
         advice = wait_for("both hosts to fail", lambda: re.search(".*2 of 2 hosts.*", shop.conditions().get("failing", "")), 120)[0]
         command = json.loads(shop.read("status", "shop", "-o", "json"))["next"]["command"]
-        assert command == "autonomy settings undo shop --labels env=prod --reason REASON" and command in advice, (command, advice)
+        assert command == "autonomy settings undo shop --labels env=prod --revision 2 --reason REASON" and command in advice, (command, advice)
         as_printed(shop.cluster, command + " --prove 1s")
         assert shop.passwords() == [OLD] * 2 and all(get(port) for port in shop.ports)
 

@@ -335,8 +335,8 @@ static const struct flag with_set[] = {
      .help = "these aren't secrets, although they are in the file, or named like DB_PASSWORD"},
     PROVE_FLAG("how long the first host must stay healthy, up to 1h; 5m when absent"),
     PARALLEL_FLAG,
-    DESPITE_FLAG(
-        "override: release, policy, one_per, adopted, drain, window, empty, or a freeze by its name"),
+    DESPITE_FLAG("override: release, policy, one_per, adopted, drain, window, withdrawn, empty, or a freeze "
+                 "by its name"),
     WAIT_FLAG,
     REASON_OF_CHANGE_ROW,
     DRY_RUN_ROW,

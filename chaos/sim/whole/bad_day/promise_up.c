@@ -10,6 +10,7 @@
 static struct outage {
     enum move out_for; /* we stopped a worker that served, and none has since */
     uint32_t to;
+    uint64_t change_ms; /* when the restart or change of settings began that stopped it; 0: it was none */
     uint64_t out_ms, unserved_ms;
     uint64_t offered_ms;
     char offer_id[HOST_OFFER_BYTES + 1]; /* the newest on record */
@@ -115,7 +116,8 @@ static bool is_long_silent(const struct sim_host *host, const struct outage *min
     const struct outage *outage = outage_of(host);
     return host->absent_until_ms > outage->out_ms + TIMEOUT_MS &&
            world.now_ms > outage->out_ms + TIMEOUT_MS &&
-           (outage->out_for != mine->out_for || outage->to != mine->to);
+           (outage->out_for != mine->out_for || outage->to != mine->to ||
+            outage->change_ms != mine->change_ms);
 }
 
 struct count {
@@ -139,8 +141,8 @@ static struct count count_outages(const struct sim_host *mine)
     return count;
 }
 
-/* A restart or a change of settings takes one_per from the plans that it finds at its start. */
-bool up_knows_one_per(const struct sim_host *host, enum move move)
+/* @return 0: the move is no turn of a restart or a change of settings */
+static uint64_t find_change_ms(const struct sim_host *host, enum move move)
 {
     const struct reader reader = view_reader(reference_view());
     struct arena arena;
@@ -148,11 +150,18 @@ bool up_knows_one_per(const struct sim_host *host, enum move move)
     arena_init(&arena, FLEET_ARENA);
     const struct host_artifact *row =
         move == MOVE_RESTART ? host_read_artifact(reader, host->name, "web", &arena) : NULL;
-    const bool is_earlier = row != NULL && row->start.plan_id != NULL &&
-                            start_plan_read(reader, row->start.plan_id, &arena, &plan) &&
-                            plan.created_ms < first_plan_ms;
+    const bool has_plan = row != NULL && row->start.plan_id != NULL &&
+                          start_plan_read(reader, row->start.plan_id, &arena, &plan);
     arena_done(&arena);
-    return day.has_one_per && !day.ignores_one_per && first_plan_ms != 0 && !is_earlier;
+    return has_plan ? plan.created_ms : 0;
+}
+
+/* A restart or a change of settings takes one_per from the plans that it finds at its start. */
+bool up_knows_one_per(const struct sim_host *host, enum move move)
+{
+    const uint64_t change_ms = find_change_ms(host, move);
+    return day.has_one_per && !day.ignores_one_per && first_plan_ms != 0 &&
+           (change_ms == 0 || change_ms >= first_plan_ms);
 }
 
 uint32_t up_count_out(const struct sim_host *except, uint64_t before_ms)
@@ -177,6 +186,7 @@ void up_check_stop(const struct sim_host *host, enum move move, uint32_t to, boo
     outage->out_for = move;
     outage->out_ms = world.now_ms;
     outage->to = to;
+    outage->change_ms = find_change_ms(host, move);
     outage->has_given_up = false;
     outage->is_excused = move != MOVE_RESTART && outage->offered_ms <= day.overridden_ms + SECOND_MS;
     if (outage->is_excused)

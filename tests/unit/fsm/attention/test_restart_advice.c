@@ -6,7 +6,7 @@
 #include "fsm/attention/service.h"
 #include "fsm/drill/drill.h"
 
-#define UNDO   "autonomy settings undo web --reason REASON"
+#define UNDO   "autonomy settings undo web --revision 1 --reason REASON"
 #define RESUME "autonomy fleet restarts resume web --reason REASON"
 
 #define assert_says(words)     assert_non_null(strstr(read_rows(), words))

@@ -412,6 +412,34 @@ static void restore_pauses_it_until_a_person_resumes(void **state)
     assert_string_equal(end_all_orders(), "12345");
 }
 
+#define SET_POOL(more)                                                                                       \
+    run(fixture, "settings.set",                                                                             \
+        "{\"artifact\": \"web\", \"reason\": \"r\", \"values\": [{\"name\": \"POOL\", \"value\": "           \
+        "\"6\"}]" more "}")
+
+static void repeated_job_overrides_neither_a_stop_nor_an_undo(void **state)
+{
+    (void)state;
+    (void)complete_pool(5);
+    const char *revision = set_pool(6, "");
+    arrive(0);
+    assert_result(VERB("stop"), RESULT_OK);
+    assert_result(SET_POOL(""), RESULT_CREATED);
+    assert_string_equal(read_scope().pending, revision);
+    assert_stands(RESTART_STOPPED, STOP_BY_PERSON);
+    assert_result(run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_CREATED);
+    assert_string_equal(end_all_orders(), "0");
+    assert_result(SET_POOL(""), RESULT_NEEDS_OVERRIDE);
+    (void)set_pool(6, ", \"despite\": [\"withdrawn\"]");
+    assert_string_equal(end_all_orders(), "012345");
+    assert_result(run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                  RESULT_CREATED);
+    assert_string_equal(end_all_orders(), "012345");
+    assert_result(SET_POOL(""), RESULT_NEEDS_OVERRIDE);
+    (void)set_pool(7, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -432,6 +460,7 @@ int main(void)
         START_TEST(first_host_may_reboot_but_not_stay_away),
         START_TEST(failed_correction_leaves_the_hosts_of_the_unfinished_change),
         START_TEST(crashes_with_it_are_no_excuse_for_the_first_host),
+        START_TEST(repeated_job_overrides_neither_a_stop_nor_an_undo),
         START_TEST(host_that_takes_it_again_by_itself_is_not_sent_back),
         START_TEST(stalled_rollback_continues_once_the_settings_are_undone),
         START_TEST(second_undo_says_that_it_would_bring_the_change_back),

@@ -211,6 +211,9 @@ void stall_add_remedies(struct view *view, const struct plan *plan, struct arena
 /** For a rollback with a host that stays down while it fails to download a fix. */
 void stall_offer_way_past_fix(struct view *view, const struct plan *plan, struct arena *arena,
                               struct finding *found);
+/** For a rollback that isn't stalled yet. */
+void stall_name_silent_turn(struct view *view, const struct plan *plan, struct arena *arena,
+                            struct finding *found);
 /** For a rollback that may wait only for silent machines. `found` counts the hosts that have yet to go back. */
 void stall_offer_removal(struct view *view, const struct plan *plan, struct arena *arena,
                          struct finding *found);

@@ -613,6 +613,7 @@ static void find_taken_back(struct release *self)
         if (plan->revert.state == REVERT_DONE && found->count == plan_sum(plan, NODE_REVERT_OFFERED) &&
             found->count <= plan->budget.silent)
             found->condition = RELEASE_LEFT_SILENT;
+        stall_name_silent_turn(self->view, plan, self->arena, found);
         stall_offer_removal(self->view, plan, self->arena, found);
         stall_offer_way_past_fix(self->view, plan, self->arena, found);
         if (stall_awaits_only_recovery(plan))

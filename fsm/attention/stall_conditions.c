@@ -471,6 +471,23 @@ void stall_offer_removal(struct view *view, const struct plan *plan, struct aren
         add_removal(found, "stop waiting, if that machine is gone for good", plan, silent.names[0], arena);
 }
 
+static bool find_silent_turn(void *context, const struct plan_node *node)
+{
+    return (node->budget.slot != SLOT_SWITCHING && node->budget.slot != SLOT_LOST) ||
+           !node->budget.is_silent || note_match(context, node->node_id);
+}
+
+void stall_name_silent_turn(struct view *view, const struct plan *plan, struct arena *arena,
+                            struct finding *found)
+{
+    struct search silent = {.view = view, .arena = arena, .plan = plan};
+    if (plan->budget.silent > 0 && budget_has_waiting(plan))
+        release_hosts(view, plan, NODE_REVERT_OFFERED, find_silent_turn, &silent);
+    if (silent.count > 0)
+        found->why =
+            arena_printf(arena, "It waits for %s, which has gone silent in its turn.", silent.names[0]);
+}
+
 static bool find_host_without_its_fix(void *context, const struct plan_node *node)
 {
     struct search *search = context;

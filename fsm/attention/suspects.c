@@ -368,7 +368,8 @@ void suspects_add_host(struct suspects *self, const struct host *host, const str
          row++) {
         const uint64_t at_ms = store_wall_ms(reader_meta(view_reader(self->view)), row->offered_ms);
         const bool is_recent = is_shortly_before(at_ms, since_ms);
-        if (row->plan_id == NULL || !(row == worker || host_name_is_staged(row->told.name) || is_recent))
+        if (row->plan_id == NULL || (row->evidence.is_agent && row->evidence.is_proven) ||
+            !(row == worker || host_name_is_staged(row->told.name) || is_recent))
             continue;
         blame_move(self, find_mover(self, host, row), host, row, at_ms, since_ms);
     }

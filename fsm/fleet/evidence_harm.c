@@ -3,6 +3,7 @@
 
 #include "fsm/apply.h"
 #include "fsm/fleet/evidence.h"
+#include "fsm/fleet/host_status.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
@@ -70,10 +71,21 @@ void evidence_ask_peers(struct apply *apply, const struct host_artifact *row, co
         evidence_ask(apply, found.unasked[i], row->told.name);
 }
 
+/* A launcher doesn't try that copy again. */
+static bool has_fallen_back(const struct host_artifact *row)
+{
+    const struct host_status status = host_last_status(row);
+    return row->evidence.is_agent && status.health == ARTIFACT_UNHEALTHY &&
+           status.activity == ACTIVITY_IDLE && text_same(status.version, row->version) &&
+           text_given(row->told.detail);
+}
+
 const char *evidence_of_harm(const struct host_artifact *row, const struct peers *peers, uint64_t now_ms,
                              uint64_t excused_ms, struct arena *arena)
 {
     const struct evidence *self = &row->evidence;
+    if (has_fallen_back(row))
+        return arena_printf(arena, "its launcher %s", row->told.detail);
     if (self->crashes >= EVIDENCE_EXITS_MAX)
         return arena_printf(arena, "the worker of %s exited %u times", self->culprit, EVIDENCE_EXITS_MAX);
     if (self->unhealthy_ms != 0 && now_ms >= self->unhealthy_ms + EVIDENCE_UNHEALTHY_MS &&

@@ -93,6 +93,15 @@ static bool may_be_broken(const struct seats *seats)
             (host_row_has_nothing(row) && row->offer_id != NULL && !host_name_is_staged(row->told.name)));
 }
 
+/* An agent proves nothing on a host without workers. */
+static bool is_idle_agent(const struct seats *seats)
+{
+    for (size_t i = 0; i < seats->host.artifact_count; i++)
+        if (seats->host.artifacts[i].evidence.has_worker)
+            return false;
+    return seats->row != NULL && host_row_is_agent(&seats->host, seats->row);
+}
+
 /* In which search for a canary the host is good enough. */
 static uint64_t rank_canary(const struct apply *apply, const struct seats *seats, const struct plan *plan)
 {
@@ -101,7 +110,7 @@ static uint64_t rank_canary(const struct apply *apply, const struct seats *seats
         return 0; /* it is stranded on a bad version, so a bad fix costs no second host */
     bool is_calm =
         !comes_and_goes(apply, &seats->host) && (!plan->guard.spec.has_compare || seats->is.on != NULL);
-    is_calm &= !may_be_broken(seats) &&
+    is_calm &= !may_be_broken(seats) && !(plan->level >= LEVEL_8 && is_idle_agent(seats)) &&
                (plan_orders_starts(plan) ? !settings_have_failed(seats->row, plan->start.way_back)
                                          : seats_find_unproven_settings(seats) == NULL);
     for (size_t i = 0; i < seats->host.artifact_count; i++)

@@ -460,7 +460,8 @@ static bool must_take_again(const struct slots *self, const struct seat *seat)
                                                        : is_its_order && seat->node.state == NODE_OFFERED;
     const bool had_last_turn =
         version_same(order.plan_id, plan->plan_id) ||
-        (plan->level >= LEVEL_8 && seat->node.exposed); /* a later order may have been withdrawn */
+        (plan->level >= LEVEL_8 && /* a later order may have been withdrawn */
+         (seat->node.exposed || (seat->node.state == NODE_REVERTED && plan->revert.state == REVERT_RUNNING)));
     if (had_last_turn && has_harmed_neighbour(self))
         return true;
     if (is_its_order)

@@ -205,6 +205,31 @@ def test_an_agent_is_judged_by_itself_and_by_the_workers_that_were_up():
         assert sorted(all_.builds()) == ["c", "installed", "installed"]
 
 
+def test_an_agent_is_proven_beside_a_worker_and_outlasts_an_outage():
+    with fleet(1) as all_:
+        for _ in range(2):
+            all_.add_host(agent_keys=[all_.key], labels={"role": "app"})
+        worker = {"command": ["sleep", "1000"], "probe": {"command": ["sh", "-c", "test ! -e $EDGED_DATA/down"], "every": "200ms"}}
+        release(all_.cluster, Archive(all_.folder, {"name": "web", "version": "1", "worker": worker}), "--labels", "role=app")
+        all_.upgrade(all_.tarball("a"), "--wait", "1s", prove="10s", code=11)
+        wait_for("the canary", lambda: "1 host runs it" in all_.read("status"))
+        assert all_.builds()[0] == "installed"
+        for host in all_.hosts[1:]:
+            (host.artifact("web") / "data/down").touch()
+        all_.upgrade(all_.tarball("a"), prove="10s")
+        said = all_.read("status")
+        assert all_.builds() == ["a"] * 3 and "2 of 3 hosts have a worker" in said and "edged" not in said, said
+
+
+def test_a_fallback_on_the_canary_ends_the_upgrade_at_once():
+    with fleet(1) as all_:
+        all_.upgrade(all_.tarball("a"), "--wait", "1s", prove="10m", code=11)
+        wait_for("its trial", lambda: "1 host runs it" in all_.read("status"))
+        os.kill(agent_of(all_.hosts[0]), signal.SIGKILL)
+        said = all_.upgrade(all_.tarball("a"), prove="10m", code=8)
+        assert "its launcher fell back" in said, said
+
+
 def test_a_service_that_fails_its_requests_is_no_fault_of_the_agent():
     port = free_port()
     metrics = {"url": f"http://127.0.0.1:{port}/metrics", "errors": "web_errors_total", "requests": "web_requests_total"}

@@ -313,8 +313,9 @@ static void leave_bad_settings(void)
         (void)people_undo_settings();
     /* A release is refused until the correction has ended, so the operator waits a while before overriding that. */
     for (const uint64_t until_ms = world.now_ms + PATIENCE_MS / 2;
-         is_bad_value(settings_read_orders().completed) && world.now_ms < until_ms;)
-        world_run(LOOK_MS);
+         is_bad_value(settings_read_orders().completed) && world.now_ms < until_ms; world_run(LOOK_MS))
+        if (way_out_advises("too few hosts can take it now"))
+            (void)resume_restart();
 }
 
 /* The undo spares the last serving host, and a release may need that host as its canary. The operator waits long before this step. */

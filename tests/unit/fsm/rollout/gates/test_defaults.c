@@ -70,6 +70,18 @@ static void down_host_is_the_canary_however_wide_the_budget(void **state)
     assert_string_not_equal(find_turns(), "0");
 }
 
+static void failing_host_is_the_canary_however_wide_the_budget(void **state)
+{
+    (void)state;
+    for (uint32_t i = 1; i < HOSTS; i++)
+        agents[i].more = ", \"facts\": {\"installed\": \"1\", \"health\": \"healthy\", \"failing\": 2}";
+    wait_seconds(70);
+    create("p2", 2, "", ", \"guard\": {\"prove_seconds\": 60, \"max_parallel\": 9}");
+    wait_seconds(40);
+    assert_int_equal(strlen(find_turns()), 1);
+    assert_string_not_equal(find_turns(), "0");
+}
+
 static void last_host_goes_back_after_all_that_are_down(void **state)
 {
     (void)state;
@@ -201,6 +213,8 @@ int main(void)
         TEST(first_host_back_is_watched_for_a_minute),
         TEST(host_that_falls_sick_ends_the_long_watch),
         TEST_WITH(last_host_goes_back_after_all_that_are_down, FSM_LEVEL, .version = "1",
+                  .takes_leases = true),
+        TEST_WITH(failing_host_is_the_canary_however_wide_the_budget, FSM_LEVEL, .version = "1",
                   .takes_leases = true),
         TEST_WITH(down_host_is_the_canary_however_wide_the_budget, FSM_LEVEL, .version = "1",
                   .takes_leases = true),

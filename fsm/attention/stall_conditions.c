@@ -473,15 +473,20 @@ void stall_offer_removal(struct view *view, const struct plan *plan, struct aren
 
 static bool find_silent_turn(void *context, const struct plan_node *node)
 {
-    return (node->budget.slot != SLOT_SWITCHING && node->budget.slot != SLOT_LOST) ||
-           !node->budget.is_silent || note_match(context, node->node_id);
+    struct search *search = context;
+    struct host host;
+    const bool is_silent = (node->budget.slot == SLOT_SWITCHING || node->budget.slot == SLOT_LOST) &&
+                           host_read(view_reader(search->view), node->node_id, search->arena, &host) &&
+                           (host.silent_ms != 0 || host.is_overdue);
+    return note_match(search, is_silent ? node->node_id : NULL) && !is_silent &&
+           search->looks < LOST_LOOKS_MAX;
 }
 
 void stall_name_silent_turn(struct view *view, const struct plan *plan, struct arena *arena,
                             struct finding *found)
 {
     struct search silent = {.view = view, .arena = arena, .plan = plan};
-    if (plan->budget.silent > 0 && budget_has_waiting(plan))
+    if (budget_has_waiting(plan))
         release_hosts(view, plan, NODE_REVERT_OFFERED, find_silent_turn, &silent);
     if (silent.count > 0)
         found->why =

@@ -47,6 +47,7 @@ PINNED_WITH_SETTINGS = {
     "version_served_after_a_later_one_was_undone": "sim-whole --scenario sick-day --minutes 1 --seeds 17994186930611..17994186930611",
     "crashes_in_a_restart_are_the_old_versions": "sim-whole --scenario sick-day --minutes 1 --seeds 17994407450382..17994407450382",
     "other_settings_cure_the_earlier_version": "sim-whole --scenario sick-day --minutes 1 --seeds 17994407450623..17994407450623",
+    "down_host_leaves_withdrawn_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17994419070477..17994419070477",
     "harm_outlasts_a_withdrawn_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 17994419070060..17994419070060",
     "canary_awaits_an_undo_of_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17994186930922..17994186930922",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",

@@ -89,6 +89,16 @@ enum settings_obstacle settings_find_obstacle(struct reader reader, const struct
                : inability;
 }
 
+/* It has no worker, or is down after its turn back. On withdrawn settings, the version that would repair it might fail too. */
+static bool has_nothing_to_lose(const struct host *host, const struct settings_scope *scope)
+{
+    const struct host_artifact *row = host_artifact(host, scope->artifact);
+    return (host->maintenance.state >= MAINTENANCE_OUT &&
+            host->maintenance.state <= MAINTENANCE_UNDRAINING) ||
+           (row != NULL && row->start.has_ended && row->start.revision != NULL &&
+            revisions_are_same(row->start.revision, scope->completed) && standing_is_down(host, row));
+}
+
 struct settings_need settings_find_need(struct reader reader, const struct host *host, const char *artifact,
                                         const char *held, struct arena *arena)
 {
@@ -106,10 +116,9 @@ struct settings_need settings_find_need(struct reader reader, const struct host 
         return need;
     if (is_unknown(reader, host, artifact, scope, held, arena))
         need.obstacle = SETTINGS_AHEAD;
-    const bool has_no_worker = reader_meta(reader)->level >= LEVEL_8 &&
-                               host->maintenance.state >= MAINTENANCE_OUT &&
-                               host->maintenance.state <= MAINTENANCE_UNDRAINING;
-    const bool awaits_turn = scope->is_unsettled && (!has_no_worker || text_same(held, scope->pending));
+    const bool awaits_turn =
+        scope->is_unsettled && (reader_meta(reader)->level < LEVEL_8 || text_same(held, scope->pending) ||
+                                !has_nothing_to_lose(host, scope));
     if (need.obstacle != SETTINGS_UNHINDERED ||
         (stays && awaits_turn && revision_time_ms(held) > revision_time_ms(scope->completed)))
         return need;

@@ -73,6 +73,13 @@ static void note_switch(const struct sim_program *program)
         last_host_check_turn(program->host, move, from);
 }
 
+/* As with a version that keeps crashing, the agent's own return needs no turn. */
+static bool leaves_crashing_settings(const struct sim_program *program)
+{
+    return program->core.revisions.owes_restart && program->core.revisions.has_left &&
+           program->keeper.status.restarts >= 3;
+}
+
 void promises_watch_action(const struct sim_program *program)
 {
     const struct unit_core *core = &program->core;
@@ -88,7 +95,7 @@ void promises_watch_action(const struct sim_program *program)
     if (core->state == STATE_DRAINING || core->state == STATE_STOPPING)
         check_budget(program, history->move);
     if ((core->state == STATE_RESTART_STOPPING || core->state == STATE_RESTART_DRAINING) &&
-        !core->is_offer_dealt)
+        !core->is_offer_dealt && !leaves_crashing_settings(program))
         check_budget(program, MOVE_RESTART);
     back_watch_action(program);
     way_up_watch_action(program);

@@ -10,6 +10,13 @@ bool restart_is_ordered(const struct unit_core *self, const struct unit_wishes *
     return wishes->restart.id[0] && strcmp(wishes->restart.id, self->restart.record.order.id) != 0;
 }
 
+bool restart_is_corrected(const struct unit_core *self, const struct unit_wishes *wishes)
+{
+    const char *revision = wishes->restart.revision;
+    return revision_has_turn(self) && restart_is_ordered(self, wishes) && revision[0] &&
+           !revisions_are_same(revision, self->revisions.current);
+}
+
 bool restart_is_open(const struct restart_record *record)
 {
     return record->order.id[0] && record->step == RESTART_BEGUN;
@@ -131,7 +138,9 @@ enum unit_state restart_follow(struct unit_core *self, const struct unit_event *
     }
     if (self->restart.asked.is_urgent)
         return follow_hold(self, event, HOLD_IS_OVER);
-    if (!self->journal.on_trial)
+    const bool may_be_repair = self->restart.asked.revision[0] && self->report.failing == FAILS_NEARLY_ALL &&
+                               !self->journal.is_canary;
+    if (!self->journal.on_trial || may_be_repair)
         return follow_hold(self, event, hold_judge(self, event));
     (void)hold_wait(self, HOLD_TRIAL, "its version is new, and has yet to run for limits.crash_seconds",
                     event->now_ms);
@@ -214,8 +223,9 @@ enum unit_state after_restart_loading(struct unit_core *self, const struct unit_
         return finish_restart(self, event, has_failed(event) ? event->error.message : reason);
     }
     const struct restart_order *order = &event->wishes->restart;
-    self->drain_must_pass = report->well && !self->is_offer_dealt && !is_returning(self) &&
-                            !self->revisions.owes_restart && !order->is_urgent && !order->despite_drain;
+    self->drain_must_pass = report->well && report->failing != FAILS_NEARLY_ALL && !self->is_offer_dealt &&
+                            !is_returning(self) && !self->revisions.owes_restart && !order->is_urgent &&
+                            !order->despite_drain;
     undrain_forget_failures(self);
     report->well = false;
     report->worker = (struct keeper_status){0};
@@ -289,7 +299,7 @@ static enum unit_state continue_order(struct unit_core *self, const struct unit_
         return restart_end(self, RESTART_FAILED, "it got another version during the restart");
     if (restart->is_up || restart_has_other_version(self))
         return report->lease == 0 ? restart_end(self, RESTART_DONE, "") : STATE_RESTING;
-    if (core_has_offer_to_begin(self, event->wishes))
+    if (core_has_offer_to_begin(self, event->wishes) || restart_is_corrected(self, event->wishes))
         return STATE_RESTING;
     if (is_pending ||
         (restart->record.worker_ms != 0 && restart->record.worker_ms == report->worker.started_ms))

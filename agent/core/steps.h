@@ -157,6 +157,8 @@ void restart_note_report(struct unit_core *self);
 enum unit_state restart_fail(struct unit_core *self, const char *detail);
 /** Has the version changed since the last restart for an order or for a revision? */
 bool restart_has_other_version(const struct unit_core *self);
+/** Other settings have the turn now, so a start with these isn't awaited. */
+bool restart_is_corrected(const struct unit_core *self, const struct unit_wishes *wishes);
 bool restart_is_ordered(const struct unit_core *self, const struct unit_wishes *wishes);
 bool restart_is_open(const struct restart_record *record);
 

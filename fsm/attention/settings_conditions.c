@@ -33,12 +33,18 @@ const char *settings_spell_newest_undo(struct reader reader, const struct settin
                         settings_spell(scope, arena), number);
 }
 
+/* No worker has ever run without them. */
+static bool is_first_for_empty_scope(const struct restart *restart)
+{
+    return restart->phase == RESTART_COMPLETED && restart->restarted == 0;
+}
+
 const char *settings_spell_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena)
 {
     struct restart restart;
     const struct restart_request *request = &restart.request;
     if (!restart_read_suspect(view_reader(view), suspicion, arena, &restart) || request->is_undo ||
-        restart.is_rolled_back || settings_replaces_lost(request) ||
+        restart.is_rolled_back || settings_replaces_lost(request) || is_first_for_empty_scope(&restart) ||
         revision_time_ms(request->revision) <
             restart.started_ms) /* it is a plain restart, or only applies an earlier change */
         return NULL;
@@ -71,7 +77,7 @@ struct tryout {
     const char *artifact;
     struct arena *arena;
     uint32_t judged;
-    uint32_t sick_without, healthy_without, harmed;
+    uint32_t sick_without, healthy_without, sick_waiting, harmed;
     const char *down_host; /* that has failed, and doesn't serve on its way back either; NULL: none */
     bool has_failed_everywhere;
 };
@@ -87,6 +93,7 @@ static bool judge_host(void *context, const struct plan_node *node)
     if (host_read(view_reader(view), node->node_id, &one, &host))
         verdict = serving_judge(view, &host, host_artifact(&host, self->artifact), self->walk->time);
     const bool is_sick = verdict_is_sick(&verdict), was_failing = node->start.failing != FAILS_FEW;
+    self->sick_waiting += is_sick && node->start.mark == START_MARK_WAITS;
     if (node->state == NODE_PENDING) {
         self->sick_without += is_sick;
         self->healthy_without += verdict.state == SERVING_YES;
@@ -177,6 +184,22 @@ static void advise_on_late_stop(struct reader reader, const struct settings_scop
         revision_time_ms(restart->request.revision) >= restart->started_ms)
         offer_undo(reader, scope, arena, finding);
 }
+static void report_closed_window(const struct scope_walk *walk, const struct settings_scope *scope,
+                                 const struct restart *restart, struct arena *arena)
+{
+    if (restart->request.despite_window || restart->request.is_undo || restart->is_at_work ||
+        judge_hosts(walk, restart, arena).sick_waiting == 0)
+        return;
+    struct finding finding = begin_finding(view_reader(walk->view), scope, SETTINGS_UNFINISHED, arena);
+    finding.why = "It waits for the update window or the hold of a host that doesn't serve.";
+    finding.remedies[finding.remedy_count++] = arena_printf(
+        arena,
+        "if it repairs that host, set the same values again: autonomy settings set %s --from-file FILE "
+        "--despite window --reason REASON",
+        settings_spell(scope, arena));
+    walk->found(walk->context, &finding);
+}
+
 static void report_unfinished(const struct scope_walk *walk, const struct settings_scope *scope,
                               struct arena *arena)
 {
@@ -186,6 +209,8 @@ static void report_unfinished(const struct scope_walk *walk, const struct settin
     const bool has_restart = (is_open || scope->plan_id != NULL) &&
                              settings_find_restart(reader, scope, arena, &restart),
                may_resume = has_restart && restart_can_resume(&restart);
+    if (is_open && has_restart && restart.phase == RESTART_RUNNING)
+        report_closed_window(walk, scope, &restart, arena);
     if ((has_restart && restart.phase == RESTART_RUNNING) ||
         (!is_open && !(may_resume && restart.stop != STOP_BY_PERSON)))
         return;

@@ -48,6 +48,7 @@ PINNED_WITH_SETTINGS = {
     "crashes_in_a_restart_are_the_old_versions": "sim-whole --scenario sick-day --minutes 1 --seeds 17994407450382..17994407450382",
     "other_settings_cure_the_earlier_version": "sim-whole --scenario sick-day --minutes 1 --seeds 17994407450623..17994407450623",
     "down_host_leaves_withdrawn_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17994419070477..17994419070477",
+    "harm_outlasts_a_plain_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17994429390564..17994429390564",
     "harm_outlasts_a_withdrawn_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 17994419070060..17994419070060",
     "canary_awaits_an_undo_of_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17994186930922..17994186930922",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",

@@ -613,6 +613,13 @@ static void continue_undo(struct change *self)
                  arena_printf(self->apply->arena, "continues, and %s", self->history.notes[0].changes));
 }
 
+static void refuse_empty_scope(const struct change *self)
+{
+    apply_refuse(self->apply, RESULT_SETTINGS_NOT_FOUND,
+                 "%s has no settings with exactly these labels; see its scopes: autonomy settings show %s",
+                 settings_name(&self->scope, self->apply->arena), self->scope.artifact);
+}
+
 /* Without a number, a second undo would bring back what the first has removed, and one after a rollback would go a step too far. */
 static void undo_settings(struct apply *apply, const void *body)
 {
@@ -630,8 +637,7 @@ static void undo_settings(struct apply *apply, const void *body)
                        newest->undoes != 0 ? "is on its way already" : "is being taken back already"))
         return;
     if (self.history.count == 0)
-        apply_refuse(apply, RESULT_SETTINGS_NOT_FOUND, "%s has no settings",
-                     settings_name(&self.scope, apply->arena));
+        refuse_empty_scope(&self);
     else if (settings_is_undoing(&self.scope, &self.history) && (asked == 0 || asked == newest->undoes))
         continue_undo(&self);
     else if (is_unfinished && (asked == 0 || asked == newest->number))
@@ -667,8 +673,7 @@ static void apply_settings(struct apply *apply, const void *body)
         return;
     self.restart.revision = revision_or_none(self.scope.completed);
     if (self.history.count == 0)
-        apply_refuse(apply, RESULT_SETTINGS_NOT_FOUND, "%s has no settings",
-                     settings_name(&self.scope, apply->arena));
+        refuse_empty_scope(&self);
     else if (self.scope.pending != NULL || self.scope.is_unsettled)
         apply_refuse(
             apply, RESULT_RESTART_PHASE,

@@ -2,7 +2,10 @@
  * right. As with versions, comparing again does no harm. */
 #include "base/amount.h"
 #include "base/revision.h"
+#include "base/semver.h"
+
 #include "fsm/fleet/host_status.h"
+
 #include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/fleet/settings/settings.h"
@@ -86,6 +89,20 @@ static bool gives_way_to_settings(const struct seats *seats, const struct seat *
     return false;
 }
 
+/* Its worker hasn't come up with settings that have been replaced since, and its agent would wait for minutes. */
+static bool starts_in_vain(const struct slots *slots, const struct seat *seat)
+{
+    const struct host *host = &slots->seats->host;
+    const struct host_artifact *row = slots->seats->row;
+    const struct seat *holder = slots->holder;
+    return holder != NULL && holder != seat && holder->plan->start.is_retired &&
+           start_has_order(slots->seats, holder) && row->start.revision != NULL &&
+           seat->plan->start.revision != NULL &&
+           !revisions_are_same(row->start.revision, seat->plan->start.revision) &&
+           host_last_status(row).activity == ACTIVITY_RESTARTING && standing_is_down(host, row) &&
+           semver_meets(host->agent_version, ">=0.8.0");
+}
+
 /* One order at a time, and a version goes first. An urgent order doesn't wait behind one that is held for a window.
  * An order would keep the completed revision from a host that is about to start after its maintenance. */
 bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool is_urgent)
@@ -94,9 +111,11 @@ bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool
     const enum slot slot = slots->holder != NULL ? slots->holder->node.budget.slot : SLOT_NONE;
     const bool passes_held =
         row->holds_restart && is_urgent && !(start_has_order(slots->seats, seat) && row->start.is_urgent);
-    return (row->restart_id == NULL || passes_held) && !host_row_has_offer(row) && slots->admitted == NULL &&
-           !host_activity_is_switch(host_last_status(row).activity) && slot != SLOT_SWITCHING &&
-           slot != SLOT_RECALLED && !start_host_is_silent(&slots->seats->host) && !slots_is_away(slots) &&
+    const bool is_idle = (row->restart_id == NULL || passes_held) &&
+                         !host_activity_is_switch(host_last_status(row).activity) && slot != SLOT_SWITCHING &&
+                         slot != SLOT_RECALLED;
+    return (is_idle || starts_in_vain(slots, seat)) && !host_row_has_offer(row) && slots->admitted == NULL &&
+           !start_host_is_silent(&slots->seats->host) && !slots_is_away(slots) &&
            slots->seats->host.followed == NULL && !gives_way_to_settings(slots->seats, seat) &&
            !maintenance_awaits_start(&slots->seats->host, row);
 }

@@ -56,7 +56,7 @@ void start_send_order(struct slots *slots, struct seat *seat, const char *revisi
                                                                   : start->refused};
     row->restart_id = start->id;
     row->holds_restart = false;
-    row->harmed = is_forward ? NULL : row->harmed;
+    row->harmed = is_forward && revision != NULL ? NULL : row->harmed;
     write_row(slots, &host, row);
     const struct node_budget before = seat->node.budget;
     slots_take(slots, seat);

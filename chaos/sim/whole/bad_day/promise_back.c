@@ -229,7 +229,8 @@ bool promises_are_all_served(void)
         if (host->gone)
             continue;
         if (!host->sync.in_touch || program_is_switching(program) ||
-            (must_serve(program) && !is_serving(program)) || must_retry(program))
+            program->core.state == STATE_RESTART_STARTING || (must_serve(program) && !is_serving(program)) ||
+            must_retry(program))
             return false;
     }
     return true;

@@ -150,17 +150,22 @@ static bool end_maintenance(void)
     return true;
 }
 
+/* @param words  of the command, behind its service */
+static void steer_restart(const char *path, const char *words)
+{
+    const char *id = strncmp(words, "--id ", strlen("--id ")) == 0 ? words + strlen("--id ") : NULL;
+    (void)run_command(
+        path, id == NULL ? "{'reason': 'r'}"
+                         : text_of("{'restart_id': '%.*s', 'reason': 'r'}", (int)strcspn(id, " "), id));
+}
+
 /* @return whether that was advised */
 static bool resume_restart(void)
 {
     const char *command = "autonomy fleet restarts resume web ", *at = strstr(person.advice, command);
     if (at == NULL)
         return false;
-    at += strlen(command);
-    const char *id = strncmp(at, "--id ", strlen("--id ")) == 0 ? at + strlen("--id ") : NULL;
-    (void)run_command("/v1/restarts/web/resume", id == NULL ? "{'reason': 'r'}"
-                                                            : text_of("{'restart_id': '%.*s', 'reason': 'r'}",
-                                                                      (int)strcspn(id, " "), id));
+    steer_restart("/v1/restarts/web/resume", at + strlen(command));
     return true;
 }
 
@@ -227,8 +232,9 @@ static void set_good_value(void)
         PROMISE(refusals < 2, "way-out/refusals", "settings are refused a second time: %s", refusal);
         note_overrides(refusal);
         day.ignores_freeze = has_learnt_override("freeze");
-        if (strstr(refusal, "or stop it") != NULL)
-            (void)run_command("/v1/restarts/web/stop", "{'reason': 'r'}");
+        const char *command = "autonomy fleet restarts stop web ", *at = strstr(refusal, command);
+        if (at != NULL)
+            steer_restart("/v1/restarts/web/stop", at + strlen(command));
         count_command("/v1/settings/web", "");
         refusal = people_set((struct sim_value){0});
     }

@@ -240,6 +240,20 @@ static void errors_are_not_dated_after_their_repair(void **state)
     assert_says_not("began to fail");
 }
 
+static void sick_host_behind_a_window_gets_advice(void **state)
+{
+    (void)state;
+    (void)set_pool(5, "");
+    for (uint32_t i = 0; i + 1 < HOSTS; i++)
+        end_order((uint32_t)(*await_turns(150) - '0'), ARRIVES);
+    assert_string_equal(await_turns(150), "5");
+    wait_for_window(5);
+    wait_seconds(30);
+    assert_says_not("--despite window");
+    take_down("5");
+    assert_says("--despite window");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -248,6 +262,7 @@ int main(void)
         START_TEST(trouble_from_before_the_turn_brings_no_undo),
         START_TEST(errors_are_dated_after_a_change_that_met_none),
         START_TEST(errors_are_not_dated_after_their_repair),
+        START_TEST(sick_host_behind_a_window_gets_advice),
         START_TEST(stopped_repair_is_only_resumed),
         START_TEST(partner_is_passed_by_a_new_restart),
         START_TEST(failed_restart_stays_a_row_and_warns_of_the_last_host),

@@ -23,7 +23,7 @@ static struct agent {
     const char *host_more; /* members of its report */
     uint32_t exits;
     char version[8], offer_id[HOST_OFFER_BYTES + 1], waiting_id[HOST_OFFER_BYTES + 1];
-    bool is_down, has_failed, is_offline, is_crashing, takes_leases;
+    bool is_down, has_failed, is_offline, is_crashing, takes_leases, is_newest;
     bool is_old;                                  /* an agent before 0.4.0 answers no questions */
     char next[8], order_id[HOST_OFFER_BYTES + 1]; /* from its last answer */
 } agents[HOSTS];
@@ -49,6 +49,7 @@ FIXTURE_FN const char *describe_host(uint32_t i)
     const struct agent *self = &agents[i];
     return TEXT("{\"host_id\": \"h%u\", %s, \"labels\": {\"pair\": \"%u\"}, \"artifacts\": [%s]%s}", i,
                 self->is_old         ? "\"agent_version\": \"0.3.0\""
+                : self->is_newest    ? "\"agent_version\": \"0.8.0\", \"seen\": 1000000"
                 : self->takes_leases ? "\"agent_version\": \"" AGENT_FLOOR "\", \"seen\": 1000000"
                                      : "\"agent_version\": \"0.5.0\", \"seen\": 1000000",
                 i / 2, self->version[0] ? describe_artifact(self) : "", text_or_empty(self->host_more));

@@ -411,9 +411,31 @@ static void repaired_first_host_stays_through_an_outage_of_all(void **state)
     assert_int_equal(find_restart(NULL).failed.count, 0);
 }
 
+static void correction_does_not_await_a_start_that_is_in_vain(void **state)
+{
+    (void)state;
+    const char *first = complete_pool(5);
+    agents[0].is_newest = true;
+    for (uint32_t undoes = 0; undoes < 2; undoes++) {
+        revisions[0] = set_pool(6 + undoes, "");
+        assert_string_equal(await_turns(150), "0");
+        agents[0].is_down = true;
+        tell(0, ", \"facts\": {\"installed\": \"2\", \"activity\": \"restarting\"}");
+        wait_seconds(5);
+        if (undoes)
+            assert_result(run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
+                          RESULT_CREATED);
+        first = undoes ? first : set_pool(8, "");
+        wait_seconds(5);
+        assert_ordered(0, first);
+        assert_string_equal(end_all_orders(), undoes ? "0" : "012345");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        START_TEST(correction_does_not_await_a_start_that_is_in_vain),
         START_TEST(repair_waits_for_no_proof_and_no_dead_host),
         START_TEST(only_sick_hosts_hurry),
         START_TEST(late_host_gets_its_turn),

@@ -23,4 +23,4 @@ target_link_libraries(edged PRIVATE autonomy_commit autonomy_edge)
 
 file(GLOB edgectl_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/edgectl/*.c)
 add_executable(edgectl ${edgectl_sources})
-target_link_libraries(edgectl PRIVATE autonomy_commit autonomy_http_call)
+target_link_libraries(edgectl PRIVATE autonomy_commit autonomy_disk autonomy_http_call)

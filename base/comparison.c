@@ -2,6 +2,7 @@
 
 #include "base/schema/schema.h"
 
+const char *const shadow_names[SHADOW_COUNT] = {"none", "gate", "only"};
 const char *const comparison_verdict_names[COMPARISON_VERDICTS] = {"pending", "first_installation",
                                                                    "unmeasured", "same", "different"};
 

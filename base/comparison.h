@@ -17,6 +17,15 @@ enum comparison_verdict {
 };
 extern const char *const comparison_verdict_names[COMPARISON_VERDICTS];
 
+/** What an offer asks of a canary whose new worker starts beside the old one. The values are stored. */
+enum shadow {
+    SHADOW_NONE,
+    SHADOW_GATE, /* it gets users only if its answers are the same */
+    SHADOW_ONLY, /* it gets none: this is a rehearsal */
+    SHADOW_COUNT
+};
+extern const char *const shadow_names[SHADOW_COUNT];
+
 struct answer_comparison {
     uint32_t verdict;
     const char *detail, *diff;

@@ -4,5 +4,5 @@ const char *const artifact_health_names[ARTIFACT_HEALTH_COUNT] = {"unknown", "he
                                                                   "crashing"};
 const char *const artifact_activity_names[ACTIVITY_COUNT] = {"idle",      "preparing", "waiting",
                                                              "switching", "returning", "restarting"};
-const char *const artifact_failure_names[FAILURE_COUNT] = {"none", "download", "verification", "check",
-                                                           "hook", "start",    "crash",        "unknown"};
+const char *const artifact_failure_names[FAILURE_COUNT] = {
+    "none", "download", "verification", "check", "hook", "start", "crash", "unknown", "compare"};

@@ -32,6 +32,7 @@ enum artifact_failure {
     FAILURE_START,
     FAILURE_CRASH,
     FAILURE_UNKNOWN,
+    FAILURE_COMPARE, /* it came up beside the version in use, and got no users; since level 8 */
     FAILURE_COUNT
 };
 

@@ -39,7 +39,7 @@ install(FILES tools/lib.sh DESTINATION ${data}/autonomy/tools)
 set(edge COMPONENT edge)
 install(TARGETS edged RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR} ${edge})
 install(TARGETS edgectl RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} ${edge})
-install(FILES docs/edge.md docs/artifacts.md docs/workers.md docs/confinement.md docs/updates.md docs/relay.md
+install(FILES docs/edge.md docs/artifacts.md docs/workers.md docs/two-workers.md docs/confinement.md docs/updates.md docs/relay.md
   DESTINATION ${data}/doc/autonomy-edge ${edge})
 install(DIRECTORY docs/reference DESTINATION ${data}/doc/autonomy-edge ${edge}
   FILES_MATCHING REGEX "/(agent|archives|hosts|relay|workers)[.]md$")

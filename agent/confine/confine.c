@@ -16,6 +16,7 @@
 #include "agent/confine/shared.h"
 #include "agent/confine/signal_proxy.h"
 #include "agent/worker/group.h"
+#include "agent/worker/keeper.h"
 #include "agent/worker/temporary.h"
 #include "base/check.h"
 #include "base/disk/disk.h"
@@ -306,12 +307,12 @@ static enum error_code enforce_rules(struct landlock *rules, const char *folder,
     return landlock_enforce(rules, error);
 }
 
-static enum error_code enter_strict(const char *folder, const char *temporary, bool is_worker,
-                                    struct error *error)
+static enum error_code enter_strict(const char *folder, const char *run, const char *temporary,
+                                    bool is_worker, struct error *error)
 {
     char worker[PATH_TEXT_BYTES];
     struct landlock rules;
-    path_join(worker, folder, "worker");
+    keeper_make_run(worker, folder, "worker", keeper_is_second(run));
     export_text("TMPDIR", temporary);
     if (!is_worker && confine_forwards_signals() && !signal_proxy_fork(worker))
         return path_error(error, "forwarding signals");
@@ -358,7 +359,7 @@ enum error_code confine_enter(const char *folder, const char *sha256, const char
     if (setrlimit(MARK_LIMIT, &(struct rlimit){0, 0}) != 0 || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0)
         return path_error(error, "giving up privileges");
     (void)mkdir(temporary, 0700);
-    return confine_is_strict() ? enter_strict(folder, temporary, is_worker, error)
+    return confine_is_strict() ? enter_strict(folder, run, temporary, is_worker, error)
                                : enter_default(folder, sha256, temporary, is_worker, error);
 }
 

@@ -9,6 +9,7 @@
 
 #include "agent/confine/confine.h"
 #include "agent/confine/gaps.h"
+#include "agent/control/connections.h"
 #include "agent/control/control.h"
 #include "agent/control/setup_checks.h"
 #include "agent/flags/flags.h"
@@ -44,8 +45,9 @@ static json_t *worker_json(const struct keeper_status *status)
 
 static void read_after_stop(const struct edge_settings *settings, const char *name, struct after_stop *out)
 {
-    char run[PATH_TEXT_BYTES];
-    (void)text_print(run, sizeof run, "%s/artifacts/%s/worker", settings->state_dir, name);
+    char folder[PATH_TEXT_BYTES], run[PATH_TEXT_BYTES];
+    (void)text_print(folder, sizeof folder, "%s/artifacts/%s", settings->state_dir, name);
+    keeper_make_run(run, folder, "worker", keeper_uses_second(folder));
     after_stop_read(run, "", out);
 }
 
@@ -80,6 +82,16 @@ static json_t *waiting_json(const struct unit_report *report)
                                         : json_string("a restart");
 }
 
+static json_t *spare_json(const struct unit_report *report)
+{
+    const struct spare_report *spare = &report->spare;
+    if (!spare->version[0])
+        return json_null();
+    return json_pack("{s:s, s:i, s:i, s:b, s:o}", "version", spare->version, "pid", (int)spare->worker,
+                     "port", (int)report->other_port, "is_way_back", spare->is_way_back, "until",
+                     json_of_time(spare->until_ms));
+}
+
 static void add_artifact(void *context, const struct unit_report *report)
 {
     const struct list *list = context;
@@ -99,6 +111,9 @@ static void add_artifact(void *context, const struct unit_report *report)
     json_put(json, "waits", text_or_null(report->hold.reason));
     json_put(json, "activated_at", json_of_time(report->activated_ms));
     json_put(json, "worker", report->is_external ? json_null() : worker_json(&report->worker));
+    json_put(json, "port", report->port != 0 ? json_integer(report->port) : json_null());
+    json_put(json, "spare", spare_json(report));
+    json_put(json, "stopped_first", text_or_null(report->stopped_first != NULL ? report->stopped_first : ""));
     json_put(json, "after_stop_failure", text_or_null(after_stop.failure));
     json_put(json, "offer_id", text_or_null(report->offer_id));
     json_put(json, "failed", json_boolean(report->failed));
@@ -327,7 +342,7 @@ static bool has_outdated_confinement(const struct doctor *self, const struct uni
 {
     char folder[PATH_TEXT_BYTES], run[PATH_TEXT_BYTES];
     (void)text_print(folder, sizeof folder, "%s/artifacts/%s", self->settings->state_dir, report->name);
-    path_join(run, folder, "worker");
+    keeper_make_run(run, folder, "worker", keeper_uses_second(folder));
     return !report->is_external && confine_is_outdated(keeper_pid(run), folder, report->now.sha256);
 }
 
@@ -356,6 +371,24 @@ static void check_late_folder(struct doctor *self, const struct unit_report *rep
     if (report->late_folder[0])
         check(self, name, false, fix,
               "its worker can't read %s, which was mounted or created after its start", report->late_folder);
+}
+
+/** Only open connections show where a proxy sends its users. Those to a spare may be from before the switch. */
+static void check_route(struct doctor *self, const struct unit_report *report)
+{
+    char name[NAME_BYTES_MAX + 16];
+    if (report->port == 0 || !report->well || report->doing != UNIT_RESTING)
+        return;
+    const uint32_t own = connections_count(report->port), other = connections_count(report->other_port);
+    snprintf(name, sizeof name, "route of %s", report->name);
+    if (own + other == 0)
+        check(self, name, true, "",
+              "its users should be on port %u; no connection is open, so that isn't checked", report->port);
+    else
+        check(self, name, own > 0,
+              "check that its `undrain` hook changes what the proxy reads; see two-workers.md",
+              "its users should be on port %u, which has %" PRIu32 " open connections; port %u has %" PRIu32,
+              report->port, own, report->other_port, other);
 }
 
 static void check_artifact(void *context, const struct unit_report *report)
@@ -396,6 +429,7 @@ static void check_artifact(void *context, const struct unit_report *report)
     check_after_stop(self, report);
     check_room(self, report);
     check_late_folder(self, report);
+    check_route(self, report);
 }
 
 /** A disk may have free bytes and take nothing: without inodes, over a quota, or if it copies what it changes. */

@@ -23,11 +23,12 @@ const char *const unit_action_names[UNIT_ACTION_COUNT] = {"rest",
                                                           "link",
                                                           "read the link",
                                                           "start",
+                                                          "compare",
                                                           "exit"};
 const char *const unit_interrupt_names[UNIT_INTERRUPT_COUNT] = {"stop", "unwanted", "withdrawn", "overruled",
                                                                 "hurried"};
 
-#define TO(state)  (UINT64_C(1) << STATE_##state)
+#define TO(state)  ((unit_state_set)1 << STATE_##state)
 #define TO_WATCH   (TO(WATCHING) | TO(LOADING_DEBT))
 #define TO_ASIDE   (TO_WATCH | TO(YIELDING))
 #define TO_TURN    (TO(ASKING_LEASE) | TO(INSPECTING))
@@ -51,7 +52,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_WATCHING] = {"watching", after_watching, ACTION_LOOK, STEP_RESTING, 0,
         TO(RESTING) | TO(NOTING) | TO(RECORDING) | TO(LOADING_PREVIOUS) | TO(BEGINNING_BACK) |
         TO(LOADING_DRAINER) | TO(RESTART_LOADING) | TO(RESTART_STARTING) | TO(RESTART_RETURNING) |
-        TO(RESTART_ENDING) | TO(NOTING_SETTINGS)},
+        TO(RESTART_ENDING) | TO(NOTING_SETTINGS) | TO(RETIRING)},
     [STATE_NOTING] = {"noting", watch_begin, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
         TO_WATCH},
     [STATE_RECORDING] = {"recording", watch_sweep, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
@@ -74,6 +75,8 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
         TO_WATCH},
     [STATE_PREFETCHING] = {"prefetching", after_prefetching, ACTION_PREFETCH, STEP_RESTING, IF_UNWANTED,
         TO_WATCH},
+    [STATE_RETIRING] = {"retiring", after_retiring, ACTION_STOP, STEP_RESTING, 0,
+        TO(RESTING)},
 
     [STATE_CLEARING] = {"clearing", offer_fetch, ACTION_SWEEP, STEP_RESTING, 0,
         TO(FETCHING) | TO_CONFIRM},
@@ -90,7 +93,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_YIELDING] = {"yielding", watch_begin, ACTION_PAUSE, STEP_RESTING, 0,
         TO_WATCH},
     [STATE_INSPECTING] = {"inspecting", after_inspecting, ACTION_LOAD, STEP_RESTING, 0,
-        TO(BEGINNING) | TO(BEGINNING_BACK) | TO(NOTING) | TO(RECORDING) | TO_WATCH | TO(EXITED)},
+        TO(BEGINNING) | TO(BEGINNING_BACK) | TO(NOTING) | TO(RECORDING) | TO(REFUSING) | TO_WATCH | TO(EXITED)},
 
     [STATE_BEGINNING] = {"beginning", after_beginning, ACTION_WRITE_JOURNAL, STEP_SWITCHING, 0,
         TO(RUNNING_BEFORE) | TO(CLAIMING) | TO(STALLED) | TO(REFUSING)},
@@ -101,19 +104,21 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_NOTING_BEFORE] = {"noting before", after_noting_before, ACTION_WRITE_JOURNAL, STEP_SWITCHING, 0,
         TO(CLAIMING) | TO_FAIL},
     [STATE_CLAIMING] = {"claiming", after_claiming, ACTION_CLAIM, STEP_SWITCHING, 0,
-        TO(NOTING_DRAIN) | TO(STOPPING) | TO(LINKING) | TO_FAIL},
+        TO(NOTING_DRAIN) | TO(STOPPING) | TO(LINKING) | TO(STARTING) | TO(BEGINNING) | TO_FAIL},
     [STATE_NOTING_DRAIN] = {"noting drain", after_noting_drain, ACTION_WRITE_JOURNAL, STEP_SWITCHING, 0,
         TO(DRAINING) | TO_FAIL},
     [STATE_DRAINING] = {"draining", after_draining, ACTION_HOOK, STEP_SWITCHING, IF_OVERRULED | INTERRUPT_HURRIED,
         TO(STOPPING) | TO_FAIL},
     [STATE_STOPPING] = {"stopping", after_stopping, ACTION_STOP, STEP_SWITCHING, 0,
-        TO(LINKING) | TO_FAIL},
+        TO(LINKING) | TO(STARTING) | TO(BEGINNING) | TO_FAIL},
     [STATE_LINKING] = {"linking", after_linking, ACTION_LINK, STEP_SWITCHING, 0,
-        TO(APPLYING) | TO(STARTING) | TO(RECORDING) | TO_FAIL},
+        TO(APPLYING) | TO(STARTING) | TO(RECORDING) | TO(BEGINNING) | TO_FAIL},
     [STATE_APPLYING] = {"applying", after_applying, ACTION_HOOK, STEP_SWITCHING, IF_OVERRULED,
         TO(STARTING) | TO(RECORDING) | TO_FAIL},
     [STATE_STARTING] = {"starting", after_starting, ACTION_START, STEP_SWITCHING, IF_OVERRULED,
-        TO(STARTING) | TO(RECORDING) | TO_FAIL},
+        TO(STARTING) | TO(RECORDING) | TO(STOPPING) | TO(COMPARING) | TO(LINKING) | TO(BEGINNING) | TO_FAIL},
+    [STATE_COMPARING] = {"comparing", after_comparing, ACTION_COMPARE, STEP_SWITCHING, IF_WITHDRAWN,
+        TO(LINKING) | TO_FAIL},
     [STATE_READING_LINK] = {"reading link", after_reading_link, ACTION_READ_LINK, STEP_SWITCHING, 0,
         TO(BEGINNING_BACK) | TO(RECORDING)},
 
@@ -134,7 +139,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_APPLYING_BACK] = {"applying back", after_applying_back, ACTION_HOOK, STEP_RETURNING, IF_STOP,
         TO(STARTING_BACK) | TO(REFUSING)},
     [STATE_STARTING_BACK] = {"starting back", after_starting_back, ACTION_START, STEP_RETURNING, IF_OVERRULED,
-        TO(STARTING_BACK) | TO(REFUSING) | TO(EXITED)},
+        TO(STARTING_BACK) | TO(STOPPING_BACK) | TO(REFUSING) | TO(EXITED)},
     [STATE_REFUSING] = {"refusing", after_refusing, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
         TO_WATCH | TO(SWEEPING) | TO(STALLED_REFUSING)},
     [STATE_STALLED_REFUSING] = {"stalled refusing", after_stalled_refusing, ACTION_PAUSE, STEP_RESTING, IF_STOP,
@@ -147,7 +152,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_RESTART_BEGINNING] = {"restart beginning", after_restart_beginning, ACTION_WRITE_RESTART, STEP_RESTING, 0,
         TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_RESTART_LOADING] = {"restart loading", after_restart_loading, ACTION_LOAD, STEP_RESTING, 0,
-        TO(RESTART_NOTING_DRAIN) | TO(RESTART_STOPPING) | TO_FINISH},
+        TO(RESTART_NOTING_DRAIN) | TO(RESTART_STOPPING) | TO(RESTART_SWAPPING) | TO(RESTART_STARTING) | TO_FINISH},
     [STATE_RESTART_NOTING_DRAIN] = {"restart noting drain", after_restart_noting_drain, ACTION_WRITE_JOURNAL, STEP_RESTING, 0,
         TO(RESTART_DRAINING) | TO(RESTART_STOPPING) | TO_FINISH},
     [STATE_RESTART_DRAINING] = {"restart draining", after_restart_draining, ACTION_HOOK, STEP_RESTING, IF_OVERRULED,
@@ -157,7 +162,7 @@ const struct unit_state_row unit_states[UNIT_STATE_COUNT] = {
     [STATE_RESTART_SWAPPING] = {"restart swapping", after_restart_swapping, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
         TO(RESTART_STARTING)},
     [STATE_RESTART_STARTING] = {"restart starting", after_restart_starting, ACTION_START, STEP_RESTING, IF_OVERRULED,
-        TO(RESTART_STARTING) | TO_FINISH},
+        TO(RESTART_STARTING) | TO(RESTART_STOPPING) | TO_FINISH},
     [STATE_RESTART_RETURNING] = {"restart returning", after_restart_returning, ACTION_WRITE_SETTINGS, STEP_RESTING, 0,
         TO_WATCH | TO(RESTART_LOADING) | TO(RESTART_ENDING)},
     [STATE_RESTART_ENDING] = {"restart ending", after_restart_ending, ACTION_WRITE_RESTART, STEP_RESTING, 0,
@@ -287,7 +292,7 @@ bool unit_awaits_time(const struct unit_core *self)
     const struct journal *journal = &self->journal;
     return journal->owes_apply || journal_is_drained(journal) || journal_is_stranded(journal) ||
            restart_is_open(&self->restart.record) || revision_needs_watch(&self->revisions) ||
-           self->report.lease != 0 ||
+           self->report.lease != 0 || self->sides.spare.sha256[0] ||
            (journal->may_retry && !journal->by_hand && !self->report.well && !self->report.wants_retry);
 }
 
@@ -381,6 +386,9 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
         self->is_recorded = !has_failed(event);
     if (from->action == ACTION_WRITE_SETTINGS && has_failed(event) && before != STATE_NOTING_SETTINGS)
         self->revisions = event->revisions; /* but a trial ends also on a full disk */
+    self->sides.spare = event->spare;
+    if (from->action == ACTION_STOP && before != STATE_RETIRING && !has_failed(event))
+        sides_note_stop(self);
     if (from->action == ACTION_LOAD || from->action == ACTION_CLAIM) {
         self->loaded = event->loaded;
         self->other = event->other;
@@ -404,6 +412,8 @@ struct unit_action unit_step(struct unit_core *self, const struct unit_event *ev
     }
     check_invariants(self, from);
     struct unit_action action = describe_action(self);
+    sides_direct(self, event, &action);
+    self->report.is_beside = self->sides.was_beside || self->journal.is_beside;
     if (before == STATE_WATCHING && self->state != STATE_LOADING_DRAINER &&
         self->is_offer_dealt) { /* its outcome is in the report now */
         action.dealt = &self->offer;

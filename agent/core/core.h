@@ -14,6 +14,7 @@
 #pragma once
 
 #include "agent/core/report.h"
+#include "agent/core/sides.h"
 #include "agent/core/stuck_reader.h"
 #include "agent/settings.h"
 #include "agent/worker/keepers.h"
@@ -36,6 +37,7 @@ enum unit_state {
     STATE_TAKING_SETTINGS,
     STATE_NOTING_SETTINGS,
     STATE_PREFETCHING,
+    STATE_RETIRING,
     /* An offer, up to its switch: */
     STATE_CLEARING,
     STATE_FETCHING,
@@ -57,6 +59,7 @@ enum unit_state {
     STATE_LINKING,
     STATE_APPLYING,
     STATE_STARTING,
+    STATE_COMPARING,
     STATE_READING_LINK,
     /* The return after a failure: */
     STATE_BEGINNING_BACK,
@@ -108,13 +111,14 @@ enum unit_action_kind {
     ACTION_CHECK, /* its links, its `check`, and a canary's `compare`; ERROR_CONFLICT: `check` didn't pass -> output */
     ACTION_HOLD, /* runs `command`; ERROR_BUSY: it says so, and why */
     ACTION_HOOK, /* runs `command`, for its version's `hooks_within` if `seconds` is 0; ERROR_CONFLICT: it didn't pass -> output */
-    ACTION_LOAD, /* reads the manifest of `release`, and glances at that of `other` -> loaded, other, has_keeper, may_have_backup */
+    ACTION_LOAD, /* reads the manifest of `release`, and glances at that of `other` -> loaded, other, has_keeper, may_have_backup, free_mb */
     ACTION_CLAIM,     /* the same, and reserves what `release` needs: limits, links, and room for `current` */
     ACTION_STOP,      /* the worker and its keeper, of whichever version */
     ACTION_LINK,      /* points `current` and the links to `release` */
     ACTION_READ_LINK, /* -> release.sha256 */
     ACTION_START, /* starts a keeper for `release` unless it has one, and asks the probe once -> look.worker, probe, output */
-    ACTION_EXIT, /* leaves the worker as it is */
+    ACTION_COMPARE, /* the answers of both sides, if `release` has the command -> comparison */
+    ACTION_EXIT,    /* leaves the worker as it is */
     UNIT_ACTION_COUNT
 };
 
@@ -123,8 +127,11 @@ struct unit_action {
     enum unit_action_kind kind;
     const struct release *release, *other; /* an empty one stands for no version */
     struct keeper_command command;
-    uint64_t delay_ms;    /* to wait first */
-    bool keeps_watch;     /* pass a look to unit_note_look() every UNIT_LOOK_MS, if unit_may_look() */
+    uint64_t delay_ms; /* to wait first */
+    bool keeps_watch;  /* pass a look to unit_note_look() every UNIT_LOOK_MS, if unit_may_look() */
+    bool is_second;    /* the side that it acts on */
+    bool stops_both;   /* ACTION_STOP */
+    bool reuses; /* ACTION_START: the worker is the spare, so it is probed although it may have exited once */
     bool is_idle;         /* ACTION_REST */
     bool wants_output;    /* ACTION_LOOK: also of a healthy worker that has exited */
     bool skips_command;   /* ACTION_CHECK */
@@ -143,7 +150,8 @@ struct version_traits {
     bool says_restores;
     bool is_kept;      /* a keeper looks after its worker now */
     uint64_t start_ms; /* how long that may take to come up */
-    uint64_t stop_ms, hooks_ms;
+    uint64_t stop_ms, hooks_ms, warm_ms;
+    uint16_t ports[ARTIFACT_SIDES]; /* zeros: it has none */
 };
 
 /** How long a start may take after so many that have failed: twice as long each time, unless the manifest has `start_within`. */
@@ -177,6 +185,9 @@ struct unit_event {
     struct unit_look look;
     struct probe_result probe;
     struct revisions revisions; /* after a failed write: as they are on disk */
+    struct answer_diff comparison;
+    struct keeper_status spare; /* of the side that isn't in use, after any action; zeros: it has no keeper */
+    uint64_t free_mb;           /* of memory, if the loaded version has ports */
     bool has_keeper;            /* of any version */
     bool may_have_backup;  /* one of the two versions, or one that is kept, may back up or can't be read */
     bool may_be_switching; /* after a failed write: the journal on disk says so, or can't be read */
@@ -211,6 +222,7 @@ struct unit_core {
     struct prefetch prefetch;
     struct hold hold;
     struct lease lease;
+    struct sides sides;
     struct stuck_reader stuck_reader;
     struct version_traits loaded, other;
     struct rate_meter meter;
@@ -256,13 +268,15 @@ void unit_note_journal(struct unit_core *self, enum unit_doing doing);
 
 /* --- the table, for documents and tests --- */
 
+typedef unsigned _BitInt(UNIT_STATE_COUNT) unit_state_set; /* a bit for each */
+
 struct unit_state_row {
     const char *name;
     enum unit_state (*take_result)(struct unit_core *self, const struct unit_event *event);
     enum unit_action_kind action;
     enum journal_step step; /* STEP_COUNT: any */
     uint32_t interrupts;    /* bits that cancel its action; unit_interrupt_names[] has one name for each */
-    uint64_t successors;    /* a bit for each state */
+    unit_state_set successors;
 };
 #define UNIT_INTERRUPT_COUNT 5u
 extern const struct unit_state_row unit_states[UNIT_STATE_COUNT];

@@ -87,7 +87,8 @@ struct keeper_command undrain_find_hook(const struct unit_core *self)
     const bool is_undone = strcmp(journal->next.sha256, journal->now.sha256) != 0;
     return (struct keeper_command){
         .kind = "undrain",
-        .sha256 = self->loaded.has_undrain ? journal->now.sha256 : journal->drainer.sha256,
+        .sha256 = self->loaded.has_undrain && !sides_owe_first_port(self) ? journal->now.sha256
+                                                                          : journal->drainer.sha256,
         .from = journal->drainer.version,
         .to = journal->now.version,
         .direction = strcmp(journal->drainer.sha256, journal->now.sha256) == 0 ? "stay"
@@ -115,7 +116,12 @@ enum unit_state after_undraining(struct unit_core *self, const struct unit_event
 {
     if (has_failed(event))
         return put_off_undrain(self, event->error.message);
-    self->journal.drainer = (struct release){0};
+    const bool owes_own = self->loaded.has_undrain && sides_owe_first_port(self);
+    self->journal.drainer = owes_own ? self->journal.now : (struct release){0};
+    if (self->sides.routed_ms == 0) {
+        self->sides.routed_ms = event->now_ms;
+        self->sides.routed_wall_ms = event->wall_ms;
+    }
     self->needs_sweep = true;
     undrain_forget_failures(self);
     return STATE_NOTING;

@@ -54,6 +54,7 @@ enum unit_state after_leave_loading(struct unit_core *self, const struct unit_ev
     }
     undrain_forget_failures(self);
     report->well = report->wants_retry = report->owes_undrain = report->is_unprobed = false;
+    report->spare = (struct spare_report){0};
     report->was_looked_at = true;
     report->worker = (struct keeper_status){0};
     self->drain_must_pass &= !has_failed(event); /* without a manifest, there is no hook to wait for */

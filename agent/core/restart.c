@@ -54,7 +54,8 @@ static bool is_returning(const struct unit_core *self)
     return revision_has_turn(self) && self->revisions.failure[0];
 }
 
-/** A worker that was down before and after says nothing about the settings, and must not keep them from other hosts.
+/** A worker that was down before and after says nothing about the settings, and must not keep them from other hosts. Nor does one that
+ * still serves, on a host where no new one starts.
  * @param trouble  of the return; NULL: none */
 static enum unit_state end_return(struct unit_core *self, const char *trouble)
 {
@@ -64,8 +65,8 @@ static enum unit_state end_return(struct unit_core *self, const char *trouble)
              self->revisions.failure);
     if (trouble != NULL)
         log_error("unit", "the return has failed too", "artifact=%s why=\"%s\"", self->report.name, trouble);
-    return restart_end(self, trouble != NULL && self->revisions.was_down ? RESTART_SKIPPED : RESTART_FAILED,
-                       detail);
+    const bool says_nothing = trouble != NULL && (self->revisions.was_down || self->sides.was_beside);
+    return restart_end(self, says_nothing ? RESTART_SKIPPED : RESTART_FAILED, detail);
 }
 
 enum unit_state after_restart_returning(struct unit_core *self, const struct unit_event *event)
@@ -188,6 +189,9 @@ static enum unit_state finish_restart(struct unit_core *self, const struct unit_
                                       const char *reason)
 {
     char detail[DETAIL_BYTES];
+    if (reason == NULL && self->journal.is_beside)
+        sides_flip(self, &self->journal.now);
+    self->journal.is_beside = self->sides.is_reusing = false;
     if (event->wishes->is_stopping)
         return STATE_EXITED;
     report_describe(detail, reason ? reason : "", event->output);
@@ -213,6 +217,22 @@ static enum unit_state finish_restart(struct unit_core *self, const struct unit_
     return reason && !is_overruled ? restart_fail(self, detail) : watch_begin(self, event);
 }
 
+/** Only a way back to other settings. A plain restart needs a fresh worker. */
+static bool is_held_by_spare(const struct unit_core *self)
+{
+    const struct revisions *own = &self->revisions;
+    const char *coming = revision_has_turn(self) && own->is_pending ? own->next : own->current;
+    return !revisions_are_same(coming, self->report.worker.revision) &&
+           sides_hold(self, &self->journal.now, coming);
+}
+
+static enum unit_state start_worker(struct unit_core *self)
+{
+    log_info("unit", "the worker is restarted", "artifact=%s version=%s", self->report.name,
+             self->journal.now.version);
+    return revision_swap(self) ? STATE_RESTART_SWAPPING : STATE_RESTART_STARTING;
+}
+
 /** A worker that couldn't be started again isn't stopped. */
 enum unit_state after_restart_loading(struct unit_core *self, const struct unit_event *event)
 {
@@ -227,10 +247,14 @@ enum unit_state after_restart_loading(struct unit_core *self, const struct unit_
                             !is_returning(self) && !self->revisions.owes_restart && !order->is_urgent &&
                             !order->despite_drain;
     undrain_forget_failures(self);
-    report->well = false;
+    const bool has_spared_worker = is_returning(self) && self->sides.was_beside;
+    sides_choose(self, event, report->well || has_spared_worker, is_held_by_spare(self));
+    report->well = false; /* also beside: nobody looks at the old worker meanwhile */
     report->worker = (struct keeper_status){0};
     SET_TEXT(report->why, "it is being restarted");
     self->has_news = true;
+    if (self->journal.is_beside)
+        return self->sides.is_reusing ? start_worker(self) : STATE_RESTART_STOPPING;
     return drain_begin(self, event) ? STATE_RESTART_NOTING_DRAIN : STATE_RESTART_STOPPING;
 }
 
@@ -252,11 +276,7 @@ enum unit_state after_restart_draining(struct unit_core *self, const struct unit
 
 enum unit_state after_restart_stopping(struct unit_core *self, const struct unit_event *event)
 {
-    if (has_failed(event))
-        return finish_restart(self, event, event->error.message);
-    log_info("unit", "the worker is restarted", "artifact=%s version=%s", self->report.name,
-             self->journal.now.version);
-    return revision_swap(self) ? STATE_RESTART_SWAPPING : STATE_RESTART_STARTING;
+    return has_failed(event) ? finish_restart(self, event, event->error.message) : start_worker(self);
 }
 
 /** The worker starts with what is on disk. */
@@ -271,6 +291,8 @@ enum unit_state after_restart_swapping(struct unit_core *self, const struct unit
 enum unit_state after_restart_starting(struct unit_core *self, const struct unit_event *event)
 {
     char why[KEEPER_REASON_BYTES] = "", reason[ERROR_MESSAGE_BYTES];
+    if (sides_find_it_stale(self, event))
+        return STATE_RESTART_STOPPING;
     const enum start_verdict verdict = switch_judge_start(self, event, why);
     if (verdict == START_PENDING)
         return STATE_RESTART_STARTING;
@@ -297,6 +319,7 @@ static enum unit_state continue_order(struct unit_core *self, const struct unit_
     const bool is_pending = revision_has_turn(self) && self->revisions.is_pending;
     if (restart_has_other_version(self) && (is_pending || !report->well))
         return restart_end(self, RESTART_FAILED, "it got another version during the restart");
+
     if (restart->is_up || restart_has_other_version(self))
         return report->lease == 0 ? restart_end(self, RESTART_DONE, "") : STATE_RESTING;
     if (core_has_offer_to_begin(self, event->wishes) || restart_is_corrected(self, event->wishes))

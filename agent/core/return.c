@@ -19,6 +19,9 @@ enum unit_state return_to_previous(struct unit_core *self, const char *reason)
     journal->now = journal->kept[1];
     SET_TEXT(journal->next_offer, "%s", journal->offer_id);
     SET_TEXT(journal->detail, "%s", reason);
+    self->sides.is_reusing = sides_hold(self, &journal->now, self->revisions.current);
+    if (self->sides.is_reusing)
+        sides_flip(self, &journal->next);
     memmove(&journal->kept[0], &journal->kept[1], sizeof journal->kept - sizeof journal->kept[0]);
     journal->kept[JOURNAL_KEPT_MAX - 1] = (struct release){0};
     return STATE_BEGINNING_BACK;
@@ -103,6 +106,9 @@ static enum unit_state end_return(struct unit_core *self, const struct unit_even
              self->offer.offer_id[0]) /* it was withdrawn, perhaps for a plan that gives it no turn */
         journal->may_retry |= may_retry;
     undrain_forget_failures(self);
+    if (sides_owe_first_port(self) && journal->now.version[0] && !self->loaded.is_kept)
+        journal->drainer = journal->next;
+    journal->has_same_answers = self->sides.is_reusing = false;
     journal->step = STEP_RESTING;
     journal->activated_ms = event->wall_ms;
     journal->on_trial = false; /* if it keeps exiting, that isn't the activation's fault */
@@ -141,6 +147,8 @@ enum unit_state after_applying_back(struct unit_core *self, const struct unit_ev
 enum unit_state after_starting_back(struct unit_core *self, const struct unit_event *event)
 {
     char why[KEEPER_REASON_BYTES];
+    if (sides_find_it_stale(self, event))
+        return STATE_STOPPING_BACK;
     const enum start_verdict verdict = switch_judge_start(self, event, why);
     if (verdict == START_PENDING || verdict == START_ABANDONED)
         return verdict == START_PENDING ? STATE_STARTING_BACK : STATE_EXITED;

@@ -77,6 +77,27 @@ bool undrain_is_due(struct unit_core *self, const struct unit_event *event);
 struct keeper_command undrain_find_hook(const struct unit_core *self);
 void undrain_forget_failures(struct unit_core *self);
 
+/* --- sides.c --- */
+
+step_fn after_retiring;
+/** Could the spare serve as a worker of this version and revision? */
+bool sides_hold(const struct unit_core *self, const struct release *release, const char *revision);
+/** Decides the journal's `is_beside`. @param event  of a load  @param is_held  the spare is the destination */
+void sides_choose(struct unit_core *self, const struct unit_event *event, bool is_serving, bool is_held);
+/** Gives the action its side, and a spare's stop its delay. */
+void sides_direct(const struct unit_core *self, const struct unit_event *event, struct unit_action *action);
+void sides_note_stop(struct unit_core *self);
+/** @param event  of a start */
+bool sides_find_it_stale(const struct unit_core *self, const struct unit_event *event);
+/** The spare becomes the worker in use, and `undrain` is owed. */
+void sides_flip(struct unit_core *self, const struct release *left);
+/** @param event  of a look */
+void sides_owe_route(struct unit_core *self, const struct unit_event *event);
+/** Has the host left `ports`? Then only the hook of the version that it left knows the proxy. */
+bool sides_owe_first_port(const struct unit_core *self);
+bool sides_must_retire(const struct unit_core *self, const struct unit_event *event);
+void sides_note_report(struct unit_core *self);
+
 /* --- retry.c --- */
 
 void retry_note_outcome(struct unit_core *self, bool may_retry);
@@ -120,7 +141,7 @@ void lease_watch(struct unit_core *self, const struct unit_event *event);
 
 step_fn switch_begin, switch_resume, after_beginning, after_running_before, after_noting_before,
     after_claiming, after_noting_drain, after_draining, after_stopping, after_linking, after_applying,
-    after_starting, after_reading_link;
+    after_starting, after_comparing, after_reading_link;
 /** The hook of the current state. */
 struct keeper_command switch_find_hook(const struct unit_core *self);
 bool switch_has_start(const struct unit_core *self);

@@ -2,6 +2,8 @@
  *
  *     `before` of the new version -> `drain` -> stop the worker -> switch `current` -> `apply` -> start the worker -> probe
  *
+ * Beside (sides.h): `before` -> stop an earlier spare -> start the worker -> probe -> `compare` -> switch `current` -> flip
+ *
  * A rollback runs no `before`. `apply` is that of the version which the host switches to, or if that has none, of the one that it leaves.
  * After a crash, a hook that hadn't finished runs again; `before` never does once the switch has begun. */
 #include "agent/core/steps.h"
@@ -80,7 +82,7 @@ enum start_verdict switch_judge_start(struct unit_core *self, const struct unit_
         retry_start_ms(&self->loaded, self->state == STATE_STARTING ? self->slow_starts : 0);
     if (self->start_began_ms == 0)
         self->start_began_ms = event->now_ms;
-    if (status->exits == 0 && is_up(self, event))
+    if (self->sides.is_reusing || (status->exits == 0 && is_up(self, event)))
         return START_UP;
     const bool is_cancelled = unit_must_cancel(self, event->wishes);
     if (self->interrupts & INTERRUPT_STOP)
@@ -118,9 +120,16 @@ static enum unit_state take_over(struct unit_core *self, const struct unit_event
     /* A plan may drop its offer of an older version only at a second report, which the trial's end then causes. */
     if (self->offer.is_retry)
         SET_TEXT(journal->detail, "it came up on a later try");
+
     journal->by_hand = false;
     if (!journal->next_offer[0])
         offer_overrule(self, event->wishes, version);
+    journal->has_same_answers &= journal->is_beside;
+    if (journal->is_beside)
+        sides_flip(self, &journal->now);
+    else if (sides_owe_first_port(self) && version[0])
+        journal->drainer = journal->now;
+    self->sides.is_reusing = false;
     journal->step = STEP_RESTING;
     journal->now = journal->next;
     journal->activated_ms = event->wall_ms;
@@ -143,7 +152,7 @@ static enum unit_state take_over(struct unit_core *self, const struct unit_event
 static enum unit_state turn_back(struct unit_core *self)
 {
     self->journal.step = STEP_RETURNING;
-    self->journal.borrowed_hook_failed = false;
+    self->journal.borrowed_hook_failed = self->journal.is_beside = self->sides.is_reusing = false;
     return STATE_BEGINNING_BACK;
 }
 
@@ -162,6 +171,11 @@ static enum unit_state abandon_next(struct unit_core *self, enum artifact_failur
 {
     report_failure(self, self->journal.next_offer, failure);
     self->was_applied = self->state == STATE_STARTING;
+    if (self->journal.is_beside && self->interrupts == 0 && must_stay(self)) {
+        /* The version in use must go all the same. */
+        self->journal.is_beside = self->sides.was_beside = self->sides.is_reusing = false;
+        return STATE_BEGINNING;
+    }
     return must_stay(self) ? STATE_READING_LINK : turn_back(self);
 }
 
@@ -230,6 +244,18 @@ static bool is_serving(const struct unit_core *self, uint64_t now_ms)
     return is_steady && (report->well || (report->unreadable && report->worker.worker > 0));
 }
 
+static enum unit_state refuse_switch(struct unit_core *self, const char *reason)
+{
+    memcpy(self->untouched.kept, self->journal.kept,
+           sizeof self->journal.kept); /* the driver may have made room */
+    self->journal = self->untouched;
+    self->sides.obstacle = NULL;
+    self->sides.is_reusing = false;
+    report_failure(self, self->offer.offer_id, FAILURE_VERIFICATION);
+    report_outcome(self, self->offer.offer_id, reason);
+    return STATE_REFUSING;
+}
+
 enum unit_state switch_begin(struct unit_core *self, const struct unit_event *event)
 {
     if (self->offer.offer_id[0] && is_rollback_to(&event->wishes->offer, self->prepared.version))
@@ -253,6 +279,16 @@ enum unit_state switch_begin(struct unit_core *self, const struct unit_event *ev
     journal->was_serving = is_serving(self, event->now_ms) && !offer->is_final; /* so it stays */
     journal->is_canary =
         event->wishes->is_canary && is_offered && !is_rollback && !offer->remove && !journal->is_one_way;
+    journal->shadow = journal->goes_back ? SHADOW_NONE : offer->shadow;
+    journal->has_same_answers = false;
+    sides_choose(self, event, journal->was_serving && !journal->is_immediate,
+                 journal->goes_back && sides_hold(self, &journal->next, self->revisions.current));
+    if (journal->shadow == SHADOW_ONLY && self->other.ports[0] != 0 && self->sides.obstacle != NULL) {
+        char reason[ERROR_MESSAGE_BYTES];
+        SET_TEXT(reason, "nothing was touched: this rehearsal would get users, because %s",
+                 self->sides.obstacle);
+        return refuse_switch(self, reason);
+    }
     return switch_resume(self, event);
 }
 
@@ -278,12 +314,8 @@ enum unit_state after_beginning(struct unit_core *self, const struct unit_event 
         return journal->owes_before ? STATE_RUNNING_BEFORE : STATE_CLAIMING;
     if (--journal->tries > 0)
         return STATE_STALLED;
-    memcpy(self->untouched.kept, journal->kept, sizeof journal->kept); /* the driver may have made room */
-    *journal = self->untouched;
-    report_failure(self, self->offer.offer_id, FAILURE_VERIFICATION);
-    report_outcome(self, self->offer.offer_id,
-                   "nothing was touched: the journal can't be written; `edgectl doctor` says more");
-    return STATE_REFUSING;
+    return refuse_switch(self,
+                         "nothing was touched: the journal can't be written; `edgectl doctor` says more");
 }
 
 /* --- its steps --- */
@@ -309,6 +341,11 @@ enum unit_state after_claiming(struct unit_core *self, const struct unit_event *
 {
     if (has_failed(event))
         return fail_switch(self, event, event->error.message);
+    if (self->journal.is_beside) { /* an agent that resumes a way back decides again */
+        self->sides.is_reusing =
+            self->journal.goes_back && sides_hold(self, &self->journal.next, self->revisions.current);
+        return self->sides.is_reusing ? STATE_STARTING : STATE_STOPPING;
+    }
     if (self->loaded.is_kept)
         return STATE_LINKING;
     return drain_begin(self, event) ? STATE_NOTING_DRAIN : STATE_STOPPING;
@@ -334,7 +371,9 @@ enum unit_state after_draining(struct unit_core *self, const struct unit_event *
 
 enum unit_state after_stopping(struct unit_core *self, const struct unit_event *event)
 {
-    return has_failed(event) ? fail_switch(self, event, event->error.message) : STATE_LINKING;
+    if (has_failed(event))
+        return fail_switch(self, event, event->error.message);
+    return self->journal.is_beside ? STATE_STARTING : STATE_LINKING;
 }
 
 enum unit_state after_linking(struct unit_core *self, const struct unit_event *event)
@@ -350,14 +389,40 @@ enum unit_state after_applying(struct unit_core *self, const struct unit_event *
         self->state == STATE_APPLYING && self->journal.goes_back && switch_excuse_apply(self, event);
     if (has_failed(event) && !is_excused)
         return fail_switch(self, event, event->error.message);
-    return switch_has_start(self) ? STATE_STARTING : take_over(self, event);
+    return switch_has_start(self) && !self->journal.is_beside ? STATE_STARTING : take_over(self, event);
 }
 
 enum unit_state after_starting(struct unit_core *self, const struct unit_event *event)
 {
     char why[KEEPER_REASON_BYTES] = "";
+    if (sides_find_it_stale(self, event))
+        return STATE_STOPPING;
     const enum start_verdict verdict = switch_judge_start(self, event, why);
-    if (verdict == START_PENDING)
-        return STATE_STARTING;
-    return verdict == START_UP ? take_over(self, event) : fail_switch(self, event, why);
+    if (verdict != START_UP)
+        return verdict == START_PENDING ? STATE_STARTING : fail_switch(self, event, why);
+    if (!self->journal.is_beside)
+        return take_over(self, event);
+    return self->journal.shadow != SHADOW_NONE ? STATE_COMPARING : STATE_LINKING;
+}
+
+enum unit_state after_comparing(struct unit_core *self, const struct unit_event *event)
+{
+    struct journal *journal = &self->journal;
+    const struct answer_diff *found = &event->comparison;
+    if (has_failed(event))
+        return fail_switch(self, event, event->error.message);
+    const bool objects = found->verdict == COMPARISON_DIFFERENT || found->verdict == COMPARISON_UNMEASURED;
+    if (journal->shadow == SHADOW_GATE && !objects) {
+        journal->has_same_answers = found->verdict == COMPARISON_SAME;
+        return STATE_LINKING;
+    }
+    self->report.comparison = *found;
+    SET_TEXT(journal->detail, "version %.100s got no users, because %s%s%s", journal->next.version,
+             journal->shadow == SHADOW_ONLY           ? "it was a rehearsal"
+             : found->verdict == COMPARISON_DIFFERENT ? "its answers differ: "
+                                                      : "its answers couldn't be compared: ",
+             journal->shadow == SHADOW_ONLY ? "" : found->detail,
+             journal->shadow == SHADOW_ONLY ? ""
+                                            : "; if that is intended, release it with --despite compare");
+    return abandon_next(self, FAILURE_COMPARE);
 }

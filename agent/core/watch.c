@@ -184,14 +184,17 @@ static enum unit_state note_arrival(struct unit_core *self)
 enum unit_state after_watching(struct unit_core *self, const struct unit_event *event)
 {
     struct journal *journal = &self->journal;
+    sides_owe_route(self, event);
     if (!journal_is_stranded(journal) && undrain_is_due(self, event))
         return STATE_LOADING_DRAINER;
     unit_note_journal(self, UNIT_RESTING);
     unit_note_look(self, event);
     restart_note_report(self);
+    sides_note_report(self);
     retry_watch(self, event);
     lease_watch(self, event);
     if (journal_is_stranded(journal) && watch_finds_it_up(self, event))
         return note_arrival(self);
-    return watch_version(self, event);
+    const enum unit_state next = watch_version(self, event);
+    return next == STATE_RESTING && sides_must_retire(self, event) ? STATE_RETIRING : next;
 }

@@ -4,6 +4,7 @@
 #include "agent/core/restart.h"
 #include "agent/core/revisions.h"
 #include "agent/install/journal.h"
+#include "base/comparison.h"
 #include "base/disk/path.h"
 #include "base/maintenance.h"
 
@@ -39,6 +40,7 @@ struct offer {
     char reason[201];
     struct lease_terms lease;
     bool despite_drain, despite_window;
+    enum shadow shadow;
 };
 
 /** A version that may be downloaded ahead of its offer; see prefetch.c. */

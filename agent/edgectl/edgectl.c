@@ -50,6 +50,8 @@ static const char usage[] =
     "      run a program of the active version as your user, unless its files have changed; COMMAND is "
     "a\n"
     "      path within the artifact, or an absolute one\n"
+    "  edgectl route haproxy MAP SOCKET | nginx FOLDER\n"
+    "      as the `undrain` hook of a worker with `ports`: send the proxy's users to $EDGED_PORT\n"
     "\n"
     "The relay, which sends files from this host:\n"
     "  edgectl relay status\n"
@@ -95,6 +97,20 @@ static const char usage[] =
 
 /* --- commands --- */
 
+static void print_sides(const json_t *artifact)
+{
+    const json_t *port = json_object_get(artifact, "port"), *spare = json_object_get(artifact, "spare");
+    if (json_is_integer(port))
+        printf("  port: %lld\n", json_integer_value(port));
+    if (json_is_object(spare))
+        printf("  spare: version %s on port %lld, until %s\n", edgectl_text(spare, "version"),
+               json_integer_value(json_object_get(spare, "port")),
+               json_is_string(json_object_get(spare, "until")) ? edgectl_text(spare, "until")
+                                                               : "`undrain` has passed");
+    if (json_is_string(json_object_get(artifact, "stopped_first")))
+        printf("  its last change stopped the worker first: %s\n", edgectl_text(artifact, "stopped_first"));
+}
+
 static void print_artifact(const json_t *artifact)
 {
     const char *doing = edgectl_text(artifact, "doing");
@@ -110,6 +126,7 @@ static void print_artifact(const json_t *artifact)
            edgectl_text(artifact, "activated_at"));
     if (rests && any && !well)
         printf("  why: %s\n", edgectl_text(artifact, "why"));
+    print_sides(artifact);
     if (json_is_string(json_object_get(artifact, "waits")))
         printf("  %s waits: %s\n", edgectl_text(artifact, "waiting"), edgectl_text(artifact, "waits"));
     if (json_is_string(json_object_get(artifact, "unmeasured")))
@@ -332,7 +349,7 @@ static const struct {
     {"status", 0, 0, run_status},     {"activate", 1, 1, run_activate},   {"revert", 1, 2, run_revert},
     {"unlock", 1, 1, run_unlock},     {"uninstall", 0, 1, run_uninstall}, {"doctor", 0, 0, edgectl_doctor},
     {"verify", 0, 1, edgectl_verify}, {"run", 1, 1, edgectl_run},         {"relay", 1, 4, edgectl_relay},
-    {"restart", 1, 1, run_restart},   {"wait", 1, 3, edgectl_wait},
+    {"restart", 1, 1, run_restart},   {"wait", 1, 3, edgectl_wait},       {"route", 2, 3, edgectl_route},
 };
 
 /* --- arguments --- */

@@ -3,6 +3,7 @@
  *   edgectl.c        arguments; what runs, and changes of it
  *   edgectl_files.c  are the files what they were? verify, run, doctor
  *   edgectl_relay.c  files that leave the host
+ *   edgectl_route.c  the hook that tells a proxy which port has the users
  *   edgectl_wait.c   waiting until the agent has finished
  *   edgectl_ask.c    one request over the agent's socket */
 #pragma once
@@ -63,6 +64,7 @@ struct json_t *edgectl_find_artifact(const struct json_t *status, const char *na
 bool edgectl_pause(const struct edgectl *self, const char *state);
 
 enum exit edgectl_wait(const struct edgectl *self);
+enum exit edgectl_route(const struct edgectl *self);
 enum exit edgectl_relay(const struct edgectl *self);
 enum exit edgectl_verify(const struct edgectl *self);
 /** Returns only if the program can't be started, or mustn't. */

@@ -1,5 +1,6 @@
 /* The actions of a switch: manifests, links, hooks, and the end of a worker. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent/install/current.h"
@@ -26,15 +27,16 @@ enum error_code activate_load(struct unit *self, const struct release *release, 
     arena_init(&arena, ARTIFACT_MEMORY);
     if (release->sha256[0] &&
         (artifact_read(version, &arena, &artifact, error) != ERROR_OK ||
-         keeper_fill_manifest(self->folder, self->keepers.worker, &artifact, &arena, error) != ERROR_OK)) {
+         keeper_fill_manifest(self->folder, self->keepers->worker, &artifact, &arena, error) != ERROR_OK)) {
         arena_done(&arena);
         return error->code;
     }
     arena_done(&self->arena);
     self->arena = arena;
     self->artifact = artifact;
-    if (strcmp(self->loaded, release->sha256) != 0)
+    if (strcmp(self->loaded, release->sha256) != 0 || self->loaded_for != self->keepers)
         self->hang = (struct hang){0};
+    self->loaded_for = self->keepers;
     memcpy(self->loaded, release->sha256, sizeof self->loaded);
     self->probe = (struct probe_result){0};
     self->probed_since_ms = clock_monotonic_ms();
@@ -45,7 +47,8 @@ enum error_code activate_load(struct unit *self, const struct release *release, 
 
 bool activate_knows(const struct unit *self)
 {
-    return strcmp(self->loaded, self->core.journal.now.sha256) == 0;
+    return strcmp(self->loaded, self->core.journal.now.sha256) == 0 &&
+           (self->loaded_for == self->keepers || !self->loaded[0]);
 }
 
 struct version_traits activate_traits(const struct unit *self, const struct artifact *artifact)
@@ -62,6 +65,8 @@ struct version_traits activate_traits(const struct unit *self, const struct arti
         .has_drain = artifact->drain_count > 0,
         .has_undrain = artifact->undrain_count > 0,
         .stop_ms = worker->stop_after_ms,
+        .warm_ms = worker->keep_warm_ms,
+        .ports = {worker->port_numbers[0], worker->port_numbers[1]},
         .hooks_ms = artifact->hooks_within_ms > 0 ? artifact->hooks_within_ms
                                                   : self->owner.settings->limits.check_seconds * 1000,
         .is_external = artifact->is_external,
@@ -79,7 +84,8 @@ struct version_traits activate_read_traits(const struct unit *self, const char *
     struct error error = {0};
     struct arena arena;
     arena_init(&arena, ARTIFACT_MEMORY);
-    const bool is_readable = artifact_read(folder, &arena, &artifact, &error) == ERROR_OK;
+    const bool is_readable = artifact_read(folder, &arena, &artifact, &error) == ERROR_OK &&
+                             artifact_fill_ports(&artifact, &arena, &error) == ERROR_OK;
     struct version_traits traits = activate_traits(self, &artifact);
     traits.is_readable = is_readable;
     arena_done(&arena);
@@ -104,6 +110,16 @@ static bool may_have_backup(const struct unit *self)
     return may;
 }
 
+/** @return UINT64_MAX: the kernel doesn't say */
+static uint64_t read_free_mb(void)
+{
+    static const char name[] = "MemAvailable:";
+    char text[512];
+    (void)kernel_text("/proc/meminfo", text, sizeof text);
+    const char *line = strstr(text, name);
+    return line != NULL ? strtoull(line + strlen(name), NULL, 10) / 1024 : UINT64_MAX;
+}
+
 void activate_read(struct unit *self, struct unit_event *result)
 {
     const struct release *release = self->action.release, *other = self->action.other;
@@ -111,8 +127,9 @@ void activate_read(struct unit *self, struct unit_event *result)
     struct keeper_status status;
     if (activate_load(self, release, &result->error) == ERROR_OK)
         result->loaded = activate_traits(self, &self->artifact);
-    result->loaded.is_kept = release->version[0] && keepers_look(&self->keepers, release->sha256, &status);
-    result->has_keeper = keeper_pid(self->keepers.worker) != 0;
+    result->loaded.is_kept = release->version[0] && keepers_look(self->keepers, release->sha256, &status);
+    result->free_mb = result->loaded.ports[0] != 0 ? read_free_mb() : 0;
+    result->has_keeper = keeper_pid(self->keepers->worker) != 0;
     path_join(folder, self->versions, other->sha256);
     if (other->sha256[0])
         result->other = activate_read_traits(self, folder);
@@ -184,6 +201,7 @@ void activate_claim(struct unit *self, struct unit_event *result)
 void activate_link(struct unit *self, struct unit_event *result)
 {
     const struct release *release = self->action.release;
+    logs_note_left_version(self, &self->sides[!self->action.is_second]);
     result->error.code = current_switch(self->folder, release->sha256, &result->error);
     if (result->error.code == ERROR_OK && strcmp(self->loaded, release->sha256) == 0)
         renew_links(self, release);
@@ -199,11 +217,18 @@ void activate_read_link(struct unit *self, struct unit_event *result)
 
 void activate_stop(struct unit *self, struct unit_event *result)
 {
-    logs_note_left_version(self);
-    result->error.code = keepers_stop(&self->keepers, &result->error);
+    struct keepers *other = &self->sides[!self->action.is_second];
+    if (self->action.stops_both && keeper_pid(other->worker) != 0)
+        result->error.code = keepers_stop(other, &result->error);
+    if (self->core.state != STATE_RETIRING) {
+        self->core.report.left_output[0] = '\0';
+        logs_note_left_version(self, self->keepers);
+    }
+    if (result->error.code == ERROR_OK)
+        result->error.code = keepers_stop(self->keepers, &result->error);
     logs_keep_stopped(self);
     if (self->core.state == STATE_LEAVE_STOPPING) /* or clients would queue for a worker that doesn't come */
-        sockets_close(&self->keepers.sockets);
+        sockets_close(&self->keepers->sockets);
 }
 
 void activate_run_hook(struct unit *self, struct unit_event *result)
@@ -213,8 +238,8 @@ void activate_run_hook(struct unit *self, struct unit_event *result)
     path_join(folder, self->versions, command.sha256);
     if (command.seconds == 0)
         command.seconds = activate_read_traits(self, folder).hooks_ms / 1000;
-    if (keepers_run(&self->keepers, &command, unit_may_continue, self, &result->error) == ERROR_CONFLICT)
-        keeper_last_lines(self->keepers.check, result->output, sizeof result->output);
+    if (keepers_run(self->keepers, &command, unit_may_continue, self, &result->error) == ERROR_CONFLICT)
+        keeper_last_lines(self->keepers->check, result->output, sizeof result->output);
 }
 
 /** As text that fits into a line of a table. */
@@ -241,11 +266,11 @@ void activate_ask_hold(struct unit *self, struct unit_event *result)
 {
     struct keeper_status status = {0};
     char line[LINE_BYTES];
-    if (keepers_run(&self->keepers, &self->action.command, unit_may_continue, self, &result->error) ==
+    if (keepers_run(self->keepers, &self->action.command, unit_may_continue, self, &result->error) ==
         ERROR_OK)
         return;
-    (void)keeper_status_read(self->keepers.check, &status);
-    read_first_line(self->keepers.check, line);
+    (void)keeper_status_read(self->keepers->check, &status);
+    read_first_line(self->keepers->check, line);
     if (is_answer(status.last))
         (void)error_set(&result->error, ERROR_BUSY, "%s", line[0] ? line : status.last);
     else

@@ -44,7 +44,7 @@ static void sweep_entry(void *context, const char *name)
     const struct unit *self = context;
     char path[PATH_TEXT_BYTES];
     (void)text_print(path, sizeof path, "%s/" CONFINE_FOLDER "/%s", self->folder, name);
-    if (!is_settled(&self->core.journal, name))
+    if (!is_settled(&self->core.journal, name) && strcmp(name, self->core.sides.spare.sha256) != 0)
         (void)unlink(path);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/arena.h"
 #include "base/check.h"
+#include "base/comparison.h"
 #include "base/disk/disk.h"
 #include "base/levels.h"
 #include "base/schema/schema.h"
@@ -36,6 +37,8 @@ struct journal_record {
     uint32_t step;
     struct release_record now, next, drainer;
     uint64_t tries;
+    bool is_second, is_beside, has_same_answers;
+    uint32_t shadow;
     const char *next_offer, *offer_id, *detail;
     bool failed, next_is_back, on_trial;
     uint64_t activated_ms, unlocked_ms, changed_ms;
@@ -70,6 +73,12 @@ static const struct field journal_fields[] = {
     ROW(journal_record, changed_ms, FIELD_TIME),
     ROW(journal_record, drainer, FIELD_STRUCT, .schema = &release_schema, .omit_empty = true,
         .level = ADDED_LATER),
+    /* Only a version with `ports` sets these, and a host that may fall back on 0.7.0 takes none. */
+    ROW(journal_record, is_second, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8),
+    ROW(journal_record, is_beside, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8),
+    ROW(journal_record, shadow, FIELD_ENUM, .names = shadow_names, .names_count = SHADOW_COUNT,
+        .omit_empty = true, .level = LEVEL_8),
+    ROW(journal_record, has_same_answers, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8),
 };
 static const struct schema journal_schema = SCHEMA("journal", struct journal_record, journal_fields);
 
@@ -95,6 +104,8 @@ static void release_of(const struct release_record *record, struct release *out)
 
 void journal_pack(const struct journal *self, struct bytes *out)
 {
+    const bool is_beside =
+        self->is_beside && self->step == STEP_SWITCHING; /* a restart begins again after a crash */
     struct release_record kept[JOURNAL_KEPT_MAX];
     struct journal_record record = {
         .step = self->step,
@@ -111,6 +122,10 @@ void journal_pack(const struct journal *self, struct bytes *out)
         .unlocked_ms = self->unlocked_ms,
         .changed_ms = self->changed_ms,
         .activated_ms = self->activated_ms,
+        .is_second = self->is_second,
+        .is_beside = is_beside,
+        .shadow = is_beside ? self->shadow : SHADOW_NONE,
+        .has_same_answers = self->has_same_answers,
         .kept = kept,
     };
     while (record.kept_count < JOURNAL_KEPT_MAX && self->kept[record.kept_count].version[0]) {
@@ -147,7 +162,11 @@ static void take(const struct journal_record *record, struct journal *out)
                             .on_trial = record->on_trial,
                             .unlocked_ms = record->unlocked_ms,
                             .changed_ms = record->changed_ms,
-                            .activated_ms = record->activated_ms};
+                            .activated_ms = record->activated_ms,
+                            .is_second = record->is_second,
+                            .is_beside = record->is_beside,
+                            .shadow = record->shadow,
+                            .has_same_answers = record->has_same_answers};
     for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++)
         *(bool *)((char *)out + marks[i]) = (record->tries & MARK(i)) != 0;
     release_of(&record->now, &out->now);

@@ -61,6 +61,10 @@ struct journal {
     struct release drainer;          /* whose `drain` has begun, and owes an `undrain`; empty: none */
     bool is_removed;                 /* by a release of the control plane, if `now` is empty */
     bool by_hand;                    /* `now` came from somebody on this host */
+    bool is_second;                  /* the side of `now` (agent/core/sides.c) */
+    bool is_beside;                  /* `next` starts on the other side, while `now` serves */
+    uint32_t shadow;                 /* enum shadow, of the offer of `next` */
+    bool has_same_answers;           /* `now` had those of the version before it, when both ran */
     struct release kept[JOURNAL_KEPT_MAX]; /* on disk, the newest activation first; ends with an empty one */
 };
 

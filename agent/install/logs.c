@@ -17,11 +17,11 @@
 #define MASKED_BYTES (2 * READ_BYTES)           /* with room for the names of variables */
 
 /** @return what log.stopped would have for the newest worker, to be freed; NULL: there is none */
-static char *read_newest(const char *folder)
+static char *read_newest(const char *folder, bool is_second)
 {
     char run[PATH_TEXT_BYTES], version[ARTIFACT_VERSION_BYTES_MAX + 1] = "unknown", *record = NULL;
     struct keeper_status status;
-    path_join(run, folder, "worker");
+    keeper_make_run(run, folder, "worker", is_second);
     if (!keeper_status_read(run, &status))
         return NULL;
     char *text = memory_resize(keeper_read_log(run, READ_BYTES), MASKED_BYTES);
@@ -58,16 +58,15 @@ static const struct release *find_left_version(const struct journal *journal)
                : NULL;
 }
 
-void logs_note_left_version(struct unit *self)
+void logs_note_left_version(struct unit *self, const struct keepers *side)
 {
     struct unit_report *report = &self->core.report;
     const struct release *left = find_left_version(&self->core.journal);
     struct keeper_status status;
-    report->left_output[0] = '\0';
-    if (left == NULL || !keeper_status_read(self->keepers.worker, &status) ||
-        strcmp(status.sha256, left->sha256) != 0)
+    if (left == NULL || (side != self->keepers && keeper_pid(side->worker) == 0) ||
+        !keeper_status_read(side->worker, &status) || strcmp(status.sha256, left->sha256) != 0)
         return;
-    keeper_last_lines(self->keepers.worker, report->left_output, sizeof report->left_output);
+    keeper_last_lines(side->worker, report->left_output, sizeof report->left_output);
     if (!masking_clean_log(self->folder, left->sha256, report->left_output, sizeof report->left_output,
                            report->left_version))
         report->left_output[0] = '\0';
@@ -76,7 +75,7 @@ void logs_note_left_version(struct unit *self)
 /* No worker runs now, so nothing is synced. */
 void logs_keep_stopped(const struct unit *self)
 {
-    char path[PATH_TEXT_BYTES], *record = read_newest(self->folder);
+    char path[PATH_TEXT_BYTES], *record = read_newest(self->folder, self->action.is_second);
     if (record == NULL)
         return;
     path_join(path, self->folder, STOPPED_FILE);
@@ -91,11 +90,15 @@ void logs_keep_stopped(const struct unit *self)
 
 struct json_t *logs_answer(const char *state_dir, const struct log_question *question)
 {
-    char artifacts[PATH_TEXT_BYTES], folder[PATH_TEXT_BYTES];
+    char artifacts[PATH_TEXT_BYTES], folder[PATH_TEXT_BYTES], spare[PATH_TEXT_BYTES];
     struct log_answer answer = {.question = *question};
     path_join(artifacts, state_dir, "artifacts");
     path_join(folder, artifacts, question->artifact);
-    char *record = question->previous ? read_stopped(folder) : read_newest(folder);
+    const bool is_second = keeper_uses_second(folder);
+    keeper_make_run(spare, folder, "worker", !is_second);
+    char *record = !question->previous     ? read_newest(folder, is_second)
+                   : keeper_pid(spare) > 0 ? read_newest(folder, !is_second)
+                                           : read_stopped(folder);
     if (record != NULL)
         log_read_record(record, &answer);
     struct json_t *json = schema_to_json(&log_answer_schema, &answer);

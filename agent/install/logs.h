@@ -6,10 +6,11 @@
 
 #include "base/log_question.h"
 
+struct keepers;
 struct unit;
 
 /** Before a stop, whose own noise would push the cause out: fills the report's `left_version` and `left_output`. */
-void logs_note_left_version(struct unit *self);
+void logs_note_left_version(struct unit *self, const struct keepers *side);
 /** After a stop. A full disk only loses the lines. */
 void logs_keep_stopped(const struct unit *self);
 /** Any thread. @return a struct log_answer as JSON, a new reference */

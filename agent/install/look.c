@@ -22,14 +22,14 @@
 static void hold_worker(struct unit *self, const struct release *release, struct keeper_status *out)
 {
     struct error error = {0};
-    if (keepers_look(&self->keepers, release->sha256, out))
+    if (keepers_look(self->keepers, release->sha256, out))
         return;
-    if (keepers_busy_elsewhere(&self->keepers, release->sha256) &&
-        keepers_stop(&self->keepers, &error) != ERROR_OK)
+    if (keepers_busy_elsewhere(self->keepers, release->sha256) &&
+        keepers_stop(self->keepers, &error) != ERROR_OK)
         log_error("unit", "an old worker can't be ended", "artifact=%s why=\"%s\"", self->name,
                   error.message);
-    else if (keeper_pid(self->keepers.worker) == 0 &&
-             keepers_start(&self->keepers, release->sha256, &error) != ERROR_OK)
+    else if (keeper_pid(self->keepers->worker) == 0 &&
+             keepers_start(self->keepers, release->sha256, &error) != ERROR_OK)
         log_error("unit", "a worker can't be started", "artifact=%s why=\"%s\"", self->name, error.message);
 }
 
@@ -40,7 +40,7 @@ static bool hold_limits(const struct unit *self, struct error *error)
     struct group group;
     if (!limits->memory && !limits->cpu)
         return true;
-    group_find(self->keepers.worker, &group);
+    group_find(self->keepers->worker, &group);
     return group_limits_allow(limits, error) == ERROR_OK &&
            group_limits_set(&group, limits, error) == ERROR_OK;
 }
@@ -52,7 +52,7 @@ static bool is_within_limits(const struct unit *self, const struct keeper_status
     struct group group;
     if ((!limits->memory && !limits->cpu) || clock_monotonic_ms() < status->began_ms + UNIT_SETTLED_MS)
         return true;
-    group_find(self->keepers.worker, &group);
+    group_find(self->keepers->worker, &group);
     return group_has(&group, status->worker);
 }
 
@@ -91,13 +91,18 @@ void look_at_start(struct unit *self, struct unit_event *result)
         own_copy_look_at_start(self, result);
         return;
     }
+    if (self->loaded_for != self->keepers &&
+        activate_load(self, self->action.release, &result->error) != ERROR_OK)
+        return; /* a restart has loaded it with the other port */
     (void)hold_limits(self, &unlimited);
     hold_worker(self, self->action.release, status);
-    if (status->worker != 0 && status->exits == 0 && !self->action.skips_probe &&
+    if (self->action.reuses)
+        comeback_note(self, status);
+    if (status->worker != 0 && (status->exits == 0 || self->action.reuses) && !self->action.skips_probe &&
         self->artifact.worker.probe.kind != PROBE_NONE)
         ask_probe(self, status, PROBE_START_MS);
     result->probe = self->probe;
-    keeper_last_lines(self->keepers.worker, result->output, sizeof result->output);
+    keeper_last_lines(self->keepers->worker, result->output, sizeof result->output);
 }
 
 /* --- the version in use --- */
@@ -114,7 +119,7 @@ static uint64_t start_ms_of_other(const struct unit *self, const char *name)
 static bool waits_for_others(const struct unit *self, char why[KEEPER_REASON_BYTES])
 {
     const struct artifact_worker *worker = &self->artifact.worker;
-    if (worker->start_after_count == 0 || keeper_pid(self->keepers.worker) != 0)
+    if (worker->start_after_count == 0 || keeper_pid(self->keepers->worker) != 0)
         return false;
     for (size_t i = 0; i < worker->start_after_count; i++)
         if (self->owner.is_on_its_way(self->owner.context, worker->start_after[i]) &&
@@ -140,7 +145,7 @@ static void restart_if_hung(struct unit *self, const struct keeper_status *statu
     if (self->core.journal.is_canary || self->core.revisions.is_canary || unit_is_canary(self))
         self->hang = (struct hang){0};
     else if (hang_is_due(&self->hang, &look))
-        keepers_restart(&self->keepers, status->worker, KEEPER_HANG_SIGNAL);
+        keepers_restart(self->keepers, status->worker, KEEPER_HANG_SIGNAL);
 }
 
 /** A keeper remembers the probes that it runs. An `http` or `tcp` probe may have passed before this agent began to ask it. */
@@ -164,7 +169,7 @@ static void look_for_late_folder(struct unit *self, const struct keeper_status *
             return;
         self->folders_at_ms =
             now_ms + amount_min(FOLDERS_MS, self->owner.settings->limits.verify_seconds * 1000);
-        late_folder_find(keeper_pid(self->keepers.worker), folder);
+        late_folder_find(keeper_pid(self->keepers->worker), folder);
     }
     if (strcmp(folder, self->core.report.late_folder) != 0) {
         if (folder[0])
@@ -174,7 +179,7 @@ static void look_for_late_folder(struct unit *self, const struct keeper_status *
         self->core.has_news = true;
     }
     if (folder[0] && has_never_come_up(self, status))
-        keepers_restart(&self->keepers, status->worker, KEEPER_FOLDER_SIGNAL);
+        keepers_restart(self->keepers, status->worker, KEEPER_FOLDER_SIGNAL);
 }
 
 /** @return how the worker of `now` does; `why` says what isn't well, as far as that is known */
@@ -207,6 +212,14 @@ static bool ask_worker(struct unit *self, struct keeper_status *status, char why
     return false;
 }
 
+/** A worker that has started beside another had no users before `undrain`. A new agent's hook doesn't move any. */
+static uint64_t find_first_user_ms(const struct unit *self, const struct keeper_status *status)
+{
+    const bool was_routed = self->artifact.worker.port_count > 0 && status->began_ms > self->opened_ms &&
+                            self->comeback.returned_ms == 0;
+    return was_routed ? amount_max(status->began_ms, self->core.sides.routed_ms) : status->began_ms;
+}
+
 /** Not more often than the probe is asked, since it may take a while. A new process must not get the counts of the last one. */
 static void take_sample(struct unit *self, const struct keeper_status *status)
 {
@@ -214,7 +227,7 @@ static void take_sample(struct unit *self, const struct keeper_status *status)
     if (status->worker > 0 && status->started_ms == self->core.report.worker.started_ms &&
         clock_monotonic_ms() < self->sample_at_ms)
         return;
-    sample_take(self->keepers.worker, status, metrics, &self->falls, &self->sample);
+    sample_take(self->keepers->worker, status, metrics, &self->falls, &self->sample);
     self->sample.definitions = definitions_make_part(DEFINES_PROCESS, self->artifact.is_external) |
                                (counters_hash_definitions(metrics) &
                                 (counters_keep_falling(&self->falls) ? DEFINES_ERROR_RATE : DEFINITIONS_MAX));
@@ -223,7 +236,9 @@ static void take_sample(struct unit *self, const struct keeper_status *status)
     /* Without counts, the warm-up's last ones are unknown. */
     if (!self->sample.unmeasured[0] || self->sample.counted.requests > 0) {
         counters_drop_probes(&self->early_probes, status->began_ms, &self->sample.counted);
-        counters_warm(&self->warm_up, metrics, status->began_ms, clock_monotonic_ms(), &self->sample.counted);
+        counters_warm(&self->warm_up, metrics, find_first_user_ms(self, status), clock_monotonic_ms(),
+                      &self->sample.counted);
+        comeback_count(self, status, &self->sample.counted);
     }
     self->sample_at_ms = clock_monotonic_ms() + self->artifact.worker.probe.every_ms;
 }
@@ -257,10 +272,10 @@ static bool look_after_worker(struct unit *self, struct unit_look *look)
         return own_copy_look(self, look);
     if (self->artifact.worker.command_count > 0)
         return ask_worker(self, &look->worker, look->why);
-    if (keeper_pid(self->keepers.worker) > 0)
-        (void)!keepers_stop(&self->keepers, &error); /* one that came late */
+    if (keeper_pid(self->keepers->worker) > 0)
+        (void)!keepers_stop(self->keepers, &error); /* one that came late */
     else
-        sockets_close(&self->keepers.sockets); /* no worker is to come */
+        sockets_close(&self->keepers->sockets); /* no worker is to come */
     return true;
 }
 
@@ -283,9 +298,10 @@ void look_at_version(struct unit *self, struct unit_event *result)
     if (is_readable && !self->core.journal.owes_apply)
         look->is_healthy = look_after_worker(self, look);
     else /* whatever runs continues */
-        (void)keepers_look(&self->keepers, self->core.journal.now.sha256, &look->worker);
+        (void)keepers_look(self->keepers, self->core.journal.now.sha256, &look->worker);
     look_for_late_folder(self, &look->worker);
     look->passed_ms = date_probe(self);
+    comeback_date(self, &look->worker);
     take_sample(self, &look->worker);
     look->sample = self->sample;
     const struct artifact *artifact = &self->artifact;
@@ -297,5 +313,5 @@ void look_at_version(struct unit *self, struct unit_event *result)
                              : artifact->worker.start_after[i - artifact->reader_count]);
     if (!look->is_healthy || look->worker.restarts > 0 ||
         (self->action.wants_output && look->worker.exits > 0))
-        keeper_last_lines(self->keepers.worker, result->output, sizeof result->output);
+        keeper_last_lines(self->keepers->worker, result->output, sizeof result->output);
 }

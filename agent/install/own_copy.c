@@ -13,6 +13,7 @@
 #include "base/disk/disk.h"
 #include "base/disk/file.h"
 #include "base/logger.h"
+#include "base/semver.h"
 
 #define INSTALLED_MANIFEST "name: " AGENT_COPY_NAME "\nversion: " AGENT_COPY_INSTALLED "\nagent: true\n"
 
@@ -78,6 +79,17 @@ enum error_code own_copy_check(const struct unit *self, const struct artifact *a
         return error->code;
     *will_run = !is_outdated;
     return ERROR_OK;
+}
+
+enum error_code own_copy_allow_ports(struct error *error)
+{
+    const struct launch_news news = launched_news();
+    return !launched_is_on() || !semver_meets(news.installed, "<0.8.0")
+               ? ERROR_OK
+               : error_set(error, ERROR_DENIED,
+                           "this host may fall back on its installed agent %s, which doesn't know "
+                           "worker.ports; upgrade its package, and restart edged",
+                           news.installed);
 }
 
 bool own_copy_is_needed(const char *sha256)

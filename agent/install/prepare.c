@@ -65,7 +65,7 @@ static enum error_code check_manifest(struct unit *self, const char *folder, con
                                   : "the archive holds %s %.100s, but %s %.100s was offered",
                          artifact.name, artifact.version, self->name, release->version);
     if (code == ERROR_OK)
-        code = keeper_fill_manifest(self->folder, self->keepers.worker, &artifact, &arena, error);
+        code = keeper_fill_manifest(self->folder, self->keepers->worker, &artifact, &arena, error);
     arena_done(&arena);
     return code;
 }
@@ -304,6 +304,8 @@ static enum error_code check(struct unit *self, const struct release *release, s
     bool has_command = artifact.check_count > 0;
     if (code == ERROR_OK && (artifact.is_agent || launched_owns(self->name)))
         code = own_copy_check(self, &artifact, version, &has_command, error);
+    if (code == ERROR_OK && artifact.worker.port_count > 0)
+        code = own_copy_allow_ports(error);
     if (code == ERROR_OK)
         code = links_check(self->owner.settings, self->folder, version, &artifact, error);
     if (code == ERROR_OK && !self->core.journal.now.version[0] && !self->core.journal.kept[0].version[0])
@@ -314,7 +316,7 @@ static enum error_code check(struct unit *self, const struct release *release, s
     report_progress(self, UNIT_CHECKING);
     const struct keeper_command command = {
         .kind = "check", .sha256 = release->sha256, .seconds = self->owner.settings->limits.check_seconds};
-    return keepers_run(&self->keepers, &command, unit_may_continue, self, error);
+    return keepers_run(self->keepers, &command, unit_may_continue, self, error);
 }
 
 /** Whoever reads a refusal knows the URL that they gave, and no path of the agent's: that goes to the log. */
@@ -371,7 +373,7 @@ void prepare_check(struct unit *self, struct unit_event *result)
     result->error.code = check(self, self->action.release, &result->error);
     if (result->error.code != ERROR_OK &&
         name_source(self, &self->core.offer, &result->error) == ERROR_CONFLICT)
-        keeper_last_lines(self->keepers.check, result->output, sizeof result->output);
+        keeper_last_lines(self->keepers->check, result->output, sizeof result->output);
 }
 
 /* --- what may go --- */
@@ -381,9 +383,11 @@ struct sweep {
     const char *folder;
 };
 
-static bool is_kept(const struct journal *journal, const char *sha256)
+static bool is_kept(const struct unit_core *core, const char *sha256)
 {
-    bool kept = strcmp(journal->now.sha256, sha256) == 0 || strcmp(journal->drainer.sha256, sha256) == 0 ||
+    const struct journal *journal = &core->journal;
+    bool kept = strcmp(core->sides.spare.sha256, sha256) == 0 || strcmp(journal->now.sha256, sha256) == 0 ||
+                strcmp(journal->drainer.sha256, sha256) == 0 ||
                 (journal->owes_apply && strcmp(journal->next.sha256, sha256) == 0) ||
                 own_copy_is_needed(sha256);
     for (uint32_t i = 0; i < JOURNAL_KEPT_MAX && !kept; i++)
@@ -396,7 +400,7 @@ static void sweep_version(void *context, const char *name)
     const struct sweep *sweep = context;
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
-    if (is_kept(&sweep->unit->core.journal, name) || prefetch_owns(sweep->unit, name))
+    if (is_kept(&sweep->unit->core, name) || prefetch_owns(sweep->unit, name))
         return;
     path_join(path, sweep->folder, name);
     if (disk_remove(path, &error) != ERROR_OK)
@@ -409,7 +413,7 @@ static void sweep_file(void *context, const char *name)
     const struct unit *self = context;
     char path[PATH_TEXT_BYTES];
     const char *end = strrchr(name, '.'), *waits_for = current_waits_for(name);
-    if (waits_for ? is_kept(&self->core.journal, waits_for)
+    if (waits_for ? is_kept(&self->core, waits_for)
                   : !end || strcmp(end, DOWNLOAD) != 0 || prefetch_owns(self, name))
         return;
     path_join(path, self->folder, name);

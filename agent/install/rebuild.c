@@ -57,17 +57,30 @@ static void note_version(void *context, const char *name)
     snprintf(self->newest[place].sha256, sizeof self->newest[place].sha256, "%s", name);
 }
 
+/** Of two workers, it takes the one that `current` leads to, or else the newer one. `undrain` then sends the users there. */
+static void find_running(struct unit *self, char out[SHA256_TEXT_BYTES])
+{
+    struct keeper_status first, second;
+    char linked[SHA256_TEXT_BYTES] = "";
+    (void)current_read(self->folder, linked);
+    const bool has_first = keepers_glance(&self->sides[0], &first),
+               has_second = keepers_glance(&self->sides[1], &second);
+    const bool is_second_better = strcmp(first.sha256, second.sha256) != 0
+                                      ? strcmp(second.sha256, linked) == 0
+                                      : second.started_ms > first.started_ms;
+    self->core.journal.is_second = has_second && (!has_first || is_second_better);
+    memcpy(out, self->core.journal.is_second ? second.sha256 : first.sha256, SHA256_TEXT_BYTES);
+}
+
 void rebuild_journal(struct unit *self, const struct error *fault)
 {
     struct journal *journal = &self->core.journal;
     struct search search = {.unit = self};
-    struct keeper_status status;
     struct error error = {0};
     char now[SHA256_TEXT_BYTES] = "";
     size_t count = 0;
     *journal = (struct journal){0};
-    if (keeper_pid(self->keepers.worker) != 0 && keeper_status_read(self->keepers.worker, &status))
-        memcpy(now, status.sha256, sizeof now);
+    find_running(self, now);
     if (now[0] || current_read(self->folder, now)) {
         name_release(self, now, &journal->now);
         journal->kept[count++] = journal->now;

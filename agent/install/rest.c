@@ -29,7 +29,7 @@ static bool is_calm(const struct unit *self, uint64_t now_ms)
         unit_awaits_time(&self->core) || !activate_knows(self))
         return false;
     if (!has_worker(self))
-        return now_ms >= self->opened_ms + LATE_MS && keeper_pid(self->keepers.worker) == 0;
+        return now_ms >= self->opened_ms + LATE_MS && keeper_pid(self->keepers->worker) == 0;
     const bool keeper_probes = worker->probe.kind == PROBE_COMMAND || worker->probe.kind == PROBE_NOTIFY;
     return self->core.report.well && !self->core.journal.on_trial && !keeper_probes &&
            !worker->limits.memory && !worker->limits.cpu;
@@ -55,7 +55,7 @@ static uint64_t plan_next_look(struct unit *self, uint64_t now_ms)
 static bool watch_processes(const struct unit *self, struct pollfd watched[WATCHED])
 {
     watched[WORKER].fd = pidfd_open(self->core.report.worker.worker, 0);
-    watched[KEEPER].fd = pidfd_open(keeper_pid(self->keepers.worker), 0);
+    watched[KEEPER].fd = pidfd_open(keeper_pid(self->keepers->worker), 0);
     return watched[WORKER].fd >= 0 && watched[KEEPER].fd >= 0;
 }
 

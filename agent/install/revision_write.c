@@ -60,14 +60,18 @@ static void forget_scope(const struct unit *self)
 {
     static const char *const names[] = {"log", "log.1", "log.before", "log.stopped"};
     char path[PATH_TEXT_BYTES];
-    for (size_t i = 0; i < 2 * (sizeof names / sizeof names[0]); i++) {
-        path_join(path, i % 2 == 0 ? self->keepers.worker : self->keepers.check, names[i / 2]);
-        (void)!truncate(path, 0);
+    bool has_keeper = false;
+    for (const struct keepers *side = self->sides; side < self->sides + ARTIFACT_SIDES; side++) {
+        for (size_t i = 0; i < 2 * (sizeof names / sizeof names[0]); i++) {
+            path_join(path, i % 2 == 0 ? side->worker : side->check, names[i / 2]);
+            (void)!truncate(path, 0);
+        }
+        const bool is_kept = keeper_pid(side->worker) != 0;
+        (is_kept ? given_note_move : given_forget_side)(self->folder, side != self->sides);
+        has_keeper |= is_kept;
     }
-    if (keeper_pid(self->keepers.worker) == 0)
+    if (!has_keeper)
         given_forget(self->folder);
-    else
-        given_note_move(self->folder);
 }
 
 static enum error_code write_with_room(struct unit *self, const struct revision *given, struct error *error)

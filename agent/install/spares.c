@@ -27,6 +27,7 @@ static bool is_in_use(const struct unit *self, const struct release *release)
     const bool has_next = journal->step != STEP_RESTING || journal->owes_apply;
     return text_same(release->sha256, journal->now.sha256) ||
            text_same(release->sha256, journal->drainer.sha256) ||
+           text_same(release->sha256, self->core.sides.spare.sha256) ||
            (has_next && text_same(release->sha256, journal->next.sha256)) ||
            is_named_by(&self->wishes.offer, release) || is_named_by(&self->wishes.command, release) ||
            (self->core.report.doing != UNIT_RESTING && is_named_by(&self->core.offer, release));

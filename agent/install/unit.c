@@ -115,6 +115,11 @@ bool unit_is_canary(struct unit *self)
     return found;
 }
 
+struct keepers *unit_spare(struct unit *self)
+{
+    return &self->sides[!self->core.journal.is_second];
+}
+
 /* --- the thread --- */
 
 static void write_journal(struct unit *self, struct unit_event *result)
@@ -179,6 +184,7 @@ static action_fn *const actions[UNIT_ACTION_COUNT] = {
     [ACTION_LINK] = activate_link,
     [ACTION_READ_LINK] = activate_read_link,
     [ACTION_START] = look_at_start,
+    [ACTION_COMPARE] = compare_sides,
 };
 
 static bool is_needed_by(const struct unit *self, const char *name)
@@ -252,7 +258,9 @@ static void take_step(struct unit *self, struct unit_event *event, struct unit_w
         event->awaits_neighbour = must_stop_later(self, event->now_ms);
     if (self->core.state == STATE_AWAY && wishes->leave == LEAVE_NONE)
         event->awaits_neighbour = must_start_later(self);
+    (void)keepers_glance(unit_spare(self), &event->spare);
     self->action = unit_step(&self->core, event);
+    self->keepers = &self->sides[self->action.is_second];
     unit_publish(self);
 }
 
@@ -261,7 +269,8 @@ static void *run(void *context)
     struct unit *self = context;
     struct unit_event event = {0};
     struct unit_wishes wishes;
-    (void)keepers_end_check(&self->keepers); /* of an agent that was killed */
+    for (size_t i = 0; i < ARTIFACT_SIDES; i++)
+        (void)keepers_end_check(&self->sides[i]); /* of an agent that was killed */
     retired_convert_syntax(self->folder, self->name, &self->core.journal);
     for (;;) {
         take_step(self, &event, &wishes);
@@ -333,12 +342,14 @@ enum error_code unit_open(const struct unit_owner *owner, const char *name, stru
         free(self);
         return error->code;
     }
-    keepers_init(&self->keepers, self->folder);
+    keepers_init(&self->sides[0], self->folder, false);
+    keepers_init(&self->sides[1], self->folder, true);
     self->opened_ms = clock_monotonic_ms();
     self->core.settings = owner->settings;
     self->core.is_recorded = journal_read(self->journal_path, &self->core.journal, &fault) == ERROR_OK;
     if (!self->core.is_recorded)
         rebuild_journal(self, &fault);
+    self->keepers = &self->sides[self->core.journal.is_second];
     if (launched_owns(name))
         own_copy_record_installed(self);
     arena_init(&self->arena, ARTIFACT_MEMORY);
@@ -391,7 +402,8 @@ bool unit_is_unused(struct unit *self)
                has_version = report->now.version[0] || report->kept[0].version[0] || report->is_drained;
     const bool unused = !has_offer && !has_version && report->doing == UNIT_RESTING;
     pthread_mutex_unlock(&self->lock);
-    return unused && keeper_pid(self->keepers.worker) == 0 && !prepare_may_have_download(self);
+    return unused && keeper_pid(self->sides[0].worker) == 0 && keeper_pid(self->sides[1].worker) == 0 &&
+           !prepare_may_have_download(self);
 }
 
 static void remove_all_but_data(void *context, const char *name)
@@ -414,7 +426,7 @@ void unit_forget(struct unit *self)
         disk_list(self->folder, remove_all_but_data, self->folder, &error) == ERROR_OK &&
         rmdir(data) == 0) /* it was empty */
         (void)rmdir(self->folder);
-    if (!disk_exists(self->keepers.worker) && !disk_exists(self->keepers.check)) /* they have the logs */
+    if (!disk_exists(self->sides[0].worker) && !disk_exists(self->sides[0].check)) /* they have the logs */
         given_forget(self->folder);
     shared_forget_versions(self->owner.settings->state_dir, self->name, self->versions);
     unit_free(self);

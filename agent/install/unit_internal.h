@@ -17,6 +17,7 @@ struct compare_baseline {
     uint64_t seconds;        /* for each run */
     struct bytes runs[2];
     char fault[COMPARISON_DETAIL_BYTES]; /* "": no run has failed */
+    struct answer_diff beside;           /* the result, if both versions ran at once */
 };
 
 struct spare {
@@ -31,6 +32,12 @@ struct spares {
     struct spare asked;  /* the version that the thread is to remove; its digest is "": none */
     struct spare failed; /* one that it couldn't remove, until the asker has heard that */
     bool is_removing;
+};
+
+/** A spare that is in use again counts as a new process. */
+struct comeback {
+    uint64_t started_ms, returned_ms; /* of the worker, both since 1970; 0: it has never been the spare */
+    struct warm_up counts;            /* that it had by then */
 };
 
 struct room_outlook {
@@ -59,7 +66,9 @@ struct unit {
     struct unit_action action;
     char loaded[SHA256_TEXT_BYTES]; /* the version that `artifact` describes; "": none, and it is empty */
     struct compare_baseline baseline;
-    struct keepers keepers;
+    struct keepers sides[ARTIFACT_SIDES], *keepers; /* that of the action's side */
+    const struct keepers *loaded_for;               /* the side whose port `artifact` has */
+    struct comeback comeback;
     struct arena arena;       /* of `artifact` */
     struct artifact artifact; /* of the version whose worker is looked at */
     uint64_t opened_ms, probe_at_ms, look_at_ms, drift_at_ms, folders_at_ms;
@@ -85,6 +94,8 @@ typedef void action_fn(struct unit *self, struct unit_event *result);
 bool unit_may_continue(void *context);
 /** Whether a release is trying a version on this host, by the node's last answer. */
 bool unit_is_canary(struct unit *self);
+/** Of the side that isn't in use. */
+struct keepers *unit_spare(struct unit *self);
 /** The lock is held. */
 void unit_wake(struct unit *self);
 /** Lets other threads see the core's report. */
@@ -154,10 +165,19 @@ void activate_relink(struct unit *self);
 /* --- compare.c --- */
 
 /** Fails only with ERROR_CLOSED. */
-action_fn compare_before_switch;
+action_fn compare_before_switch, compare_sides;
 /** At rest: puts a canary's result into the report, unless it is there. */
 void compare_after_switch(struct unit *self);
 void compare_forget(struct unit *self);
+
+/* --- comeback.c --- */
+
+/** The worker is a spare that gets its users back. */
+void comeback_note(struct unit *self, const struct keeper_status *status);
+/** Dates the worker by its return, if it has had one. */
+void comeback_date(struct unit *self, struct keeper_status *status);
+/** Leaves out what it had counted by then. @param status  as comeback_date() has left it */
+void comeback_count(struct unit *self, const struct keeper_status *status, struct worker_counts *counts);
 
 /* --- confined.c --- */
 
@@ -179,6 +199,8 @@ void own_copy_record_installed(struct unit *self);
 /** For a manifest that says `agent: true`, and for any of the agent's name. @param will_run  the launcher won't skip it */
 enum error_code own_copy_check(const struct unit *self, const struct artifact *artifact, const char *folder,
                                bool *will_run, struct error *error) MUST_USE;
+/** Refuses `ports` on a host that may fall back on an agent which can't read them. */
+enum error_code own_copy_allow_ports(struct error *error) MUST_USE;
 /** Whether the launcher runs this version, or may fall back on it, as on the installed one. */
 bool own_copy_is_needed(const char *sha256);
 action_fn own_copy_look_at_start;

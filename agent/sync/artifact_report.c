@@ -125,6 +125,19 @@ static void add_disk_troubles(json_t *artifact, const struct unit_report *report
         json_put(artifact, "late_folder", json_string(report->late_folder));
 }
 
+static void add_sides(json_t *artifact, const struct unit_report *report)
+{
+    const struct spare_report *spare = &report->spare;
+    if (report->stopped_first != NULL)
+        json_put(artifact, "stopped_first", json_string(report->stopped_first));
+    if (report->is_beside)
+        json_put(artifact, "beside", json_true());
+    if (spare->version[0])
+        json_put(artifact, "spare", json_string(spare->version));
+    if (spare->until_ms != 0)
+        put_time(artifact, "spare_until", spare->until_ms);
+}
+
 static void add_names(json_t *artifact, const char *member, const struct unit_report *report)
 {
     json_t *names = json_array();
@@ -224,8 +237,10 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
     }
     if (report->drain_failure[0])
         json_put(artifact, "drain_failure", json_string(report->drain_failure));
-    if (node_level >= LEVEL_8)
+    if (node_level >= LEVEL_8) {
         add_disk_troubles(artifact, report);
+        add_sides(artifact, report);
+    }
     const struct answer_diff *diff = &report->comparison;
     if (diff->verdict != COMPARISON_PENDING)
         json_put(artifact, "comparison",

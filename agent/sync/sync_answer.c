@@ -23,7 +23,7 @@
 struct offer_record {
     const char *offer_id, *name, *version, *url, *signature, *from;
     struct span sha256;
-    uint32_t action;
+    uint32_t action, shadow;
     bool at_once, remove, is_older, no_rollback, immediate, final, has_run, retry, abort, despite_drain,
         despite_window, confine;
     struct lease_terms lease;
@@ -92,6 +92,7 @@ static const struct field offer_fields[] = {
     ROW(offer_record, despite_drain, FIELD_BOOL),
     ROW(offer_record, despite_window, FIELD_BOOL),
     ROW(offer_record, confine, FIELD_BOOL),
+    ROW(offer_record, shadow, FIELD_ENUM, .names = shadow_names, .names_count = SHADOW_COUNT),
     ROW_AS(offer_record, lease.is_needed, "needs_lease", FIELD_BOOL),
     ROW_AS(offer_record, lease.granted, "lease", FIELD_U64),
 };
@@ -264,6 +265,7 @@ static void offer_of(const struct offer_record *record, struct offer *out)
                           .is_retry = record->retry,
                           .aborts = record->abort,
                           .confines = record->confine,
+                          .shadow = record->shadow,
                           .lease = record->lease,
                           .despite_drain = record->despite_drain,
                           .despite_window = record->despite_window};

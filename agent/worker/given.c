@@ -20,7 +20,8 @@
 #define BEFORE          ".before"
 #define MOVED           ".moved"
 
-static const char *const kind_names[GIVEN_KIND_COUNT] = {"worker", "probe", "check"};
+static const char *const kind_names[ARTIFACT_SIDES][GIVEN_KIND_COUNT] = {
+    {"worker", "probe", "check"}, {"worker" KEEPER_SECOND, "probe" KEEPER_SECOND, "check" KEEPER_SECOND}};
 
 /** By the text alone, since the artifact's folder may be a link to another disk. */
 static void make_path(char out[PATH_TEXT_BYTES], const char *folder, const char *name, const char *ending)
@@ -47,11 +48,11 @@ static enum error_code read_records(const char *path, struct bytes *out, struct 
 
 /* --- in a keeper --- */
 
-void given_open(struct given *self, const char *folder, enum given_kind kind)
+void given_open(struct given *self, const char *folder, enum given_kind kind, bool is_second)
 {
     const int memory = memfd_create("edged-given", MFD_CLOEXEC);
     *self = (struct given){.memory = memory < 0 ? -1 : fcntl(memory, F_DUPFD_CLOEXEC, FIRST_MEMORY_FD)};
-    make_path(self->path, folder, kind_names[kind], "");
+    make_path(self->path, folder, kind_names[is_second][kind], "");
     if (memory >= 0)
         close(memory);
     (void)fcntl(self->memory, F_SETFL, O_APPEND);
@@ -145,7 +146,7 @@ bool given_has_moved(const struct given *self)
 void given_store_for_keeper(const char *folder, const struct variable *list)
 {
     struct given given;
-    given_open(&given, folder, GIVEN_WORKER);
+    given_open(&given, folder, GIVEN_WORKER, false);
     given.has_warned = true; /* today's values are masked anyway, and the next look tries again */
     if (given_is_full(&given))
         given_begin_again(&given);
@@ -156,20 +157,33 @@ void given_store_for_keeper(const char *folder, const struct variable *list)
         close(given.memory);
 }
 
-void given_note_move(const char *folder)
+static void remove_file(const char *folder, const char *name, const char *ending)
+{
+    char path[PATH_TEXT_BYTES];
+    make_path(path, folder, name, ending);
+    (void)unlink(path);
+}
+
+void given_forget_side(const char *folder, bool is_second)
+{
+    for (size_t kind = 0; kind < GIVEN_KIND_COUNT; kind++) {
+        remove_file(folder, kind_names[is_second][kind], BEFORE);
+        remove_file(folder, kind_names[is_second][kind], "");
+    }
+    remove_file(folder, kind_names[is_second][GIVEN_WORKER], MOVED);
+}
+
+void given_note_move(const char *folder, bool is_second)
 {
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
-    for (size_t kind = 0; kind < GIVEN_KIND_COUNT; kind++) {
-        make_path(path, folder, kind_names[kind], BEFORE);
-        (void)unlink(path);
-    }
-    make_path(path, folder, kind_names[GIVEN_CHECK], "");
-    (void)unlink(path);
+    for (size_t kind = 0; kind < GIVEN_KIND_COUNT; kind++)
+        remove_file(folder, kind_names[is_second][kind], BEFORE);
+    remove_file(folder, kind_names[is_second][GIVEN_CHECK], "");
     make_path(path, folder, "", "");
     if (!disk_exists(path))
         return;
-    make_path(path, folder, kind_names[GIVEN_WORKER], MOVED);
+    make_path(path, folder, kind_names[is_second][GIVEN_WORKER], MOVED);
     if (file_make(path, span_text(""), 0600, true, &error) != ERROR_OK)
         log_warn("unit", "its secrets can't be marked for removal", "why=\"%s\"", error.message);
 }
@@ -198,10 +212,11 @@ bool given_read(const char *folder, struct arena *arena, struct variable **list)
 {
     char path[PATH_TEXT_BYTES];
     bool is_whole = true;
-    for (size_t i = 0; i < 2 * GIVEN_KIND_COUNT; i++) {
-        make_path(path, folder, kind_names[i / 2], i % 2 ? BEFORE : "");
-        is_whole &= add_records(path, arena, list);
-    }
+    for (size_t side = 0; side < ARTIFACT_SIDES; side++)
+        for (size_t i = 0; i < 2 * GIVEN_KIND_COUNT; i++) {
+            make_path(path, folder, kind_names[side][i / 2], i % 2 ? BEFORE : "");
+            is_whole &= add_records(path, arena, list);
+        }
     return is_whole;
 }
 

@@ -30,7 +30,7 @@ struct given {
 /* --- in a keeper --- */
 
 /** @param folder  of the artifact, as everywhere here */
-void given_open(struct given *self, const char *folder, enum given_kind kind);
+void given_open(struct given *self, const char *folder, enum given_kind kind, bool is_second);
 /** In the child. */
 void given_add(const struct given *self, const char *name, const char *value);
 /** Stores what the child has added. @return false: the disk doesn't take it */
@@ -52,5 +52,6 @@ bool given_read(const char *folder, struct arena *arena, struct variable **list)
 void given_store_for_keeper(const char *folder, const struct variable *list);
 /** The logs have been emptied for another scope, but a worker of the old one may still print its secrets. Forgets all others, and
  * has the keeper forget those before its next start. */
-void given_note_move(const char *folder);
+void given_note_move(const char *folder, bool is_second);
+void given_forget_side(const char *folder, bool is_second);
 void given_forget(const char *folder);

@@ -227,7 +227,7 @@ static void forget_scope(struct keeper *self)
     keeper_log_begin(&self->log);
     path_join(before, self->run, "log.before");
     (void)unlink(before);
-    given_forget(self->folder);
+    given_forget_side(self->folder, keeper_is_second(self->run));
 }
 
 static void start_worker(struct keeper *self)
@@ -662,8 +662,9 @@ static int keep(struct keeper *self, const char *limit, struct error *error)
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* who forks away is still ours to wait for */
     group_find(self->run, &self->group);
     self->is_confined = confine_applies(self->folder, self->status.sha256);
-    given_open(&self->given, self->folder, self->once ? GIVEN_CHECK : GIVEN_WORKER);
-    given_open(&self->probe_given, self->folder, GIVEN_PROBE);
+    given_open(&self->given, self->folder, self->once ? GIVEN_CHECK : GIVEN_WORKER,
+               keeper_is_second(self->run));
+    given_open(&self->probe_given, self->folder, GIVEN_PROBE, keeper_is_second(self->run));
     keeper_log_open(&self->log, self->run, self->once ? NULL : self->artifact.name);
     if (!self->stopping)
         begin_log(self);
@@ -685,7 +686,10 @@ int keeper_main(int argc, char **argv)
 {
     struct keeper self = {0};
     struct error error = {0};
-    self.kind = argc > 2 ? argv[2] : "";
+    char kind[16] = "";
+    if (argc > 2)
+        snprintf(kind, sizeof kind, "%.*s", (int)strcspn(argv[2], "."), argv[2]);
+    self.kind = kind;
     self.once = choose_command(&self.artifact, self.kind);
     self.stopping = strcmp(self.kind, "after_stop") == 0;
     self.may_find_strays = self.stopping || strcmp(self.kind, "worker") == 0;
@@ -700,7 +704,7 @@ int keeper_main(int argc, char **argv)
     arena_init(&self.arena, KEEPER_MEMORY);
     arena_init(&self.settings_arena, REVISION_MEMORY);
     snprintf(self.folder, sizeof self.folder, "%s", argv[1]);
-    path_join(self.run, self.folder, self.once ? "check" : "worker");
+    keeper_make_run(self.run, self.folder, self.once ? "check" : "worker", keeper_is_second(argv[2]));
     path_join(self.temporary, self.run, TEMPORARY_FOLDER);
     memcpy(self.status.sha256, argv[3], SHA256_TEXT_BYTES);
 

@@ -17,7 +17,7 @@
  *   (4) A worker doesn't outlive its keeper: the kernel kills it, and the next keeper kills what it had forked.
  *   (5) Between a worker's last process and the next worker, its `after_stop` runs (after_stop.h).
  *
- * The run folder (FOLDER/worker, FOLDER/check):
+ * The run folder (FOLDER/worker, FOLDER/check; on the second side worker.2 and check.2):
  *   lock        whose lock tells the keeper's pid
  *   status      how the worker does, replaced whole; status.new keeps the room for the next word, on a full disk, too
  *   after_stop  whether that command has yet to run
@@ -37,6 +37,8 @@
 #include "base/disk/path.h"
 #include "base/revision.h"
 
+#define KEEPER_SECOND                                                                                        \
+    ".2" /* ends the run folders of the second side (agent/core/sides.h), and their keepers' KIND */
 #define KEEPER_LINES        50u /* of a worker's last words */
 #define KEEPER_REASON_BYTES 160u
 #define KEEPER_STATUS_FD    50       /* of a keeper: its status, in memory */
@@ -82,6 +84,12 @@ struct keeper_status {
 
 /** `edged keep ...`. @return the exit code; 0: no process is left, and a check has passed */
 int keeper_main(int argc, char **argv);
+
+/** @param name  "worker" or "check" */
+void keeper_make_run(char out[PATH_TEXT_BYTES], const char *folder, const char *name, bool is_second);
+bool keeper_is_second(const char *run_or_kind);
+/** The side of the worker in use, by the journal on disk. */
+bool keeper_uses_second(const char *folder);
 
 /** The variables that are also available as ${NAME}, up to a NULL key. @param folder  of the artifact */
 const struct field_pair *keeper_variables(const char *folder, const char *run,

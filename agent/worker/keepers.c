@@ -22,11 +22,11 @@
 #define MARGIN_MS  5000u    /* beyond what the worker was promised, for a busy machine */
 #define LONGEST_MS 7200000u /* no worker can be promised more */
 
-void keepers_init(struct keepers *self, const char *folder)
+void keepers_init(struct keepers *self, const char *folder, bool is_second)
 {
     *self = (struct keepers){.folder = folder};
-    path_join(self->worker, folder, "worker");
-    path_join(self->check, folder, "check");
+    keeper_make_run(self->worker, folder, "worker", is_second);
+    keeper_make_run(self->check, folder, "check", is_second);
 }
 
 /** In a session of its own, with nothing open but stderr, for the keeper's own words, and the worker's sockets. */
@@ -57,10 +57,11 @@ static enum error_code start(const struct keepers *self, const char *kind, const
                              const struct keeper_command *once, const struct sockets *sockets, pid_t *out,
                              struct error *error)
 {
-    char words[WORDS_MAX][PATH_TEXT_BYTES], seconds[24];
+    char words[WORDS_MAX][PATH_TEXT_BYTES], seconds[24], sided[24];
+    snprintf(sided, sizeof sided, "%s%s", kind, keeper_is_second(self->worker) ? KEEPER_SECOND : "");
     const struct keeper_command more = once ? *once : (struct keeper_command){0};
     const char *const texts[WORDS_MAX] = {"edged",   "keep",  self->folder,
-                                          kind,      sha256,  once ? seconds : NULL,
+                                          sided,     sha256,  once ? seconds : NULL,
                                           more.from, more.to, more.direction};
     char *arguments[WORDS_MAX + 1] = {0};
     snprintf(seconds, sizeof seconds, "%" PRIu64, more.seconds);
@@ -97,12 +98,20 @@ enum error_code keepers_start(struct keepers *self, const char *sha256, struct e
     return code;
 }
 
-bool keepers_look(struct keepers *self, const char *sha256, struct keeper_status *out)
+bool keepers_glance(struct keepers *self, struct keeper_status *out)
 {
     reap(self);
     const pid_t keeper = keeper_pid(self->worker);
     self->is_worker_gone &= keeper == 0; /* an earlier agent may have started one just before it exited */
-    if (keeper > 0 && keeper_status_read(self->worker, out) && strcmp(out->sha256, sha256) == 0)
+    if (keeper > 0 && keeper_status_read(self->worker, out))
+        return true;
+    *out = (struct keeper_status){0};
+    return false;
+}
+
+bool keepers_look(struct keepers *self, const char *sha256, struct keeper_status *out)
+{
+    if (keepers_glance(self, out) && strcmp(out->sha256, sha256) == 0)
         return true;
     *out = (struct keeper_status){0};
     return false;

@@ -22,11 +22,13 @@ struct keepers {
 };
 
 /** @param folder  must outlive it */
-void keepers_init(struct keepers *self, const char *folder);
+void keepers_init(struct keepers *self, const char *folder, bool is_second);
 /** Starts a keeper for the worker of this version. It may find that another one is there, and end. */
 enum error_code keepers_start(struct keepers *self, const char *sha256, struct error *error) MUST_USE;
 /** Whether a keeper looks after this version's worker. @param out  how that does; zeros before the first word */
 bool keepers_look(struct keepers *self, const char *sha256, struct keeper_status *out);
+/** The same for any version. */
+bool keepers_glance(struct keepers *self, struct keeper_status *out);
 /** Whether somebody looks after another version than this one. */
 bool keepers_busy_elsewhere(const struct keepers *self, const char *sha256);
 /** Ends the worker, with the time that it was promised, and its keeper, whose sockets stay open. Fine when there is none.

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/archive/agent_copy.h"
+#include "base/archive/artifact_ports.h"
 #include "base/archive/selector.h"
 #include "base/archive/tarball_rules.h"
 #include "base/bytes.h"
@@ -28,6 +29,7 @@
 #define LINK_BYTES_MAX      1000u
 #define EVERY_MS_STANDARD   2000u
 #define STOP_MS_STANDARD    10000u
+#define WARM_MS_STANDARD    600000u
 #define TIMEOUT_MS_STANDARD 5000u
 #define PERIOD_MS_MAX       3600000u
 #define MEMORY_BYTES_MIN    (1024u * 1024u) /* less is a number whose unit was forgotten */
@@ -103,6 +105,11 @@ static const struct field worker_fields[] = {
         .help = "artifacts that are to run before it when the host starts"),
     ROW(artifact_worker, listen, FIELD_TEXTS, .count_offset = offsetof(struct artifact_worker, listen_count),
         .max = ARTIFACT_LISTEN_MAX, .help = "ports, or addresses with one, whose sockets it is handed"),
+    ROW(artifact_worker, ports, FIELD_TEXTS, .count_offset = offsetof(struct artifact_worker, port_count),
+        .max = ARTIFACT_LISTEN_MAX,
+        .help = "two; a new worker starts beside the old one, and has the free one as EDGED_PORT"),
+    ROW(artifact_worker, keep_warm, FIELD_TEXT, .max = 16,
+        .help = "how long the old one then stays as a way back: 10m"),
 };
 static const struct schema worker_schema = SCHEMA("worker", struct artifact_worker, worker_fields);
 
@@ -300,8 +307,8 @@ static enum error_code check_host(const char *field, const char *host, struct er
 
 static enum error_code check_values(struct artifact_worker *worker, struct error *error)
 {
-    if (check_listen(worker, error) != ERROR_OK || check_tcp(worker, error) != ERROR_OK ||
-        check_host("probe", worker->probe.host, error) != ERROR_OK ||
+    if (check_listen(worker, error) != ERROR_OK || artifact_ports_parse(worker, error) != ERROR_OK ||
+        check_tcp(worker, error) != ERROR_OK || check_host("probe", worker->probe.host, error) != ERROR_OK ||
         check_host("metrics", worker->metrics.host, error) != ERROR_OK)
         return error->code;
     return check_limits(&worker->limits, error);
@@ -466,7 +473,8 @@ static enum error_code check_all(const char *path, struct arena *arena, struct a
         check_stop_signal(path, worker, error) != ERROR_OK || check_hooks(path, out, error) != ERROR_OK ||
         check_environment(path, worker, error) != ERROR_OK ||
         check_metrics(path, &worker->metrics, error) != ERROR_OK ||
-        check_probe(path, &worker->probe, error) != ERROR_OK || check_values(worker, error) != ERROR_OK)
+        check_probe(path, &worker->probe, error) != ERROR_OK ||
+        artifact_ports_check(out, error) != ERROR_OK || check_values(worker, error) != ERROR_OK)
         return error->code;
     if (worker->start_within && worker->probe.kind == PROBE_NONE)
         return error_set(error, ERROR_INVALID,
@@ -477,7 +485,9 @@ static enum error_code check_all(const char *path, struct arena *arena, struct a
                          "%s: worker.restart_after needs a probe that notices a hang: http, tcp, command, or "
                          "notify with watchdog",
                          path);
-    if (period(path, "worker.restart_after", worker->restart_after, 0, &worker->restart_after_ms, error) !=
+    if (period(path, "worker.keep_warm", worker->keep_warm, WARM_MS_STANDARD, &worker->keep_warm_ms, error) !=
+            ERROR_OK ||
+        period(path, "worker.restart_after", worker->restart_after, 0, &worker->restart_after_ms, error) !=
             ERROR_OK ||
         period(path, "worker.start_within", worker->start_within, 0, &worker->start_within_ms, error) !=
             ERROR_OK)
@@ -604,6 +614,14 @@ static enum error_code fill_text(const char **text, const struct field_pair *oth
                      "%s: \"%.80s\" needs a value that this host hasn't: write `values: {%.60s: "
                      "...}` into edged.yaml, or leave out the braces if a shell should expand it",
                      ARTIFACT_FILE, *text, name);
+}
+
+enum error_code artifact_fill_ports(struct artifact *self, struct arena *arena, struct error *error)
+{
+    for (size_t i = 0; i < self->worker.port_count; i++)
+        if (fill_text(&self->worker.ports[i], &(struct field_pair){NULL, NULL}, arena, error) != ERROR_OK)
+            return error->code;
+    return artifact_ports_parse(&self->worker, error);
 }
 
 enum error_code artifact_fill(struct artifact *self, const struct field_pair *others, struct arena *arena,

@@ -21,6 +21,8 @@
 #define ARTIFACT_MEMORY            (1024u * 1024u) /* what an arena for it must have room for */
 #define ARTIFACT_HOST_BYTES_MAX    260u            /* a DNS name and a port */
 #define ARTIFACT_LISTEN_MAX        16u
+#define ARTIFACT_SIDES             2u
+#define ARTIFACT_PORT_VARIABLE     "EDGED_PORT"
 
 struct field_pair;
 struct selector;
@@ -83,6 +85,11 @@ struct artifact_worker {
     size_t start_after_count;
     const char **listen; /* addresses whose sockets it is handed; see artifact_address() */
     size_t listen_count;
+    const char **ports; /* none, or one for each side of the host; see agent/core/sides.c */
+    size_t port_count;
+    uint16_t port_numbers[ARTIFACT_SIDES]; /* 0: it has none, or they wait for the host's values */
+    const char *keep_warm;
+    uint64_t keep_warm_ms; /* how long the worker before it stays as a way back */
 };
 
 /** From elsewhere on the host into the artifact, whatever version it is in. */
@@ -145,6 +152,8 @@ enum error_code artifact_check_counters(const struct artifact *self, struct erro
 #define ARTIFACT_VALUE "EDGED_VALUE_"
 enum error_code artifact_fill(struct artifact *self, const struct field_pair *others, struct arena *arena,
                               struct error *error) MUST_USE;
+/** The same for `ports` alone. Call it first, since one of the agent's values is a port. */
+enum error_code artifact_fill_ports(struct artifact *self, struct arena *arena, struct error *error) MUST_USE;
 /** Where a worker listens: "8080" (at all addresses of the host), "127.0.0.1:8080", "[::1]:8080".
  * @return how many bytes of `out` count; 0: it isn't that */
 socklen_t artifact_address(const char *text, struct sockaddr_storage *out);

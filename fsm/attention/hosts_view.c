@@ -72,6 +72,10 @@ static json_t *artifact_json(struct reader reader, const struct host *host, cons
         json_object_set_new(json, "verdict", json_string(serving_names[verdict.state]));
     if (verdict.is_in_maintenance)
         json_object_update_new(json, json_pack("{s:s, s:n}", "verdict", "maintenance", "wanted_version"));
+    json_object_update_new(
+        json, json_pack("{s:s*, s:o*, s:s*}", "spare", row->told.spare, "spare_until",
+                        row->told.spare_until_ms != 0 ? json_of_time(row->told.spare_until_ms) : NULL,
+                        "stopped_first", row->told.stopped_first));
     if (row->pin != NULL)
         json_object_set_new(json, "pinned_by", json_string(row->pin));
     if (host_waits(row) != NULL)

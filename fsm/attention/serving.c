@@ -343,7 +343,7 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
     if (self->state == SERVING_SILENT)
         return "its agent is silent, so its health is unknown";
     if (self->is_starting)
-        return "it hasn't come up yet";
+        return self->row->told.is_beside ? "its new worker is starting beside the old one" : "it hasn't come up yet";
     if (self->state == SERVING_ERRORS || verdict_fails_most(self))
         return arena_printf(arena, "it fails %s of its requests", words_percent(rate_bps, arena));
     if (self->state == SERVING_CRASHING)
@@ -373,7 +373,7 @@ void serving_count(struct serving_counts *self, const struct verdict *verdict)
     self->late += verdict->is_late;
     self->returning +=
         verdict->state == SERVING_CHANGING && verdict->row->told.facts.activity == ACTIVITY_RETURNING;
-    self->interrupted += verdict->is_late && !verdict->is_secondary;
+    self->interrupted += verdict->is_late && !verdict->is_secondary && !verdict->row->told.is_beside;
     self->harmed += verdict_is_harm(verdict);
     self->lost += verdict->was_sick || verdict->state == SERVING_UNKNOWN;
 }

@@ -143,6 +143,15 @@ static const struct field told_fields[] = {
         .help = "another version of this size wouldn't fit on the host's disk"),
     ROW(host_told, late_folder, FIELD_TEXT, .max = HOST_WAITS_BYTES_MAX, .omit_empty = true, .level = LEVEL_8,
         .help = "a folder that the confined worker can't read until it restarts"),
+    ROW_AS(host_told, is_beside, "beside", FIELD_BOOL, .omit_empty = true, .level = LEVEL_8,
+           .help = "the change that is under way, or else the last one, has left the running worker alone"),
+    ROW(host_told, spare, FIELD_TEXT, .max = ARTIFACT_VERSION_BYTES_MAX, .omit_empty = true, .level = LEVEL_8,
+        .help = "the version of a second worker, which has no users"),
+    ROW_AS(host_told, spare_until_ms, "spare_until", FIELD_TIME, .omit_empty = true, .level = LEVEL_8,
+           .help = "the earliest that it is stopped, by the host's clock"),
+    ROW(host_told, stopped_first, FIELD_TEXT, .max = HOST_WAITS_BYTES_MAX, .omit_empty = true,
+        .level = LEVEL_8,
+        .help = "why the last change stopped the worker before it started the next, despite `ports`"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -328,8 +337,9 @@ bool host_row_is_empty(const struct host_artifact *row)
 void host_told_limit(struct host_told *told, uint32_t level)
 {
     if (level < LEVEL_8) {
-        told->lacks_room = false;
-        told->late_folder = NULL;
+        told->lacks_room = told->is_beside = false;
+        told->late_folder = told->spare = told->stopped_first = NULL;
+        told->spare_until_ms = 0;
         told->worker.process = 0;
         told->worker.totals = told->worker.window = (struct rate_counts){0};
     }

@@ -113,6 +113,10 @@ struct host_told {
     const char *revision, *revision_fault; /* that its next worker gets; why it can't take another */
     /* A folder that came after its confined worker's start, so that the worker can't read it. Since level 8 */
     const char *late_folder;
+    /* Of a worker with `ports` (agent/core/sides.h). Since level 8 */
+    const char *spare, *stopped_first;
+    uint64_t spare_until_ms;
+    bool is_beside;
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {

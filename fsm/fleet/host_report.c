@@ -86,6 +86,10 @@ static void take_waits(struct host_artifact *row, const struct host_told *told)
     row->told.is_behind = told != NULL && told->is_behind;
     row->told.lacks_room = told != NULL && told->lacks_room;
     row->told.late_folder = told == NULL ? NULL : told->late_folder;
+    row->told.is_beside = told != NULL && told->is_beside;
+    row->told.spare = told == NULL ? NULL : told->spare;
+    row->told.spare_until_ms = told == NULL ? 0 : told->spare_until_ms;
+    row->told.stopped_first = told == NULL ? NULL : told->stopped_first;
     row->told.restart = (struct host_restart_end){0};
 }
 

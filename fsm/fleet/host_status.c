@@ -97,7 +97,8 @@ enum host_arrival host_arrival(const struct host_artifact *row)
     if (end == HOST_UNDECIDED || host_activity_is_switch(status.activity))
         return ARRIVAL_PENDING;
     if (end == HOST_GAVE_UP && !text_same(status.version, row->version))
-        return status.failure >= FAILURE_HOOK ? ARRIVAL_RETURNED : ARRIVAL_REFUSED;
+        return status.failure >= FAILURE_HOOK && status.failure != FAILURE_COMPARE ? ARRIVAL_RETURNED
+                                                                                   : ARRIVAL_REFUSED;
     if (status.owes_undrain)
         return ARRIVAL_OWES_UNDRAIN;
     if (end != HOST_UNWELL)

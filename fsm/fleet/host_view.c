@@ -43,6 +43,8 @@ static bool row_differs(const struct host_artifact *row, const struct host_told 
            !text_same(row->told.drain_failure, now->drain_failure) ||
            !text_same(row->told.revision, now->revision) || row->told.is_behind != now->is_behind ||
            row->told.lacks_room != now->lacks_room || !text_same(row->told.late_folder, now->late_folder) ||
+           !text_same(row->told.spare, now->spare) || row->told.spare_until_ms != now->spare_until_ms ||
+           !text_same(row->told.stopped_first, now->stopped_first) || row->told.is_beside != now->is_beside ||
            !text_same(row->told.revision_fault, now->revision_fault) || host_restart_has_ended(row, now);
 }
 
@@ -167,6 +169,8 @@ static enum offer_kind add_offer(struct reader reader, const struct host *host,
             json_object_set_new(offer, "has_run", json_true());
     if (wish.needs_lease && host_row_has_offer(row))
         require_lease(host, row, offer);
+    if (wish.shadow != SHADOW_NONE && !is_rollback)
+        json_object_set_new(offer, "shadow", json_string(shadow_names[wish.shadow]));
     if (wish.despite_drain)
         json_object_set_new(offer, "despite_drain", json_true());
     if (wish.despite_window)
@@ -517,6 +521,11 @@ static const struct field artifact_fields[] = {
                OR_LEFT_OUT),
     SHAPE_TEXT("pinned_by", .help = "who has pinned it, and why", OR_LEFT_OUT),
     SHAPE_TEXT("waits", .help = "why the host doesn't begin with an offer or a restart yet", OR_LEFT_OUT),
+    SHAPE_TEXT("spare", .help = "the version of a second worker, which has no users", OR_LEFT_OUT),
+    SHAPE_TIME("spare_until", .help = "the earliest that it is stopped, by the host's clock", OR_LEFT_OUT),
+    SHAPE_TEXT("stopped_first",
+               .help = "why the last change stopped the worker before it started the next, despite `ports`",
+               OR_LEFT_OUT),
     SHAPE_TEXT("drain_failure", .help = "when and why its last drain failed", OR_LEFT_OUT),
     SHAPE_TEXT("drain_output", .help = "the last lines of that hook, for those who may release the artifact",
                OR_LEFT_OUT),
@@ -618,6 +627,10 @@ static const struct field offer_fields[] = {
                  .help = "what the host runs was taken back: neither its window nor a hold applies",
                  OR_LEFT_OUT),
     LEASE_SHAPES,
+    SHAPE_WORD("shadow", shadow_names,
+               .help = "if the new worker starts beside the old one, it gets users once its answers are the "
+                       "same (gate), or never (only)",
+               OR_LEFT_OUT),
     SHAPE_YES_NO("despite_drain", .help = "a `drain` that fails doesn't hold the switch up", OR_LEFT_OUT),
     SHAPE_YES_NO("despite_window",
                  .help = "a host that is down or fails requests doesn't wait for its window", OR_LEFT_OUT),

@@ -6,12 +6,13 @@ import { undoButton } from "./remedies.js";
 import { failingHosts, isSick, readService, readServices, serviceSentence, sickCard, sickRows } from "./service.js";
 import { STATES } from "./tiles.js";
 import { h } from "./view.js";
-import { capital, count, number, when } from "./words.js";
+import { capital, clock, count, number, when } from "./words.js";
 
 const PAGE_ROWS = 50, CELL_ITEMS = 4, WORKERS_MAX = 8;
 const TROUBLES = { failed: "it failed", unwell: "it is unhealthy" };
 
 const troubles = ({ state, detail, files_changed_at: changed }) => [TROUBLES[state], detail, changed && `its files were changed ${when(changed)}`].filter(Boolean).join(": ");
+const spare = ({ spare: version, spare_until: until }) => version && `version ${version} runs as a spare${until ? `, until ${clock(until)}` : ""}`;
 const isChanging = one => ["pending", "changing"].includes(one.state);
 const runs = one => [link(`artifact/${one.name}`), ` ${one.state === "maintenance" ? "is in maintenance" : one.version ?? "isn't running"}`, isChanging(one) && one.wanted_version && ` → ${one.wanted_version}`];
 const tags = labels => Object.entries(labels).map(pair => pair.join("=")).map(label => [h("a", { class: "tag", href: `#/hosts${query({ label })}` }, label), " "]);
@@ -58,7 +59,7 @@ export async function hosts({ find, runs: chosen = "", label, state, cursor }) {
 
 const artifactRow = (one, silent, fails) => row({
   id: one.name, mark: silent ? "unknown" : fails || troubles(one) ? "harm" : isChanging(one) ? "going" : one.version ? "done" : "later", text: runs(one), at: one.since,
-  detail: [one.why, one.waits, one.pinned_by && `pinned by ${one.pinned_by}`].filter(Boolean).map(capital).join(". "),
+  detail: [one.why, one.waits, one.pinned_by && `pinned by ${one.pinned_by}`, spare(one), one.stopped_first && `it stopped first, because ${one.stopped_first}`].filter(Boolean).map(capital).join(". "),
   more: [troubles(one) && h("pre", null, capital(troubles(one))), one.plan_id && soft("Release: ", link(`rollout/${one.plan_id}`))],
 });
 

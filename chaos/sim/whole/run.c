@@ -51,6 +51,7 @@ static const struct scenario {
     {"churn", play_churn, 0},
     {"wrong-silence", play_wrong_silence, 0},
     {"sick-day", play_sick_day, 0},
+    {"ports-day", play_ports_day, 0},
     {"drain-day", play_drain_day, 0},
     {"tight-spot", play_tight_spot, 0},
     {"situations", play_situation, 0},

@@ -59,6 +59,7 @@ void play_bad_day(void);
 void play_recovery(void);
 void play_held_flags(void);
 void play_sick_day(void);
+void play_ports_day(void);
 void play_drain_day(void);
 void play_tight_spot(void);
 void play_cross_check(void);

@@ -37,7 +37,8 @@ static bool take_override(struct reader reader, struct plan *plan, const char *n
         return !plan_stages_flags(plan) &&
                (strcmp(name, POLICY_DESPITE) == 0 ||
                 strcmp(name, plan_finding_names[FINDING_SETTINGS]) == 0 ||
-                (plan->level >= LEVEL_8 && strcmp(name, plan_finding_names[FINDING_UNCHECKED]) == 0));
+                (plan->level >= LEVEL_8 && (strcmp(name, plan_finding_names[FINDING_UNCHECKED]) == 0 ||
+                                            strcmp(name, COMPARE_DESPITE) == 0)));
     plan->despite_ms = freeze.activated_ms > plan->despite_ms ? freeze.activated_ms : plan->despite_ms;
     return true;
 }
@@ -81,7 +82,7 @@ static const char *say_overrides(const struct plan *plan)
     return arena_printf(
         plan->arena,
         "despite takes withdrawn, newer, failures, %spolicy, drain, window, and the names of kill switches",
-        plan->level >= LEVEL_8 ? "unchecked, " : "");
+        plan->level >= LEVEL_8 ? "unchecked, compare, " : "");
 }
 
 static const char *find_fault_in_without(const struct plan_guard_spec *spec)

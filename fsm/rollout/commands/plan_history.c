@@ -5,6 +5,7 @@
 #include "fsm/fleet/restart.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/policy/heritage.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -52,7 +53,9 @@ static void compare_same_version(struct history *self, const struct plan *other)
     }
     if (other->guard.spec.skip_promote)
         return;
-    if (!self->has_version && plan_is_withdrawn(other) && !other->guard.is_cause_uncertain)
+    const bool is_accepted = compare_is_overridden(plan) && !has_run(other) &&
+                             other->guard.comparison.verdict != COMPARISON_PENDING;
+    if (!self->has_version && plan_is_withdrawn(other) && !other->guard.is_cause_uncertain && !is_accepted)
         texts[FINDING_WITHDRAWN] =
             arena_printf(plan->arena, "this version or file was rolled back in plan %s", other->plan_id);
     else if (!self->has_version && self->completed != NULL)

@@ -8,9 +8,26 @@ static enum plan_blocker find_objection(const struct plan *plan)
                                               : BLOCKER_NONE;
 }
 
+bool compare_is_overridden(const struct plan *plan)
+{
+    return plan->level >= LEVEL_8 &&
+           text_is_listed(plan->guard.spec.despite, plan->guard.spec.despite_count, COMPARE_DESPITE);
+}
+
+/* Below level 8, nobody could accept an intended difference. A rehearsal's offer may outlast it. */
+enum shadow compare_find_shadow(const struct plan *plan)
+{
+    if (plan->level < LEVEL_8 || plan->current > 0)
+        return SHADOW_NONE;
+    if (plan->guard.spec.skip_promote)
+        return SHADOW_ONLY;
+    return plan->guard.spec.has_compare && !compare_is_overridden(plan) ? SHADOW_GATE : SHADOW_NONE;
+}
+
 enum plan_blocker compare_find_blocker(const struct plan *plan)
 {
-    return plan->current > 0 || plan->guard.comparison_accepted || plan->guard.spec.skip_promote
+    return plan->current > 0 || plan->guard.comparison_accepted || plan->guard.spec.skip_promote ||
+                   compare_is_overridden(plan)
                ? BLOCKER_NONE
                : find_objection(plan);
 }

@@ -5,6 +5,12 @@
 
 #include "fsm/rollout/gates/blockers.h"
 
+#define COMPARE_DESPITE "compare"
+
+/** Has a person accepted other answers in advance? */
+bool compare_is_overridden(const struct plan *plan);
+/** For the offers of a plan, whose hosts may have `ports`. */
+enum shadow compare_find_shadow(const struct plan *plan);
 /** Does the stage wait for the comparison, or for a person to accept it? */
 bool compare_holds_stage(const struct plan *plan);
 /** Why the comparison needs a person, or BLOCKER_NONE. A rehearsal never waits for one. */

@@ -1,4 +1,5 @@
 /* Takes the canary's comparison of answers into its plan, where it outlasts the host's report. */
+#include "base/host_facts.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/wanted/seat.h"
 
@@ -11,10 +12,11 @@ static bool has_earlier_release(const struct seats *seats)
 }
 
 /* Was the host's previous version withdrawn, or still at its canary with answers that nothing vouches for? */
-static bool comes_from_doubted_version(const struct seats *seats)
+static bool comes_from_doubted_version(const struct seats *seats, size_t previous)
 {
     const struct wanted_plan *before =
-        seats->is.ran_count > 1 ? wanted_decider(seats->plans, seats->count, seats->is.ran[1]) : NULL;
+        seats->is.ran_count > previous ? wanted_decider(seats->plans, seats->count, seats->is.ran[previous])
+                                       : NULL;
     if (before == NULL)
         return false;
     const struct plan *plan = seat_of(seats, before)->plan;
@@ -28,11 +30,21 @@ static const char *copy_text(struct plan *plan, const char *text)
     return text_given(text) ? arena_printf(plan->arena, "%s", text) : NULL;
 }
 
-void guard_take_comparison(const struct seats *seats, struct plan *plan)
+bool guard_was_only_compared(const struct seats *seats, const struct seat *seat)
 {
+    const struct host_artifact *row = seats->row;
+    return seat->node.state == NODE_FAILED && row != NULL && row->told.facts.failure == FAILURE_COMPARE &&
+           text_same(row->plan_id, seat->plan->plan_id) && text_same(row->told.offer_id, row->offer_id);
+}
+
+void guard_take_comparison(const struct seats *seats, const struct seat *seat)
+{
+    struct plan *plan = seat->plan;
     struct plan_guard *guard = &plan->guard;
+    const bool was_beside = guard_was_only_compared(seats, seat);
     if (!guard->spec.has_compare || plan->current > 0 || seats->row == NULL ||
-        !version_same(seats->row->told.version, plan->artifact.version))
+        !(was_beside || (seat->node.state == NODE_ACTIVATED &&
+                         version_same(seats->row->told.version, plan->artifact.version))))
         return;
     struct answer_comparison told = seats->row->told.comparison;
     if (guard->canary == NULL)
@@ -43,7 +55,7 @@ void guard_take_comparison(const struct seats *seats, struct plan *plan)
     if (told.verdict == COMPARISON_FIRST && has_earlier_release(seats))
         told = (struct answer_comparison){COMPARISON_UNMEASURED, "the canary didn't have the earlier release",
                                           NULL};
-    if (told.verdict == COMPARISON_SAME && comes_from_doubted_version(seats))
+    if (told.verdict == COMPARISON_SAME && comes_from_doubted_version(seats, was_beside ? 0 : 1))
         told = (struct answer_comparison){
             COMPARISON_UNMEASURED,
             "they equal those of the version before, which hasn't been accepted either", NULL};

@@ -84,12 +84,19 @@ static bool is_stranded(const struct seats *seats)
            wanted_adrift(seats->plans, seats->count, &seats->is);
 }
 
-/* It has no worker to show that if its first version has failed or was taken back. */
+static bool has_failed_beside(const struct host_artifact *row)
+{
+    return row->told.is_beside && (row->start.given_ms > row->offered_ms
+                                       ? row->start.has_ended && row->start.outcome != HOST_RESTARTED
+                                       : row->told.facts.failure == FAILURE_START);
+}
+
+/* It has no worker to show that if its first version has failed or was taken back. An old worker that runs on hides it too. */
 static bool may_be_broken(const struct seats *seats)
 {
     const struct host_artifact *row = seats->row;
     return row != NULL &&
-           (row->evidence.down_ms != 0 ||
+           (row->evidence.down_ms != 0 || has_failed_beside(row) ||
             (host_row_has_nothing(row) && row->offer_id != NULL && !host_name_is_staged(row->told.name)));
 }
 
@@ -463,8 +470,12 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct monitor_counts counted = {0};
     plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
     guard->has_started |= node->exposed;
-    if (node->state == NODE_ACTIVATED && plan_kind(plan)->keeps_history)
-        guard_take_comparison(seats, plan);
+    if (plan_kind(plan)->keeps_history)
+        guard_take_comparison(seats, seat);
+    if (guard->spec.skip_promote && guard_was_only_compared(seats, seat)) {
+        guard->rehearsal = REHEARSAL_PROVEN;
+        return;
+    }
     guard->score.counts |= node->exposed && evidence_count_requests(&seats->host, seats->row, &counted);
     const bool harmed = (failure != NULL || has_stayed_down(apply, seats, plan)) &&
                         node->state == NODE_ACTIVATED && node->unproven;

@@ -30,7 +30,9 @@ const char *guard_find_harm(struct apply *apply, const struct seats *seats, cons
 bool guard_host_is_available(const struct apply *apply, const struct seats *seats, const struct seat *seat);
 /** Counts a failure of the version on this host, and decides whether that rolls the plan back. */
 void guard_judge_host(struct apply *apply, const struct seats *seats, struct seat *seat);
-void guard_take_comparison(const struct seats *seats, struct plan *plan);
+void guard_take_comparison(const struct seats *seats, const struct seat *seat);
+/** Has the plan's version come up beside the host's own, and got no users? */
+bool guard_was_only_compared(const struct seats *seats, const struct seat *seat);
 /** Keeps asking the canary, and decides whether its silence rolls the plan back. */
 void guard_watch_canary(struct apply *apply, struct plan *plan);
 

@@ -122,6 +122,7 @@ struct plan_wish {
     bool must_abort;   /* the version that the host is switching to was taken back */
     bool retry_is_one_way, retry_is_rescue, retry_is_older;
     bool needs_lease, despite_drain, despite_window;
+    enum shadow shadow;
     uint64_t recalled_ms; /* when a person last took back what it runs; 0: never */
     const char *retry;    /* the version that it may try again while nothing serves; NULL: none */
     bool has_no_way_back, way_back_has_failed; /* so it keeps a version that was taken back */

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "fsm/fleet/adoption.h"
+#include "fsm/rollout/gates/compare_gate.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/budget_view.h"
@@ -120,6 +121,8 @@ static void add_terms(const struct seats *seats, struct plan_wish *wish)
 {
     for (size_t i = 0; i < seats->count; i++) {
         const struct seat *seat = &seats->all[i];
+        if (seats->row != NULL && text_same(seats->row->plan_id, seat->plan->plan_id))
+            wish->shadow = compare_find_shadow(seat->plan);
         if (!seat->there || seat->node.budget.slot == SLOT_NONE)
             continue;
         wish->needs_lease = budget_is_limited(seat->plan, seat->node.stage);

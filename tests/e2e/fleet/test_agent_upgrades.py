@@ -16,6 +16,7 @@ import tarfile
 from edge import Archive, Host, add_file, edgectl, get, has_ended, manifest, text_of
 from harness import BIN, Cluster, cli, cli_env, main, wait_for
 from network import free_port
+from released import last_released
 from rollout.test_monitor_hosts import visitors
 from rollout.test_release import release, run
 
@@ -228,6 +229,34 @@ def test_a_fallback_on_the_canary_ends_the_upgrade_at_once():
         os.kill(agent_of(all_.hosts[0]), signal.SIGKILL)
         said = all_.upgrade(all_.tarball("a"), prove="10m", code=8)
         assert "its launcher fell back" in said, said
+
+
+def pack_with_ports(folder, version, ports):
+    about = manifest("web", version, "${EDGED_PORT}", ports=ports)
+    return Archive(folder, {**about, "undrain": ["sh", "-c", 'cd "$EDGED_DATA" && echo "$EDGED_PORT" >next && mv next port']})
+
+
+def test_users_stay_on_the_second_side_through_a_fallback_and_an_undo():
+    with fleet(1) as all_:
+        (host,), ports = all_.hosts, [free_port(), free_port()]
+        all_.upgrade(all_.tarball("a"))
+        for version in "12":
+            release(all_.cluster, pack_with_ports(all_.folder, version, ports))
+        workers = host.processes()
+        os.kill(agent_of(host), signal.SIGKILL)
+        wait_for("the fallback", lambda: "fell back" in all_.read("status"))
+        run(all_.cluster, "rollout", "undo", "edged", "--yes", "--wait")
+        assert host.wait_well("web")["port"] == ports[1] == int(text_of(host.artifact("web") / "data/port"))
+        assert host.processes() == workers and len(workers) == 2
+
+
+def test_a_host_that_may_fall_back_on_0_7_takes_no_ports():
+    with fleet(0) as all_:
+        newest, all_.program = all_.program, pathlib.Path(shutil.copy(last_released("edged"), all_.folder / "released"))
+        all_.add_host(agent_keys=[all_.key])
+        all_.program = newest
+        all_.upgrade(all_.tarball("a"))
+        assert "upgrade its package" in release(all_.cluster, pack_with_ports(all_.folder, "1", [free_port(), free_port()]), code=8)
 
 
 def test_a_service_that_fails_its_requests_is_no_fault_of_the_agent():

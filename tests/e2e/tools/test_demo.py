@@ -32,6 +32,10 @@ def test_rollback_reaches_a_host_that_was_cut_off() -> None:
     assert "1.0 is back on 5 hosts" in shown and "1.0 is back on all 6" in shown, shown
 
 
+def test_no_request_fails_with_two_workers():
+    assert "* 0 of " in demo("two-workers")
+
+
 def test_outages_stop_at_one_host():
     assert "exit code 9" in demo("crowdstrike")
     assert "last three releases" in demo("cloudflare")

@@ -293,6 +293,14 @@ static void put_in_words(struct cli *cli, json_t *artifact)
         json_object_set_new(artifact, "detail",
                             json_sprintf("%s%s%s%s", is_update ? "" : "a restart waits: ", waits,
                                          detail[0] != '\0' ? "; " : "", detail));
+    const char *sides = voice_fill(
+        cli, "[; spare: version {spare}][, until {spare_until}][; it stopped first: {stopped_first}]",
+        artifact);
+    if (sides[0] != '\0') {
+        detail = member_text(cli, artifact, "detail");
+        json_object_set_new(artifact, "detail",
+                            json_sprintf("%s%s", detail, detail[0] != '\0' ? sides : sides + strlen("; ")));
+    }
     json_object_set_new(artifact, "state", json_string(state));
 }
 

@@ -93,7 +93,11 @@ static void print_artifact(struct cli *cli, const json_t *host, const json_t *ar
                                                           : row->mark,
                   arena_printf(&cli->arena, "%s %s", member_text(cli, host, "host_id"),
                                voice_fill(cli, row->says, artifact)));
-    static const char *const facts[] = {"[Why: {why}]", "[Waiting: {waits}]", "[Pinned by {pinned_by}]",
+    static const char *const facts[] = {"[Why: {why}]",
+                                        "[Waiting: {waits}]",
+                                        "[Pinned by {pinned_by}]",
+                                        "[Spare: version {spare}][, until {spare_until}]",
+                                        "[Its last change stopped the worker first: {stopped_first}]",
                                         "[Its files were changed at {files_changed_at}]",
                                         "[Reported: {detail}]"};
     for (size_t i = 0; i < sizeof facts / sizeof facts[0]; i++)

@@ -326,6 +326,8 @@ static void print_stages(struct cli *cli, const struct release *self, const json
         fprintf(cli->out, "%s\n", printable(cli, member_text(cli, trial, "lacks")));
     release_print_prometheus(cli, json_object_get(trial, "prometheus"));
     release_print_signals(cli, json_object_get(trial, "signals"));
+    if (*member_text(cli, trial, "switch"))
+        fprintf(cli->out, "%s\n", member_text(cli, trial, "switch"));
     if (cli_on(cli, "dry-run"))
         fputs("A fault that shows on the canary in that time reaches one host.\n", cli->out);
     json_array_foreach(json_object_get(trial, "undetected"), i, item)
@@ -474,6 +476,9 @@ static enum cli_exit create_plan(struct cli *cli, struct release *self)
         json_object_set_new(trial, "signals", release_list_signals(&self->about, counters));
     if (exit == CLI_DONE && found == NULL && cli_on(cli, "dry-run") && self->about.worker.metrics.url != NULL)
         release_warn_of_counters(cli, self->about.name, json_object_get(trial, "warnings"));
+    if (self->about.worker.port_count > 0)
+        json_object_set_new(trial, "switch",
+                            json_string(release_say_switch(&self->about, cli_on(cli, "skip-promote"))));
     json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);
@@ -642,7 +647,8 @@ const struct flag with_release_course[] = {
     {.name = "despite",
      .type = FLAG_WORD,
      .value = "FINDING,...",
-     .help = "override withdrawn, newer, failures, unchecked, adopted, policy, drain, window, or a freeze by "
+     .help = "override withdrawn, newer, failures, unchecked, adopted, policy, compare, drain, window, or a "
+             "freeze by "
              "name; needs --reason"},
     DRY_RUN_ROW,
     PREVIEW_TOKEN_ROW,

@@ -31,6 +31,8 @@ struct release_log {
 
 /** What a release of this artifact can't notice: a new array of sentences. */
 struct json_t *release_list_undetected(const struct artifact *about, bool has_prometheus);
+/** How hosts change to a version that has `ports`. */
+const char *release_say_switch(const struct artifact *about, bool is_rehearsal);
 /** [{name, needs}]. For files and flags, `needs` is null and `readers_need` names the setting that the signal takes. */
 struct json_t *release_list_signals(const struct artifact *about, const struct json_t *prometheus);
 /** Adds a warning for each running version whose counters can't be used. */

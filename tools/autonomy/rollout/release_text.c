@@ -30,6 +30,15 @@ json_t *release_list_undetected(const struct artifact *about, bool has_prometheu
     return list;
 }
 
+const char *release_say_switch(const struct artifact *about, bool is_rehearsal)
+{
+    if (about->no_rollback)
+        return "Each host stops its worker first, since no_rollback forbids two versions at once.";
+    return is_rehearsal ? "It starts beside the running worker, and gets no users."
+                        : "It starts beside the running worker. A host stops that first only if it has other "
+                          "`ports`, is down, or memory is short.";
+}
+
 json_t *release_print_cautions(struct cli *cli, const json_t *trial)
 {
     const json_t *warnings = cli->for_people ? json_object_get(trial, "warnings") : NULL;

@@ -11,6 +11,7 @@ struct bad_day {
     struct sim_version versions[DAY_VERSIONS_MAX];
     struct sim_value values[DAY_VERSIONS_MAX];
     uint32_t value_count;   /* that the operator has tried to set */
+    bool has_ports;         /* most versions do */
     bool has_settings;      /* half of the changes are settings */
     uint32_t max_parallel;  /* of every release and restart */
     uint32_t prove_seconds; /* of every release; 0: five */
@@ -58,6 +59,8 @@ void trouble_invite(void);
 
 /* people.c */
 /** @return false: it was refused */
+/** On a day with `ports`, most versions get them. */
+struct sim_version people_offer_ports(struct sim_version version);
 bool people_release(struct sim_version version, bool is_guarded);
 /** Sets the next value. @return the reason of a refusal; NULL: it was taken */
 const char *people_set(struct sim_value value);
@@ -80,6 +83,10 @@ void drains_end(void);
 /** Leaves the host in maintenance, if it gets its turn. */
 void drains_take_host(struct sim_host *host);
 void drains_watch_action(const struct sim_program *program);
+
+/* promise_sides.c */
+void sides_watch_action(const struct sim_program *program);
+void sides_watch_stop(const struct sim_program *program);
 /** Has a person wanted the host out at any moment since then? */
 bool drains_was_wanted(const struct sim_host *host, uint64_t since_ms);
 /** Since when its agent keeps it out, while a person wants that; 0: it doesn't. */

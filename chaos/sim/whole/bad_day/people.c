@@ -96,6 +96,14 @@ static struct sim_version draw_version(void)
     return version;
 }
 
+struct sim_version people_offer_ports(struct sim_version version)
+{
+    version.has_ports = day.has_ports && version.flaw != FLAW_APPLY && world_chance(85);
+    version.has_apply &= !version.has_ports;
+    version.lacks_probe &= !version.has_ports;
+    return version;
+}
+
 bool people_release(struct sim_version version, bool is_guarded)
 {
     if (fleet.shipped + 1 == DAY_VERSIONS_MAX)
@@ -110,7 +118,7 @@ bool people_release(struct sim_version version, bool is_guarded)
                                             : "}")
             : text_of("'stages': [{'max_parallel': %u, 'healthy_seconds': 3, 'gates': [{'kind': 'health'}]}]",
                       day.max_parallel);
-    day.versions[number] = version;
+    day.versions[number] = people_offer_ports(version);
     day.released_ms[number] = world.now_ms;
     world_note("release", WORLD_OUTSIDE, number, version.flaw);
     return send_command("POST", "/v1/rollouts",

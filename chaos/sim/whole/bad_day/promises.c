@@ -68,6 +68,8 @@ static void note_switch(const struct sim_program *program)
     history->to = to;
     if (program->core.offer.is_retry)
         up_note_retry(program->host);
+    if (journal->is_second != program->has_users_on_second && day.versions[to].has_ports)
+        return; /* it stops a worker that never got the users */
     if (move == MOVE_RELEASE ||
         (move == MOVE_ROLLBACK && !read_order(from).is_immediate && !journal->is_immediate))
         last_host_check_turn(program->host, move, from);
@@ -92,14 +94,15 @@ void promises_watch_action(const struct sim_program *program)
         note_switch(program);
     if (core->state == STATE_RESTART_BEGINNING)
         last_host_check_turn(program->host, MOVE_RESTART, 0);
-    if (core->state == STATE_DRAINING || core->state == STATE_STOPPING)
+    if (core->state == STATE_DRAINING || (core->state == STATE_STOPPING && !core->journal.is_beside))
         check_budget(program, history->move);
     if ((core->state == STATE_RESTART_STOPPING || core->state == STATE_RESTART_DRAINING) &&
-        !core->is_offer_dealt && !leaves_crashing_settings(program))
+        !core->is_offer_dealt && !core->journal.is_beside && !leaves_crashing_settings(program))
         check_budget(program, MOVE_RESTART);
     back_watch_action(program);
     way_up_watch_action(program);
     drains_watch_action(program);
+    sides_watch_action(program);
 }
 
 /* --- green is true --- */

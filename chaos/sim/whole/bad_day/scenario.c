@@ -1,4 +1,4 @@
-/* The random days: `bad-day`, `sick-day`, `drain-day` and `recovery`. */
+/* The random days: `bad-day`, `sick-day`, `ports-day`, `drain-day` and `recovery`. */
 #include "base/amount.h"
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
@@ -133,7 +133,7 @@ void play_sick_day(void)
 {
     invite_settings();
     day.is_sick = true;
-    if (world.options.seed % 4 == 0) {
+    if (world.options.seed % 4 == 0 && !day.has_ports) {
         neighbours_play_day();
         return;
     }
@@ -144,6 +144,13 @@ void play_sick_day(void)
         day_pass_second();
     day_play_trouble();
     way_out_check();
+}
+
+void play_ports_day(void)
+{
+    day.has_ports = day.versions[0].has_ports = true;
+    fleet.watch_stop = sides_watch_stop;
+    play_sick_day();
 }
 
 void play_drain_day(void)

@@ -1,6 +1,7 @@
 /* Carries out the core's actions on fake files and processes, in place of agent/install. */
 #include <string.h>
 
+#include "base/amount.h"
 #include "chaos/sim/whole/fleet.h"
 
 struct release release_of(const char *version)
@@ -36,8 +37,10 @@ static struct version_traits read_traits(const struct sim_program *self, const s
                                    .may_back_up = version.has_before,
                                    .has_apply = version.has_apply,
                                    .has_drain = version.has_drain,
-                                   .has_undrain = version.has_drain,
-                                   .stop_ms = 15 * SECOND_MS,
+                                   .has_undrain = version.has_drain || version.has_ports,
+                                   .stop_ms = SIM_STOP_MS,
+                                   .warm_ms = SIM_WARM_MS,
+                                   .ports = {version.has_ports ? 8001 : 0, version.has_ports ? 8002 : 0},
                                    .no_rollback = version.no_rollback,
                                    .start_ms = version.start_within_ms != 0
                                                    ? version.start_within_ms
@@ -53,17 +56,23 @@ static struct version_traits load_traits(struct sim_program *self, const struct 
     return traits;
 }
 
+static struct sim_keeper *find_keeper(struct sim_program *self)
+{
+    return worker_find_side(self, self->action.is_second);
+}
+
 static void load_versions(struct sim_program *self, struct unit_event *result)
 {
+    const struct sim_keeper *keeper = find_keeper(self);
     result->loaded = load_traits(self, self->action.release, false);
     result->other = read_traits(self, self->action.other, false);
     result->may_have_backup =
         self->host->has_read_errors || result->loaded.may_back_up || result->other.may_back_up;
     for (size_t i = 0; i < JOURNAL_KEPT_MAX; i++)
         result->may_have_backup |= read_traits(self, &self->core.journal.kept[i], false).may_back_up;
-    result->has_keeper = self->keeper.version[0] != '\0';
+    result->has_keeper = keeper->version[0] != '\0';
     result->loaded.is_kept =
-        result->has_keeper && strcmp(self->keeper.version, self->action.release->version) == 0;
+        result->has_keeper && strcmp(keeper->version, self->action.release->version) == 0;
     fail_if(!result->loaded.is_readable, ERROR_IO, "artifact.yaml can't be read", result);
 }
 
@@ -183,34 +192,52 @@ static void run_hook(struct sim_program *self, struct unit_event *result)
             "its hook has failed", result);
     if (result->error.code != ERROR_OK) /* more than a report has room for */
         memset(result->output, 'x', sizeof result->output - 1);
-    else if (is_hook(self, "undrain"))
-        self->is_drained = false;
+    if (result->error.code != ERROR_OK || !is_hook(self, "undrain"))
+        return;
+    self->is_drained = false;
+    if (find_hook_owner(self).has_ports)
+        worker_route(self, self->action.is_second);
 }
 
 /* --- the worker --- */
 
+static uint64_t begin_stop(struct sim_program *self)
+{
+    struct sim_keeper *other = worker_find_side(self, !self->action.is_second);
+    if (self->host->has_stuck_worker)
+        return 10 * SECOND_MS;
+    if (fleet.watch_stop != NULL)
+        fleet.watch_stop(self);
+    const uint64_t other_ms = self->action.stops_both && other->version[0] != '\0' ? worker_stop(self, other) : 0;
+    return amount_max(other_ms, worker_stop(self, find_keeper(self)));
+}
+
 static void end_stop(struct sim_program *self, struct unit_event *result)
 {
-    fail_if(self->keeper.version[0] != '\0', ERROR_TIMEOUT, "a process can't be killed", result);
+    fail_if(find_keeper(self)->version[0] != '\0', ERROR_TIMEOUT, "a process can't be killed", result);
 }
 
 static void look_at_start(struct sim_program *self, struct unit_event *result)
 {
-    worker_keep(self, self->action.release->version);
-    result->look.worker = worker_status(self);
-    result->probe.passed = worker_serves(self);
+    struct sim_keeper *keeper = find_keeper(self);
+    worker_keep(self, keeper, self->action.release->version);
+    if (self->action.reuses)
+        worker_come_back(keeper);
+    result->look.worker = worker_status(keeper);
+    result->probe.passed = worker_passes(self, keeper);
 }
 
 void actions_look(struct sim_program *self, struct unit_event *result)
 {
     const struct journal *journal = &self->core.journal;
     struct unit_look *look = &result->look;
+    struct sim_keeper *keeper = worker_find_side(self, journal->is_second);
     result->loaded = load_traits(self, &journal->now, strcmp(self->loaded, journal->now.version) == 0);
     const bool may_probe = result->loaded.is_readable && !journal->owes_apply;
     if (may_probe)
-        worker_keep(self, journal->now.version);
-    look->worker = worker_status(self);
-    look->is_healthy = may_probe && (!result->loaded.has_worker || worker_serves(self));
+        worker_keep(self, keeper, journal->now.version);
+    look->worker = worker_status(keeper);
+    look->is_healthy = may_probe && (!result->loaded.has_worker || worker_passes(self, keeper));
     look->sample = worker_sample(self);
     if (fleet.app_needs_web && self == &self->host->programs[PROGRAM_APP])
         (void)text_print(look->named[0], sizeof look->named[0], "%s", fleet_program_names[PROGRAM_WEB]);
@@ -237,7 +264,7 @@ uint64_t actions_begin(struct sim_program *self)
     case ACTION_HOOK:
         return begin_hook(self);
     case ACTION_STOP:
-        return self->host->has_stuck_worker ? 10 * SECOND_MS : worker_stop(self);
+        return begin_stop(self);
     case ACTION_WRITE_JOURNAL:
     case ACTION_WRITE_RESTART:
     case ACTION_WRITE_SETTINGS:

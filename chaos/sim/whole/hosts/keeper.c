@@ -50,21 +50,21 @@ uint32_t program_next_value(const struct sim_program *self)
     return find_value(self, self->revisions.current);
 }
 
-static struct sim_value read_value(const struct sim_program *self)
+static struct sim_value read_value(const struct sim_program *self, const struct sim_keeper *keeper)
 {
-    const uint32_t number = worker_value(self);
+    const uint32_t number = find_value(self, keeper->status.revision);
     return fleet.values != NULL && is_web(self) ? fleet.values[number] : (struct sim_value){0};
 }
 
 /* Of its version or its settings. */
-static bool has_flaw(const struct sim_program *self, enum sim_flaw flaw)
+static bool has_flaw(const struct sim_program *self, const struct sim_keeper *keeper, enum sim_flaw flaw)
 {
-    return program_version(self, self->keeper.version).flaw == flaw || read_value(self).flaw == flaw;
+    return program_version(self, keeper->version).flaw == flaw || read_value(self, keeper).flaw == flaw;
 }
 
 static void wake_neighbour(struct sim_program *self)
 {
-    if (read_value(self).breaks_app)
+    if (read_value(self, &self->keeper).breaks_app)
         program_wake(&self->host->programs[PROGRAM_APP]);
 }
 
@@ -74,8 +74,8 @@ static void start_worker(void *context);
 
 static void exit_worker(void *context)
 {
-    struct sim_program *self = context;
-    struct sim_keeper *keeper = &self->keeper;
+    struct sim_keeper *keeper = context;
+    struct sim_program *self = keeper->program;
     struct keeper_status *status = &keeper->status;
     if (world.now_ms - status->began_ms > KEEPER_CALM_MS)
         keeper->pauses = 0;
@@ -88,54 +88,54 @@ static void exit_worker(void *context)
     const uint64_t pause_ms = backoff_ms(KEEPER_PAUSE_MIN_MS, KEEPER_PAUSE_MAX_MS, keeper->pauses++);
     if (status->exits <= FRAIL_EXITS || !mutant_is("keeper-gives-up"))
         alarm_set(&keeper->next, backoff_spread(pause_ms, (uint32_t)random_next(&world.random)), start_worker,
-                  self);
+                  keeper);
     program_wake(self);
 }
 
 static void hang_worker(void *context)
 {
-    struct sim_program *self = context;
-    self->keeper.is_up = false;
-    program_wake(self);
+    struct sim_keeper *keeper = context;
+    keeper->is_up = false;
+    program_wake(keeper->program);
 }
 
 static void end_startup(void *context)
 {
-    struct sim_program *self = context;
-    struct sim_keeper *keeper = &self->keeper;
+    struct sim_keeper *keeper = context;
+    struct sim_program *self = keeper->program;
     const struct sim_version version = program_version(self, keeper->version);
-    const struct sim_value value = read_value(self);
-    if (has_flaw(self, FLAW_NO_START) || version.is_outdated || value.is_outdated ||
-        (version.needs_value != 0 && version.needs_value != worker_value(self)) ||
+    const struct sim_value value = read_value(self, keeper);
+    if (has_flaw(self, keeper, FLAW_NO_START) || version.is_outdated || value.is_outdated ||
+        (version.needs_value != 0 && version.needs_value != find_value(self, keeper->status.revision)) ||
         (is_web(self) && fleet_number(keeper->version) < self->host->broken_below) ||
         fleet.outage == OUTAGE_NO_START || fleet.outage == OUTAGE_EXITS) {
-        exit_worker(self);
+        exit_worker(keeper);
         return;
     }
-    keeper->is_up = !has_flaw(self, FLAW_NEVER_UP) || version.lacks_probe;
+    keeper->is_up = !has_flaw(self, keeper, FLAW_NEVER_UP) || version.lacks_probe;
     fleet.replayed_ms = self->host->must_replay ? world.now_ms : fleet.replayed_ms;
     self->host->must_replay = false;
-    if (fleet.outage == OUTAGE_FLAPS || (has_flaw(self, FLAW_FRAIL) && keeper->status.exits < FRAIL_EXITS))
-        alarm_set(&keeper->next, world_draw(100, 5000), exit_worker, self);
+    if (fleet.outage == OUTAGE_FLAPS || (has_flaw(self, keeper, FLAW_FRAIL) && keeper->status.exits < FRAIL_EXITS))
+        alarm_set(&keeper->next, world_draw(100, 5000), exit_worker, keeper);
     else if (value.hangs_ms != 0)
-        alarm_set(&keeper->next, value.hangs_ms, hang_worker, self);
+        alarm_set(&keeper->next, value.hangs_ms, hang_worker, keeper);
     program_wake(self);
 }
 
 static void start_worker(void *context)
 {
     static pid_t last_pid;
-    struct sim_program *self = context;
-    struct sim_keeper *keeper = &self->keeper;
+    struct sim_keeper *keeper = context;
+    struct sim_program *self = keeper->program;
     const struct sim_version version = program_version(self, keeper->version);
     keeper->failed_ms = 0;
     keeper->is_poisoned = fleet.poisons_workers;
     memcpy(keeper->status.revision, self->revisions.current, sizeof keeper->status.revision);
-    const struct sim_value value = read_value(self);
-    keeper->has_errors = has_flaw(self, FLAW_ERRORS) || keeper->is_poisoned || value.fails_from_ms != 0;
+    const struct sim_value value = read_value(self, keeper);
+    keeper->has_errors = has_flaw(self, keeper, FLAW_ERRORS) || keeper->is_poisoned || value.fails_from_ms != 0;
     wake_neighbour(self);
     keeper->status.worker = ++last_pid;
-    keeper->status.began_ms = world.now_ms;
+    keeper->status.began_ms = keeper->counted_ms = world.now_ms;
     keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
     const uint64_t start_ms =
         version.lacks_probe ? 0 : amount_max(version.start_ms, value.start_ms) + world_draw(20, START_MAX_MS);
@@ -145,27 +145,30 @@ static void start_worker(void *context)
               self->host->is_slow ? SLOW_START_MS
               : replays           ? REPLAY_MS
                                   : start_ms,
-              end_startup, self);
+              end_startup, keeper);
 }
 
 void worker_meet_outage(struct sim_program *self)
 {
-    if (self->keeper.is_up && (fleet.outage == OUTAGE_EXITS || fleet.outage == OUTAGE_FLAPS))
-        alarm_set(&self->keeper.next, world_draw(0, 1000), exit_worker, self);
+    for (int side = 0; side < 2; side++) {
+        struct sim_keeper *keeper = worker_find_side(self, side);
+        if (keeper->is_up && (fleet.outage == OUTAGE_EXITS || fleet.outage == OUTAGE_FLAPS))
+            alarm_set(&keeper->next, world_draw(0, 1000), exit_worker, keeper);
+    }
     program_wake(self);
 }
 
 void worker_crash(struct sim_program *self)
 {
     if (self->keeper.is_up)
-        alarm_set(&self->keeper.next, 0, exit_worker, self);
+        alarm_set(&self->keeper.next, 0, exit_worker, &self->keeper);
 }
 
 static uint64_t sum_failed_ms(const struct sim_program *self)
 {
-    const uint64_t expired_ms = read_value(self).fails_from_ms,
+    const uint64_t expired_ms = read_value(self, &self->keeper).fails_from_ms,
                    failing_ms = expired_ms != 0 ? expired_ms : self->host->failing_ms,
-                   began_ms = self->keeper.status.began_ms;
+                   began_ms = self->keeper.counted_ms;
     if (failing_ms == 0 || !is_web(self))
         return self->keeper.failed_ms;
     return self->keeper.failed_ms + world.now_ms - (failing_ms > began_ms ? failing_ms : began_ms);
@@ -180,57 +183,109 @@ void worker_fail_requests(struct sim_program *self, bool fails)
 
 /* --- its keeper --- */
 
-void worker_kill(struct sim_program *self)
+struct sim_keeper *worker_find_side(struct sim_program *self, bool is_second)
 {
-    wake_neighbour(self);
-    alarm_clear(&self->keeper.next);
-    self->keeper = (struct sim_keeper){0};
-    self->is_unhealthy = false;
+    return is_second == self->has_users_on_second ? &self->keeper : &self->spare;
 }
 
-void worker_keep(struct sim_program *self, const char *version)
+static void kill_keeper(struct sim_program *self, struct sim_keeper *keeper)
 {
-    if (strcmp(self->keeper.version, version) == 0 || !program_has_worker(self))
+    wake_neighbour(self);
+    alarm_clear(&keeper->next);
+    *keeper = (struct sim_keeper){0};
+    self->is_unhealthy &= keeper != &self->keeper;
+}
+
+void worker_kill(struct sim_program *self)
+{
+    kill_keeper(self, &self->keeper);
+    kill_keeper(self, &self->spare);
+}
+
+void worker_keep(struct sim_program *self, struct sim_keeper *keeper, const char *version)
+{
+    if (strcmp(keeper->version, version) == 0 || !program_has_worker(self))
         return;
-    worker_kill(self);
-    (void)text_print(self->keeper.version, sizeof self->keeper.version, "%s", version);
+    kill_keeper(self, keeper);
+    keeper->program = self;
+    (void)text_print(keeper->version, sizeof keeper->version, "%s", version);
+    memcpy(keeper->status.sha256, release_of(version).sha256, sizeof keeper->status.sha256);
     if (version[0] != '\0')
-        start_worker(self);
+        start_worker(keeper);
 }
 
 static void end_stop(void *context)
 {
-    worker_kill(context);
-    program_wake(context);
+    struct sim_program *self = ((struct sim_keeper *)context)->program;
+    kill_keeper(self, context);
+    program_wake(self);
 }
 
-uint64_t worker_stop(struct sim_program *self)
+uint64_t worker_stop(struct sim_program *self, struct sim_keeper *keeper)
 {
-    struct sim_keeper *keeper = &self->keeper;
+    keeper->program = self;
     if (!keeper->is_stopping)
         alarm_set(&keeper->next,
                   keeper->is_up ? program_version(self, keeper->version).stop_ms + world_draw(1, 200) : 0,
-                  end_stop, self);
+                  end_stop, keeper);
     keeper->is_stopping = true;
     keeper->is_up = false;
     return keeper->next.at_ms - world.now_ms;
 }
 
+static void move_keeper(struct sim_keeper *from, struct sim_keeper *to)
+{
+    const struct alarm next = from->next;
+    const bool is_set = alarm_is_set(&from->next);
+    alarm_clear(&from->next);
+    *to = *from;
+    to->next = (struct alarm){0};
+    if (is_set)
+        alarm_set(&to->next, next.at_ms - world.now_ms, next.ring, to);
+}
+
+void worker_route(struct sim_program *self, bool is_second)
+{
+    struct sim_keeper left;
+    if (is_second == self->has_users_on_second)
+        return;
+    move_keeper(&self->keeper, &left);
+    move_keeper(&self->spare, &self->keeper);
+    move_keeper(&left, &self->spare);
+    self->has_users_on_second = is_second;
+    self->is_unhealthy = false;
+    self->keeper.counted_ms = world.now_ms;
+    self->keeper.failed_ms = 0;
+}
+
+void worker_come_back(struct sim_keeper *keeper)
+{
+    keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
+    keeper->counted_ms = world.now_ms;
+    keeper->failed_ms = 0;
+}
+
 /* --- what can be seen of it --- */
 
-bool worker_serves(const struct sim_program *self)
+bool worker_passes(const struct sim_program *self, const struct sim_keeper *keeper)
 {
     if (!program_has_worker(self))
         return true;
+    const struct sim_program *web = &self->host->programs[PROGRAM_WEB];
     const bool fails_probe =
-        self->is_unhealthy || self->lacks_neighbour || fleet.outage == OUTAGE_PROBES ||
-        (is_web(self) ? self->host->value < 0 : read_value(&self->host->programs[PROGRAM_WEB]).breaks_app);
-    return self->keeper.is_up && (!fails_probe || program_version(self, self->keeper.version).lacks_probe);
+        (self->is_unhealthy && keeper == &self->keeper) || self->lacks_neighbour || fleet.outage == OUTAGE_PROBES ||
+        (is_web(self) ? self->host->value < 0 : read_value(web, &web->keeper).breaks_app);
+    return keeper->is_up && (!fails_probe || program_version(self, keeper->version).lacks_probe);
 }
 
-struct keeper_status worker_status(const struct sim_program *self)
+bool worker_serves(const struct sim_program *self)
 {
-    struct keeper_status status = self->keeper.status;
+    return worker_passes(self, &self->keeper);
+}
+
+struct keeper_status worker_status(const struct sim_keeper *keeper)
+{
+    struct keeper_status status = keeper->status;
     if (status.restarts < KEEPER_RESTARTS_MIN ||
         (status.worker != 0 && world.now_ms > status.began_ms + KEEPER_QUIET_MS))
         status.restarts = 0;
@@ -240,10 +295,12 @@ struct keeper_status worker_status(const struct sim_program *self)
 struct worker_sample worker_sample(const struct sim_program *self)
 {
     const uint64_t request_ms = fleet.request_ms != 0 ? fleet.request_ms : REQUEST_MS;
-    const bool counts = self->keeper.status.worker != 0 && !self->host->gets_no_requests;
-    const uint64_t requests = counts ? (world.now_ms - self->keeper.status.began_ms) / request_ms : 0;
+    const struct sim_keeper *keeper = &self->keeper;
+    const bool counts = keeper->status.worker != 0 && !self->host->gets_no_requests &&
+                        self->core.journal.is_second == self->has_users_on_second;
+    const uint64_t requests = counts ? (world.now_ms - keeper->counted_ms) / request_ms : 0;
     const uint64_t failed = counts ? sum_failed_ms(self) / request_ms : 0;
-    const bool is_sick = has_flaw(self, FLAW_ERRORS) || self->keeper.is_poisoned;
+    const bool is_sick = has_flaw(self, keeper, FLAW_ERRORS) || self->keeper.is_poisoned;
     struct worker_sample sample = {
         .counts = program_has_worker(self),
         .counted = {.requests = requests, .errors = failed + (is_sick ? (requests - failed) * 2 / 5 : 0)}};
@@ -251,7 +308,7 @@ struct worker_sample worker_sample(const struct sim_program *self)
         const struct sim_version version = program_version(self, self->keeper.version);
         const uint64_t cold = fleet.cold_ms / request_ms,
                        slow =
-                           version.is_slow || read_value(self).is_slow || requests < cold ? requests : cold;
+                           version.is_slow || read_value(self, keeper).is_slow || requests < cold ? requests : cold;
         sample.counted.ms = requests * request_ms;
         sample.counted.timed = requests;
         sample.counted.latency_ms = 20 * (requests + 9 * slow);

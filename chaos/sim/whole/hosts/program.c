@@ -47,6 +47,12 @@ static void publish_report(struct sim_program *self)
 
 static void end_action(void *context);
 
+static void end_delay(void *context)
+{
+    struct sim_program *self = context;
+    alarm_set(&self->action_end, actions_begin(self), end_action, self);
+}
+
 /* An idle host sleeps until something wakes it. */
 static void begin_rest(struct sim_program *self)
 {
@@ -85,6 +91,7 @@ static void take_step(struct sim_program *self, struct unit_event *event)
     event->is_window_closed = host->is_outside_window;
     event->awaits_neighbour =
         self->core.state == STATE_WATCHING && self->core.lease.granted_ms != 0 && awaits_neighbour(self);
+    event->spare = worker_status(worker_find_side(self, !self->core.journal.is_second));
     const enum unit_state before = self->core.state;
     self->action = unit_step(&self->core, event);
     if (self->core.state != before && self->action.kind != ACTION_REST && self->action.kind != ACTION_LOOK)
@@ -96,6 +103,8 @@ static void take_step(struct sim_program *self, struct unit_event *event)
         agent_crash(host, world_draw(100, 3000));
     else if (self->action.kind == ACTION_REST)
         begin_rest(self);
+    else if (self->action.kind == ACTION_STOP && self->action.delay_ms != 0)
+        alarm_set(&self->action_end, self->action.delay_ms, end_delay, self);
     else
         alarm_set(&self->action_end,
                   unit_must_cancel(&self->core, &self->wishes) ? 1
@@ -174,7 +183,7 @@ void program_preinstall(struct sim_program *self, const char *version)
 {
     const struct release release = release_of(version);
     journal_pack(&(struct journal){.now = release, .kept = {release}}, &self->journal);
-    worker_keep(self, version);
+    worker_keep(self, &self->keeper, version);
     alarm_clear(&self->keeper.next);
     self->keeper.is_up = true;
     program_open(self);

@@ -5,6 +5,8 @@
 #include "chaos/sim/whole/world.h"
 
 #define SIM_VERSION_BYTES 16u
+#define SIM_STOP_MS 15000u /* `stop_after` */
+#define SIM_WARM_MS 60000u /* `keep_warm` */
 
 enum sim_flaw {
     FLAW_NONE,
@@ -25,6 +27,7 @@ enum sim_flaw {
 struct sim_version {
     enum sim_flaw flaw;
     bool has_before, has_apply, has_drain, has_hold, lacks_probe, no_rollback;
+    bool has_ports;   /* and an `undrain` that moves the users */
     bool is_slow;     /* its requests take ten times as long */
     bool is_outdated; /* it no longer starts, as after a migration */
     bool is_lost;     /* its archive is */
@@ -53,10 +56,12 @@ enum sim_outage {
 };
 
 struct sim_keeper {
+    struct sim_program *program;
     char version[SIM_VERSION_BYTES]; /* "": there is no keeper */
     struct keeper_status status;
     struct alarm next; /* change of its worker */
     uint32_t pauses;
+    uint64_t counted_ms; /* since when its worker counts requests */
     uint64_t failed_ms; /* for which this worker has failed all requests, in spells that are over */
     bool is_up, is_stopping, has_errors, is_poisoned;
 };
@@ -66,7 +71,8 @@ struct sim_program {
     const char *name;
 
     /* What outlives the agent. */
-    struct sim_keeper keeper;
+    struct sim_keeper keeper, spare; /* of the side to which the proxy sends the users, and of the other */
+    bool has_users_on_second;
     struct bytes journal; /* empty: there is none */
     struct restart_record restart;
     struct revisions revisions;
@@ -128,18 +134,25 @@ void actions_look(struct sim_program *self, struct unit_event *result);
 bool program_has_worker(const struct sim_program *self);
 struct sim_version program_version(const struct sim_program *self, const char *version);
 /** Starts a keeper, and ends that of another version. */
-void worker_keep(struct sim_program *self, const char *version);
+void worker_keep(struct sim_program *self, struct sim_keeper *keeper, const char *version);
+struct sim_keeper *worker_find_side(struct sim_program *self, bool is_second);
+/** The proxy sends the users to this side. */
+void worker_route(struct sim_program *self, bool is_second);
+/** A spare counts as a new process, as in agent/install/comeback.c. */
+void worker_come_back(struct sim_keeper *keeper);
 /** @return how long that takes */
-uint64_t worker_stop(struct sim_program *self);
-/** Ends the worker and its keeper at once. */
+uint64_t worker_stop(struct sim_program *self, struct sim_keeper *keeper);
+/** Ends the workers and keepers of both sides at once. */
 void worker_kill(struct sim_program *self);
 /** The worker exits, and its keeper starts it again. */
 void worker_crash(struct sim_program *self);
 void worker_meet_outage(struct sim_program *self);
 /** All requests fail on this host, whatever the version, although the probe passes. */
 void worker_fail_requests(struct sim_program *self, bool fails);
+bool worker_passes(const struct sim_program *self, const struct sim_keeper *keeper);
+/** The one that has the users. */
 bool worker_serves(const struct sim_program *self);
-struct keeper_status worker_status(const struct sim_program *self);
+struct keeper_status worker_status(const struct sim_keeper *keeper);
 struct worker_sample worker_sample(const struct sim_program *self);
 
 /** The number of the value that its worker has started with. */

@@ -31,7 +31,9 @@ struct walk {
     struct restart_record restart;
     struct release linked;
     struct revisions revisions;
-    uint64_t visited;
+    bool has_ports;
+    struct keeper_status spare;
+    unit_state_set visited;
 };
 
 static bool chance(struct walk *self, uint32_t percent)
@@ -65,6 +67,7 @@ static struct offer draw_offer(struct walk *self)
     offer.is_retry = chance(self, 10);
     offer.aborts = chance(self, 10);
     offer.remove = chance(self, 10);
+    offer.shadow = self->has_ports ? random_between(&self->random, 0, SHADOW_COUNT - 1) : SHADOW_NONE;
     offer.release.version[0] = (char)random_between(&self->random, '1', '5');
     if (chance(self, 80))
         offer.release.sha256[0] = offer.release.version[0];
@@ -117,16 +120,18 @@ static void change_wishes(struct walk *self)
 static struct version_traits draw_traits(struct walk *self)
 {
     const uint64_t bits = random_next(&self->random);
+    const bool has_ports = self->has_ports && (bits & 61440) != 0;
     return (struct version_traits){.is_readable = true,
+                                   .ports = {has_ports, 2 * has_ports},
                                    .has_worker = bits & 3,
                                    .has_probe = bits & 4,
                                    .has_hold = bits & 8,
                                    .has_before = bits & 16,
-                                   .has_apply = bits & 32,
+                                   .has_apply = (bits & 32) && !has_ports,
                                    .no_rollback = (bits & 192) == 0,
                                    .is_kept = (bits & 768) == 0,
                                    .has_drain = bits & 1024,
-                                   .has_undrain = bits & 2048,
+                                   .has_undrain = (bits & 2048) || has_ports,
                                    .start_ms = 3000};
 }
 
@@ -183,6 +188,13 @@ static void take_step(struct walk *self)
     if (unit_must_cancel(&self->core, &self->wishes) && chance(self, 80))
         event.error.code = ERROR_CLOSED;
     act_on_disk(self, &event);
+    if (self->action.kind == ACTION_STOP)
+        self->spare = (struct keeper_status){0};
+    if (self->action.kind == ACTION_START && self->core.journal.is_beside)
+        self->spare = (struct keeper_status){.worker = 8, .sha256 = {self->core.journal.now.sha256[0]}};
+    event.spare = self->spare;
+    if (self->action.kind == ACTION_COMPARE)
+        event.comparison.verdict = chance(self, 50) ? COMPARISON_SAME : COMPARISON_DIFFERENT;
     const struct lease_terms terms = {chance(self, 80), chance(self, 30) ? self->core.report.lease : 0};
     const bool must_wait = self->core.state == STATE_ASKING_LEASE && self->core.report.well &&
                            terms.is_needed && terms.granted == 0;
@@ -193,7 +205,7 @@ static void take_step(struct walk *self)
                  (self->core.state == STATE_INSPECTING || self->core.state == STATE_RESTART_BEGINNING));
     if (self->action.kind != ACTION_WRITE_SETTINGS) /* it reports what the next worker would get */
         assert_string_equal(self->core.report.revision, self->revisions.current);
-    self->visited |= UINT64_C(1) << self->core.state;
+    self->visited |= (unit_state_set)1 << self->core.state;
     if (self->action.dealt)
         wishes_drop(&self->wishes, self->action.dealt);
     if (self->action.kind == ACTION_EXIT)
@@ -221,10 +233,10 @@ static void assert_comes_to_rest(struct walk *self)
 static void random_walks_keep_to_the_table(void **state)
 {
     const char *first = getenv("AUTONOMY_SEED");
-    uint64_t visited = 0;
+    unit_state_set visited = 0;
     (void)state;
     for (uint32_t seed = 0; seed < SEEDS; seed++) {
-        struct walk walk = {.failure_percent = 5 + seed % 40};
+        struct walk walk = {.failure_percent = 5 + seed % 40, .has_ports = seed % 3 == 0};
         walk.random = random_of(first ? strtoull(first, NULL, 10) : 0, seed);
         start_agent(&walk);
         for (uint32_t i = 0; i < STEPS; i++) {
@@ -235,7 +247,7 @@ static void random_walks_keep_to_the_table(void **state)
         assert_comes_to_rest(&walk);
         visited |= walk.visited;
     }
-    assert_int_equal(visited, (UINT64_C(1) << UNIT_STATE_COUNT) - 1);
+    assert_true(visited == (unit_state_set)-1);
 }
 
 /* --- the table in agent/README.md --- */

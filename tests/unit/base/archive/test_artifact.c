@@ -351,6 +351,8 @@ static void signature_holds_for_one_archive_under_one_name(void **state)
     bytes_forget(&other);
 }
 
+#define TWO(settings) "name: a\nversion: 1\nundrain: [x]\nworker: {command: [x], " settings "}"
+
 static void manifest_says_what_is_wrong_with_it(void **state)
 {
     static const char *const rows[][2] = {
@@ -372,6 +374,19 @@ static void manifest_says_what_is_wrong_with_it(void **state)
         {"name: a\nversion: 1\nworker: {command: [x], listen: [\"0\"]}", "worker.listen: \"0\""},
         {"name: a\nversion: 1\nworker: {command: [x], listen: [\"localhost:80\"]}", "localhost:80"},
         {"name: a\nversion: 1\nworker: {command: [x], listen: [\"::1:80\"]}", "::1:80"},
+        {TWO("ports: [1, 2], probe: {tcp: \"${EDGED_PORT}\"}, keep_warm: 1h"), NULL},
+        {TWO("ports: [1], probe: {notify: true}"), "two different ports"},
+        {TWO("ports: [1, 01], probe: {notify: true}"), "both are 1"},
+        {TWO("ports: [1, 65536], probe: {notify: true}"), "\"65536\" isn't a port"},
+        {TWO("ports: [1, 2]"), "needs a probe"},
+        {TWO("keep_warm: 1m"), "needs worker.ports"},
+        {TWO("ports: [1, 2], probe: {notify: true}, listen: [80]"), "exclude each other"},
+        {TWO("ports: [1, 2], probe: {notify: true}") "\napply: [x]", "can't go with `apply`"},
+        {TWO("ports: [1, 2], probe: {http: 'http://127.0.0.1:1/'}"), "the probe's address needs"},
+        {TWO("ports: [1, 2], probe: {notify: true}, metrics: {url: 'http://h/', errors: e, requests: r}"),
+         "metrics.url needs"},
+        {"name: a\nversion: 1\nworker: {command: [x], ports: [1, 2], probe: {notify: true}}",
+         "`undrain` hook"},
         {"name: a\nversion: 1\nwroker: {command: [x]}", "did you mean worker?"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {

@@ -1,0 +1,36 @@
+/* A host has two sides, each with its own port and run folders. The users are on one, and the worker of the other is the spare.
+ *
+ * A switch or restart "beside" is the usual one, on the other side and without `drain`. The sides flip once its worker is up, and
+ * `undrain` then sends the users there. Where they are isn't stored: each new agent runs that hook again.
+ *
+ * Invariants:
+ *   (1) A spare that may have users is stopped only after `undrain` has passed for the other side, or together with that side.
+ *   (2) Two workers run only if their versions have the same ports. A version without any runs on the first side. */
+#pragma once
+
+#include "agent/worker/keeper.h"
+
+enum spare_past {
+    SPARE_HAS_SERVED, /* and may be a way back; a new agent assumes that */
+    SPARE_WAS_LEFT,   /* for the worker before it */
+    SPARE_IS_UNUSED   /* it has never had users */
+};
+
+struct sides {
+    struct keeper_status spare; /* as of the last event */
+    enum spare_past past;
+    uint64_t routed_ms,
+        routed_wall_ms; /* when `undrain` sent the users to the side in use; 0: it has yet to */
+    bool skips_grace;   /* the spare was left at the immediate pace */
+    bool was_beside;    /* the switch or restart that is under way, or else the last one */
+    bool is_reusing;    /* the worker that "starts" is the spare */
+    const char
+        *obstacle; /* why the last switch or restart has stopped first despite `ports`; NULL: it hasn't */
+};
+
+struct spare_report {
+    char version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* "": there is no spare */
+    pid_t worker;
+    bool is_way_back;
+    uint64_t until_ms; /* the earliest that it is stopped, since 1970; 0: `undrain` has yet to pass */
+};

@@ -63,10 +63,10 @@ struct unit_report {
     struct worker_sample sample;
     uint16_t port, other_port; /* of the worker in use, and of the spare; 0: it has no `ports` */
     struct spare_report spare;
-    const char *stopped_first;   /* why its last switch or restart did, despite `ports`; NULL: it didn't */
-    bool is_beside; /* its switch or restart, or else the last one, has left the running worker alone */
-    bool is_external;            /* its worker is only a stand-in */
-    bool is_one_way, is_removed; /* as in the journal */
+    const char *stopped_first; /* why its last switch or restart did, despite `ports`; NULL: it didn't */
+    bool is_beside;   /* its switch or restart, or else the last one, has left the running worker alone */
+    bool is_external; /* its worker is only a stand-in */
+    bool is_one_way, is_removed;           /* as in the journal */
     bool is_drained, borrowed_hook_failed; /* likewise */
     bool rollback_has_failed;              /* so `now` may be either of its versions */
     bool owes_undrain;                     /* the worker is up, and that hook has failed */

@@ -343,7 +343,8 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
     if (self->state == SERVING_SILENT)
         return "its agent is silent, so its health is unknown";
     if (self->is_starting)
-        return self->row->told.is_beside ? "its new worker is starting beside the old one" : "it hasn't come up yet";
+        return self->row->told.is_beside ? "its new worker is starting beside the old one"
+                                         : "it hasn't come up yet";
     if (self->state == SERVING_ERRORS || verdict_fails_most(self))
         return arena_printf(arena, "it fails %s of its requests", words_percent(rate_bps, arena));
     if (self->state == SERVING_CRASHING)

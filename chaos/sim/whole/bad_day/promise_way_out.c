@@ -57,7 +57,8 @@ static void release_good_version(void)
     const uint32_t number = (uint32_t)++fleet.shipped;
     const char *refusal = "";
     day.released_ms[number] = world.now_ms;
-    day.versions[number] = people_offer_ports((struct sim_version){.has_drain = !fleet.has_files, .has_apply = !fleet.has_files});
+    day.versions[number] = people_offer_ports(
+        (struct sim_version){.has_drain = !fleet.has_files, .has_apply = !fleet.has_files});
     for (uint32_t refusals = 0; refusal != NULL; refusals++) {
         PROMISE(refusals < 2, "way-out/refusals", "a release is refused a second time: %s", refusal);
         const char *despite = "";
@@ -225,8 +226,9 @@ static void follow_advice(void)
     const json_t *plan = world_do("GET", text_of("/v1/rollouts/h%u", number), NULL);
     if (strcmp(member_text(plan, "phase"), "rolled_back") == 0) {
         note_overrides(member_text(plan, "last_reason"));
-        PROMISE(person.despite != despite || has_hidden_fault(member_text(plan, "last_reason")), "way-out/rolled-back",
-                "a good version is rolled back without advice: %s", member_text(plan, "last_reason"));
+        PROMISE(person.despite != despite || has_hidden_fault(member_text(plan, "last_reason")),
+                "way-out/rolled-back", "a good version is rolled back without advice: %s",
+                member_text(plan, "last_reason"));
         release_good_version();
         return;
     }

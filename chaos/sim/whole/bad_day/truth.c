@@ -95,7 +95,7 @@ static uint32_t read_facts(const struct sim_host *host)
                            (program->restart.step == RESTART_BEGUN && program->restart.order.id[0] != '\0'),
         [FACT_RESTING] = !is_switching || is_up,
         [FACT_OWING] = program->core.undrain_has_failed || program->core.state == STATE_UNDRAINING ||
-program->core.journal.is_second != program->has_users_on_second,
+                       program->core.journal.is_second != program->has_users_on_second,
         [FACT_BLIND] = host->has_read_errors || program->core.journal.owes_apply ||
                        !program->core.report.was_looked_at ||
                        (truth_has_held(host, FACT_BLIND, world.now_ms) &&

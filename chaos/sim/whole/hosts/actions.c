@@ -208,7 +208,8 @@ static uint64_t begin_stop(struct sim_program *self)
         return 10 * SECOND_MS;
     if (fleet.watch_stop != NULL)
         fleet.watch_stop(self);
-    const uint64_t other_ms = self->action.stops_both && other->version[0] != '\0' ? worker_stop(self, other) : 0;
+    const uint64_t other_ms =
+        self->action.stops_both && other->version[0] != '\0' ? worker_stop(self, other) : 0;
     return amount_max(other_ms, worker_stop(self, find_keeper(self)));
 }
 

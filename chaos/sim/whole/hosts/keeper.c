@@ -115,7 +115,8 @@ static void end_startup(void *context)
     keeper->is_up = !has_flaw(self, keeper, FLAW_NEVER_UP) || version.lacks_probe;
     fleet.replayed_ms = self->host->must_replay ? world.now_ms : fleet.replayed_ms;
     self->host->must_replay = false;
-    if (fleet.outage == OUTAGE_FLAPS || (has_flaw(self, keeper, FLAW_FRAIL) && keeper->status.exits < FRAIL_EXITS))
+    if (fleet.outage == OUTAGE_FLAPS ||
+        (has_flaw(self, keeper, FLAW_FRAIL) && keeper->status.exits < FRAIL_EXITS))
         alarm_set(&keeper->next, world_draw(100, 5000), exit_worker, keeper);
     else if (value.hangs_ms != 0)
         alarm_set(&keeper->next, value.hangs_ms, hang_worker, keeper);
@@ -132,7 +133,8 @@ static void start_worker(void *context)
     keeper->is_poisoned = fleet.poisons_workers;
     memcpy(keeper->status.revision, self->revisions.current, sizeof keeper->status.revision);
     const struct sim_value value = read_value(self, keeper);
-    keeper->has_errors = has_flaw(self, keeper, FLAW_ERRORS) || keeper->is_poisoned || value.fails_from_ms != 0;
+    keeper->has_errors =
+        has_flaw(self, keeper, FLAW_ERRORS) || keeper->is_poisoned || value.fails_from_ms != 0;
     wake_neighbour(self);
     keeper->status.worker = ++last_pid;
     keeper->status.began_ms = keeper->counted_ms = world.now_ms;
@@ -273,7 +275,8 @@ bool worker_passes(const struct sim_program *self, const struct sim_keeper *keep
         return true;
     const struct sim_program *web = &self->host->programs[PROGRAM_WEB];
     const bool fails_probe =
-        (self->is_unhealthy && keeper == &self->keeper) || self->lacks_neighbour || fleet.outage == OUTAGE_PROBES ||
+        (self->is_unhealthy && keeper == &self->keeper) || self->lacks_neighbour ||
+        fleet.outage == OUTAGE_PROBES ||
         (is_web(self) ? self->host->value < 0 : read_value(web, &web->keeper).breaks_app);
     return keeper->is_up && (!fails_probe || program_version(self, keeper->version).lacks_probe);
 }
@@ -307,8 +310,9 @@ struct worker_sample worker_sample(const struct sim_program *self)
     if (fleet.reports_usage) {
         const struct sim_version version = program_version(self, self->keeper.version);
         const uint64_t cold = fleet.cold_ms / request_ms,
-                       slow =
-                           version.is_slow || read_value(self, keeper).is_slow || requests < cold ? requests : cold;
+                       slow = version.is_slow || read_value(self, keeper).is_slow || requests < cold
+                                  ? requests
+                                  : cold;
         sample.counted.ms = requests * request_ms;
         sample.counted.timed = requests;
         sample.counted.latency_ms = 20 * (requests + 9 * slow);

@@ -5,8 +5,8 @@
 #include "chaos/sim/whole/world.h"
 
 #define SIM_VERSION_BYTES 16u
-#define SIM_STOP_MS 15000u /* `stop_after` */
-#define SIM_WARM_MS 60000u /* `keep_warm` */
+#define SIM_STOP_MS       15000u /* `stop_after` */
+#define SIM_WARM_MS       60000u /* `keep_warm` */
 
 enum sim_flaw {
     FLAW_NONE,
@@ -62,7 +62,7 @@ struct sim_keeper {
     struct alarm next; /* change of its worker */
     uint32_t pauses;
     uint64_t counted_ms; /* since when its worker counts requests */
-    uint64_t failed_ms; /* for which this worker has failed all requests, in spells that are over */
+    uint64_t failed_ms;  /* for which this worker has failed all requests, in spells that are over */
     bool is_up, is_stopping, has_errors, is_poisoned;
 };
 

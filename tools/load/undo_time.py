@@ -18,10 +18,12 @@ def measure(has_ports: bool) -> str:
             done = pool.submit(own.undo, "2")
             first = wait_for("version 1", lambda: next((answer for answer in undo if answer.version == "1"), None))
             done.result()
-    return f"| {'with' if has_ports else 'without'} `ports` | {count_failures(release)} | {count_failures(undo)} | {first.time - began:.2f} s |"
+    good = [answer.time for answer in release if answer.status == 200]
+    gap = max(later - earlier for earlier, later in zip(good, good[1:]))
+    return f"| {'with' if has_ports else 'without'} `ports` | {count_failures(release + undo)} | {gap:.2f} s | {first.time - began:.2f} s |"
 
 
 if __name__ == "__main__":
-    print("| | failed in a release | in its undo | from `rollout undo` to the first good answer |\n| --- | --- | --- | --- |")
+    print("| | failed requests | longest gap in a release | from `rollout undo` to the first good answer |\n| --- | --- | --- | --- |")
     for ports in False, True:
         print(measure(ports), flush=True)

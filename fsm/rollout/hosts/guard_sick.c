@@ -74,6 +74,16 @@ static bool has_other_settings_since(const struct seats *seats, const struct sea
            !text_same(start->plan_id, seat->plan->plan_id);
 }
 
+/* Its old worker serves on, but the last version that has worked elsewhere didn't start there either. */
+static bool hides_its_fault(const struct seats *seats, const struct seat *seat)
+{
+    for (const struct seat *other = seats->all; other < seats->all + seats->count; other++)
+        if (other != seat && other->plan->phase == PLAN_COMPLETED && other->there)
+            return seats->row->told.is_beside && other->node.failed_ms != 0 &&
+                   !version_same(seats->is.on, other->plan->artifact.version);
+    return false;
+}
+
 /* A version that can't be undone is judged by its first canary, whatever that is. */
 static bool was_sick_before(const struct seats *seats, const struct seat *seat)
 {
@@ -87,7 +97,7 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
            (standing_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
             has_other_settings_since(seats, seat) ||
             (seat->node.state == NODE_FAILED &&
-             (seat->node.budget.was_crashing ||
+             (seat->node.budget.was_crashing || hides_its_fault(seats, seat) ||
               (seat->node.budget.was_down && standing_is_down(&seats->host, seats->row)))));
 }
 

@@ -52,13 +52,23 @@ static const char *run_command(const char *path, const char *json)
     return people_send(path, json);
 }
 
+/* A version with `ports` has no `apply`, so it runs that of the version before it. */
+static bool may_borrow_broken_apply(void)
+{
+    for (uint32_t number = 1; number <= fleet.shipped; number++)
+        if (day.versions[number].has_apply && day.versions[number].flaw != FLAW_NONE)
+            return true;
+    return false;
+}
+
 static void release_good_version(void)
 {
     const uint32_t number = (uint32_t)++fleet.shipped;
     const char *refusal = "";
     day.released_ms[number] = world.now_ms;
-    day.versions[number] = people_offer_ports(
-        (struct sim_version){.has_drain = !fleet.has_files, .has_apply = !fleet.has_files});
+    day.versions[number] = (struct sim_version){.has_drain = !fleet.has_files, .has_apply = !fleet.has_files};
+    if (!may_borrow_broken_apply())
+        day.versions[number] = people_offer_ports(day.versions[number]);
     for (uint32_t refusals = 0; refusal != NULL; refusals++) {
         PROMISE(refusals < 2, "way-out/refusals", "a release is refused a second time: %s", refusal);
         const char *despite = "";

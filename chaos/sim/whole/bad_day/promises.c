@@ -54,6 +54,13 @@ static void check_budget(const struct sim_program *program, enum move move)
                           read_order(history->to).is_active);
 }
 
+/* `undrain` hasn't sent the users to the worker that it would stop. */
+static bool is_unrouted(const struct sim_program *program)
+{
+    return journal_is_drained(&program->core.journal) &&
+           day.versions[fleet_number(program->link.version)].has_ports;
+}
+
 static void note_switch(const struct sim_program *program)
 {
     const struct journal *journal = &program->core.journal;
@@ -68,8 +75,8 @@ static void note_switch(const struct sim_program *program)
     history->to = to;
     if (program->core.offer.is_retry)
         up_note_retry(program->host);
-    if (journal->is_second != program->has_users_on_second && day.versions[to].has_ports)
-        return; /* it stops a worker that never got the users */
+    if (is_unrouted(program) && day.versions[to].has_ports)
+        return;
     if (move == MOVE_RELEASE ||
         (move == MOVE_ROLLBACK && !read_order(from).is_immediate && !journal->is_immediate))
         last_host_check_turn(program->host, move, from);
@@ -92,7 +99,7 @@ void promises_watch_action(const struct sim_program *program)
         up_note_offers(); /* before the host reports that it switches */
     if (core->state == STATE_BEGINNING && core->journal.tries == 1)
         note_switch(program);
-    if (core->state == STATE_RESTART_BEGINNING)
+    if (core->state == STATE_RESTART_BEGINNING && !is_unrouted(program))
         last_host_check_turn(program->host, MOVE_RESTART, 0);
     if (core->state == STATE_DRAINING || (core->state == STATE_STOPPING && !core->journal.is_beside))
         check_budget(program, history->move);

@@ -141,7 +141,8 @@ static void start_worker(void *context)
     keeper->status.started_ms = WORLD_WALL_MS + world.now_ms;
     const uint64_t start_ms =
         version.lacks_probe ? 0 : amount_max(version.start_ms, value.start_ms) + world_draw(20, START_MAX_MS);
-    const bool replays = self->host->must_replay && self->core.journal.now.version[0] != '\0' &&
+    const bool is_alone = !(keeper == &self->keeper ? &self->spare : &self->keeper)->is_up;
+    const bool replays = self->host->must_replay && is_alone && self->core.journal.now.version[0] != '\0' &&
                          !version.lacks_probe && fleet_number(keeper->version) >= self->host->broken_below;
     alarm_set(&keeper->next,
               self->host->is_slow ? SLOW_START_MS

@@ -130,6 +130,7 @@ struct unit_action {
     uint64_t delay_ms; /* to wait first */
     bool keeps_watch;  /* pass a look to unit_note_look() every UNIT_LOOK_MS, if unit_may_look() */
     bool is_second;    /* the side that it acts on */
+    bool only_signals; /* ACTION_STOP: it doesn't wait for the end */
     bool stops_both;   /* ACTION_STOP */
     bool reuses; /* ACTION_START: the worker is the spare, so it is probed although it may have exited once */
     bool is_idle;         /* ACTION_REST */

@@ -84,6 +84,7 @@ void sides_direct(const struct unit_core *self, const struct unit_event *event, 
     action->reuses = sides->is_reusing;
     if (action->kind != ACTION_STOP)
         return;
+    action->only_signals = self->state == STATE_RETIRING && sides->signalled_ms == 0;
     action->stops_both = !is_aside && (self->state == STATE_LEAVE_STOPPING || find_conflict(self) != NULL ||
                                        sides->past == SPARE_IS_UNUSED);
     if (is_aside && has_spare(self) && sides->routed_ms != 0) /* its last requests */
@@ -94,6 +95,7 @@ void sides_note_stop(struct unit_core *self)
 {
     struct sides *sides = &self->sides;
     sides->is_reusing = false;
+    sides->signalled_ms = 0;
     if (self->journal.is_beside) {
         sides->past = SPARE_IS_UNUSED;
         return;
@@ -148,19 +150,25 @@ bool sides_must_retire(const struct unit_core *self, const struct unit_event *ev
 {
     const struct sides *sides = &self->sides;
     const bool is_unproven = self->journal.is_canary || self->revisions.is_canary || !self->report.well;
-    if (!has_spare(self) || event->wishes->is_stopping)
+    if (event->wishes->is_stopping)
         return false;
-    return sides->past == SPARE_IS_UNUSED ||
-           (sides->routed_ms != 0 && event->now_ms >= sides->routed_ms + find_stay_ms(self) &&
-            !(is_unproven && is_way_back(self)));
+    if (sides->signalled_ms != 0)
+        return !has_spare(self) || event->now_ms >= sides->signalled_ms + 2 * self->loaded.stop_ms;
+    return has_spare(self) &&
+           (sides->past == SPARE_IS_UNUSED ||
+            (sides->routed_ms != 0 && event->now_ms >= sides->routed_ms + find_stay_ms(self) &&
+             !(is_unproven && is_way_back(self))));
 }
 
+/** It is asked to end, and cleared away later, so that the worker in use stays watched. */
 enum unit_state after_retiring(struct unit_core *self, const struct unit_event *event)
 {
     if (has_failed(event))
         log_error("unit", "the spare can't be stopped", "artifact=%s why=\"%s\"", self->report.name,
                   event->error.message);
-    self->needs_sweep = true;
+    self->needs_sweep |= self->sides.signalled_ms != 0;
+    self->sides.signalled_ms = self->sides.signalled_ms == 0 ? event->now_ms : 0;
+    self->sides.past = SPARE_IS_UNUSED;
     return STATE_RESTING;
 }
 

@@ -13,19 +13,19 @@
 enum spare_past {
     SPARE_HAS_SERVED, /* and may be a way back; a new agent assumes that */
     SPARE_WAS_LEFT,   /* for the worker before it */
-    SPARE_IS_UNUSED   /* it has never had users */
+    SPARE_IS_UNUSED   /* it has never had users, or is being retired */
 };
 
 struct sides {
     struct keeper_status spare; /* as of the last event */
     enum spare_past past;
-    uint64_t routed_ms,
-        routed_wall_ms; /* when `undrain` sent the users to the side in use; 0: it has yet to */
-    bool skips_grace;   /* the spare was left at the immediate pace */
-    bool was_beside;    /* the switch or restart that is under way, or else the last one */
-    bool is_reusing;    /* the worker that "starts" is the spare */
-    const char
-        *obstacle; /* why the last switch or restart has stopped first despite `ports`; NULL: it hasn't */
+    uint64_t routed_ms; /* when `undrain` sent the users to the side in use; 0: it has yet to */
+    uint64_t routed_wall_ms;
+    uint64_t signalled_ms; /* when the spare was asked to end; 0: it wasn't */
+    bool skips_grace;      /* the spare was left at the immediate pace */
+    bool was_beside;       /* the switch or restart that is under way, or else the last one */
+    bool is_reusing;       /* the worker that "starts" is the spare */
+    const char *obstacle;  /* why the last change has stopped first despite `ports`; NULL: it hasn't */
 };
 
 struct spare_report {

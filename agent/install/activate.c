@@ -218,6 +218,10 @@ void activate_read_link(struct unit *self, struct unit_event *result)
 void activate_stop(struct unit *self, struct unit_event *result)
 {
     struct keepers *other = &self->sides[!self->action.is_second];
+    if (self->action.only_signals) {
+        keepers_ask_to_end(self->keepers);
+        return;
+    }
     if (self->action.stops_both && keeper_pid(other->worker) != 0)
         result->error.code = keepers_stop(other, &result->error);
     if (self->core.state != STATE_RETIRING) {

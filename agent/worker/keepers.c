@@ -137,6 +137,13 @@ void keepers_restart(const struct keepers *self, pid_t worker, int signal)
         process_signal(keeper, signal, is_keeper, self->worker);
 }
 
+void keepers_ask_to_end(const struct keepers *self)
+{
+    const pid_t keeper = keeper_pid(self->worker);
+    if (keeper > 0)
+        process_signal(keeper, SIGTERM, is_keeper, self->worker);
+}
+
 /** Signals a keeper until it is gone. The worker's may still be on its way. @return false: it stays */
 static bool end_keeper(struct keepers *self, const char *run, int signal, uint64_t patience_ms)
 {

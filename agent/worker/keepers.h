@@ -35,6 +35,8 @@ bool keepers_busy_elsewhere(const struct keepers *self, const char *sha256);
  * The worker's after_stop has run by then, also for a keeper that was killed.
  * @return ERROR_TIMEOUT: a process can't be killed */
 enum error_code keepers_stop(struct keepers *self, struct error *error) MUST_USE;
+/** Doesn't wait, so keepers_stop() must follow. */
+void keepers_ask_to_end(const struct keepers *self);
 /** Has the keeper restart this worker, unless it has exited meanwhile. @param signal  says why; see keeper.h */
 void keepers_restart(const struct keepers *self, pid_t worker, int signal);
 struct keeper_command {

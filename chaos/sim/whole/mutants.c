@@ -200,7 +200,7 @@ const struct mutant sim_mutants[] = {
     HOOK("users-never-moved", "the sides flip without an undrain",
          .caught_by = "sides/route", .seeds = 10, .scenario = "ports-day", .nodes = 1),
     HOOK("spare-retired-early", "a spare is stopped although undrain has failed",
-         .caught_by = "sides/users", .seeds = 60, .scenario = "ports-day", .nodes = 1),
+         .caught_by = "sides/users|sides/grace", .seeds = 60, .scenario = "ports-day", .nodes = 1),
     HOOK("spare-stays", "a spare is never stopped",
          .caught_by = "sides/retired", .seeds = 10, .scenario = "ports-day", .nodes = 1),
     HOOK("repair-unhurried", "hosts that are down wait for the proof of the settings that repair them",

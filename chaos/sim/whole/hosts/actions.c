@@ -205,17 +205,19 @@ static uint64_t begin_stop(struct sim_program *self)
 {
     struct sim_keeper *other = worker_find_side(self, !self->action.is_second);
     if (self->host->has_stuck_worker)
-        return 10 * SECOND_MS;
+        return self->action.only_signals ? 0 : 10 * SECOND_MS;
     if (fleet.watch_stop != NULL)
         fleet.watch_stop(self);
     const uint64_t other_ms =
         self->action.stops_both && other->version[0] != '\0' ? worker_stop(self, other) : 0;
-    return amount_max(other_ms, worker_stop(self, find_keeper(self)));
+    const uint64_t own_ms = worker_stop(self, find_keeper(self));
+    return self->action.only_signals ? 0 : amount_max(other_ms, own_ms);
 }
 
 static void end_stop(struct sim_program *self, struct unit_event *result)
 {
-    fail_if(find_keeper(self)->version[0] != '\0', ERROR_TIMEOUT, "a process can't be killed", result);
+    fail_if(find_keeper(self)->version[0] != '\0' && !self->action.only_signals, ERROR_TIMEOUT,
+            "a process can't be killed", result);
 }
 
 static void look_at_start(struct sim_program *self, struct unit_event *result)

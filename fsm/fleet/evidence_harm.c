@@ -75,7 +75,7 @@ void evidence_ask_peers(struct apply *apply, const struct host_artifact *row, co
 static bool has_fallen_back(const struct host_artifact *row)
 {
     const struct host_status status = host_last_status(row);
-    return row->evidence.is_agent && status.health == ARTIFACT_UNHEALTHY &&
+    return row->evidence.is_agent && !evidence_says_up(&row->told) && !row->told.facts.is_unprobed &&
            status.activity == ACTIVITY_IDLE && text_same(status.version, row->version) &&
            text_given(row->told.detail);
 }

@@ -49,6 +49,8 @@ PINNED_WITH_SETTINGS = {
     "other_settings_cure_the_earlier_version": "sim-whole --scenario sick-day --minutes 1 --seeds 17994407450623..17994407450623",
     "down_host_leaves_withdrawn_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17994419070477..17994419070477",
     "harm_outlasts_a_plain_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17994429390564..17994429390564",
+    "rollback_meets_a_read_error": "sim-whole --scenario sick-day --minutes 1 --seeds 17994429390973..17994429390973",
+    "restart_beside_and_offer_take_turns": "sim-whole --scenario ports-day --minutes 1 --seeds 17994447530164..17994447530164",
     "harm_outlasts_a_withdrawn_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 17994419070060..17994419070060",
     "canary_awaits_an_undo_of_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17994186930922..17994186930922",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",

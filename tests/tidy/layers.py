@@ -42,7 +42,7 @@ MAY_INCLUDE = {
     "base/": [],
     "chaos/": ["fsm/", "consensus/", "node/", "tools/load/response.h", "tools/load/options.h", "tools/load/channel.h",
                "agent/sync/node_choice.h", "agent/sync/patience.h", "agent/sync/sync_state.h", "agent/flags/flags_state.h",
-               "agent/core/core.h", "agent/sync/artifact_report.h", "agent/sync/second_state.h"],
+               "agent/core/core.h", "agent/core/steps.h", "agent/sync/artifact_report.h", "agent/sync/second_state.h"],
     "chaos/probe/": ["chaos/check/", "fsm/"],  # it is part of the product
     "consensus/": [],
     "tools/": ["fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/events.h", "fsm/trail/record_text.h",

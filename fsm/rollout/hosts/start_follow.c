@@ -97,7 +97,7 @@ static bool starts_in_vain(const struct slots *slots, const struct seat *seat)
     const struct seat *holder = slots->holder;
     return holder != NULL && holder != seat && holder->plan->start.is_retired &&
            start_has_order(slots->seats, holder) && row->start.revision != NULL &&
-           seat->plan->start.revision != NULL &&
+           plan_kind(seat->plan)->way_back == BACK_BY_RETURN &&
            !revisions_are_same(row->start.revision, seat->plan->start.revision) &&
            host_last_status(row).activity == ACTIVITY_RESTARTING && standing_is_down(host, row) &&
            semver_meets(host->agent_version, ">=0.8.0");

@@ -178,8 +178,8 @@ static void take_turn(struct slots *slots, struct seat *seat)
     seat->node.ran |= start->outcome == HOST_RESTARTED;
     if (start->outcome == HOST_RESTARTED && seat_has_arrived(slots->seats, seat)) {
         note_arrival(slots->apply, seat);
-    } else if (row->offered_ms >
-               start->given_ms) { /* another version has come in between, and may be the cause */
+    } else if (row->offered_ms > start->given_ms && !row->told.is_beside) {
+        /* Another version has come in between, and may be the cause. */
         start_move_seat(slots->apply, seat, NODE_PENDING);
         seat->node.ran = false;
     } else if (start->outcome == HOST_RESTART_SKIPPED &&

@@ -153,8 +153,8 @@ static void check_drain(const struct sim_program *program)
     const char *name = program->host->name;
     PROMISE(!core->report.well || !program->is_drained, "drain/forgotten",
             "%s is drained, and says that it serves", name);
-    if (core->state == STATE_STOPPING && !core->journal.is_beside && is_serving(program) &&
-        !journey_of(program)->was_disturbed)
+    if (core->state == STATE_STOPPING && program->action.is_second == program->has_users_on_second &&
+        is_serving(program) && !journey_of(program)->was_disturbed)
         PROMISE(!program_version(program, program->keeper.version).has_drain, "drain/skipped",
                 "%s stops its worker without a drain", name);
 }

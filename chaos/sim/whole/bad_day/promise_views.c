@@ -152,7 +152,10 @@ static bool is_word_true(const struct sim_host *host, enum word word)
     case UNKNOWN:
         return truth_has_held(host, FACT_BLIND, since_ms);
     case CRASHING:
-        return truth_has_held(host, FACT_UP, since_ms) && truth_has_held(host, FACT_SHAKY, since_ms);
+        return truth_has_held(host, FACT_UP, since_ms) &&
+               (truth_has_held(host, FACT_SHAKY, since_ms) ||
+                (day.has_ports &&
+                 truth_has_held(host, FACT_OWING, since_ms - 2 * MINUTE_MS))); /* it crashed without users */
     case ERRORS:
         return truth_has_held(host, FACT_UP, since_ms) &&
                truth_has_held(host, FACT_ERRORS, rated_ms > TRUTH_CLEAR_MS ? rated_ms - TRUTH_CLEAR_MS : 0);

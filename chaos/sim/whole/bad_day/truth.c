@@ -95,7 +95,7 @@ static uint32_t read_facts(const struct sim_host *host)
                            (program->restart.step == RESTART_BEGUN && program->restart.order.id[0] != '\0'),
         [FACT_RESTING] = !is_switching || is_up,
         [FACT_OWING] = program->core.undrain_has_failed || program->core.state == STATE_UNDRAINING ||
-                       program->core.journal.is_second != program->has_users_on_second,
+                       (day.has_ports && journal_is_drained(&program->core.journal)),
         [FACT_BLIND] = host->has_read_errors || program->core.journal.owes_apply ||
                        !program->core.report.was_looked_at ||
                        (truth_has_held(host, FACT_BLIND, world.now_ms) &&
@@ -127,7 +127,9 @@ void truth_update(void)
         self->facts = facts;
         if (!truth_has_held(host, FACT_AWAY, world.now_ms - TRUTH_REPORT_MS))
             self->reported_ms = world.now_ms - TRUTH_REPORT_MS;
-        if (!truth_has_held(host, FACT_AWAY, world.now_ms - TRUTH_ERRORS_MS))
+        const bool was_unwatched = /* the old worker, while a new one started beside it */
+            day.has_ports && truth_has_held(host, FACT_SWITCHING, world.now_ms - TRUTH_ERRORS_MS);
+        if (!truth_has_held(host, FACT_AWAY, world.now_ms - TRUTH_ERRORS_MS) && !was_unwatched)
             self->rated_ms = world.now_ms - TRUTH_ERRORS_MS;
     }
 }

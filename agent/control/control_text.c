@@ -9,10 +9,10 @@
 
 #include "agent/confine/confine.h"
 #include "agent/confine/gaps.h"
-#include "agent/control/connections.h"
 #include "agent/control/control.h"
 #include "agent/control/setup_checks.h"
 #include "agent/flags/flags.h"
+#include "agent/install/connections.h"
 #include "agent/install/links.h"
 #include "agent/install/seal.h"
 #include "agent/launch/launched.h"

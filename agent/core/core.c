@@ -370,6 +370,7 @@ static void check_invariants(const struct unit_core *self, const struct unit_sta
 
 void unit_core_start(struct unit_core *self, const char *name)
 {
+    self->sides.spare_has_users = journal_is_drained(&self->journal) && !self->journal.is_beside;
     SET_TEXT(self->report.name, "%s", name);
     self->report.restart = self->restart.record;
     revision_note_report(self);

@@ -269,7 +269,7 @@ void unit_note_journal(struct unit_core *self, enum unit_doing doing);
 
 /* --- the table, for documents and tests --- */
 
-typedef unsigned _BitInt(UNIT_STATE_COUNT) unit_state_set; /* a bit for each */
+typedef __uint128_t unit_state_set; /* a bit for each */
 
 struct unit_state_row {
     const char *name;

@@ -118,6 +118,7 @@ enum unit_state after_undraining(struct unit_core *self, const struct unit_event
         return put_off_undrain(self, event->error.message);
     const bool owes_own = self->loaded.has_undrain && sides_owe_first_port(self);
     self->journal.drainer = owes_own ? self->journal.now : (struct release){0};
+    self->sides.spare_has_users = false;
     if (self->sides.routed_ms == 0) {
         self->sides.routed_ms = event->now_ms;
         self->sides.routed_wall_ms = event->wall_ms;

@@ -49,7 +49,7 @@ static const char *find_conflict(const struct unit_core *self)
 static const char *find_obstacle(const struct unit_core *self, const struct unit_event *event,
                                  bool is_serving)
 {
-    if (!is_serving || self->sides.routed_ms == 0)
+    if (!is_serving || (self->sides.spare_has_users && has_spare(self)))
         return "the running worker didn't serve, or had to go at once";
     return self->sides.spare.worker == 0 && event->free_mb < self->report.sample.memory_mb
                ? "less memory was available than the running worker used"
@@ -73,7 +73,9 @@ void sides_choose(struct unit_core *self, const struct unit_event *event, bool i
 
 static uint64_t find_grace_ms(const struct unit_core *self)
 {
-    return self->sides.skips_grace || self->sides.past == SPARE_IS_UNUSED ? 0 : self->loaded.stop_ms;
+    return self->sides.skips_grace || self->sides.past == SPARE_IS_UNUSED
+               ? 0
+               : amount_max(self->sides.grace_ms, self->loaded.stop_ms);
 }
 
 void sides_direct(const struct unit_core *self, const struct unit_event *event, struct unit_action *action)
@@ -98,6 +100,7 @@ void sides_note_stop(struct unit_core *self)
     sides->signalled_ms = 0;
     if (self->journal.is_beside) {
         sides->past = SPARE_IS_UNUSED;
+        sides->spare_has_users = false;
         return;
     }
     sides->routed_ms = 0;
@@ -123,6 +126,8 @@ void sides_flip(struct unit_core *self, const struct release *left)
     journal->drainer = *left;
     sides->past = sides->is_reusing ? SPARE_WAS_LEFT : SPARE_HAS_SERVED;
     sides->skips_grace = journal->step == STEP_SWITCHING && journal->is_immediate;
+    sides->grace_ms = journal->step == STEP_SWITCHING ? self->other.stop_ms : self->loaded.stop_ms;
+    sides->spare_has_users = !sides->spare_has_users;
     sides->routed_ms = 0;
     self->loaded.is_kept = true;
 }

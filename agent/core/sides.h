@@ -22,6 +22,8 @@ struct sides {
     uint64_t routed_ms; /* when `undrain` sent the users to the side in use; 0: it has yet to */
     uint64_t routed_wall_ms;
     uint64_t signalled_ms; /* when the spare was asked to end; 0: it wasn't */
+    uint64_t grace_ms;     /* the spare's own `stop_after` */
+    bool spare_has_users;  /* `undrain` hasn't passed since the flip */
     bool skips_grace;      /* the spare was left at the immediate pace */
     bool was_beside;       /* the switch or restart that is under way, or else the last one */
     bool is_reusing;       /* the worker that "starts" is the spare */

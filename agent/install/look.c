@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "agent/confine/late_folder.h"
+#include "agent/install/connections.h"
 #include "agent/install/fetch.h"
 #include "agent/install/unit_internal.h"
 #include "agent/launch/launched.h"
@@ -83,6 +84,21 @@ static void ask_probe(struct unit *self, const struct keeper_status *status, uin
         self->early_probes.unexplained += result->failures - failures;
 }
 
+/** After a reboot, the side in use needs its worker too. Another program on the free port would pass the probe, and get the users. */
+static enum error_code prepare_sides(struct unit *self, struct error *error)
+{
+    const struct journal *journal = &self->core.journal;
+    struct keepers *in_use = &self->sides[journal->is_second];
+    const uint16_t port = self->artifact.worker.port_numbers[self->action.is_second];
+    if (!journal->is_beside || keeper_pid(self->keepers->worker) != 0)
+        return ERROR_OK;
+    if (keeper_pid(in_use->worker) == 0 && keepers_start(in_use, journal->now.sha256, error) != ERROR_OK)
+        return error->code;
+    return connections_have_listener(port) && keeper_pid(self->keepers->worker) == 0
+               ? error_set(error, ERROR_CONFLICT, "another program listens on port %u", port)
+               : ERROR_OK;
+}
+
 void look_at_start(struct unit *self, struct unit_event *result)
 {
     struct keeper_status *status = &result->look.worker;
@@ -94,6 +110,8 @@ void look_at_start(struct unit *self, struct unit_event *result)
     if (self->loaded_for != self->keepers &&
         activate_load(self, self->action.release, &result->error) != ERROR_OK)
         return; /* a restart has loaded it with the other port */
+    if (prepare_sides(self, &result->error) != ERROR_OK)
+        return;
     (void)hold_limits(self, &unlimited);
     hold_worker(self, self->action.release, status);
     if (self->action.reuses)

@@ -14,6 +14,7 @@
 #include "agent/launch/launched.h"
 #include "agent/retired/retired.h"
 #include "agent/worker/given.h"
+#include "base/amount.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/disk/disk.h"
@@ -102,7 +103,9 @@ bool unit_may_continue(void *context)
         unit_note_look(&self->core, &look);
         unit_publish(self);
         drift_look(self);
-        self->look_at_ms = now_ms + UNIT_LOOK_MS;
+        const uint64_t ended_ms =
+            clock_monotonic_ms(); /* looks at a hung worker must leave time for its fix */
+        self->look_at_ms = ended_ms + amount_max(UNIT_LOOK_MS, ended_ms - now_ms);
     }
     return continues;
 }

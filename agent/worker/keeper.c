@@ -211,6 +211,14 @@ static void load_settings(struct keeper *self)
     (void)text_print(self->status.revision, sizeof self->status.revision, "%s", self->settings.id);
 }
 
+/** The settings in force may be those that the other side is trying. */
+static bool keeps_settings(const struct keeper *self)
+{
+    char other[PATH_TEXT_BYTES];
+    keeper_make_run(other, self->folder, "worker", !keeper_is_second(self->run));
+    return self->artifact.worker.port_count > 0 && self->status.exits > 0 && keeper_pid(other) != 0;
+}
+
 /** The stored secrets last as long as the log. */
 static void begin_log(struct keeper *self)
 {
@@ -246,7 +254,8 @@ static void start_worker(struct keeper *self)
     self->hint = (struct hint){0};
     late_folder_forget();
     group_make(&self->group);
-    load_settings(self);
+    if (!keeps_settings(self))
+        load_settings(self);
     if (!self->once)
         equip_worker(self);
     if (!self->once && alone)

@@ -11,6 +11,14 @@ static bool has_fixed_port(const char *address)
     return address != NULL && strstr(address, OWN_PORT) == NULL;
 }
 
+static bool lacks_port(const char *const *command, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (strstr(command[i], ARTIFACT_PORT_VARIABLE) != NULL)
+            return false;
+    return count > 0;
+}
+
 static const char *find_fault(const struct artifact *self)
 {
     const struct artifact_worker *worker = &self->worker;
@@ -29,6 +37,10 @@ static const char *find_fault(const struct artifact *self)
     if (has_fixed_port(worker->probe.http) || has_fixed_port(worker->probe.tcp))
         return "with worker.ports, the probe's address needs " OWN_PORT
                ", or the old worker would answer for the new one";
+    if (lacks_port(worker->probe.command, worker->probe.command_count) ||
+        lacks_port(self->compare, self->compare_count))
+        return "with worker.ports, `compare` and a probe's command need " OWN_PORT
+               " in an argument, or the old worker would answer for the new one";
     return has_fixed_port(worker->metrics.url) ? "with worker.ports, worker.metrics.url needs " OWN_PORT
                                                  ", or the old worker would answer for the new one"
                                                : NULL;

@@ -95,6 +95,7 @@ struct host_told {
     const char *waiting_id, *waits;  /* an offer or a restart that it has, and why that doesn't begin */
     struct host_restart_end restart; /* never in a record */
     bool files;                      /* it has no worker */
+    bool is_beside;                  /* its last change has left the running worker alone. Since level 8 */
     const char **readers;            /* artifacts whose workers read them; none: all */
     size_t reader_count;
     struct host_worker worker; /* set by the node; never in a record */
@@ -116,7 +117,6 @@ struct host_told {
     /* Of a worker with `ports` (agent/core/sides.h). Since level 8 */
     const char *spare, *stopped_first;
     uint64_t spare_until_ms;
-    bool is_beside;
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {

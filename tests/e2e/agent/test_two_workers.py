@@ -13,7 +13,7 @@ def release_and_undo(kind, server):
         site, first = own.sites[0], own.sites[0].now()
         own.release("2")
         assert site.now().version == "2" and site.spare()["pid"] == int(first.pid)
-        assert "spare: version 1" in edgectl(site.host, "status") and own.row()["spare"] == "1" and "spare" in own.read("fleet", "describe", "web-0")
+        assert "spare: version 1" in edgectl(site.host, "status") and own.row()["spare"] == "1" assert "spare" in own.read("fleet", "describe", "web-0")
         own.undo("2")
         assert site.now()[1:] == first[1:]
         wait_for("the end of the withdrawn version", lambda: site.count_workers() == 1)
@@ -84,7 +84,8 @@ def test_doctor_notices_a_hook_that_moves_nobody():
         assert "route of shop" in edgectl(host, "doctor")
         own.release("2", "--wait", "1s", undrain=["true"], prove="10m", code=11)
         wait_for("version 2", lambda: host.about("shop")["version"] == "2" and host.wait_well("shop"))
-        wait_for("the doctor's complaint", lambda: any(not one["ok"] and one["name"] == "route of shop" for one in host.read("/v1/doctor")["checks"]))
+        wait_for("the doctor's complaint",
+                 lambda: any(not one["ok"] and one["name"] == "route of shop" for one in host.read("/v1/doctor")["checks"]))
 
 
 def test_a_frozen_spare_is_replaced():

@@ -1,5 +1,7 @@
 """With `ports`: agents that die, proxies that restart, hosts that reboot, and the switches that must stop first."""
+import os
 import signal
+import socket
 
 from edge import edgectl
 from harness import main, wait_for
@@ -97,6 +99,28 @@ def test_what_stops_first_says_so():
         assert "stops its worker first" in own.release("6", "--dry-run", no_rollback=True)
         own.release("6", no_rollback=True)
         expect("6", "no_rollback")
+
+
+def test_a_taken_port_and_a_broken_hook_cost_no_request():
+    with shop() as own, own.sites[0].clients() as answers:
+        site = own.sites[0]
+        with socket.create_server(("127.0.0.1", site.ports[1])):
+            assert "another program listens" in own.release("2", code=8)
+        (site.routes / "edged.sock").unlink()
+        site.host.kill()
+        site.host.start()
+        wait_for("the hook's failure", lambda: "undrain" in (site.host.about("shop")["why"] or ""))
+        own.run("release", own.pack("3", fault="sick", worker={"start_within": "2s"}).path, "--prove", "1s", "--wait", "0s", code=11)
+        site.host.wait_logged("version 3 failed to start")
+    assert count_failures(answers) == 0 and list_versions(answers) == ["1"]
+
+
+def test_a_fix_reaches_a_frozen_worker():
+    with shop() as own:
+        os.kill(int(own.sites[0].now().pid), signal.SIGSTOP)
+        wait_for("the hang", lambda: not own.sites[0].host.about("shop")["well"])
+        own.release("2")
+        assert own.sites[0].now().version == "2"
 
 
 def test_maintenance_stops_both():

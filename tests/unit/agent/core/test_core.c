@@ -247,7 +247,7 @@ static void random_walks_keep_to_the_table(void **state)
         assert_comes_to_rest(&walk);
         visited |= walk.visited;
     }
-    assert_true(visited == (unit_state_set)-1);
+    assert_true(visited == ((unit_state_set)1 << UNIT_STATE_COUNT) - 1);
 }
 
 /* --- the table in agent/README.md --- */

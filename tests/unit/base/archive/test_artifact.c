@@ -379,6 +379,8 @@ static void manifest_says_what_is_wrong_with_it(void **state)
         {TWO("ports: [1, 01], probe: {notify: true}"), "both are 1"},
         {TWO("ports: [1, 65536], probe: {notify: true}"), "\"65536\" isn't a port"},
         {TWO("ports: [1, 2]"), "needs a probe"},
+        {TWO("ports: [1, 2], probe: {command: [curl, 'localhost:1']}"), "in an argument"},
+        {TWO("ports: [1, 2], probe: {notify: true}") "\ncompare: [curl, localhost]", "in an argument"},
         {TWO("keep_warm: 1m"), "needs worker.ports"},
         {TWO("ports: [1, 2], probe: {notify: true}, listen: [80]"), "exclude each other"},
         {TWO("ports: [1, 2], probe: {notify: true}") "\napply: [x]", "can't go with `apply`"},

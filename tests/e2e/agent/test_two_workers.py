@@ -13,7 +13,8 @@ def release_and_undo(kind, server):
         site, first = own.sites[0], own.sites[0].now()
         own.release("2")
         assert site.now().version == "2" and site.spare()["pid"] == int(first.pid)
-        assert "spare: version 1" in edgectl(site.host, "status") and own.row()["spare"] == "1" assert "spare" in own.read("fleet", "describe", "web-0")
+        assert "spare: version 1" in edgectl(site.host, "status") and own.row()["spare"] == "1"
+        assert "spare" in own.read("fleet", "describe", "web-0")
         own.undo("2")
         assert site.now()[1:] == first[1:]
         wait_for("the end of the withdrawn version", lambda: site.count_workers() == 1)

@@ -259,7 +259,7 @@ static bool is_overruled(const struct unit_core *self, const struct unit_wishes 
     return by_person || core_is_aborted(self, wishes) ||
            (self->state == STATE_RESTART_STARTING && restart_is_corrected(self, wishes)) ||
            (offer->name[0] && !core_is_outdated(journal, offer) && offer->direction == DIRECTION_ROLLBACK &&
-            strcmp(offer->offer_id, journal->next_offer) != 0 &&
+            !report_is_waiting(&self->report, offer) && strcmp(offer->offer_id, journal->next_offer) != 0 &&
             strcmp(offer->release.version, coming->version) != 0);
 }
 

@@ -24,6 +24,7 @@ struct agent {
     struct disk_lock *folder_lock;
     struct relay *relay;
     struct edge_flags *flags;
+    bool lacks_flag_port;
     struct room *room;
     _Atomic uint64_t changes;
     _Atomic uint64_t lost_ms; /* since when no node answers, by the steady clock; 0: one does */
@@ -65,6 +66,16 @@ const struct edge_settings *agent_settings(const struct agent *self)
 void agent_set_relay(struct agent *self, struct relay *relay)
 {
     self->relay = relay;
+}
+
+void agent_note_taken_flag_port(struct agent *self)
+{
+    self->lacks_flag_port = true;
+}
+
+bool agent_lacks_flag_port(const struct agent *self)
+{
+    return self->lacks_flag_port;
 }
 
 struct edge_flags *agent_flags(const struct agent *self)

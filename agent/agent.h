@@ -31,6 +31,9 @@ const struct edge_settings *agent_settings(const struct agent *self);
 
 /** What brings files elsewhere; NULL: nothing does. To be set before sync_run(). */
 void agent_set_relay(struct agent *self, struct relay *relay);
+/** Likewise. */
+void agent_note_taken_flag_port(struct agent *self);
+bool agent_lacks_flag_port(const struct agent *self);
 struct relay *agent_relay(const struct agent *self);
 struct edge_flags *agent_flags(const struct agent *self);
 /** The report isn't what it was. @param context  the agent */

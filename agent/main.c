@@ -27,6 +27,7 @@
 #include "agent/sync/sync.h"
 #include "agent/sync/sync_request.h"
 #include "agent/worker/group_limits.h"
+#include "agent/worker/host_variables.h"
 #include "agent/worker/keeper.h"
 #include "agent/worker/keeper_log.h"
 #include "base/archive/artifact.h"
@@ -218,6 +219,20 @@ static enum error_code open_port(const char *setting, const char *address, struc
     return address ? serve_open(&options, out, error) : ERROR_OK;
 }
 
+/** No one has asked for the default port, so the agent runs without it. */
+static enum error_code open_flag_port(struct agent *agent, struct serve **out, struct error *error)
+{
+    const struct edge_flag_settings *flags = &agent_settings(agent)->flags;
+    if (open_port("flags.listen", flags->listen, (struct serve_table){flags_routes, agent_flags(agent)}, out,
+                  error) == ERROR_OK ||
+        !flags->is_default)
+        return error->code;
+    log_warn("agent", "no flags are served on their port", "why=\"%s\"", error->message);
+    agent_note_taken_flag_port(agent);
+    *error = (struct error){0};
+    return ERROR_OK;
+}
+
 static void log_exposed(void *context, const char *warning)
 {
     (void)context;
@@ -256,6 +271,7 @@ static int run(const char *config, const struct edge_settings *settings, struct 
     struct control_relay relay = {0};
     struct serve *metrics = NULL, *flags = NULL;
     export_values(settings); /* before there are other threads */
+    host_variables_export(settings);
     keeper_log_export(settings->limits.log_bytes, settings->journal);
     confine_export(settings, config);
     signals_watch();
@@ -274,8 +290,7 @@ static int run(const char *config, const struct edge_settings *settings, struct 
     if (error->code == ERROR_OK &&
         open_port("metrics", settings->metrics, (struct serve_table){metrics_routes, running}, &metrics,
                   error) == ERROR_OK &&
-        open_port("flags.listen", settings->flags.listen,
-                  (struct serve_table){flags_routes, agent_flags(running)}, &flags, error) == ERROR_OK &&
+        open_flag_port(running, &flags, error) == ERROR_OK &&
         control_open(running, &relay, &control, error) == ERROR_OK) {
         log_info("agent", "started", "name=%s version=%s state_dir=%s", settings->name, AUTONOMY_VERSION,
                  settings->state_dir);

@@ -37,10 +37,12 @@ static const struct field limit_fields[] = {
 static const struct schema limits_schema = SCHEMA("limits", struct edge_limits, limit_fields);
 
 #define LEASE_SECONDS     300u
+#define FLAGS_ADDRESS     "127.0.0.1:7479"
 #define LEASE_SECONDS_MIN 60u /* a request may wait 30 s for its answer */
 
 static const struct field flag_fields[] = {
-    ROW(edge_flag_settings, listen, FIELD_TEXT, .max = 255, .help = "HOST:PORT where programs ask for flags"),
+    ROW(edge_flag_settings, listen, FIELD_TEXT, .max = 255,
+        .help = "HOST:PORT where programs ask for flags, or off; " FLAGS_ADDRESS " when absent"),
     ROW(edge_flag_settings, lease_seconds, FIELD_U64, .min = LEASE_SECONDS_MIN, .max = 30u * 86400,
         .help = "how long flags hold while no node answers"),
 };
@@ -195,6 +197,10 @@ static enum error_code complete(struct arena *arena, struct edge_settings *out, 
     if (!out->state_dir)
         out->state_dir = "/var/lib/edged";
     fill_limits(&out->limits);
+    out->flags.is_default = out->flags.listen == NULL;
+    out->flags.listen = out->flags.is_default                   ? FLAGS_ADDRESS
+                        : strcmp(out->flags.listen, "off") == 0 ? NULL
+                                                                : out->flags.listen;
     if (out->flags.lease_seconds == 0)
         out->flags.lease_seconds = LEASE_SECONDS;
     if (fill_name(arena, out, error) != ERROR_OK || check_urls(arena, out, error) != ERROR_OK)

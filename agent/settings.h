@@ -33,6 +33,7 @@ struct edge_limits {
 
 struct edge_flag_settings {
     const char *listen;     /* HOST:PORT for programs that can't ask the socket; NULL: nowhere */
+    bool is_default;        /* `listen` wasn't given, so the port may be taken */
     uint64_t lease_seconds; /* how long flags hold while nobody answers, where they don't say `hold` */
 };
 

@@ -172,8 +172,15 @@ static const struct field flag_fields[] = {
     SHAPE_TEXT("staged_by", .help = "the plan that is changing it", OR_LEFT_OUT),
     SHAPE_TEXT("environment", .help = "absent in production", OR_LEFT_OUT),
     SHAPE_YES_NO("follows", .help = "that environment has no value of its own", OR_LEFT_OUT),
+    SHAPE_YES_NO("has_own_definition", .help = "`definition` is that environment's", OR_LEFT_OUT),
+    SHAPE_TEXT(
+        "set_aside",
+        .help = "that environment's own definition doesn't count, because production has changed this member",
+        OR_LEFT_OUT),
     SHAPE_ANY("environments",
-              .help = "in production: `stored` and `staged_by` of the others that have either", OR_LEFT_OUT),
+              .help = "in production: `stored`, `staged_by`, `has_own_definition` and `set_aside` of the "
+                      "others that have any",
+              OR_LEFT_OUT),
     SHAPE_SUPERSEDED,
 };
 const struct schema flag_shape = SHAPE("flag", flag_fields);

@@ -23,6 +23,7 @@ enum command_touches {
     TOUCHES_CLUSTER,         /* something that no limit covers */
     TOUCHES_NOTHING,         /* every limit allows it */
     TOUCHES_FLAG,            /* the flag in the body's `key` */
+    TOUCHES_FLAG_DEFINITION, /* its definition */
     TOUCHES_FLAGS,           /* the flags of a struct flags_set */
     TOUCHES_IMPORTED_FLAGS,  /* the flags of a struct flags_import */
     TOUCHES_RELEASED_FLAGS,  /* the flags of a struct flags_release */

@@ -49,6 +49,7 @@ static const struct command_type *const commands[] = {COMMAND_LIST};
 
 const struct rooms rooms = {
     .access = {.permits = access_permits,
+               .is_admin = access_is_admin,
                .break_glass_holds = break_glass_holds,
                .find_affected = roles_find_affected,
                .identify_account = account_identify,

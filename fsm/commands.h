@@ -43,6 +43,9 @@ struct rooms {
         struct span (*find_affected)(const struct store_op *op);
         /** Do the sender's limits cover this attachment of an incident? */
         bool (*covers_attachment)(struct apply *apply, const struct attachment *attachment);
+        /** With security off, everyone is. */
+        bool (*is_admin)(struct reader reader, struct arena *arena, const char *principal,
+                         const char *credential);
         /** An id of the account that a name is bound to, which survives renaming. @return NULL: there is none */
         const char *(*identify_account)(struct reader reader, struct arena *arena, const char *name);
     } access;

@@ -27,9 +27,10 @@ struct environments {
 extern const struct schema environments_schema;
 
 /** The field of a command that names one environment, such as {"env": "staging"}. Without it, production is meant. */
-#define SCOPE_ROW(type_name)                                                                                 \
+#define SCOPE_ROW(type_name) SCOPE_ROW_SINCE(type_name, ADDED_LATER)
+#define SCOPE_ROW_SINCE(type_name, since)                                                                    \
     ROW(type_name, scope, FIELD_MAP, .count_offset = offsetof(struct type_name, scope_count), .max = 32,     \
-        .omit_empty = true, .level = ADDED_LATER,                                                            \
+        .omit_empty = true, .level = (since),                                                                \
         .help = "the label of one environment; production when absent")
 
 struct environments environments_read(struct reader reader, struct arena *arena);

@@ -6,11 +6,11 @@ file(GLOB console_files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/console/*)
 set(runbook ${CMAKE_SOURCE_DIR}/docs/runbooks/quorum-loss.md)
 add_custom_command(OUTPUT console_files.c DEPENDS ${console_files} ${runbook} ${CMAKE_SOURCE_DIR}/cmake/embed.cmake
   COMMAND ${CMAKE_COMMAND} -DOUTPUT=console_files.c -DFOLDER=${CMAKE_CURRENT_SOURCE_DIR}/console -DRUNBOOK=${runbook} -P ${CMAKE_SOURCE_DIR}/cmake/embed.cmake)
-add_library(autonomy_http STATIC ${http_sources} console_files.c requests/margin.c requests/outcome.c requests/several.c requests/voters.c requests/warnings.c fleet/bearings.c fleet/report_fit.c fleet/report_output.c fleet/report_recall.c fleet/lineage.c fleet/stops.c fleet/sync.c fleet/sync_next.c)
+add_library(autonomy_http STATIC ${http_sources} console_files.c requests/margin.c requests/outcome.c requests/several.c requests/voters.c requests/warnings.c fleet/bearings.c fleet/offers_fit.c fleet/report_fit.c fleet/report_output.c fleet/report_recall.c fleet/lineage.c fleet/stops.c fleet/sync.c fleet/sync_next.c)
 target_link_libraries(autonomy_http PUBLIC autonomy_evaluation autonomy_views autonomy_kv autonomy_detect autonomy_httpd)
 
 file(GLOB_RECURSE node_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-list(FILTER node_sources EXCLUDE REGEX "/node/(http/.*|files/.*|flags/.*|api/.*|main|requests/margin|requests/outcome|requests/several|requests/voters|requests/warnings|fleet/bearings|fleet/report_fit|fleet/report_output|fleet/report_recall|fleet/lineage|fleet/stops|fleet/sync|fleet/sync_next)\\.c$")
+list(FILTER node_sources EXCLUDE REGEX "/node/(http/.*|files/.*|flags/.*|api/.*|main|requests/margin|requests/outcome|requests/several|requests/voters|requests/warnings|fleet/bearings|fleet/offers_fit|fleet/report_fit|fleet/report_output|fleet/report_recall|fleet/lineage|fleet/stops|fleet/sync|fleet/sync_next)\\.c$")
 add_library(autonomy_node STATIC ${node_sources})
 target_link_libraries(autonomy_node PUBLIC autonomy_flags autonomy_probe autonomy_consensus autonomy_wire autonomy_views autonomy_kv autonomy_worker autonomy_http
   autonomy_http_call PkgConfig::UV)

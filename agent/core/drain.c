@@ -3,6 +3,7 @@
  * The debt is the journal's `drainer`, which is on disk before the hook runs. It is paid in one place: at rest, once the version in
  * use is up. So it doesn't matter how the stop has ended, or whether the agent has crashed since. */
 #include "agent/core/steps.h"
+#include "base/clock.h"
 
 #define UNDRAIN_AGAIN_MS 5000u
 #define AFTER_REPORT     UINT64_MAX /* the pause begins when the failure has been reported */
@@ -55,6 +56,14 @@ struct keeper_command drain_find_hook(const struct unit_core *self)
                                    .direction = journal->step == STEP_RESTING     ? "stay"
                                                 : journal->goes_back != is_return ? "back"
                                                                                   : "forward"};
+}
+
+void drain_note_failure(struct unit_core *self, const struct unit_event *event, const char *cause)
+{
+    char time[TIME_TEXT_BYTES], dated[DETAIL_BYTES];
+    time_format(event->wall_ms, time);
+    SET_TEXT(dated, "at %s, %s", time, cause);
+    report_describe(self->report.drain_failure, dated, event->output);
 }
 
 void drain_log_failure(const struct unit_core *self, const struct unit_event *event)
@@ -114,8 +123,13 @@ enum unit_state after_loading_drainer(struct unit_core *self, const struct unit_
 
 enum unit_state after_undraining(struct unit_core *self, const struct unit_event *event)
 {
+    if (has_failed(event) && self->interrupts == 0 &&
+        !self->report.drain_failure[0]) /* each new text is a record in the log */
+        drain_note_failure(self, event, event->error.message);
     if (has_failed(event))
         return put_off_undrain(self, event->error.message);
+    if (self->undrain_has_failed)
+        self->report.drain_failure[0] = '\0';
     const bool owes_own = self->loaded.has_undrain && sides_owe_first_port(self);
     self->journal.drainer = owes_own ? self->journal.now : (struct release){0};
     self->sides.spare_has_users = false;

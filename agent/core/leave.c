@@ -5,7 +5,6 @@
  *
  * A switch that has begun ends first. The wish is the whole host's, so the journal doesn't have it. */
 #include "agent/core/steps.h"
-#include "base/clock.h"
 
 #define AGAIN_MS     5000u   /* after a failure */
 #define PATIENCE_MS  120000u /* with other artifacts, which may be stuck, or need each other */
@@ -74,10 +73,7 @@ static enum unit_state fail_leaving(struct unit_core *self, const struct unit_ev
 {
     const char *cause =
         self->state == STATE_LEAVE_NOTING_DRAIN ? "the journal can't be written" : event->error.message;
-    char time[TIME_TEXT_BYTES], dated[DETAIL_BYTES];
-    time_format(event->wall_ms, time);
-    SET_TEXT(dated, "at %s, %s", time, cause);
-    report_describe(self->report.drain_failure, dated, event->output);
+    drain_note_failure(self, event, cause);
     SET_TEXT(self->report.why, "it can't go into maintenance: %s", cause);
     log_error("unit", "the worker keeps running", "artifact=%s why=\"%s\"", self->report.name,
               self->report.why);

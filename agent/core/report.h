@@ -78,7 +78,8 @@ struct unit_report {
     struct rate_counts window;      /* zeros while nothing is counted */
     enum failing failing;           /* the window's grade, while it is well */
     enum absence absence;
-    char drain_failure[DETAIL_BYTES]; /* why it last couldn't leave, until the next try or another version */
+    char drain_failure
+        [DETAIL_BYTES]; /* why `drain` or `undrain` last failed, until the next try or another version */
     struct hold_report hold;
     char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
     struct restart_record restart;                        /* the newest that the control plane has ordered */

@@ -72,6 +72,8 @@ step_fn after_loading_drainer, after_undraining;
 /** Puts the debt into the journal, which the caller writes. @param event  of a load  @return false: this stop needs no drain */
 bool drain_begin(struct unit_core *self, const struct unit_event *event);
 struct keeper_command drain_find_hook(const struct unit_core *self);
+/** For `drain` and `undrain`: reports the cause with the last lines of the hook. */
+void drain_note_failure(struct unit_core *self, const struct unit_event *event, const char *cause);
 void drain_log_failure(const struct unit_core *self, const struct unit_event *event);
 bool undrain_is_due(struct unit_core *self, const struct unit_event *event);
 struct keeper_command undrain_find_hook(const struct unit_core *self);

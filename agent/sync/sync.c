@@ -17,6 +17,7 @@
 #include "agent/sync/sync_request.h"
 #include "agent/sync/sync_state.h"
 #include "agent/sync/token_renewal.h"
+#include "agent/worker/host_variables.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto/authority.h"
@@ -412,6 +413,8 @@ static void share_access(const struct sync *self)
 static void take_orders(struct sync *self, const struct sync_verdict *verdict)
 {
     const struct sync_answer *answer = &self->answer;
+    if (verdict->takes_restarts && answer->labels != NULL)
+        host_variables_store_labels(agent_settings(self->agent), answer->labels);
     if (verdict->takes_restarts) {
         agent_note_canaries(self->agent, answer->canary_of, answer->canary_count, answer->settings_canary_of,
                             answer->settings_canary_count);

@@ -40,7 +40,7 @@ struct relay_order_record {
     bool every_peer;
 };
 struct answer_record {
-    const char *history, *ahead;
+    const char *history, *ahead, *labels;
     bool flags_to_compare;
     uint32_t maintenance;
     struct seen seen;
@@ -159,6 +159,7 @@ static const struct field answer_fields[] = {
         .count_offset = offsetof(struct answer_record, restart_count), .max = OFFERS_MAX),
     ROW(answer_record, settings, FIELD_LIST, .schema = &revision_schema,
         .count_offset = offsetof(struct answer_record, settings_count), .max = OFFERS_MAX),
+    ROW(answer_record, labels, FIELD_TEXT, .max = 65536),
     ROW(answer_record, node_level, FIELD_U64),
     ROW(answer_record, level, FIELD_U64),
     ROW(answer_record, stale, FIELD_BOOL),
@@ -383,6 +384,7 @@ enum error_code sync_read_with_base(struct span text, struct flags_base *base, s
     take_prefetches(&record, out);
     take_restarts(&record, out);
     take_bearings(&record, out);
+    out->labels = record.labels;
     out->node_level = record.node_level;
     out->relay_order_count = (uint32_t)record.relay_order_count;
     for (size_t i = 0; i < record.relay_order_count; i++) {

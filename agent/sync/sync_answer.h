@@ -43,6 +43,7 @@ struct sync_answer {
     enum maintenance_order maintenance;
     const char **canary_of, **settings_canary_of, **no_way_back; /* names of artifacts */
     size_t canary_count, settings_canary_count, no_way_back_count;
+    const char *labels;  /* that the cluster has for this host; NULL: as before */
     uint64_t node_level; /* the highest that its node understands; 0: unknown */
     struct relay_remote relay_orders[RELAY_ORDERS_MAX];
     uint32_t relay_order_count;

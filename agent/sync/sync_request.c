@@ -94,6 +94,8 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     json_put(json, "agent_version", json_string(AUTONOMY_VERSION));
     if (last->node_level >= LEVEL_8 && confine_landlock_abi() == 0)
         json_put(json, "is_unconfined", json_true());
+    if (last->node_level >= LEVEL_8 && agent_lacks_flag_port(agent))
+        json_put(json, "lacks_flag_port", json_true());
     json_put(json, "labels", labels_json(agent_settings(agent)));
     if (last->node_level >= LEVEL_8 && state->authority[0])
         json_put(json, "authority", json_string(state->authority));

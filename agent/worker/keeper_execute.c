@@ -1,6 +1,7 @@
 /* Turns a keeper's child into one of the artifact's commands. */
 #include <errno.h>
 #include <inttypes.h>
+#include <paths.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,6 +10,7 @@
 #include "agent/confine/confine.h"
 #include "agent/retired/environment.h"
 #include "agent/worker/file_names.h"
+#include "agent/worker/host_variables.h"
 #include "agent/worker/keeper_internal.h"
 #include "agent/worker/processes.h"
 #include "agent/worker/temporary.h"
@@ -54,7 +56,8 @@ static enum error_code read_variables(struct keeper *self, const char *path, int
 }
 
 /** @param names  see file_names_open() */
-static enum error_code make_environment(struct keeper *self, int names, struct error *error)
+static enum error_code make_environment(struct keeper *self, int names, const struct field_pair *host,
+                                        struct error *error)
 {
     static const char *const passed[] = {"PATH", "HOME", "USER", "LOGNAME", "LANG", "TZ", "TMPDIR"};
     const struct artifact_worker *worker = &self->artifact.worker;
@@ -66,6 +69,9 @@ static enum error_code make_environment(struct keeper *self, int names, struct e
              keeper_variables(self->folder, self->run, &self->artifact, &self->arena);
          own->key; own++)
         set_variable(self, own->key, own->value);
+    for (; host->key; host++)
+        if (host->value != NULL)
+            set_variable(self, host->key, host->value);
     /* Unpacking drops timestamps, so Python would rewrite the version's .pyc files. */
     set_variable(self, "PYTHONDONTWRITEBYTECODE", "1");
     if (!temporary_is_shared())
@@ -97,6 +103,17 @@ static enum error_code make_environment(struct keeper *self, int names, struct e
                : error_set(error, ERROR_IO, "its settings: %s", self->settings_fault.message);
 }
 
+/** execvpe() searches this process's PATH. The one in settings doesn't count, or the cluster could swap a signed command. */
+static void search_own_path_first(struct keeper *self)
+{
+    const struct artifact_worker *worker = &self->artifact.worker;
+    const char *agents = getenv("PATH") != NULL ? getenv("PATH") : _PATH_DEFPATH;
+    for (size_t i = 0; i < worker->environment_count; i++)
+        if (strcmp(worker->environment[i].key, "PATH") == 0)
+            (void)setenv("PATH", arena_printf(&self->arena, "%s:%s", worker->environment[i].value, agents),
+                         1);
+}
+
 [[noreturn]] void keeper_execute(struct keeper *self, const char *const *words, size_t count)
 {
     struct error error = {0};
@@ -105,16 +122,18 @@ static enum error_code make_environment(struct keeper *self, int names, struct e
     const char *sha256 = strrchr(self->version, '/') + 1; /* an after_stop may be another version's */
     const char *file = self->artifact.worker.environment_file;
     const int names = file != NULL ? file_names_open(self->folder, file, self->is_worker) : -1;
+    const struct field_pair *host = host_variables_read(self->folder, &self->arena);
     if (confine_enter(self->folder, sha256, self->run, self->is_worker, &error) != ERROR_OK) {
         dprintf(STDERR_FILENO, "edged: %s can't be confined: %s\n", command[0], error.message);
         _exit(127);
     }
-    if (make_environment(self, names, &error) != ERROR_OK) {
+    if (make_environment(self, names, host, &error) != ERROR_OK) {
         dprintf(STDERR_FILENO, "edged: %s\n", error.message);
         _exit(127);
     }
     char *const *arguments = (char *const *)(uintptr_t)command, *const *variables =
                                                                     (char *const *)(uintptr_t)self->variables;
+    search_own_path_first(self);
     /* execvpe() gives whatever the kernel refuses to sh, which is right only for a script without #!. */
     const char *platform = programs_find_platform(command[0]);
     const bool is_compiled_file = platform != NULL && strchr(command[0], '/') != NULL;

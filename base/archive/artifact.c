@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
+#include <jansson.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -496,73 +497,99 @@ static enum error_code check_all(const char *path, struct arena *arena, struct a
                   error);
 }
 
-enum error_code artifact_parse(struct span text, struct arena *arena, struct artifact *out,
-                               struct error *error)
+static enum error_code take_document(const struct document *document, struct arena *arena,
+                                     struct artifact *out, struct error *error)
 {
-    struct document document;
     struct bytes faults;
     struct artifact artifact = {0};
-    enum error_code code = document_parse_archived(ARTIFACT_FILE, text, &artifact_schema, &document, error);
-    if (code != ERROR_OK)
-        return code;
+    enum error_code code;
     bytes_init(&faults, 0);
-    if (!document_take(&document, document.json, &artifact_schema, arena, &artifact, &faults))
+    if (!document_take(document, document->json, &artifact_schema, arena, &artifact, &faults))
         code = error_set(error, ERROR_INVALID, "%.*s", (int)faults.length - 1, (const char *)faults.data);
     else if (artifact.is_agent &&
-             (!text_same(artifact.name, AGENT_COPY_NAME) || document_count_keys(&document) != 3))
+             (!text_same(artifact.name, AGENT_COPY_NAME) || document_count_keys(document) != 3))
         code = error_set(error, ERROR_INVALID,
                          ARTIFACT_FILE ": `agent` goes with the name " AGENT_COPY_NAME
                                        ", a version, and nothing else");
     else
         code = check_all(ARTIFACT_FILE, arena, &artifact, error);
     bytes_done(&faults);
-    document_done(&document);
     if (code == ERROR_OK)
         *out = artifact;
     return code;
 }
 
-static enum error_code refuse_pasted_marks(struct span text, struct error *error)
+enum error_code artifact_parse(struct span text, struct arena *arena, struct artifact *out,
+                               struct error *error)
 {
     struct document document;
-    const enum error_code code =
-        document_parse(ARTIFACT_FILE, text.data, text.bytes, &artifact_schema, &document, error);
-    if (code == ERROR_OK)
-        document_done(&document);
+    if (document_parse_archived(ARTIFACT_FILE, text, &artifact_schema, &document, error) != ERROR_OK)
+        return error->code;
+    const enum error_code code = take_document(&document, arena, out, error);
+    document_done(&document);
     return code;
 }
 
-static enum error_code read_manifest(const char *folder, bool is_source, struct arena *arena,
-                                     struct artifact *out, struct error *error)
+static enum error_code read_text(const char *folder, struct bytes *text, struct error *error)
 {
     char path[PATH_TEXT_BYTES];
-    struct bytes text;
     path_join(path, folder, ARTIFACT_FILE);
-    bytes_init(&text, 0);
-    enum error_code code = file_read(path, &text, error);
+    bytes_init(text, 0);
+    const enum error_code code = file_read(path, text, error);
     if (code == ERROR_NOT_FOUND)
-        code = error_set(error, code, "there is no %s at its root", ARTIFACT_FILE);
-    if (code == ERROR_OK && text.length > ARTIFACT_FILE_BYTES_MAX)
-        code = error_set(error, ERROR_TOO_BIG, "%s has more than %u bytes", ARTIFACT_FILE,
+        return error_set(error, code, "there is no %s at its root", ARTIFACT_FILE);
+    if (code == ERROR_OK && text->length > ARTIFACT_FILE_BYTES_MAX)
+        return error_set(error, ERROR_TOO_BIG, "%s has more than %u bytes", ARTIFACT_FILE,
                          ARTIFACT_FILE_BYTES_MAX);
-    if (code == ERROR_OK && is_source)
-        code = refuse_pasted_marks(bytes_span(&text), error);
-    if (code == ERROR_OK)
-        code = artifact_parse(bytes_span(&text), arena, out, error);
-    bytes_done(&text);
     return code;
 }
 
 enum error_code artifact_read(const char *folder, struct arena *arena, struct artifact *out,
                               struct error *error)
 {
-    return read_manifest(folder, false, arena, out, error);
+    struct bytes text;
+    enum error_code code = read_text(folder, &text, error);
+    if (code == ERROR_OK)
+        code = artifact_parse(bytes_span(&text), arena, out, error);
+    bytes_done(&text);
+    return code;
 }
 
-enum error_code artifact_read_source(const char *folder, struct arena *arena, struct artifact *out,
-                                     struct error *error)
+static enum error_code write_manifest(const struct document *document, struct arena *arena, struct span *out,
+                                      struct error *error)
 {
-    return read_manifest(folder, true, arena, out, error);
+    char *text;
+    if (document_write(document->json, &text, error) != ERROR_OK)
+        return error->code;
+    const size_t length = strlen(text);
+    if (length <= ARTIFACT_FILE_BYTES_MAX)
+        *out = span_text(arena_text(arena, text, length));
+    free(text);
+    return length <= ARTIFACT_FILE_BYTES_MAX
+               ? ERROR_OK
+               : error_set(error, ERROR_TOO_BIG, "with its aliases written out, %s has more than %u bytes",
+                           ARTIFACT_FILE, ARTIFACT_FILE_BYTES_MAX);
+}
+
+enum error_code artifact_read_source(const char *folder, const char *version, struct arena *arena,
+                                     struct artifact *out, struct span *manifest, struct error *error)
+{
+    struct bytes text;
+    struct document document;
+    enum error_code code = read_text(folder, &text, error);
+    if (code == ERROR_OK)
+        code = document_parse(ARTIFACT_FILE, (const char *)text.data, text.length, &artifact_schema,
+                              &document, error);
+    bytes_done(&text);
+    if (code != ERROR_OK)
+        return code;
+    if (version != NULL && json_is_object(document.json))
+        json_object_set_new(document.json, "version", json_string(version));
+    code = take_document(&document, arena, out, error);
+    if (code == ERROR_OK && version != NULL)
+        code = write_manifest(&document, arena, manifest, error);
+    document_done(&document);
+    return code;
 }
 
 /* --- counters --- */
@@ -583,8 +610,13 @@ enum error_code artifact_selector_init(const struct artifact_metrics *metrics, e
                                        : selector_init(out, text, error);
 }
 
-enum error_code artifact_check_counters(const struct artifact *self, struct error *error)
+enum error_code artifact_check_new(const struct artifact *self, struct error *error)
 {
+    if (strchr(self->version, '$') != NULL)
+        return error_set(error, ERROR_INVALID,
+                         ARTIFACT_FILE
+                         ": version: nothing fills in %s; pass it with autonomy artifact build --version",
+                         self->version);
     const char *url = self->worker.metrics.url;
     if (url != NULL && url[0] != '$' && strstr(url, "://") != NULL && strncasecmp(url, "http://", 7) != 0)
         return error_set(

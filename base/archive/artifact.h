@@ -2,7 +2,7 @@
  *
  * An artifact is a folder that a host activates whole: files, perhaps a worker that runs from them, perhaps a
  * check that must pass first. The command line reads the file before it packs the folder, the agent after it
- * has unpacked it, so both refuse the same things, except for artifact_check_counters().
+ * has unpacked it, so both refuse the same things, except for artifact_check_new().
  *
  * Threads: any. */
 #pragma once
@@ -132,8 +132,10 @@ struct artifact {
  * @return ERROR_NOT_FOUND, ERROR_INVALID with the line */
 enum error_code artifact_read(const char *folder, struct arena *arena, struct artifact *out,
                               struct error *error) MUST_USE;
-/** As artifact_read(), for a folder that isn't packed yet: the marks of pasted text are refused, not removed. */
-enum error_code artifact_read_source(const char *folder, struct arena *arena, struct artifact *out,
+/** As artifact_read(), for a folder that isn't packed yet: the marks of pasted text are refused, not removed.
+ * @param version  replaces the file's, and `manifest` gets the text to pack instead; NULL: neither */
+enum error_code artifact_read_source(const char *folder, const char *version, struct arena *arena,
+                                     struct artifact *out, struct span *manifest,
                                      struct error *error) MUST_USE;
 /** As artifact_read(), of text that was read elsewhere. */
 enum error_code artifact_parse(struct span text, struct arena *arena, struct artifact *out,
@@ -143,8 +145,8 @@ const char *artifact_counter(const struct artifact_metrics *metrics, enum counte
 /** Parses that selector, which must exist. The caller ends it with selector_done(). */
 enum error_code artifact_selector_init(const struct artifact_metrics *metrics, enum counter counter,
                                        struct selector *out, struct error *error) MUST_USE;
-/** Refuses selectors that can't be parsed. Only for packing: earlier releases packed any text, and those artifacts must still run. */
-enum error_code artifact_check_counters(const struct artifact *self, struct error *error) MUST_USE;
+/** Refuses a version with a `$`, and selectors that can't be parsed. Only for packing: earlier releases packed any text, and those artifacts must still run. */
+enum error_code artifact_check_new(const struct artifact *self, struct error *error) MUST_USE;
 /** Puts a host's own values in the place of ${NAME} in commands and URLs, so that one archive fits hosts that differ.
  * They come from the environment, as ARTIFACT_VALUE "NAME".
  * @param others  the agent's values, up to a NULL key; the host's take precedence

@@ -206,6 +206,8 @@ static enum error_code pack_entry(struct packing *self, const char *path, struct
             return ERROR_OK;
     if (self->choice && !self->choice->takes(self->choice->context, path))
         return ERROR_OK;
+    if (self->choice && self->choice->manifest.bytes > 0 && strcmp(path, ARTIFACT_FILE) == 0)
+        return write_file(self->tarball, path, 0644, self->choice->manifest, 0, error);
     if (tarball_path(path, clean, error) != ERROR_OK)
         return error->code;
     if (!S_ISREG(status.st_mode) && !S_ISDIR(status.st_mode) && !S_ISLNK(status.st_mode))

@@ -73,6 +73,7 @@ struct tarball_choice {
     /** Asked after the last file. With an error, no archive is made. */
     enum error_code (*check)(void *context, struct error *error);
     void *context;
+    struct span manifest; /* is packed instead of the folder's artifact.yaml; no bytes: that is */
 };
 /** Likewise, but only a part of the folder. @param choice  NULL: all */
 enum error_code tarball_pack_chosen(const char *folder, const char *file, const struct tarball_choice *choice,

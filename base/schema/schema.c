@@ -247,8 +247,10 @@ uint32_t schema_level(const struct schema *schema, const void *record)
     for (size_t i = 0; i < schema->field_count; i++) {
         const struct field *field = &schema->fields[i];
         uint32_t within = 1;
-        if (field_empty(field, record))
+        if (field_empty(field, record)) {
+            level = field->optional_level > level ? field->optional_level : level;
             continue;
+        }
         if (field->type == FIELD_STRUCT)
             within = schema_level(field->schema, field_member_const(record, field->offset));
         else if (field->type == FIELD_LIST)

@@ -72,7 +72,8 @@ struct field {
                       copied */
     bool nullable; /* of a SHAPE: null where the rule above has none */
     uint32_t level; /* of behaviour that brought it; 0: it was there from the first. Only at a table's end */
-    uint32_t wide_level; /* from then on, a NAME may be wide_name_valid(), and an ENUM its last name */
+    uint32_t wide_level;     /* from then on, a NAME may be wide_name_valid(), and an ENUM its last name */
+    uint32_t optional_level; /* below it, the field is required */
     /* Only for what comes as JSON; NULL: doesn't hold. */
     const char *instead; /* null is refused, and a STRUCT in which nothing is said: what to write instead */
     const char *not_in_keys; /* MAP: what no key has: it looks like an operator */

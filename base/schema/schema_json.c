@@ -199,7 +199,7 @@ static enum error_code text_from_json(const struct schema_context *context, cons
     if (!json_is_string(json))
         return wrong_kind(context, path, "a text", json);
     const enum error_code code = field_take_text(context, path, field, json_span(json), out);
-    if (code == ERROR_OK && field->required && text_is_blank(*out))
+    if (code == ERROR_OK && (field->required || field->optional_level != 0) && text_is_blank(*out))
         return schema_fail(context, path, "only spaces, but a value is required");
     return code;
 }

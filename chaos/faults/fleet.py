@@ -65,7 +65,7 @@ class Host:
                   "HOST": self.name, "ADDRESS": self.world.listen(self.number)}
         (self.folder / "edged.yaml").write_text(json.dumps({
             "name": self.name, "labels": {"site": "lab" if number == 0 else "shop"}, "urls": urls[first:] + urls[:first],
-            "state_dir": str(self.state), "run_dir": self.run_dir, "values": values,
+            "state_dir": str(self.state), "run_dir": self.run_dir, "values": values, "flags": {"listen": "off"},
             "limits": {"free_bytes": 1, **(limits or {})}, **({"token_file": str(self.folder / "token")} if self.security else {})}))
 
     def enrol(self, cluster: Any) -> None:

@@ -40,7 +40,8 @@ class Host:
         values = {"FOLDER": str(self.work), **{role.upper(): str(port) for role, port in self.ports.items()}}
         (self.folder / "edged.yaml").write_text(json.dumps({
             "name": self.name, "labels": {"case": fleet.name}, "urls": [os.environ["AUTONOMY_ORCHESTRATOR_URL"]],
-            "state_dir": str(self.folder / "state"), "run_dir": str(self.folder), "log": "file", "values": values}))
+            "state_dir": str(self.folder / "state"), "run_dir": str(self.folder), "log": "file", "values": values,
+            "flags": {"listen": "off"}}))
 
     @property
     def was_reached(self) -> bool:

@@ -21,7 +21,7 @@ log: stderr
 # A file with the host's token; `autonomy fleet add HOST` prints both files.
 #token_file: /etc/autonomy/edged.token
 
-# Where programs of this host ask for flags; `flags.json` in /var/lib/edged has them, too.
+# Where programs of this host ask for flags, or off; `flags.json` in /var/lib/edged has them, too.
 #flags: {listen: "127.0.0.1:7479"}
 
 # By default, workers, hooks and probes can't reach the token or other artifacts' data. With true, they write only to their own

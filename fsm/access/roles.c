@@ -227,3 +227,10 @@ bool access_permits(struct reader reader, struct arena *arena, const struct comm
            rights_cover(reader, arena, &rights, type, command->body, why) &&
            !break_glass_bars(reader, arena, &rights, type, NULL, why);
 }
+
+bool access_is_admin(struct reader reader, struct arena *arena, const char *principal, const char *credential)
+{
+    struct rights rights;
+    return !rights_read(reader, arena, principal, credential, &rights) ||
+           (rights.roles & ROLE_BIT(ROLE_ADMIN)) != 0;
+}

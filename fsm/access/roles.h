@@ -113,6 +113,8 @@ struct rights rights_of(struct reader reader, struct arena *arena, const char *p
  * @return false: that was revoked, or has ended */
 bool rights_read(struct reader reader, struct arena *arena, const char *principal, const char *credential,
                  struct rights *out);
+bool access_is_admin(struct reader reader, struct arena *arena, const char *principal,
+                     const char *credential);
 /** Everywhere, or for some part. @param why  a sentence when not: who that is, what it takes, who can give it */
 bool rights_permit(struct reader reader, struct arena *arena, const struct rights *self,
                    const char *permission, const char **why);

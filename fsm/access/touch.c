@@ -71,12 +71,23 @@ static const char *name_in_scope(const struct touch *self, const char *key)
     return environment_name_in_body(self->reader, key, self->type->schema, self->body, self->arena);
 }
 
-/* A command without a scope changes what all environments share. */
+/* All environments share production's definition. */
+static const char *definition_beyond(const struct touch *self, const char *key)
+{
+    const char *name = name_in_scope(self, key);
+    return environment_suffix(name) != NULL && reader_meta(self->reader)->level >= LEVEL_8
+               ? value_beyond(self, name)
+               : flag_beyond(self, key);
+}
+
 static const char *one_flag(const struct touch *self)
 {
-    const char *key = text_of(self, "key");
-    return schema_field(self->type->schema, "scope") != NULL ? value_beyond(self, name_in_scope(self, key))
-                                                             : flag_beyond(self, key);
+    return value_beyond(self, name_in_scope(self, text_of(self, "key")));
+}
+
+static const char *one_definition(const struct touch *self)
+{
+    return definition_beyond(self, text_of(self, "key"));
 }
 
 static const char *set_flags(const struct touch *self)
@@ -93,7 +104,7 @@ static const char *imported_flags(const struct touch *self)
     const struct flags_import *body = self->body;
     const char *beyond = NULL;
     for (size_t i = 0; i < body->flag_count && beyond == NULL; i++)
-        beyond = flag_beyond(self, body->flags[i].key);
+        beyond = definition_beyond(self, body->flags[i].key);
     return beyond;
 }
 
@@ -126,8 +137,8 @@ static const char *released_flags(const struct touch *self)
     const struct flags_release *body = self->body;
     const char *beyond = NULL, *key;
     for (size_t i = 0; (key = flag_release_key(body, i)) != NULL && beyond == NULL; i++)
-        beyond =
-            i < body->change_count ? value_beyond(self, name_in_scope(self, key)) : flag_beyond(self, key);
+        beyond = i < body->change_count ? value_beyond(self, name_in_scope(self, key))
+                                        : definition_beyond(self, key);
     return beyond;
 }
 
@@ -452,6 +463,7 @@ static beyond_fn *const checks[] = {
     [TOUCHES_CLUSTER] = no_part,
     [TOUCHES_NOTHING] = nothing,
     [TOUCHES_FLAG] = one_flag,
+    [TOUCHES_FLAG_DEFINITION] = one_definition,
     [TOUCHES_FLAGS] = set_flags,
     [TOUCHES_IMPORTED_FLAGS] = imported_flags,
     [TOUCHES_RELEASED_FLAGS] = released_flags,

@@ -88,8 +88,8 @@ struct fleet_survey {
     struct arena arena; /* a few names and one reason for each trouble */
     struct trouble silent, changed, fallen_back, foreign, relay, twins, pinned, too_old, leftover,
         lack_settings, behind;
-    struct trouble one_node, flags_unwritten, ahead, adopted, maintenance, shared_settings, late_folder,
-        lack_room;
+    struct trouble one_node, flags_unwritten, flag_port_taken, ahead, adopted, maintenance, shared_settings,
+        late_folder, lack_room;
     struct environments environments;
     struct sick_workers {
         struct trouble crashing, unwell, drained, lacking, failing, flaky, unprobed;
@@ -517,6 +517,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     }
     if (host->lacks_second)
         (void)count_host(self, &self->one_node, host, 0);
+    if (host->lacks_flag_port)
+        (void)count_host(self, &self->flag_port_taken, host, 0);
     if (host->flags_unwritten)
         (void)count_host(self, &self->flags_unwritten, host, 0);
     if (host->twin_ms != 0)
@@ -639,6 +641,7 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     for (uint32_t i = 0; i < ENVIRONMENTS_MAX && self.sick[i] != NULL; i++)
         report_sick_workers(&self, i);
     report_trouble(&self, &self.flags_unwritten, HOSTS_FLAGS_UNWRITTEN);
+    report_trouble(&self, &self.flag_port_taken, HOSTS_FLAG_PORT_TAKEN);
     report_trouble(&self, &self.one_node, HOSTS_ONE_NODE);
     report_trouble(&self, &self.late_folder, HOSTS_LATE_FOLDER);
     report_trouble(&self, &self.lack_room, HOSTS_LACK_ROOM);

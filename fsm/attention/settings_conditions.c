@@ -63,6 +63,7 @@ static struct finding begin_finding(struct reader reader, const struct settings_
                             .id = arena_printf(arena, "%s/%s/%s",
                                                condition == SETTINGS_ARE_LOST      ? "secrets"
                                                : condition == SETTINGS_ARE_EXPOSED ? "exposed"
+                                               : condition == SECRET_IS_SPLIT      ? "split"
                                                : condition == SETTINGS_ARE_PLAIN   ? "plain"
                                                                                    : "settings",
                                                scope->artifact, scope->id),
@@ -263,6 +264,29 @@ static void report_seen(const struct scope_walk *walk, const struct settings_sco
     walk->found(walk->context, &finding);
 }
 
+static void report_split(const struct scope_walk *walk, const struct settings_scope *scope,
+                         struct arena *arena)
+{
+    const struct reader reader = view_reader(walk->view);
+    const struct settings_shares shares =
+        settings_read_shares(reader, scope->artifact, scope->completed, arena);
+    for (size_t i = 0; i < shares.count; i++) {
+        const struct settings_share *share = &shares.all[i];
+        const char *names = settings_name_unreached(reader, scope, share, arena);
+        if (names == NULL)
+            continue;
+        struct finding finding = begin_finding(reader, scope, SECRET_IS_SPLIT, arena);
+        finding.names = names;
+        finding.why =
+            arena_printf(arena, "They may have different values of %s, so revoke neither.", share->name);
+        finding.remedies[finding.remedy_count++] = arena_printf(
+            arena, "give all the same value: autonomy settings set %s --secret %s --reason REASON",
+            settings_spell_share(share, arena), share->name);
+        walk->found(walk->context, &finding);
+        return;
+    }
+}
+
 static bool visit_scope(void *context, struct span key, struct span value)
 {
     const struct scope_walk *walk = context;
@@ -275,6 +299,8 @@ static bool visit_scope(void *context, struct span key, struct span value)
         report_unfinished(walk, &scope, &arena);
     if (is_read && scope.has_secrets)
         report_lost(walk, &scope, &arena);
+    if (is_read && scope.completed != NULL)
+        report_split(walk, &scope, &arena);
     if (is_read && scope.exposed != NULL)
         report_seen(walk, &scope, SETTINGS_ARE_EXPOSED,
                     settings_name_exposed(view_reader(walk->view), &scope, NULL, &arena), &arena);

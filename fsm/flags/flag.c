@@ -50,6 +50,7 @@ static const struct field flag_fields[] = {
     GUARDS(flag),
     ROW(flag, follows, FIELD_BOOL, .level = ADDED_LATER),
     ROW(flag, on_is_safe, FIELD_BOOL, .level = LEVEL_8),
+    ROW(flag, own_rules, FIELD_BLOB, .omit_empty = true, .level = LEVEL_8),
 };
 const struct schema flag_schema = SCHEMA("flag", struct flag, flag_fields);
 
@@ -80,6 +81,7 @@ static const struct field import_fields[] = {
            .count_offset = offsetof(struct flags_import, flag_count), .schema = &flag_imported_schema,
            .required = true, .min = 1, .max = FLAG_CHANGES_MAX),
     REASON(flags_import),
+    SCOPE_ROW_SINCE(flags_import, LEVEL_8),
 };
 const struct schema flags_import_schema = SCHEMA("flags import", struct flags_import, import_fields);
 
@@ -121,6 +123,7 @@ static const struct field delete_fields[] = {
     KEY(flag_remove),
     ROW_AS(flag_remove, reason, "reason", FIELD_TEXT, .required = true, .max = REASON_BYTES_MAX),
     EXPECTED(flag_remove),
+    SCOPE_ROW_SINCE(flag_remove, LEVEL_8),
 };
 const struct schema flag_delete_schema = SCHEMA("flag deletion", struct flag_remove, delete_fields);
 
@@ -354,10 +357,12 @@ static struct flag_obstacle find_obstacle(const struct flag_define *request, con
                                           struct arena *arena)
 {
     enum flag_type type;
-    if (flag_built_in(request->key))
+    if (flag_built_in(environment_strip(request->key, arena)))
         return (struct flag_obstacle){
             .code = RESULT_FLAG_BUILT_IN,
             .why = arena_printf(arena, "flag \"%s\" is built in and can't be redefined", request->key)};
+    if (environment_suffix(request->key) != NULL)
+        return flag_environment_find_obstacle(request, before, arena);
     if (before != NULL && !flag_type_fits(before, request, &type))
         return (struct flag_obstacle){
             .code = RESULT_FLAG_TYPE,
@@ -392,7 +397,8 @@ struct flag_obstacle flag_define_obstacle(struct reader reader, const struct fla
     struct flag before;
     const bool exists = flag_read(reader, request->key, arena, &before);
     const struct flag after = foresee_import(reader, request, arena);
-    struct flag_obstacle found = find_obstacle(request, exists ? &before : NULL, arena);
+    const struct flag_define kept = safe_value_keep(reader, request, arena);
+    struct flag_obstacle found = find_obstacle(&kept, exists ? &before : NULL, arena);
     if (found.code == RESULT_OK && exists)
         found = safe_value_find_holder(reader, &before, &after, arena);
     return found.code != RESULT_OK ? found : safe_value_find_switch(reader, &after, arena);
@@ -472,6 +478,8 @@ static bool take_values(struct apply *apply, const struct flag_define *request, 
     flag->needs = request->needs;
     flag->need_count = request->need_count;
     flag->staged_only = request->staged_only;
+    if (environment_suffix(flag->key) != NULL)
+        flag_environment_give_rules(request, apply->arena, flag);
     for (size_t i = 0; i < flag->need_count; i++)
         if (!name_valid(flag->needs[i].key) || strlen(flag->needs[i].value) > FLAG_NEED_BYTES_MAX ||
             !semver_need_is_valid(flag->needs[i].value)) {
@@ -533,6 +541,7 @@ bool flag_foresee_define(struct apply *apply, struct reader reader, const struct
     (void)flag_type_fits(flag, request, &type);
     flag->type = type;
     flag->value = (struct span){0}; /* it would hide the definition */
+    flag->follows = environment_suffix(flag->key) != NULL;
     if (check_obstacle(apply, flag_define_obstacle(reader, &kept, apply->arena)) &&
         take_values(apply, &kept, flag) && !span_equal(safe, flag->safe))
         apply_refuse_with(apply, RESULT_INVALID, "path", "safe",
@@ -557,7 +566,7 @@ const struct command_type flag_define_command = {
     .handler = define_flag,
     .answer = &flag_shape,
     .permission = PERMISSION_WRITE_FLAGS,
-    .touches = TOUCHES_FLAG,
+    .touches = TOUCHES_FLAG_DEFINITION,
     .previews = PREVIEWS_FLAG_PLAINLY,
 };
 

@@ -52,7 +52,11 @@ struct flag {        /* key 'f' */
     struct span definition;   /* of the flagd format, with the shared rules that it names; bytes 0: none */
     struct field_pair *needs; /* versions by artifact, as in the definition */
     size_t need_count;
-    bool staged_only; /* likewise */
+    struct span
+        own_rules; /* its environment's own definition, a packed flag_define; bytes 0: none. Since level 8 */
+    const char
+        *set_aside;   /* "type", or whatever else keeps that one from counting; NULL: nothing. Not stored */
+    bool staged_only; /* as in the definition */
     bool follows;     /* its environment has no value of its own */
     bool
         on_is_safe; /* it has no definition, and was given true as its default and as `safe`. Since level 8 */
@@ -83,6 +87,8 @@ struct flags_import {
     struct flag_define *flags;
     size_t flag_count;
     const char *reason;
+    struct field_pair *scope;
+    size_t scope_count;
 };
 struct flag_change {
     const char *key;
@@ -121,6 +127,10 @@ struct flag_obstacle {
 };
 struct flag_obstacle flag_define_obstacle(struct reader reader, const struct flag_define *request,
                                           struct arena *arena);
+
+/** One of its flags, with the scoped name as its key. */
+struct flag_define flag_import_at(struct reader reader, const struct flags_import *request, size_t position,
+                                  struct arena *arena);
 
 /** Would a kill switch leave the flag on after this import? */
 bool flag_import_stays_on(struct reader reader, const struct flag_define *request, struct arena *arena);

@@ -5,6 +5,7 @@
 
 #include "fsm/answers.h"
 #include "fsm/commands.h"
+#include "fsm/environment.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/flag_undo.h"
 #include "fsm/flags/safe_value.h"
@@ -13,6 +14,15 @@
 #define STAGED_MEMORY_BYTES (64u * 1024u * 1024u)
 
 const char *const flag_import_names[FLAG_IMPORT_COUNT] = {"created", "changed", "unchanged"};
+
+struct flag_define flag_import_at(struct reader reader, const struct flags_import *request, size_t position,
+                                  struct arena *arena)
+{
+    struct flag_define one = request->flags[position];
+    if (request->scope_count > 0)
+        one.key = environment_name_in(reader, one.key, request->scope, request->scope_count, arena);
+    return one;
+}
 
 static enum flag_imported compare_with_stored(struct reader reader, const struct flag_define *request,
                                               struct arena *arena, uint64_t *version)
@@ -92,12 +102,14 @@ static void import_flags(struct apply *apply, const void *body)
 {
     const struct flags_import *request = body;
     struct bytes flags;
+    if (!environment_check_scope(apply, request->scope, request->scope_count))
+        return;
     bytes_init(&flags, 0);
     uint32_t created = 0;
     const char *keys[FLAG_CHANGES_MAX];
     for (size_t i = 0; i < request->flag_count && !apply_refused(apply); i++) {
-        const struct flag_define kept =
-            safe_value_keep(apply_reader(apply), &request->flags[i], apply->arena);
+        const struct flag_define given = flag_import_at(apply_reader(apply), request, i, apply->arena),
+                                 kept = safe_value_keep(apply_reader(apply), &given, apply->arena);
         const struct flag_define *one = &kept;
         struct flag flag;
         uint64_t version;
@@ -108,7 +120,7 @@ static void import_flags(struct apply *apply, const void *body)
             break;
         created += what == FLAG_IMPORT_CREATES;
         const bool ends_change = what == FLAG_IMPORT_SAME && end_staged_definition(apply, one);
-        answer_one(&flags, one->key, ends_change ? FLAG_IMPORT_CHANGES : what,
+        answer_one(&flags, request->flags[i].key, ends_change ? FLAG_IMPORT_CHANGES : what,
                    what == FLAG_IMPORT_SAME ? version : flag.version);
     }
     if (!apply_refused(apply)) {

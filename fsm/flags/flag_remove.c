@@ -124,10 +124,53 @@ static bool may_delete(struct apply *apply, const struct flag *flag)
     return !apply_refused(apply);
 }
 
+static void answer_deleted(struct apply *apply, const char *key, uint64_t version)
+{
+    struct bytes *answer = apply_answer(apply);
+    value_map(answer, 2);
+    value_text(answer, "key", key);
+    value_u64(answer, "version", version);
+}
+
+/* The environment follows production's definition again. A value that was set there stays. */
+static void delete_own_rules(struct apply *apply, const struct flag_remove *request)
+{
+    struct flag flag;
+    const char *name;
+    if (!flag_name_in_scope(apply, request->key, request->scope, request->scope_count, &name) ||
+        !flag_find(apply, name, &flag) || !flag_check_version(apply, &flag, request->expected_version))
+        return;
+    if (environment_suffix(name) == NULL) {
+        (void)apply_refuse_field(
+            apply, "scope",
+            "production's definition is the shared one; to delete the flag everywhere, leave out --labels");
+        return;
+    }
+    if (flag.own_rules.bytes > 0) {
+        const char *previous = flag_value_describe(apply, flag.definition);
+        flag.own_rules = (struct span){0};
+        flag_environment_refresh(apply_reader(apply), apply->arena, &flag);
+        if (!flag_check_person(apply, "redefining flag", request->key, request->reason) ||
+            !flag_save(apply, &flag, request->reason))
+            return;
+        struct field_pair fields[] = {{"definition", flag_value_describe(apply, flag.definition)},
+                                      {"follows", "true"},
+                                      {"previous_definition", previous},
+                                      {"version", apply_number(apply, flag.version)}};
+        flag_record(apply, EVENT_FLAGS_DEFINED, "define", &flag, fields, sizeof fields / sizeof fields[0]);
+    }
+    staging_supersede(apply, flag.key, STAGING_DIRECT);
+    answer_deleted(apply, request->key, flag.version);
+}
+
 static void delete_flag(struct apply *apply, const void *body)
 {
     const struct flag_remove *request = body;
     struct flag flag;
+    if (request->scope_count > 0) {
+        delete_own_rules(apply, request);
+        return;
+    }
     apply_attempt(apply, AUDIT_FLAGS, EVENT_FLAGS_DELETED, "delete", "flag", request->key, request->reason);
     if (!flag_find(apply, request->key, &flag) ||
         !flag_check_version(apply, &flag, request->expected_version) || !may_delete(apply, &flag) ||
@@ -143,10 +186,7 @@ static void delete_flag(struct apply *apply, const void *body)
     };
     const size_t count = sizeof fields / sizeof fields[0];
     apply_record_attempt(apply, fields, flag.value.bytes > 0 ? count : count - 1);
-    struct bytes *answer = apply_answer(apply);
-    value_map(answer, 2);
-    value_text(answer, "key", flag.key);
-    value_u64(answer, "version", flag.version);
+    answer_deleted(apply, flag.key, flag.version);
 }
 
 const struct command_type flag_delete_command = {
@@ -156,7 +196,7 @@ const struct command_type flag_delete_command = {
     .handler = delete_flag,
     .answer = &flag_deleted_shape,
     .permission = PERMISSION_WRITE_FLAGS,
-    .touches = TOUCHES_FLAG,
+    .touches = TOUCHES_FLAG_DEFINITION,
     .previews = PREVIEWS_FLAG_PLAINLY,
     .safety = COMMAND_TERMINAL,
 };

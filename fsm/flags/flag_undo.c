@@ -36,7 +36,8 @@ bool flag_undo_redefines(struct reader reader, const char *key, struct arena *ar
 {
     struct flag_undo step;
     struct flag now;
-    return flag_undo_read(reader, key, arena, &step) && flag_read(reader, key, arena, &now) &&
+    return environment_suffix(key) == NULL && flag_undo_read(reader, key, arena, &step) &&
+           flag_read(reader, key, arena, &now) &&
            (!flags_have_same_rules(&step.before, &now) ||
             !text_same(step.before.description, now.description));
 }

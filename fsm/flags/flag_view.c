@@ -27,6 +27,13 @@ static json_t *key_json(const struct flag *flag)
     return json_stringn(flag->key, strcspn(flag->key, "@"));
 }
 
+static void add_own_rules(const struct flag *flag, json_t *object)
+{
+    json_object_update_new(object, json_pack("{s:o*, s:s*}", "has_own_definition",
+                                             flag_has_own_rules(flag) ? json_true() : NULL, "set_aside",
+                                             flag->set_aside));
+}
+
 json_t *flag_json(const struct flag_evaluation *evaluation, uint64_t index)
 {
     const struct flag *flag = &evaluation->flag;
@@ -48,6 +55,7 @@ json_t *flag_json(const struct flag_evaluation *evaluation, uint64_t index)
     if (environment_suffix(flag->key) != NULL)
         json_object_update_new(object, json_pack("{s:s, s:b}", "environment", environment_suffix(flag->key),
                                                  "follows", flag->follows));
+    add_own_rules(flag, object);
     return object;
 }
 
@@ -348,19 +356,22 @@ static const struct flag_evaluation *add_plan(struct view *view, struct flag_eva
     return evaluation;
 }
 
-/* What the other environments have of their own: a value, or a staged change. */
+/* What the other environments have of their own: a value, a definition, or a staged change. */
 static void add_environments(struct view *view, const struct environments *all, const char *key,
                              struct arena *arena, json_t *json)
 {
     json_t *others = json_object();
     for (uint32_t i = PRODUCTION + 1; i < all->count; i++) {
         struct flag_evaluation own = {0};
-        if (flag_read(view_reader(view), environment_qualify(all, i, key, arena), arena, &own.flag) &&
-            (add_plan(view, &own, arena)->staged_by != NULL || !own.flag.follows))
-            json_object_set_new(others, all->names[i],
-                                json_pack("{s:o, s:s*}", "stored",
-                                          own.flag.follows ? json_null() : flag_value_json(own.flag.value),
-                                          "staged_by", own.staged_by));
+        if (!flag_read(view_reader(view), environment_qualify(all, i, key, arena), arena, &own.flag) ||
+            (add_plan(view, &own, arena)->staged_by == NULL && own.flag.follows &&
+             own.flag.own_rules.bytes == 0))
+            continue;
+        json_t *one = json_pack("{s:o, s:s*}", "stored",
+                                own.flag.follows ? json_null() : flag_value_json(own.flag.value), "staged_by",
+                                own.staged_by);
+        add_own_rules(&own.flag, one);
+        json_object_set_new(others, all->names[i], one);
     }
     if (json_object_size(others) > 0)
         json_object_set(json, "environments", others);

@@ -14,7 +14,8 @@ bool flags_have_same_rules(const struct flag *a, const struct flag *b)
 
 static bool is_same_flag(const struct flag *a, const struct flag *b)
 {
-    return span_equal(a->value, b->value) && a->follows == b->follows && flags_have_same_rules(a, b);
+    return span_equal(a->value, b->value) && a->follows == b->follows &&
+           span_equal(a->own_rules, b->own_rules) && flags_have_same_rules(a, b);
 }
 
 /* @param before  NULL: there is nothing to undo */

@@ -75,6 +75,7 @@ struct switch_reset {
 };
 struct switch_approve {
     const char *name;
+    bool despite_approver;
 };
 struct switch_local { /* an activation that a node has obeyed before it was committed */
     const char *act_id, *name, *reason, *actor;

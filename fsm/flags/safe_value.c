@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/evaluation/flag_file.h"
+#include "fsm/environment.h"
 #include "fsm/flags/flag_internal.h"
 
 #define FLAG_BYTES_MAX (4u * 1024u * 1024u) /* one flag, unpacked */
@@ -92,6 +93,13 @@ static bool gives_safe(const struct flag_define *request)
             definition_has_safe(request->definition));
 }
 
+/* An environment's own default must not become its safe value. */
+static bool would_part_from_production(const struct flag *before, const struct flag_define *request)
+{
+    return environment_suffix(request->key) != NULL && before->safe.bytes > 0 &&
+           !span_equal(before->safe, request->fallback);
+}
+
 struct flag_define safe_value_keep(struct reader reader, const struct flag_define *request,
                                    struct arena *arena)
 {
@@ -101,7 +109,8 @@ struct flag_define safe_value_keep(struct reader reader, const struct flag_defin
     if (!is_level_8(reader) || gives_safe(request))
         return kept;
     arena_init(&scratch, FLAG_BYTES_MAX);
-    if (flag_read(reader, request->key, &scratch, &before) && has_own_safe(&before)) {
+    if (flag_read(reader, request->key, &scratch, &before) &&
+        (has_own_safe(&before) || would_part_from_production(&before, request))) {
         kept.safe = copy_span(arena, before.safe);
         kept.definition = add_safe(request->definition, &before, arena);
     }

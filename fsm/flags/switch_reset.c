@@ -1,5 +1,5 @@
 /* The end of a kill switch. One person asks for it, and another one approves. Where nobody proves who he is, the first one
- * names the second. */
+ * may name the second. An admin may approve their own request, and the trail says so. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -23,7 +23,9 @@
 static const struct field reset_fields[] = {
     NAME(switch_reset),
     SENTENCE(switch_reset, reason, "reason", true),
-    ROW_AS(switch_reset, approver, "approver", FIELD_TEXT, .required = true, .max = PRINCIPAL_BYTES_MAX),
+    ROW_AS(switch_reset, approver, "approver", FIELD_TEXT, .optional_level = LEVEL_8,
+           .max = PRINCIPAL_BYTES_MAX,
+           .help = "with security off: who has agreed; without one, the reset is only requested"),
     SENTENCE(switch_reset, root_cause, "root_cause", true),
     ROW_AS(switch_reset, force, "force", FIELD_BOOL,
            .help = "reset although health checks fail; nothing else is skipped"),
@@ -32,7 +34,11 @@ static const struct field reset_fields[] = {
 };
 const struct schema switch_reset_schema = SCHEMA("reset", struct switch_reset, reset_fields);
 
-static const struct field approve_fields[] = {NAME(switch_approve)};
+static const struct field approve_fields[] = {
+    NAME(switch_approve),
+    ROW(switch_approve, despite_approver, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8,
+        .help = "an admin approves their own request"),
+};
 const struct schema switch_approve_schema = SCHEMA("reset approval", struct switch_approve, approve_fields);
 
 /* @return how long ago a health monitor saw what it protects unhealthy; UINT64_MAX: never */
@@ -80,7 +86,7 @@ static bool may_reset(struct apply *apply, const struct kill_switch *self, const
             apply, RESULT_SWITCH_ACTIVE, "activated_at", since,
             "kill switch \"%s\" was activated at %s, after this reset was asked for, and stays active",
             self->name, since);
-    } else if (person_is_same(request->approver, apply->principal))
+    } else if (request->approver != NULL && person_is_same(request->approver, apply->principal))
         apply_refuse_with(apply, RESULT_APPROVER, "approver", request->approver,
                           "the reset of \"%s\" needs an approver other than %s, who resets it", self->name,
                           apply->principal);
@@ -132,10 +138,47 @@ static bool begin_reset(struct apply *apply, const struct switch_reset *request,
     return kill_switch_find(apply, request->name, self) && may_reset(apply, self, request);
 }
 
+/* Where names are proven, the approver says it himself. */
+static void ask_for_reset(struct apply *apply, const void *body)
+{
+    struct switch_reset *request = memcpy(arena_new(apply->arena, sizeof *request), body, sizeof *request);
+    const char *named = request->approver;
+    struct kill_switch self;
+    request->approver =
+        apply->level < LEVEL_8 ? named : NULL; /* the trail names only people who have acted */
+    if (!begin_reset(apply, request, EVENT_KILLSWITCH_RESET_ASKED, &self))
+        return;
+    self.asked = asked_of(apply, request);
+    self.asked.account = find_account(apply, apply->principal);
+    kill_switch_save(apply, &self);
+    struct field_pair fields[] = {{"force", request->force ? "true" : "false"},
+                                  {"root_cause", request->root_cause},
+                                  {"version", apply_number(apply, self.version)}};
+    apply_record_attempt(apply, fields, 3);
+    struct bytes *answer = apply_answer(apply);
+    value_map(answer, 3);
+    value_text(answer, "command", arena_printf(apply->arena, "autonomy kill-switch approve %s", self.name));
+    value_text(
+        answer, "detail",
+        arena_printf(
+            apply->arena,
+            "kill switch \"%s\" stays active until somebody else approves its reset within half an hour%s",
+            self.name,
+            request->approver != NULL ? arena_printf(apply->arena, ", %s for example", named)
+            : named != NULL           ? "; naming an approver has no effect with security on"
+                                      : ""));
+    value_text(answer, "name", self.name);
+    apply->code = RESULT_APPROVAL_PENDING;
+}
+
 static void reset_switch(struct apply *apply, const void *body)
 {
     const struct switch_reset *request = body;
     struct kill_switch self;
+    if (request->approver == NULL) {
+        ask_for_reset(apply, body);
+        return;
+    }
     if (!begin_reset(apply, request, EVENT_KILLSWITCH_RESET, &self))
         return;
     const struct switch_asked asked = asked_of(apply, request);
@@ -155,34 +198,6 @@ const struct command_type switch_reset_command = {
     .urgent = true,
 };
 
-/* Where names are proven, the approver says it himself. */
-static void ask_for_reset(struct apply *apply, const void *body)
-{
-    const struct switch_reset *request = body;
-    struct kill_switch self;
-    if (!begin_reset(apply, request, EVENT_KILLSWITCH_RESET_ASKED, &self))
-        return;
-    self.asked = asked_of(apply, request);
-    self.asked.account = find_account(apply, apply->principal);
-    kill_switch_save(apply, &self);
-    struct field_pair fields[] = {{"force", request->force ? "true" : "false"},
-                                  {"root_cause", request->root_cause},
-                                  {"version", apply_number(apply, self.version)}};
-    apply_record_attempt(apply, fields, 3);
-    struct bytes *answer = apply_answer(apply);
-    value_map(answer, 3);
-    value_text(answer, "command", arena_printf(apply->arena, "autonomy kill-switch approve %s", self.name));
-    value_text(
-        answer, "detail",
-        arena_printf(
-            apply->arena,
-            "kill switch \"%s\" stays active until somebody else approves its reset within half an hour, "
-            "%s for example",
-            self.name, request->approver));
-    value_text(answer, "name", self.name);
-    apply->code = RESULT_APPROVAL_PENDING;
-}
-
 const struct command_type switch_ask_reset_command = {
     .number = 55,
     .name = "switch.ask_reset",
@@ -194,6 +209,13 @@ const struct command_type switch_ask_reset_command = {
     .previews = PREVIEWS_SWITCH,
     .safety = COMMAND_REVERSIBLE,
 };
+
+/* An admin could invent a second name anyway. A job, or a role that was taken in an emergency, could not. */
+static bool may_act_alone(struct apply *apply)
+{
+    return principal_is_person(apply->principal) && !apply->break_glass &&
+           rooms.access.is_admin(apply_reader(apply), apply->arena, apply->principal, apply->credential);
+}
 
 static void approve_reset(struct apply *apply, const void *body)
 {
@@ -214,11 +236,19 @@ static void approve_reset(struct apply *apply, const void *body)
     apply->attempt.reason = asked.reason;
     apply->attempt.approver = apply->principal;
     apply->attempt.actor = asked.by;
-    if (is_own_request(apply, &asked))
-        apply_refuse_with(apply, RESULT_APPROVER, "approver", apply->principal,
-                          "%s has asked for the reset of \"%s\", so somebody else has to approve it",
-                          asked.by, self.name);
-    else if (check_health(apply, &self, asked.force))
+    const bool is_alone = is_own_request(apply, &asked);
+    if (is_alone && !(request->despite_approver && may_act_alone(apply))) {
+        apply_refuse_with(
+            apply, RESULT_APPROVER, "approver", apply->principal,
+            "%s has asked for the reset of \"%s\", so somebody else has to approve it%s", asked.by, self.name,
+            apply->level < LEVEL_8 ? "" : "; only an admin may do it alone, with --despite approver");
+        return;
+    }
+    if (is_alone)
+        apply->attempt.reason =
+            arena_printf(apply->arena, "approved alone: %.*s",
+                         (int)utf8_fit(asked.reason, REASON_BYTES_MAX - 16), asked.reason);
+    if (check_health(apply, &self, asked.force))
         turn_off(apply, &self, &asked, apply->principal);
 }
 

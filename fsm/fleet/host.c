@@ -211,6 +211,7 @@ static const struct field report_fields[] = {
     ROW(host_report, authority, FIELD_TEXT, .max = HOST_AUTHORITY_BYTES - 1, .hidden = true,
         .level = LEVEL_8),
     ROW(host_report, is_unconfined, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8),
+    ROW(host_report, lacks_flag_port, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -320,6 +321,7 @@ static const struct field host_fields[] = {
     ROW(host, moved_ms, FIELD_U64, .hidden = true, .level = LEVEL_8),
     ROW(host, authority, FIELD_TEXT, .max = HOST_AUTHORITY_BYTES - 1, .hidden = true, .level = LEVEL_8),
     ROW(host, is_unconfined, FIELD_BOOL, .hidden = true, .level = LEVEL_8),
+    ROW(host, lacks_flag_port, FIELD_BOOL, .hidden = true, .level = LEVEL_8),
 };
 const struct schema host_schema = SCHEMA("host record", struct host, host_fields);
 

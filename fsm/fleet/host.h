@@ -197,6 +197,7 @@ struct host_report {
     bool is_twin;         /* set by the node: a replaced incarnation has asked again */
     bool lacks_second;    /* its agent finds no second node */
     bool flags_unwritten; /* it can't write flags.json */
+    bool lacks_flag_port; /* another program has the default one. Since level 8 */
     bool is_unconfined;   /* its agent confines no version; older ones don't say so. Since level 8 */
     uint64_t ahead_ms;    /* what was ordered later is no part of the lost history; 0: unknown */
     struct host_memory memory;
@@ -375,10 +376,10 @@ struct host {
     uint64_t shown_index;               /* from which on previews have shown how it differs */
     uint64_t seq, seen;                 /* as in its report, but `seen` is before that report's entry */
     struct host_maintenance maintenance;
-    bool is_overdue;    /* views show it as silent, but `silent_ms` isn't set yet */
-    bool is_unconfined; /* as in its report. Since level 8 */
-    uint32_t proof;     /* as in its report */
-    uint64_t moved_ms;  /* when its labels last took it into another environment; 0: never. Since level 8 */
+    bool is_overdue;                     /* views show it as silent, but `silent_ms` isn't set yet */
+    bool is_unconfined, lacks_flag_port; /* as in its report. Since level 8 */
+    uint32_t proof;                      /* as in its report */
+    uint64_t moved_ms; /* when its labels last took it into another environment; 0: never. Since level 8 */
 
     const char *authority; /* as its agent has last reported it. Since level 8 */
 

@@ -291,6 +291,7 @@ static void take_description(struct apply *apply, struct host *host, const struc
     host->agent_version = report->agent_version;
     host->lacks_second = report->lacks_second;
     host->proof = report->proof;
+    host->lacks_flag_port = report->lacks_flag_port;
     host->is_unconfined = report->is_unconfined;
     host->flags_unwritten = report->flags_unwritten;
     if (!host_labels_same(host, report))

@@ -56,8 +56,9 @@ static bool differs_from(const struct host *host, const struct host_report *repo
         !host_labels_same(host, report) || !host_relay_same(&host->relay, &report->relay) ||
         host_relay_has_ended(host, &report->relay) || host->lacks_second != report->lacks_second ||
         host->flags_unwritten != report->flags_unwritten ||
-        (level >= LEVEL_8 && host->is_unconfined != report->is_unconfined) || host->proof != report->proof ||
-        !adoption_is_recorded(host, report))
+        (level >= LEVEL_8 && (host->is_unconfined != report->is_unconfined ||
+                              host->lacks_flag_port != report->lacks_flag_port)) ||
+        host->proof != report->proof || !adoption_is_recorded(host, report))
         return true;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_told *now = host_told_of(report, host->artifacts[i].told.name);
@@ -526,7 +527,7 @@ static const struct field artifact_fields[] = {
     SHAPE_TEXT("stopped_first",
                .help = "why the last change stopped the worker before it started the next, despite `ports`",
                OR_LEFT_OUT),
-    SHAPE_TEXT("drain_failure", .help = "when and why its last drain failed", OR_LEFT_OUT),
+    SHAPE_TEXT("drain_failure", .help = "when and why its last drain or undrain failed", OR_LEFT_OUT),
     SHAPE_TEXT("drain_output", .help = "the last lines of that hook, for those who may release the artifact",
                OR_LEFT_OUT),
     SHAPE_TIME("files_changed_at", .help = "by the host's clock, if its files aren't those of the version",
@@ -689,6 +690,7 @@ static const struct field orders_fields[] = {
                 OR_LEFT_OUT),
     SHAPE_TEXTS("settings_canary_of",
                 .help = "artifacts whose new settings the host takes back if it loses contact", OR_LEFT_OUT),
+    SHAPE_TEXT("labels", .help = "for EDGED_LABELS; left out: as before", OR_LEFT_OUT),
     SHAPE_TEXTS("no_way_back", .help = "artifacts whose previous version must never start again",
                 OR_LEFT_OUT),
     SHAPE_COUNT("node_level",

@@ -54,6 +54,7 @@ struct restart restart_of_plan(struct reader reader, const struct plan *plan, bo
         .has_reached_hosts = plan_sum(plan, NODE_ACTIVATED) > 0,
         .may_continue = start->phase == RESTART_STOPPED && !start->is_retired && plan_is_offering(plan),
         .has_continued = start->has_continued,
+        .is_repair = start->is_repair,
         .is_at_work = start->phase == RESTART_RUNNING && (waiting == 0 || census.current.count > waiting),
         .started_ms = find_state_ms(reader, plan->created_ms),
         .updated_ms = find_state_ms(reader, plan->updated_ms),

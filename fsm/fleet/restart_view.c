@@ -83,6 +83,8 @@ static json_t *restart_json(struct view *view, const struct restart *self)
                                            : self->is_rolled_back         ? "rolled_back"
                                            : self->request.is_undo        ? "undo"
                                                                           : "change"));
+    if (self->is_repair)
+        json_object_set_new(json, "is_repair", json_true());
     return view_shown(view, json, "restart", self->request.artifact);
 }
 
@@ -219,6 +221,8 @@ static const struct field restart_fields[] = {
     SHAPE_WORD("phase", restart_phase_names),
     SHAPE_WORD("return_phase", restart_phase_names,
                .help = "after a rollback: of the other hosts that had it", OR_LEFT_OUT),
+    SHAPE_YES_NO("is_repair", .help = "its first host was failing, and now has a good error rate",
+                 OR_LEFT_OUT),
     SHAPE_TEXT("why_stopped", OR_NULL),
     SHAPE_WORD("cause", restart_stop_names, .help = "of a stop; after for_good, it can't be resumed",
                OR_LEFT_OUT),

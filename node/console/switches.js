@@ -48,7 +48,7 @@ export function turnOn(name, reason) {
 
 function reset({ name }) {
   const fields = [{ name: "reason", label: "Why now? It goes on record." }, { name: "root_cause", label: "What was the cause?" },
-    { name: "approver", label: sessionStorage.token ? "Who is to approve it?" : "Who else has agreed?" }];
+    ...(sessionStorage.token ? [] : [{ name: "approver", label: "Who else has agreed?" }])];
   const deed = { path: path`/v1/kill-switches/${name}/reset`, fields, exposes: true, done: `Kill switch ${name} is reset` };
   sheet({ ...deed, instead: { code: "unhealthy", label: "Reset anyway…", deed: { ...deed, body: { force: true }, guard: name } } });
 }

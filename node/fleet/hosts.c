@@ -370,6 +370,7 @@ static void pass_samples(const struct hosts *self, struct host_report *report, b
 static void keep_lasting(struct host_report *report, uint32_t level)
 {
     report->authority = level < LEVEL_8 ? NULL : report->authority;
+    report->lacks_flag_port &= level >= LEVEL_8;
     report->is_unconfined = level >= LEVEL_8 && report->is_unconfined;
     for (size_t i = 0; i < report->artifact_count; i++) {
         report->artifacts[i].sample = (struct span){0};

@@ -3,5 +3,7 @@
 
 #include "fsm/fleet/host.h"
 
-/** For a report that may be its agent's first: a host that confines nothing on record still doesn't. */
-void report_recall_confinement(struct reader reader, struct host_report *report);
+/** For a report that may be its agent's first: a host that lacks confinement or its flag port on record still does. */
+void report_recall_lacks(struct reader reader, struct host_report *report);
+/** As EDGED_LABELS has them. */
+const char *report_join_labels(const struct host_report *report, struct arena *arena);

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/crypto/signature.h"
 #include "base/hash.h"
 #include "base/levels.h"
 #include "base/log_question.h"
@@ -25,6 +24,7 @@
 #include "node/flags/local_switches.h"
 #include "node/fleet/bearings.h"
 #include "node/fleet/lineage.h"
+#include "node/fleet/offers_fit.h"
 #include "node/fleet/report_fit.h"
 #include "node/fleet/report_output.h"
 #include "node/fleet/report_recall.h"
@@ -58,6 +58,7 @@ struct host_sync {
     uint64_t rollbacks_hash;   /* of those in the last look */
     struct host_memory memory; /* as the agent has sent it */
     enum host_sync_step step;  /* whose outcome comes next */
+    const char *own_labels;    /* before the cluster has overridden any */
     bool may_be_first;         /* of its agent: it asks for no wait */
     bool is_heard, is_asked;   /* the leader, since it last waited */
     const char *unconfirmed;   /* why nothing may be activated; NULL: it may */
@@ -116,6 +117,8 @@ static const struct field sync_fields[] = {
            .help = "the pin of the authority that the agent trusts"),
     ROW_AS(host_sync, report.is_unconfined, "is_unconfined", FIELD_BOOL,
            .help = "the agent confines no version, because of its settings or its kernel"),
+    ROW_AS(host_sync, report.lacks_flag_port, "lacks_flag_port", FIELD_BOOL,
+           .help = "another program has the default port for flags"),
     ROW(host_sync, members_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "of the members that it knows"),
     ROW_AS(host_sync, acts, "local", FIELD_LIST, .count_offset = offsetof(struct host_sync, act_count),
            .schema = &held_act_schema, .max = LOCAL_ACTS_MAX,
@@ -386,11 +389,13 @@ static enum error_code read_state(struct host_sync *self, struct view *view, str
     self->began_index = self->began_index != 0 ? self->began_index : view_index(view);
     self->lineage = lineage_find(view, &self->node->consensus, &self->report, &self->seen, self->is_current);
     self->obstacle = NULL;
+    if (self->own_labels == NULL)
+        self->own_labels = report_join_labels(&self->report, self->desk.arena);
     host_labels_impose(view_reader(view), &self->report, self->desk.arena);
     if (is_partial_report(self))
         settings_recall(view_reader(view), &self->report, self->desk.arena);
     if (self->may_be_first && self->level >= LEVEL_8)
-        report_recall_confinement(view_reader(view), &self->report);
+        report_recall_lacks(view_reader(view), &self->report);
     if (read_flags(self, view, error) != ERROR_OK)
         return error->code;
     complete_report(self, view);
@@ -515,43 +520,6 @@ static struct sync_facts facts_of(const struct host_sync *self, const struct hos
 
 /* --- the answer --- */
 
-static bool is_revert(const json_t *offer)
-{
-    return strcmp(json_string_value(json_object_get(offer, "action")), host_action_names[HOST_REVERT]) == 0;
-}
-
-/* What brings a host back stays as long as anything does. */
-static void drop_new(json_t *offers, size_t count_max)
-{
-    for (size_t i = json_array_size(offers); i-- > 0 && json_array_size(offers) > count_max;)
-        if (!is_revert(json_array_get(offers, i)))
-            json_array_remove(offers, i);
-}
-
-static void cut_member(struct arena *arena, json_t *json, const char *name, size_t bytes_max)
-{
-    const char *text = json_string_value(json_object_get(json, name));
-    report_cut_text(arena, &text, bytes_max);
-    if (text != NULL)
-        json_object_set_new(json, name, json_string(text));
-}
-
-/* What an agent can't read, it would refuse with all that stands beside it. An offer that was cut fails on the host, with a
- * reason; one for which there is no room comes later. */
-static void keep_readable(json_t *offers, struct arena *arena)
-{
-    json_t *offer;
-    size_t i;
-    drop_new(offers, AGENT_ARTIFACTS_MAX);
-    while (json_array_size(offers) > AGENT_ARTIFACTS_MAX)
-        json_array_remove(offers, json_array_size(offers) - 1);
-    json_array_foreach(offers, i, offer)
-    {
-        cut_member(arena, offer, "url", AGENT_URL_BYTES_MAX);
-        cut_member(arena, offer, "signature", SIGNATURE_TEXT_BYTES - 1);
-    }
-}
-
 static int sync_after_ms(const struct host_sync *self, const char *hold, bool has_offers,
                          enum sync_flags flags)
 {
@@ -594,6 +562,14 @@ static void add_prefetches(const struct host_sync *self, json_t *answer)
     service_view_close(self->desk.service, view);
 }
 
+/* An order brings them in any case, since the cluster may have stopped overriding the host's own. */
+static void add_labels(const struct host_sync *self, bool has_order, json_t *answer)
+{
+    const char *labels = report_join_labels(&self->report, self->desk.arena);
+    if (self->report.followed == NULL && (has_order || !text_same(labels, self->own_labels)))
+        json_object_set_new(answer, "labels", json_string(labels));
+}
+
 /* @param orders  taken over */
 static void answer(const struct host_sync *self, const struct sync_next *next, const char *hold,
                    const struct host_orders *orders, struct host_sync_result *out)
@@ -606,9 +582,9 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
         json_array_clear(relay_orders);
     } else if (next->orders == SYNC_ORDERS_REVERTS && hold == NULL) {
         hold = is_left_behind ? self->node->stale_reason : self->unconfirmed;
-        drop_new(orders->offers, 0);
+        offers_drop_new(orders->offers, 0);
     }
-    keep_readable(orders->offers, self->desk.arena);
+    offers_keep_readable(orders->offers, self->desk.arena);
     if (next->orders != SYNC_ORDERS_ALL)
         json_array_clear(orders->restarts);
     const bool has_offers =
@@ -628,10 +604,11 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
     if (orders->maintenance != ORDER_NOTHING && hold == NULL)
         json_object_set_new(out->json, "maintenance",
                             json_string(maintenance_order_names[orders->maintenance]));
-    if (next->orders == SYNC_ORDERS_ALL && hold == NULL)
+    if (next->orders == SYNC_ORDERS_ALL && hold == NULL) {
         json_object_set(out->json, "settings", orders->settings);
-    if (next->orders == SYNC_ORDERS_ALL && hold == NULL)
         add_prefetches(self, out->json);
+        add_labels(self, has_offers, out->json);
+    }
     json_decref(orders->settings);
     if (orders->canary_of != NULL)
         json_object_update_new(out->json, orders->canary_of);
@@ -676,7 +653,7 @@ static void shorten_wait(struct host_sync *self, const struct host_orders *order
         self->until_ms = self->began_ms + orders->sample_ms;
     for (size_t i = 0; i < json_array_size(orders->offers); i++) {
         const json_t *offer = json_array_get(orders->offers, i);
-        if (is_revert(offer))
+        if (offer_is_revert(offer))
             hash += span_hash(span_text(json_string_value(json_object_get(offer, "offer_id"))));
     }
     if (self->is_heard && hash != 0 && hash != self->rollbacks_hash)

@@ -195,6 +195,11 @@ def in_order(urls: list[str], name: str) -> list[str]:
     return [urls[(start - place if backwards else place - start) % len(urls)] for place in range(len(urls))]
 
 
+def make_flag_address() -> str:
+    """The default port, at a loopback address of its own, since hosts share this machine."""
+    return f"127.{'.'.join(str(1 + byte % 254) for byte in os.urandom(3))}:7479"
+
+
 class Host:
     """A folder with an edged in it. Whatever it leaves running is ended with the test. It begins at the first URL, unless it may `spread`."""
 
@@ -206,6 +211,7 @@ class Host:
         self.log_path = self.folder / "edged.log"
         self.process: subprocess.Popen[bytes] | None = None
         limits = {"free_bytes": 1, "start_seconds": 20, **settings.pop("limits", {})}
+        settings["flags"] = {"listen": make_flag_address(), **settings.get("flags", {})}
         self.config.write_text(json.dumps({"name": "web-1", "labels": {"region": "eu"}, "urls": urls, "state_dir": str(self.state),
                                            "limits": limits, **settings}))
 

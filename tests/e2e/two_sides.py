@@ -58,7 +58,8 @@ class Site:
     def start_proxy(self):
         (text,) = re.findall(rf"```{self.kind}\n(.*?)```", (ROOT / "docs/two-workers.md").read_text(), re.S)
         own = {"/var/lib/edged-routes": self.routes, "/run/haproxy": self.routes, " group edged": "", ":8001": f":{self.ports[0]}",
-               "bind :80": f"bind 127.0.0.1:{self.front}", "listen 80": f"listen 127.0.0.1:{self.front}", "8001": self.ports[0], "8002": self.ports[1]}
+               "bind :80": f"bind 127.0.0.1:{self.front}", "listen 80": f"listen 127.0.0.1:{self.front}",
+               "8001": self.ports[0], "8002": self.ports[1]}
         text = re.sub("|".join(own), lambda found: str(own[found[0]]), text)
         self.starts += 1
         folder = self.routes.with_suffix(f".{self.starts}")

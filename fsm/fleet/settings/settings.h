@@ -12,7 +12,8 @@
  *   'm' "settings/" artifact                   struct settings_keys
  *   'm' "scope/" artifact "/" scope id         struct settings_scope
  *   'm' "revisions/" artifact "/" scope id     struct settings_history
- *   'm' "revision/" artifact "/" revision id   struct revision, for those that a scope names */
+ *   'm' "revision/" artifact "/" revision id   struct revision, for those that a scope names
+ *   'm' "shared/" artifact "/" revision id     struct settings_shares, if that revision has any */
 #pragma once
 
 #include "base/revision.h"
@@ -20,6 +21,8 @@
 
 #define SETTINGS_SCOPES_MAX    256u /* of one artifact */
 #define SETTINGS_HISTORY_MAX   20u
+#define SETTINGS_SHARERS_MAX   16u
+#define SETTINGS_SHARES_MAX    (2u * REVISION_KEYS_MAX) /* of one revision; those of removed secrets stay */
 #define SETTINGS_PROVE_SECONDS 300u
 #define SETTINGS_LATER_SECONDS 60u /* for the hosts after the first, at most */
 #define SETTINGS_UNDO_SECONDS  10u
@@ -71,6 +74,23 @@ struct settings_history {
     size_t count;
 };
 
+/** A secret that several services have under one name. Values are never compared: only the commands that have set them are. */
+struct settings_share {
+    const char *name;      /* NULL in a request, where it goes for all of its secrets */
+    const char **services; /* this one too */
+    size_t service_count;
+    struct field_pair *labels; /* that the command was given; a service's scopes may have more */
+    size_t label_count;
+    const char *command; /* the same for each of the services */
+    uint64_t made_ms;
+};
+extern const struct schema settings_share_schema;
+
+struct settings_shares {
+    struct settings_share *all;
+    size_t count;
+};
+
 struct settings_request { /* settings.set, .undo, .apply */
     const char *artifact, *reason;
     struct field_pair *labels;
@@ -82,7 +102,8 @@ struct settings_request { /* settings.set, .undo, .apply */
     size_t value_count;
     const char **unset; /* likewise */
     size_t unset_count;
-    uint64_t number; /* only of undo; 0: the newest */
+    struct settings_share shared; /* likewise; all zero: it is for this service alone */
+    uint64_t number;              /* only of undo; 0: the newest */
 };
 extern const struct schema settings_set_schema;
 
@@ -121,6 +142,11 @@ void settings_note_outcome(struct apply *apply, const struct settings_scope *sco
 struct revision settings_read_revision(struct reader reader, const char *artifact, const char *id,
                                        struct arena *arena);
 void settings_write_revision(struct apply *apply, const struct revision *revision);
+/** @param id  may be NULL */
+struct settings_shares settings_read_shares(struct reader reader, const char *artifact, const char *id,
+                                            struct arena *arena);
+void settings_write_shares(struct apply *apply, const char *artifact, const char *id,
+                           const struct settings_shares *shares);
 /** A request with the scope's labels, and with production's if the scope names no environment. */
 struct restart_request settings_find_reach(struct reader reader, const struct settings_scope *scope,
                                            struct arena *arena);
@@ -205,6 +231,20 @@ const char *settings_name_exposed(struct reader reader, const struct settings_sc
 /** For a new declaration. @return false after a refusal */
 bool settings_permit_environments(struct apply *apply, const struct environments *before,
                                   const struct environments *after);
+
+/* --- settings_shared.c --- */
+
+/** Refuses a change of a shared secret that leaves out one of its services. @return false after a refusal */
+bool settings_permit_shared(struct apply *apply, const struct settings_scope *scope,
+                            const struct settings_request *request);
+/** Gives a revision the shares of the completed one, with those that the request makes. */
+void settings_note_shares(struct apply *apply, const struct settings_scope *scope,
+                          const struct settings_request *request, const char *id);
+/** @return the services that the share's last change hasn't reached, as "a, b"; NULL: none */
+const char *settings_name_unreached(struct reader reader, const struct settings_scope *scope,
+                                    const struct settings_share *share, struct arena *arena);
+/** "shop,shop-jobs --labels env=prod" */
+const char *settings_spell_share(const struct settings_share *share, struct arena *arena);
 
 /* --- delivery_view.c --- */
 

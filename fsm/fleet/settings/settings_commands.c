@@ -30,8 +30,8 @@
             .help = "after the first host; 1 by default"),                                                   \
         ROW(settings_request, despite, FIELD_TEXTS,                                                          \
             .count_offset = offsetof(struct settings_request, despite_count), .max = 8,                      \
-            .help = "release, policy, one_per, adopted, plain, drain, window, withdrawn, or the name of a "  \
-                    "freeze")
+            .help = "release, policy, one_per, adopted, plain, drain, window, withdrawn, shared, or the "    \
+                    "name of a freeze")
 
 static const struct field set_fields[] = {
     REQUEST_ROWS("how long the first host is watched; 300 by default"),
@@ -39,6 +39,8 @@ static const struct field set_fields[] = {
         .schema = &setting_schema, .max = REVISION_KEYS_MAX),
     ROW(settings_request, unset, FIELD_TEXTS, .count_offset = offsetof(struct settings_request, unset_count),
         .max = REVISION_KEYS_MAX),
+    ROW(settings_request, shared, FIELD_STRUCT, .schema = &settings_share_schema, .omit_empty = true,
+        .level = LEVEL_8, .help = "if other services get the same secrets, each in a request of its own"),
 };
 const struct schema settings_set_schema = SCHEMA("settings.set", struct settings_request, set_fields);
 static const struct field undo_fields[] = {
@@ -52,8 +54,10 @@ static const struct schema apply_schema = SCHEMA("settings.apply", struct settin
 
 static const struct field answer_fields[] = {
     SHAPE_TEXT("artifact"), SHAPE_TEXT("message"),
-    SHAPE_TEXT("restart_id", .help = "follow it at /v1/restarts/{artifact}"),
-    SHAPE_TEXT("scope", .help = "of that restart; empty without environments")};
+    SHAPE_TEXT("restart_id",
+               .help = "follow it at /v1/restarts/{artifact}; absent if shared secrets are unchanged",
+               OR_LEFT_OUT),
+    SHAPE_TEXT("scope", .help = "of that restart; empty without environments", OR_LEFT_OUT)};
 static const struct schema answer_shape = SHAPE("settings changed", answer_fields);
 
 struct change {
@@ -93,8 +97,8 @@ static bool check_labels(struct change *self)
 
 static bool check_overrides(const struct change *self)
 {
-    static const char *const checks[] = {"release", "policy", "one_per", "adopted",  "plain",
-                                         "drain",   "window", "empty",   "withdrawn"};
+    static const char *const checks[] = {"release", "policy", "one_per", "adopted",   "plain",
+                                         "drain",   "window", "empty",   "withdrawn", "shared"};
     struct apply *apply = self->apply;
     for (size_t i = 0; i < self->request->despite_count && apply->level >= LEVEL_8; i++) {
         const char *name = self->request->despite[i];
@@ -321,7 +325,8 @@ static bool patch_revision(struct change *self, const struct revision *base, str
         const char *name = request->unset[i], *fault = setting_find_name_fault(name, apply->arena);
         if (fault == NULL && find_setting(request->values, request->value_count, name) != NULL)
             fault = arena_printf(apply->arena, "%s is both set and removed", name);
-        if (fault == NULL && find_setting(base->values, base->count, name) == NULL &&
+        if (fault == NULL && request->shared.service_count == 0 &&
+            find_setting(base->values, base->count, name) == NULL &&
             find_setting(pending.values, pending.count, name) == NULL)
             fault = arena_printf(apply->arena, "there is no setting %s", name);
         if (fault != NULL)
@@ -531,11 +536,27 @@ static bool take_over(struct change *self, const struct revision *inherited)
     return true;
 }
 
+/* Only the notes change, so that a command that is repeated after a failure finishes its work. */
+static void share_unchanged(struct change *self)
+{
+    struct apply *apply = self->apply;
+    struct field_pair fields[] = {{"changes", "shares the values that it has"}};
+    settings_note_shares(apply, &self->scope, self->request, self->scope.completed);
+    apply_record_attempt(apply, fields, 1);
+    struct bytes *answer = apply_answer(apply);
+    value_map(answer, 2);
+    value_text(answer, "artifact", self->scope.artifact);
+    value_text(answer, "message",
+               arena_printf(apply->arena, "The settings of %s have these values already",
+                            settings_name(&self->scope, apply->arena)));
+}
+
 static void set_settings(struct apply *apply, const void *body)
 {
     struct change self;
     struct revision next;
-    if (!begin_change(&self, apply, body, "set", SETTINGS_PROVE_SECONDS))
+    if (!begin_change(&self, apply, body, "set", SETTINGS_PROVE_SECONDS) ||
+        !settings_permit_shared(apply, &self.scope, self.request))
         return;
     const struct revision base = self.scope.completed != NULL
                                      ? settings_read_revision(apply_reader(apply), self.scope.artifact,
@@ -558,16 +579,24 @@ static void set_settings(struct apply *apply, const void *body)
                 : "To replace it now, name those settings too, with their new values or their old ones");
         return;
     }
+    if (self.changes == NULL && self.scope.completed != NULL &&
+        (self.request->shared.service_count > 0 || overrides(&self, "shared"))) {
+        share_unchanged(&self);
+        return;
+    }
     if (self.changes == NULL) {
         apply_refuse(apply, RESULT_SETTINGS_UNCHANGED, "the settings of %s have these values already",
                      settings_name(&self.scope, apply->arena));
         return;
     }
-    if ((repeats_pending(&self, &next) && follow_running(&self, false, "exists already")) ||
-        !permit_repeat(&self, &next) || !permit_set(&self))
+    const bool is_running = repeats_pending(&self, &next) && follow_running(&self, false, "exists already");
+    if (!is_running && (!permit_repeat(&self, &next) || !permit_set(&self)))
         return;
-    add_revision(&self, &next, 0);
-    start_change(&self, self.history.notes[0].number, self.changes);
+    if (!is_running)
+        add_revision(&self, &next, 0);
+    settings_note_shares(apply, &self.scope, self.request, self.scope.pending);
+    if (!is_running)
+        start_change(&self, self.history.notes[0].number, self.changes);
 }
 
 /* --- undo and apply --- */
@@ -602,7 +631,10 @@ static void undo_completed(struct change *self, uint64_t number)
     const char *changes = describe_changes(&now, &before, apply->arena);
     self->changes = arena_printf(apply->arena, "takes back revision %" PRIu64 ": it %s", number,
                                  changes != NULL ? changes : "changes nothing");
+    const struct settings_shares shares =
+        settings_read_shares(apply_reader(apply), self->scope.artifact, self->scope.before, apply->arena);
     add_revision(self, &before, number);
+    settings_write_shares(apply, self->scope.artifact, before.id, &shares);
     start_change(self, self->history.notes[0].number, self->changes);
 }
 

@@ -58,6 +58,25 @@ static const struct field history_fields[] = {
 static const struct schema history_schema =
     SCHEMA("settings history", struct settings_history, history_fields);
 
+static const struct field share_fields[] = {
+    ROW(settings_share, services, FIELD_TEXTS, .count_offset = offsetof(struct settings_share, service_count),
+        .max = SETTINGS_SHARERS_MAX, .help = "all that get the secrets, this one too"),
+    ROW(settings_share, labels, FIELD_MAP, .count_offset = offsetof(struct settings_share, label_count),
+        .max = PLAN_LABELS_MAX, .help = "that all their scopes have"),
+    ROW(settings_share, command, FIELD_TEXT, .max = REQUEST_ID_BYTES_MAX,
+        .help = "any new id; the same for each service"),
+    ROW(settings_share, name, FIELD_TEXT, .max = NAME_BYTES_MAX, .omit_empty = true,
+        .help = "the cluster fills it in"),
+    ROW(settings_share, made_ms, FIELD_U64, .omit_empty = true, .help = "the cluster fills it in"),
+};
+const struct schema settings_share_schema = SCHEMA("shared secret", struct settings_share, share_fields);
+
+static const struct field shares_fields[] = {
+    ROW(settings_shares, all, FIELD_LIST, .count_offset = offsetof(struct settings_shares, count),
+        .schema = &settings_share_schema, .max = SETTINGS_SHARES_MAX),
+};
+static const struct schema shares_schema = SCHEMA("shared secrets", struct settings_shares, shares_fields);
+
 /* --- keys --- */
 
 static struct store_key make_key(const char *folder, const char *artifact, const char *id)
@@ -186,7 +205,10 @@ void settings_write_scope(struct apply *apply, const struct settings_scope *scop
             !text_same(had[i], scope->pending) && !text_same(had[i], scope->exposed) &&
             !text_same(had[i], scope->withdrawn)) {
             const struct store_key values = make_key("revision/", scope->artifact, had[i]);
+            const struct store_key shares = make_key("shared/", scope->artifact, had[i]);
             store_delete(apply->store, &values);
+            if (reader_has(apply_reader(apply), &shares))
+                store_delete(apply->store, &shares);
         }
     store_put_record(apply->store, &key, &settings_scope_schema, scope);
 }
@@ -242,6 +264,23 @@ void settings_write_revision(struct apply *apply, const struct revision *revisio
 {
     const struct store_key key = make_key("revision/", revision->artifact, revision->id);
     store_put_record(apply->store, &key, &revision_schema, revision);
+}
+
+struct settings_shares settings_read_shares(struct reader reader, const char *artifact, const char *id,
+                                            struct arena *arena)
+{
+    const struct store_key key = make_key("shared/", artifact, revision_or_none(id));
+    struct settings_shares shares;
+    return reader_get_record(reader, &key, &shares_schema, arena, &shares) ? shares
+                                                                           : (struct settings_shares){0};
+}
+
+void settings_write_shares(struct apply *apply, const char *artifact, const char *id,
+                           const struct settings_shares *shares)
+{
+    const struct store_key key = make_key("shared/", artifact, id);
+    if (shares->count > 0)
+        store_put_record(apply->store, &key, &shares_schema, shares);
 }
 
 /* --- names --- */

@@ -69,6 +69,19 @@ bool plan_guard_make(struct apply *apply, struct reader reader, const struct pla
 /** Rolls a guarded plan back if it has done harm, and records that it waits for a person. */
 void plan_guard_run(struct apply *apply, struct plan *plan);
 
+/* --- plan_home.c --- */
+
+/** The label keys that some releases have in common, with the newest one's values. */
+struct home {
+    struct field_pair *labels;
+    size_t count;
+    bool is_known;
+};
+/** Call it for each earlier plan, the newest first. @param arena  of the home */
+void home_add_plan(struct home *self, const struct plan *earlier, struct arena *arena);
+/** @return NULL: the plan keeps every key */
+const char *home_find_loss(const struct home *self, const struct plan *plan);
+
 /* --- plan_history.c --- */
 
 enum plan_finding {
@@ -78,12 +91,14 @@ enum plan_finding {
     FINDING_FAILURES,  /* the last three releases were all rolled back automatically */
     FINDING_SETTINGS,  /* a change of settings is running on its hosts */
     FINDING_UNCHECKED, /* it lacks the probe or the counters of the version that it replaces. Since level 8 */
+    FINDING_SCOPE,     /* it drops a label that all earlier releases had. Since level 8 */
     FINDING_COUNT
 };
 struct plan_findings {
     const char *texts[FINDING_COUNT]; /* NULL: not found */
     bool covers_bytes;                /* FINDING_BYTES is about a plan that this one covers */
     const char *overtaken;            /* FINDING_NEWER, if it is about a plan that was created later */
+    bool lacks_scope;                 /* a first release names no hosts, although there are environments */
     const char *other_scope;          /* a plan with other targets; NULL: there is none */
 };
 extern const char *const plan_finding_names[FINDING_COUNT];

@@ -70,7 +70,7 @@ static bool check_scope(struct apply *apply, struct reader reader, const struct 
             "labels only choose the first hosts, and this change would reach all of %s. To change %s, "
             "give --labels %s=%s to autonomy 0.7.0 or newer, or `scope` to the API",
             all.names[meant], all.names[first], all.label, all.names[first]);
-    else if (meant != PRODUCTION && request->flag_count > 0)
+    else if (meant != PRODUCTION && request->flag_count > 0 && reader_meta(reader)->level < LEVEL_8)
         apply_refuse_with(
             apply, RESULT_INVALID, "path", "scope",
             "all environments share a flag's definition, so %s can only have its own value: KEY=VALUE",
@@ -114,8 +114,12 @@ static bool gather_changed(struct apply *apply, struct reader reader, const stru
         if (!find_flag(apply, reader, request, i, &before))
             return false;
         *flag = before;
+        struct flag_define scoped = {0};
+        if (request->flag_count > 0)
+            scoped = request->flags[i];
+        scoped.key = before.key;
         if (request->change_count > 0 ? !flag_foresee_set(apply, &request->changes[i], flag)
-                                      : !flag_foresee_define(apply, reader, &request->flags[i], flag))
+                                      : !flag_foresee_define(apply, reader, &scoped, flag))
             return false;
         out->count += request->change_count > 0 ? !flag_has_only_value(&before, flag->value)
                                                 : !span_equal(before.definition, flag->definition);

@@ -38,6 +38,7 @@ static bool take_override(struct reader reader, struct plan *plan, const char *n
                (strcmp(name, POLICY_DESPITE) == 0 ||
                 strcmp(name, plan_finding_names[FINDING_SETTINGS]) == 0 ||
                 (plan->level >= LEVEL_8 && (strcmp(name, plan_finding_names[FINDING_UNCHECKED]) == 0 ||
+                                            strcmp(name, plan_finding_names[FINDING_SCOPE]) == 0 ||
                                             strcmp(name, COMPARE_DESPITE) == 0)));
     plan->despite_ms = freeze.activated_ms > plan->despite_ms ? freeze.activated_ms : plan->despite_ms;
     return true;

@@ -14,8 +14,8 @@
 
 #define FAILURES_MAX 3u
 
-const char *const plan_finding_names[FINDING_COUNT] = {"bytes",    "withdrawn", "newer",
-                                                       "failures", "settings",  "unchecked"};
+const char *const plan_finding_names[FINDING_COUNT] = {"bytes",    "withdrawn", "newer", "failures",
+                                                       "settings", "unchecked", "scope"};
 
 /* What the plans that were read so far, the newest first, have shown. */
 struct history {
@@ -213,6 +213,7 @@ struct plan_findings plan_findings(struct reader reader, const struct plan *plan
 {
     struct history history = {.plan = plan};
     const char *plan_ids[PLAN_STARTED_MAX];
+    struct home near = {0}, anywhere = {0};
     struct arena one;
     struct plan other;
 
@@ -221,8 +222,11 @@ struct plan_findings plan_findings(struct reader reader, const struct plan *plan
     const uint32_t count = plan_started(reader, plan->artifact.name, plan->arena, PLAN_STARTED_MAX, plan_ids);
     arena_init(&one, PLAN_ARENA_BYTES);
     for (uint32_t i = 0; i < count && plan_read_alone(reader, plan_ids[i], &one, &other); i++) {
-        if (plans_overlap(plan, &other))
+        if (plans_overlap(plan, &other)) {
             compare_plans(&history, &other);
+            home_add_plan(&near, &other, plan->arena);
+        }
+        home_add_plan(&anywhere, &other, plan->arena);
         if (plan->guard.spec.scope_assumed && other.node_count > 0 && !has_same_scope(plan, &other))
             history.found.other_scope = plan_ids[i];
         arena_clear(&one);
@@ -232,6 +236,9 @@ struct plan_findings plan_findings(struct reader reader, const struct plan *plan
     /* Going back to a version that has served these hosts needs no further override. */
     if (reader_meta(reader)->level < LEVEL_8 || plan_stages_flags(plan) || history.is_proven)
         return history.found;
+    history.found.texts[FINDING_SCOPE] = home_find_loss(near.is_known ? &near : &anywhere, plan);
+    history.found.lacks_scope =
+        plan->guard.spec.scope_assumed && count == 0 && environments_read(reader, plan->arena).count > 0;
     if (history.found.texts[FINDING_WITHDRAWN] == NULL)
         history.found.texts[FINDING_WITHDRAWN] = find_withdrawal_elsewhere(reader, plan);
     history.found.texts[FINDING_UNCHECKED] = find_lost_check(reader, plan);
@@ -262,6 +269,11 @@ bool plan_history_permit(struct apply *apply, struct reader reader, const struct
                           "earlier plans of %s, such as %s, went to different hosts; say which are meant "
                           "with --labels or --all-hosts",
                           plan->artifact.name, found.other_scope);
+    else if (found.lacks_scope)
+        apply_refuse_with(apply, RESULT_INVALID, "path", "guard.scope_assumed",
+                          "this is the first release of %s, and it would reach every environment; say which "
+                          "hosts are meant with --labels or --all-hosts",
+                          plan->artifact.name);
     else if (refusal == FINDING_BYTES)
         apply_refuse_with(apply, RESULT_INVALID, "path", "artifact.sha256", "%s", found.texts[refusal]);
     else if (refusal != FINDING_COUNT)

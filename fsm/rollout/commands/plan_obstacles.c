@@ -46,7 +46,7 @@ static void list_obstacles(struct apply *apply, struct reader reader, const stru
     const struct plan_findings found = plan_findings(reader, plan);
     const char *objection = policy_find_objection(reader, plan), *overrides = "";
     struct obstacles all = {.plan = *plan, .text = ""};
-    if (found.other_scope != NULL || found.texts[FINDING_BYTES] != NULL)
+    if (found.other_scope != NULL || found.lacks_scope || found.texts[FINDING_BYTES] != NULL)
         return;
     for (size_t i = 0; i < plan->guard.spec.despite_count; i++)
         all.names[i] = plan->guard.spec.despite[i];

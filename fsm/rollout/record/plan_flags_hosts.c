@@ -39,7 +39,8 @@ bool plan_flags_can_show(const struct plan *plan, const struct host *host)
         can_show |= plan_flags_is_reader(plan, host, i);
     for (size_t i = 0; i < plan->flags.need_count; i++)
         can_show &= host_meets_need(host, plan->flags.needs[i].artifact, plan->flags.needs[i].need);
-    return can_show && host_composes_flags(host) && plan_flags_has_environment(plan, host);
+    return can_show && !host->lacks_flag_port && host_composes_flags(host) &&
+           plan_flags_has_environment(plan, host);
 }
 
 bool plan_flags_admits(const struct plan *plan, const struct host *host)

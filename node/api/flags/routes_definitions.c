@@ -5,6 +5,8 @@
 #include "fsm/answers.h"
 #include "fsm/flags/flag.h"
 #include "fsm/flags/flag_room.h"
+#include "fsm/rollout/record/plan_target.h"
+#include "node/api/flags/flag_scope.h"
 #include "node/api/routes.h"
 #include "node/flags/definition.h"
 #include "node/http/body.h"
@@ -42,6 +44,20 @@ static const struct field exported_fields[] = {
 };
 static const struct schema exported_flags_shape = SHAPE("exported flags", exported_fields);
 
+/* The scope is in the query, because the body is a person's file. */
+static enum error_code add_scope(struct request *request, struct error *error)
+{
+    const char *text = request_query(request, "scope");
+    struct field_pair *labels;
+    size_t count;
+    if (text == NULL)
+        return ERROR_OK;
+    if (!plan_labels_split(text, &request->arena, &labels, &count) || count != 1 ||
+        json_object_set_new(request->json, "scope", json_pack("{s:s}", labels->key, labels->value)) != 0)
+        return error_set(error, ERROR_INVALID, "scope: write it as KEY=VALUE, such as env=staging");
+    return ERROR_OK;
+}
+
 /* The file becomes what the command takes. */
 static enum error_code definitions_check(struct request *request, struct error *error)
 {
@@ -57,6 +73,8 @@ static enum error_code definitions_check(struct request *request, struct error *
     json_object_set_new(request->json, "flags", flags);
     if (reason != NULL)
         json_object_set_new(request->json, "reason", reason);
+    if (add_scope(request, error) != ERROR_OK)
+        return error->code;
     if (json_array_size(flags) == 0) { /* nothing to commit: it is answered like a dry run */
         request->parsed = arena_new(&request->arena, sizeof(struct flags_import));
         return ERROR_OK;
@@ -70,6 +88,9 @@ static enum error_code definitions_trial(struct request *request, struct view *v
                                          struct error *error)
 {
     const struct flags_import *import = request->parsed;
+    uint32_t environment;
+    if (flag_scope_find(request, view, NULL, &environment, error) != ERROR_OK)
+        return error->code;
     json_t *flags = json_array(), *stays_on = json_array();
     const json_int_t room = (json_int_t)flag_count_room(view_reader(view));
     json_int_t created = 0;
@@ -77,11 +98,11 @@ static enum error_code definitions_trial(struct request *request, struct view *v
         struct arena arena;
         uint64_t version;
         arena_init(&arena, COMPARED_BYTES_MAX);
-        const enum flag_imported what =
-            flag_import_compare(view_reader(view), &import->flags[i], &arena, &version);
+        const struct flag_define one = flag_import_at(view_reader(view), import, i, &arena);
+        const enum flag_imported what = flag_import_compare(view_reader(view), &one, &arena, &version);
         struct flag_obstacle found = {.code = RESULT_OK};
         if (what != FLAG_IMPORT_SAME)
-            found = flag_define_obstacle(view_reader(view), &import->flags[i], &arena);
+            found = flag_define_obstacle(view_reader(view), &one, &arena);
         if (what == FLAG_IMPORT_CREATES && ++created > room)
             found = (struct flag_obstacle){
                 .code = RESULT_TOO_MANY,
@@ -97,7 +118,7 @@ static enum error_code definitions_trial(struct request *request, struct view *v
         }
         json_array_append_new(flags, json_pack("{s:s, s:s, s:I}", "key", import->flags[i].key, "outcome",
                                                flag_import_names[what], "version", (json_int_t)version));
-        if (flag_import_stays_on(view_reader(view), &import->flags[i], &arena))
+        if (flag_import_stays_on(view_reader(view), &one, &arena))
             json_array_append_new(stays_on, json_string(import->flags[i].key));
         arena_done(&arena);
     }
@@ -130,11 +151,12 @@ const struct route definitions_routes[] = {
      .about = "All flags but the built-in ones, as a file in the flagd format.",
      ANSWERS(&exported_flags_shape)},
     CHANGE(
-        "POST", "/v1/flag-definitions", &flags_import_command, .query = "dry_run",
+        "POST", "/v1/flag-definitions", &flags_import_command, .query = "dry_run scope",
         .prepare = definitions_check, .view = definitions_trial, .bound = BOUND_PLAN,
         .tried = &flags_import_shape, .body = &flag_file_schema, .id = "import_flags",
         .about = "Defines the flags of a file in the flagd format, all or none; others stay as they are. "
-                 "With dry_run=true it only says what would change.",
+                 "With a scope, that environment gets definitions of its own. With dry_run=true it only says "
+                 "what would change.",
         .location = "/v1/flag-definitions",
         EXAMPLE(
             "{\"flags\": {\"new-checkout\": {\"state\": \"ENABLED\", \"variants\": {\"on\": true, \"off\": "

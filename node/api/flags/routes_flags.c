@@ -109,7 +109,8 @@ const struct route flags_routes[] = {
            EXAMPLE("{\"reason\": \"the trial is over\", \"expected_version\": 3}")),
     CHANGE("DELETE", "/v1/flags/{key}", &flag_delete_command, .query = "reason expected_version",
            .prepare = flag_remove_check, .id = "delete_flag",
-           .about = "Deletes a flag for good, unless a kill switch names it or is active for it.",
+           .about = "Deletes a flag for good, unless a kill switch names it or is active for it. With a "
+                    "scope, it only deletes that environment's own definition.",
            EXAMPLE("{\"reason\": \"a typing error\"}")),
     {0},
 };

@@ -89,6 +89,65 @@ def test_both_stage_one_flag_and_a_switch_covers_both():
             wait_values(shop, True)
 
 
+def write_ramp(site, percent, **more):
+    path = site.cluster.folder / f"ramp-{percent}.json"
+    flag = {"state": "ENABLED", "variants": {"on": True, "off": False}, "defaultVariant": "off", "safe": "off",
+            "targeting": {"fractional": [["on", percent], ["off", 100 - percent]]}, **more}
+    path.write_text(json.dumps({"flags": {FLAG: flag}}))
+    return path
+
+
+def wait_shares(site, production, in_staging):
+    """Of 200 users, in percent, at the node and at each agent."""
+    def count(ask):
+        return sum(ask(f"/ofrep/v1/evaluate/flags/{FLAG}", {"context": {"targetingKey": f"user-{user}"}})["value"] for user in range(200)) / 2
+    for shop, percent in (site.prod, production), (site.staging, in_staging):
+        name = json.loads(shop.hosts[0].config.read_text())["name"]
+        share = count(lambda *question, name=name: site.prod.node.ask("POST", *question, {"Autonomy-Host": name}).json())
+        assert abs(share - percent) <= (8 if percent else 0), (name, share)
+        for host in shop.hosts:
+            wait_for(f"{share} % on the host", lambda host=host, share=share: count(lambda *question: host.ask(*question)[1]) == share)
+
+
+def test_staging_has_its_own_targeting():
+    with staging.site(count=1) as site:
+        site.staging.hosts[0].stop()
+        site.staging.hosts[0].start(program=last_released("edged"))
+        site.staging.hosts[0].wait_started()
+        site.run("access", "assign", "dev@example.com", "operator", "--only", "flag:*@env=staging")
+        developer = {"AUTONOMY_TOKEN": site.cluster.security.issue(site.prod.node, "dev@example.com"), "AUTONOMY_OPERATOR": "dev@example.com"}
+        site.run("flags", "import", write_ramp(site, 10))
+        for words in (), PROD:
+            site.read("flags", "import", str(write_ramp(site, 50)), *words, "--reason", "r", code=4, **developer)
+        site.read("flags", "import", str(write_ramp(site, 50)), *STAGING, "--reason", "r", **developer)
+        wait_shares(site, 10, 50)
+        assert "1 flag unchanged" in site.run("flags", "import", write_ramp(site, 50), *STAGING)
+        assert "share `safe`" in site.run("flags", "import", write_ramp(site, 60, safe="on"), *STAGING, code=1)
+        assert "leave out --labels" in site.run("flags", "delete", FLAG, *PROD, code=1)
+        assert "flags delete" in site.run("cluster", "set", "--environments", "none", code=1)
+        site.run("flags", "set", f"{FLAG}=false")
+        wait_shares(site, 0, 50)
+        site.run("flags", "unset", FLAG)
+        site.run("kill-switch", "activate", SWITCH)
+        wait_shares(site, 0, 0)
+        reset(site.cluster, SWITCH)
+
+        site.run("flags", "release", "-f", write_ramp(site, 30), *PROD, "--prove", "1h", "--wait", "1s", code=11)
+        site.run("flags", "release", "-f", write_ramp(site, 80), *STAGING, "--prove", "1s", "--wait")
+        site.run("flags", "import", write_ramp(site, 90), *STAGING)
+        site.read("flags", "undo", FLAG, *STAGING, "--reason", "r", **developer)
+        assert "staged_by" in json.loads(site.read("flags", "get", FLAG, "--output", "json"))
+        site.run("flags", "undo", FLAG, *PROD)
+        wait_shares(site, 10, 80)
+
+        site.run("flags", "import", write_ramp(site, 10, staged_only=True))
+        assert json.loads(site.read("flags", "get", FLAG, *STAGING, "--output", "json"))["set_aside"] == "staged_only"
+        wait_shares(site, 10, 10)
+        site.run("flags", "import", write_ramp(site, 10))
+        site.read("flags", "delete", FLAG, *STAGING, "--reason", "r", **developer)
+        wait_shares(site, 10, 10)
+
+
 def test_monitor_in_staging_activates_no_switch():
     with staging.site(count=1) as site:
         for version, environment, is_active in ("2", "staging", False), ("3", "prod", True):

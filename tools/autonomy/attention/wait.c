@@ -55,9 +55,11 @@ struct wait {
     struct awaited *first;
     const struct awaited *current;
     uint64_t deadline_ms;
-    bool was_answered; /* by any node, if only with a refusal */
-    uint64_t asked_ms; /* when a plan looked finished, and its hosts were first asked; 0: they weren't */
-    bool is_left;      /* under way, but there is no point in waiting */
+    bool was_answered;  /* by any node, if only with a refusal */
+    uint64_t asked_ms;  /* when a plan looked finished, and its hosts were first asked; 0: they weren't */
+    bool leaves_repair; /* it is enough that a change of settings repairs its first host */
+    bool is_repairing;  /* and it has */
+    bool is_left;       /* under way, but there is no point in waiting */
     struct release_log log;
     json_t *findings;   /* of a release, for its JSON */
     json_t *remedies;   /* of the last answer; NULL: it had none */
@@ -306,6 +308,11 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                                              "To continue, once the cause is fixed: autonomy fleet "
                                              "restarts resume {artifact} --reason REASON",
                                              restart));
+    cli->wait->is_repairing = cli->wait->leaves_repair && member_is(cli, restart, "is_repair", "true") &&
+                              member_is(cli, restart, "phase", "running");
+    if (cli->wait->is_repairing)
+        return note_state(cli, CLI_DONE,
+                          arena_printf(&cli->arena, "%s It has repaired its first host.", text));
     cli->wait->is_left = member_is(cli, restart, "cause", "unproven");
     if (cli->wait->is_left)
         return note_state(cli, CLI_UNDER_WAY, text);
@@ -610,15 +617,25 @@ enum cli_exit wait_for_release(struct cli *cli, const char *plan_id, json_t *cau
     return exit;
 }
 
-enum cli_exit wait_for_restart(struct cli *cli, const json_t *started)
+enum cli_exit wait_follow_restart(struct cli *cli, const json_t *started, bool *is_repairing,
+                                  json_t **outcome)
 {
-    json_t *outcome = NULL;
     cli->wait = arena_new(&cli->arena, sizeof *cli->wait);
     cli->wait->artifact = member_text(cli, started, "artifact");
     cli->wait->scope = member_text(cli, started, "scope");
+    cli->wait->leaves_repair = is_repairing != NULL;
     wait_add(cli, WAIT_RESTART, member_text(cli, started, "restart_id"));
-    const enum cli_exit exit = await_goals(cli, cli_duration_ms(cli, "wait"), &outcome);
-    json_object_set(outcome, "change", json_object_get(started, "message"));
+    const enum cli_exit exit = await_goals(cli, cli_duration_ms(cli, "wait"), outcome);
+    json_object_set(*outcome, "change", json_object_get(started, "message"));
+    if (is_repairing != NULL)
+        *is_repairing = cli->wait->is_repairing;
+    return exit;
+}
+
+enum cli_exit wait_for_restart(struct cli *cli, const json_t *started)
+{
+    json_t *outcome = NULL;
+    const enum cli_exit exit = wait_follow_restart(cli, started, NULL, &outcome);
     if (cli->json && outcome != NULL)
         json_print(cli, outcome);
     json_decref(outcome);

@@ -29,5 +29,9 @@ enum cli_exit wait_for_release(struct cli *cli, const char *plan_id, struct json
 
 /** Follows a change of settings to its end. @param started  the answer to it */
 enum cli_exit wait_for_restart(struct cli *cli, const struct json_t *started);
+/** The same, but it gives its JSON instead of printing it.
+ * @param is_repairing  NULL, or it also returns once a failing host has been repaired, and says so here */
+enum cli_exit wait_follow_restart(struct cli *cli, const struct json_t *started, bool *is_repairing,
+                                  struct json_t **outcome);
 
 extern const struct flag with_wait[];

@@ -29,7 +29,7 @@ static void prepare_output(struct cli *cli)
 }
 
 /* Parsing needs to know who asks, so this flag is read before it. */
-static enum error_code choose_login(struct cli *cli, struct error *error)
+bool cli_identify(struct cli *cli, struct error *error)
 {
     const char *name = cli_from_environment("AUTONOMY_CLUSTER"), *words = "";
     for (uint32_t i = 0; i < cli->argument_count && strcmp(cli->arguments[i], "--") != 0; i++)
@@ -40,7 +40,8 @@ static enum error_code choose_login(struct cli *cli, struct error *error)
     (void)args_find_command(cli, &words);
     cli->command = NULL;
     return logins_choose(&cli->arena, name, strcmp(words, "login") == 0 || strcmp(words, "config set") == 0,
-                         error);
+                         error) == ERROR_OK &&
+           user_identity_load(&cli->arena, error) == ERROR_OK;
 }
 
 static enum cli_exit run(struct cli *cli)
@@ -80,8 +81,7 @@ static enum cli_exit run(struct cli *cli)
     struct error error = {0};
     const bool asks_help =
         cli->argument_count > 0 && strcmp(cli->arguments[cli->argument_count - 1], "--help") == 0;
-    const bool is_known =
-        choose_login(cli, &error) == ERROR_OK && user_identity_load(&cli->arena, &error) == ERROR_OK;
+    const bool is_known = cli_identify(cli, &error);
     if (!is_known && !asks_help) /* the hint for this failure is --help */
         return cli_fail(cli, CLI_USAGE, "%s", error.message);
     if (cli->argument_count == 0 && attention_greet(cli)) {

@@ -269,6 +269,8 @@ const char *help_word(const char *word);
 
 /** autonomy --complete SHELL LINE [BREAKS]: what may stand where LINE ends. */
 enum cli_exit complete(struct cli *cli);
+/** Loads the login that the arguments choose. */
+bool cli_identify(struct cli *cli, struct error *error);
 
 /* --- man.c: the manual pages, section 1 --- */
 

@@ -8,12 +8,13 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/schema/json_text.h"
 #include "fsm/rollout/rollback/targets.h"
 #include "tools/autonomy/client/cluster_client.h"
 
-#define ANSWER_MS 400u /* who presses the key doesn't wait longer for names */
-#define NAMES_MAX 1000u
+#define ANSWER_MS 400u  /* who presses the key doesn't wait longer for names */
+#define PAGES_MS  1500u /* for all pages of a list */
 
 struct completer {
     struct cli *cli;
@@ -146,7 +147,7 @@ static void offer_rows(struct completer *self, const json_t *rows, const char *n
     json_t *row;
     json_array_foreach(rows, i, row)
     {
-        if (i < NAMES_MAX && is_harmless(json_member_text(row, name)))
+        if (is_harmless(json_member_text(row, name)))
             offer(self, json_member_text(row, name),
                   name_valid(json_member_text(row, what)) ? json_member_text(row, what) : "", after);
     }
@@ -155,9 +156,22 @@ static void offer_rows(struct completer *self, const json_t *rows, const char *n
 static void offer_list(struct completer *self, const char *path, const char *name, const char *what,
                        const char *after)
 {
-    json_t *answer = ask(self, path);
-    offer_rows(self, json_object_get(answer, "items"), name, what, after);
-    json_decref(answer);
+    const uint64_t end_ms = clock_monotonic_ms() + PAGES_MS;
+    const char *cursor = "";
+    do {
+        json_t *answer = ask(self, cli_query(self->cli, path, "cursor", cursor));
+        offer_rows(self, json_object_get(answer, "items"), name, what, after);
+        cursor = arena_printf(&self->cli->arena, "%s", json_member_text(answer, "next_cursor"));
+        json_decref(answer);
+    } while (*cursor != '\0' && clock_monotonic_ms() < end_ms);
+}
+
+/* For a list that the node can search. */
+static void offer_found(struct completer *self, const char *list, const char *name, const char *what,
+                        const char *after)
+{
+    const char *path = arena_printf(&self->cli->arena, "%s?limit=1000&consistency=stale", list);
+    offer_list(self, cli_query(self->cli, path, "find", self->value), name, what, after);
 }
 
 static void offer_plans(struct completer *self)
@@ -198,7 +212,7 @@ static void offer_changes(struct completer *self)
 {
     const char *equals = strchr(self->value, '=');
     if (!equals) {
-        offer_list(self, "/v1/flags?limit=1000&consistency=stale", "key", "type", "=");
+        offer_found(self, "/v1/flags", "key", "type", "=");
         return;
     }
     const char *key = arena_text(&self->cli->arena, self->value, (size_t)(equals - self->value));
@@ -238,16 +252,16 @@ static void offer_names(struct completer *self, enum names names)
         offer_strategies(self);
         break;
     case NAMES_FLAGS:
-        offer_list(self, "/v1/flags?limit=1000&consistency=stale", "key", "type", "");
+        offer_found(self, "/v1/flags", "key", "type", "");
         break;
     case NAMES_CHANGES:
         offer_changes(self);
         break;
     case NAMES_SWITCHES:
-        offer_list(self, "/v1/kill-switches?limit=1000&consistency=stale", "name", "description", "");
+        offer_found(self, "/v1/kill-switches", "name", "description", "");
         break;
     case NAMES_HOSTS:
-        offer_list(self, "/v1/hosts?limit=1000&consistency=stale", "host_id", "agent_version", "");
+        offer_found(self, "/v1/hosts", "host_id", "agent_version", "");
         break;
     case NAMES_MEMBERS:
         offer_members(self);
@@ -401,6 +415,7 @@ enum cli_exit complete(struct cli *cli)
     self.stripped = stripped_by(&cli->arena, self.quote ? before_quote(&self, line) : self.word, breaks);
     cli->err = open_memstream(&unheard, &length); /* a line that is being typed is no place for sentences */
     CHECK(cli->err, "out of memory");
+    (void)cli_identify(cli, &(struct error){0}); /* without a login, commands and flags still complete */
     offer_all(&self);
     if (self.files)
         fputs(":files\n", cli->out);

@@ -23,8 +23,9 @@ static const struct meaning {
     const char *subject; /* stands for @ if no name follows */
     const char *advice;
 } meanings[] = {
-    {"apply|create|run|install|push|update|set image|job run|rollout apply|rollout start|rollout deploy", "",
-     RELEASE},
+    {"apply|create|deploy|run|install|push|update|set image|job run|rollout apply|rollout start|rollout "
+     "deploy",
+     "", RELEASE},
     {"upgrade", "", RELEASE OR "to upgrade the nodes: autonomy cluster upgrade --help"},
     {"diff|plan|job plan", "", "to preview a release: autonomy release FILE --dry-run"},
     {"rollback|revert|undo|back|job revert|rollout revert|rollout back", "ARTIFACT", UNDO},
@@ -33,6 +34,7 @@ static const struct meaning {
     {"stop|kill|job stop", "ARTIFACT", PAUSE OR UNDO OR REMOVE},
     {"delete|remove|rm|uninstall", "ARTIFACT", REMOVE},
     {"promote|rollout promote|job promote|deployment promote", "ARTIFACT",
+     "to take a version to production: autonomy release @ --version VERSION --labels KEY=VALUE,..." OR
      "to pass a stage that waits for you: autonomy rollout approve @ STAGE --reason REASON"},
     {"unpause|rollout unpause|rollout continue", "ARTIFACT", "to continue: autonomy rollout resume @"},
     {"restart|reload|rollout restart|job restart|alloc restart|delete pod", "ARTIFACT", RESTART},
@@ -41,6 +43,11 @@ static const struct meaning {
      "each host runs one worker; to choose the hosts: autonomy release FILE --labels KEY=VALUE"},
     {"get|describe|show|inspect|is-active|health", "ARTIFACT",
      "for an artifact: autonomy status @" OR "for a host: autonomy fleet describe HOST"},
+    {"ps|get pods|get pod|list", "",
+     "for what runs on each host: autonomy fleet list" OR "for each service: autonomy status"},
+    {"secret|secrets|env|create secret|get secrets|set env", "ARTIFACT",
+     "to set one: autonomy settings set @ --secret NAME --reason REASON" OR
+     "to list them: autonomy settings show @"},
     {"get nodes|get node|node status|node list", "",
      "for the hosts that run your software: autonomy fleet list" OR
      "for the cluster's own nodes: autonomy cluster members list"},
@@ -51,7 +58,7 @@ static const struct meaning {
     {"describe node", "HOST", "for a host: autonomy fleet describe @"},
     {"delete node|delete host|fleet delete|fleet rm", "HOST",
      "to forget a host: autonomy fleet remove @ --reason REASON"},
-    {"label|taint|fleet label", "", "a host's labels are in its /etc/autonomy/edged.yaml"},
+    {"label|taint", "HOST", "to label a host: autonomy fleet label @ KEY=VALUE --reason REASON"},
     {"exec|ssh|attach|alloc exec", "", "no command opens a shell on a host; use ssh, and edgectl there"},
     {"log|journal|tail|alloc logs", "ARTIFACT", "for the last lines of its workers: autonomy logs @"},
     {"changes", "ARTIFACT",

@@ -19,7 +19,7 @@
 #define RECOVER  "autonomy rollout recover --plan-id {plan-id} --reason {reason} --strategy "
 #define CREATE   "to start a new release, see: autonomy release --help"
 #define RESET                                                                                                \
-    "autonomy kill-switch reset {switch} --reason {reason} --approver SOMEBODY_ELSE --root-cause "           \
+    "autonomy kill-switch reset {switch} --reason {reason} --root-cause "                                    \
     "WHAT_IT_WAS"
 
 #define WITHOUT_QUORUM                                                                                       \
@@ -83,7 +83,7 @@ static const struct {
     {"kill_switch_not_found", "list them: autonomy kill-switch list"},
     {"kill_switch_active", "see since when and why: autonomy kill-switch list"},
     {"kill_switch_inactive", "its flags already have their set values: autonomy flags list"},
-    {"approver_is_actor", "ask a second person to approve: --approver SOMEBODY_ELSE"},
+    {"approver_is_actor", "ask a second person to run: autonomy kill-switch approve {switch}"},
     {"unhealthy", "wait for 15 minutes without an unhealthy check, or add --force"},
     {"records_pruned", "start again from the beginning: the remaining records are complete"},
     {"request_reused", "remove --request-id, or repeat the command exactly as before"},

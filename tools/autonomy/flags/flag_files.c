@@ -7,6 +7,7 @@
 #include "base/schema/schema.h"
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/scope.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
@@ -73,7 +74,7 @@ static enum cli_exit send_part(struct import *self, json_t *flags)
     progress_say(&self->cli->progress, "flags import: %zu of %zu", json_array_size(self->done),
                  json_object_size(self->flags));
     const char *path = self->is_trying ? "/v1/flag-definitions?dry_run=true" : "/v1/flag-definitions";
-    const enum cli_exit exit = cli_call(self->cli, "POST", path, part, &answer);
+    const enum cli_exit exit = cli_call(self->cli, "POST", scope_query(self->cli, path), part, &answer);
     if (exit == CLI_DONE)
         json_array_extend(self->done, json_object_get(answer, "flags"));
     if (exit == CLI_DONE && self->is_trying) { /* nodes of 0.7.0 don't say, and keep no safe value */
@@ -241,6 +242,8 @@ static enum cli_exit run_flags_import(struct cli *cli)
         .cli = cli, .file = file.json, .done = json_array(), .left_on = json_array(), .room = SIZE_MAX};
     flag_file_keep_texts(&file);
     exit = by_key(cli, file.json, &flags);
+    if (exit == CLI_DONE && cli_typed(cli, "labels") && !text_given(cli_value(cli, "labels")))
+        exit = cli_fail(cli, CLI_USAGE, "--labels is empty; name an environment, such as env=staging");
     json_object_update_existing(flags, json_object_get(file.json, "needs")); /* of an export */
 
     if (exit == CLI_DONE && cli_value(cli, "safe") != NULL)
@@ -260,6 +263,8 @@ static const struct flag with_flags_import[] = {
      .type = FLAG_SENTENCE,
      .value = "VARIANT",
      .help = "the value under a kill switch for flags that have no `safe`, such as off"},
+    ENVIRONMENT_ROW(
+        "the environment that gets them as its own, such as env=staging; when absent, all share them"),
     {.name = "dry-run", .type = FLAG_SWITCH, .help = "show what would change, and change nothing"},
     {0}};
 

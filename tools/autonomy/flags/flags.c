@@ -91,8 +91,9 @@ static const char *say_source(struct cli *cli, const json_t *flag)
         return voice_fill(cli, "held by kill switch {switch}", flag);
     if (member_is(cli, flag, "key", "DISABLE_NEW"))
         return "the kill switch for all flags";
-    if (member_is(cli, flag, "follows", "true"))
-        return "as in production";
+    if (member_is(cli, flag, "follows", "true") && !member_is(cli, flag, "has_own_definition", "true"))
+        return voice_fill(cli, "as in production[, since its own definition has another `{set_aside}`]",
+                          flag);
     if (is_set(flag))
         return voice_fill(cli, "set[ by {changed_by}][ at {changed_at}]", flag);
     if (json_object_size(json_object_get(json_object_get(flag, "definition"), "targeting")) > 0)
@@ -107,11 +108,15 @@ static const char *say_environments(struct cli *cli, const json_t *flag, const c
     json_t *own;
     json_object_foreach(json_object_get(flag, "environments"), name, own)
     {
+        const char *state =
+            is_set(own) ? arena_printf(&cli->arena, " it is set to %s", show_value(cli, own, "stored"))
+            : member_is(cli, own, "has_own_definition", "true")
+                ? " it has its own definition"
+                : voice_fill(cli, "[ its own definition doesn't count, since it has another `{set_aside}`]",
+                             own);
         text = arena_printf(
-            &cli->arena, "%s%s%s%s%s%s", text, lead, printable(cli, name),
-            is_set(own) ? arena_printf(&cli->arena, " it is set to %s", show_value(cli, own, "stored")) : "",
-            voice_fill(cli,
-                       is_set(own) ? "[, and {staged_by} is changing it]" : "[, {staged_by} is changing it]",
+            &cli->arena, "%s%s%s%s%s%s", text, lead, printable(cli, name), state,
+            voice_fill(cli, *state ? "[, and {staged_by} is changing it]" : "[, {staged_by} is changing it]",
                        own),
             end);
     }
@@ -558,7 +563,7 @@ static json_t *removal(struct cli *cli)
 static enum cli_exit remove_at(struct cli *cli, const char *rest)
 {
     json_t *body = removal(cli), *answer = NULL;
-    enum cli_exit exit = *rest != '\0' ? scope_put(cli, body) : CLI_DONE;
+    enum cli_exit exit = scope_put(cli, body);
     if (exit == CLI_DONE)
         exit = cli_call(cli, "DELETE", key_path(cli, cli->positional[0], rest), body, &answer);
     json_decref(body);
@@ -594,6 +599,10 @@ const struct command flags_unset_row = {
 static enum cli_exit run_flags_delete(struct cli *cli)
 {
     const char *key = cli->positional[0];
+    if (cli_typed(cli, "labels") && !text_given(cli_value(cli, "labels")))
+        return cli_fail(cli, CLI_USAGE, "--labels is empty; name an environment, such as env=staging");
+    if (cli_typed(cli, "labels")) /* flags undo brings it back */
+        return remove_at(cli, "");
     enum cli_exit exit = confirm(
         cli,
         arena_printf(&cli->arena, "deletes flag \"%s\" for good, with its values in all environments", key),
@@ -601,12 +610,23 @@ static enum cli_exit run_flags_delete(struct cli *cli)
     return exit == CLI_DONE ? remove_at(cli, "") : exit;
 }
 
+static const char *say_deleted(struct cli *cli, const json_t *answer)
+{
+    return voice_fill(cli,
+                      cli_typed(cli, "labels") ? "There, flag {key} has production's definition."
+                                               : "Flag {key} is deleted.",
+                      answer);
+}
+
+static const struct flag with_own_definition[] = {
+    ENVIRONMENT_ROW("only delete this environment's own definition, such as env=staging"), {0}};
+
 static const struct command flags_delete_row = {
     .path = "flags delete",
     .summary = "Delete a flag for good",
     .run = run_flags_delete,
-    .says = "Flag {key} is deleted.",
-    .sets = {with_flags_remove, with_server_write, with_confirmed, with_output_text},
+    .say = say_deleted,
+    .sets = {with_flags_remove, with_own_definition, with_server_write, with_confirmed, with_output_text},
     .positional = "KEY",
     .names = NAMES_FLAGS,
     .positional_min = 1,

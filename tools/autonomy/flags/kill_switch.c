@@ -132,7 +132,7 @@ const struct command kill_switch_list_row = {
 
 static enum cli_exit run_switch_reset(struct cli *cli)
 {
-    json_t *body = json_pack("{s:s, s:s, s:s}", "reason", cli_value(cli, "reason"), "approver",
+    json_t *body = json_pack("{s:s, s:s*, s:s}", "reason", cli_value(cli, "reason"), "approver",
                              cli_value(cli, "approver"), "root_cause", cli_value(cli, "root-cause"));
     if (cli_on(cli, "force"))
         json_object_set_new(body, "force", json_true());
@@ -145,9 +145,8 @@ static const struct flag with_switch_reset[] = {
     REASON_ROW(true),
     {.name = "approver",
      .type = FLAG_WORD,
-     .required = true,
      .value = "ID",
-     .help = "who approved this; must not be the operator"},
+     .help = "with security off: who else has agreed; without it, the reset is only requested"},
     {.name = "root-cause",
      .type = FLAG_SENTENCE,
      .required = true,
@@ -171,7 +170,7 @@ static const struct command kill_switch_reset_row = {
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .example = "autonomy kill-switch reset DISABLE_NEW --reason \"fix is out\" --approver lead@example.com "
+    .example = "autonomy kill-switch reset DISABLE_NEW --reason \"fix is out\" "
                "--root-cause \"leak in the worker\"",
     .mcp = {.kind = MCP_LEFT_OUT,
             .why = "a second person has to approve it, and a program can't answer for them"},
@@ -179,21 +178,30 @@ static const struct command kill_switch_reset_row = {
 
 static enum cli_exit run_switch_approve(struct cli *cli)
 {
-    return send(cli, "POST", "/approve-reset", json_object());
+    return send(cli, "POST", "/approve-reset",
+                json_pack("{s:o*}", "despite_approver", cli_typed(cli, "despite") ? json_true() : NULL));
 }
+
+static const struct flag with_switch_approve[] = {
+    {.name = "despite",
+     .type = FLAG_WORD,
+     .choices = "approver",
+     .value = "CHECK",
+     .help = "an admin approves their own request, and the trail says so"},
+    {0}};
 
 static const struct command kill_switch_approve_row = {
     .path = "kill-switch approve",
     .summary = "Approve a reset that someone else requested",
     .run = run_switch_approve,
     .say = switch_say_state,
-    .sets = {with_server_write, with_output_text},
+    .sets = {with_switch_approve, with_server_write, with_output_text},
     .positional = "NAME",
     .names = NAMES_SWITCHES,
     .positional_min = 1,
     .positional_max = 1,
     .needs_operator = true,
-    .detail = "With security on, a reset takes effect when another person approves it within half an hour. "
+    .detail = "A requested reset takes effect when another person approves it within half an hour. "
               "kill-switch list shows who has asked, and why.",
     .example = "autonomy kill-switch approve DISABLE_NEW",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "a person decides it"},

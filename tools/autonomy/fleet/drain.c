@@ -128,8 +128,8 @@ static bool is_old_failure(const struct errand *self, const json_t *failure)
     return false;
 }
 
-/** @return NULL: the host has told of none */
-static const char *report_failure(struct errand *self, const json_t *host)
+/** Prints the last lines of a hook that has failed. @return its artifact; NULL: the host has told of none */
+static const json_t *report_failure(struct errand *self, const json_t *host)
 {
     struct cli *cli = self->cli;
     const json_t *artifacts = json_object_get(host, "artifacts");
@@ -137,19 +137,21 @@ static const char *report_failure(struct errand *self, const json_t *host)
         const json_t *artifact = json_array_get(artifacts, i);
         json_t *failure = json_object_get(artifact, "drain_failure"),
                *output = json_object_get(artifact, "drain_output");
-        if (failure == NULL || is_old_failure(self, failure))
+        if (failure == NULL || (self->drains && is_old_failure(self, failure)))
             continue;
         json_object_update_new(self->answer,
                                json_pack("{s:s, s:O, s:O*}", "artifact", member_text(cli, artifact, "name"),
                                          "drain_failure", failure, "drain_output", output));
         if (output != NULL && !cli->json) {
             fprintf(cli->out, "%s\n",
-                    printable(cli, voice_fill(cli, "The last lines of the drain of {name}:", artifact)));
+                    printable(cli, voice_fill(cli,
+                                              self->drains ? "The last lines of the drain of {name}:"
+                                                           : "The last lines of the hook of {name}:",
+                                              artifact)));
             voice_quote(cli, json_string_value(output));
             (void)fflush(cli->out);
         }
-        return voice_fill(cli, "{name} couldn't be drained: {drain_failure} (override: --despite drain)",
-                          artifact);
+        return artifact;
     }
     return NULL;
 }
@@ -161,12 +163,14 @@ static struct outlook judge_drain(struct errand *self, const json_t *host)
         return (struct outlook){.why = NULL};
     if (member_is(self->cli, maintenance, "state", "draining"))
         return (struct outlook){.why = "its workers have yet to stop"};
-    const char *failure = report_failure(self, host);
-    return (struct outlook){failure != NULL
-                                ? failure
-                                : "a worker couldn't be drained (override: --despite drain), the order came "
-                                  "too late, or it was undrained; its agent's log says which",
-                            .is_over = true};
+    const json_t *failed = report_failure(self, host);
+    return (struct outlook){
+        failed != NULL
+            ? voice_fill(self->cli, "{name} couldn't be drained: {drain_failure} (override: --despite drain)",
+                         failed)
+            : "a worker couldn't be drained (override: --despite drain), the order came "
+              "too late, or it was undrained; its agent's log says which",
+        .is_over = true};
 }
 
 /* @return NULL: it serves */
@@ -240,10 +244,13 @@ static enum cli_exit await_host(struct errand *self)
             outlook = self->drains ? judge_drain(self, host) : judge_return(self, host, now_ms);
         if (outlook.why == NULL)
             print_notes(cli, host);
+        const bool gives_up = outlook.is_over || clock_monotonic_ms() >= self->deadline_ms;
+        if (outlook.why != NULL && gives_up && !self->drains)
+            (void)report_failure(self, host);
         json_decref(host);
         if (outlook.why == NULL)
             return CLI_DONE;
-        if (outlook.is_over || clock_monotonic_ms() >= self->deadline_ms)
+        if (gives_up)
             return cli_fail(cli, outlook.is_over ? CLI_HOSTS_FAILED : CLI_UNDER_WAY, "%s isn't %s: %s",
                             self->host_id, self->drains ? "out of service" : "back in service",
                             printable(cli, outlook.why));

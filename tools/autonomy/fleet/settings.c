@@ -12,6 +12,7 @@
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/fleet/settings.h"
 #include "tools/autonomy/fleet/settings_input.h"
 
 #define SCOPE_FLAG                                                                                           \
@@ -36,13 +37,12 @@
      .fallback = "24h",                                                                                      \
      .help = "stop following it after this time, and exit with 11"}
 
-static const char *settings_path(struct cli *cli, const char *rest)
+const char *settings_path(struct cli *cli, const char *rest)
 {
     return arena_printf(&cli->arena, "/v1/settings/%s%s", cli_escape(cli, cli->positional[0]), rest);
 }
 
-/* @param scope  NULL: all scopes, without their hosts */
-static enum cli_exit read_settings(struct cli *cli, const char *scope, json_t **out)
+enum cli_exit settings_fetch(struct cli *cli, const char *scope, json_t **out)
 {
     return cli_call(cli, "GET", cli_query(cli, cli_read_path(cli, settings_path(cli, "")), "scope", scope),
                     NULL, out);
@@ -128,13 +128,11 @@ static enum cli_exit refuse_hindered(struct cli *cli, const json_t *scope, const
                : cli_fail(cli, CLI_FAILED, "nothing was changed, because these hosts can't take it:%s", text);
 }
 
-static const char *describe_hosts(struct cli *cli, const json_t *scope, bool is_set)
+static const char *describe_hosts(struct cli *cli, const json_t *scope)
 {
     const json_t *hosts = json_object_get(scope, "hosts");
     const uint64_t total = (uint64_t)json_integer_value(json_object_get(hosts, "total")),
                    uncounted = (uint64_t)json_integer_value(json_object_get(hosts, "uncounted"));
-    if (!is_set)
-        return "";
     if (total == 0)
         return "\nNo host there has the artifact yet, so nothing tests these values before its first "
                "release.";
@@ -220,6 +218,11 @@ static enum cli_exit start_change(struct cli *cli, const char *path, const json_
         return say_unchanged(cli, arena_printf(&cli->arena, "the settings of %s have these values already",
                                                cli->positional[0]));
     cli->expected_code = NULL;
+    if (exit == CLI_DONE && json_object_get(answer, "restart_id") == NULL) { /* it has only stopped sharing */
+        exit = say_unchanged(cli, printable(cli, member_text(cli, answer, "message")));
+        json_decref(answer);
+        return exit;
+    }
     if (exit == CLI_DONE && !cli->json && hosts != NULL)
         fprintf(cli->out, "%s%s\n", printable(cli, member_text(cli, answer, "message")), hosts);
     if (exit == CLI_DONE && !cli->json)
@@ -236,11 +239,40 @@ static enum cli_exit repeat_change(struct cli *cli, const char *path, const json
     const char *labels = cli_value(cli, "labels");
     json_t *settings = NULL;
     enum cli_exit exit =
-        by_name != NULL ? read_settings(cli, labels != NULL ? labels : "all", &settings) : CLI_DONE;
+        by_name != NULL ? settings_fetch(cli, labels != NULL ? labels : "all", &settings) : CLI_DONE;
     if (exit == CLI_DONE && by_name != NULL)
         exit = refuse_hindered(cli, json_array_get(json_object_get(settings, "scopes"), 0), body, by_name);
     json_decref(settings);
     return exit == CLI_DONE ? start_change(cli, path, body, NULL) : exit;
+}
+
+/* @param labels  of the scope; may be NULL  @param out  gets what the change means for them */
+static enum cli_exit check_hosts(struct cli *cli, const char *labels, const json_t *body, const char *by_name,
+                                 const char **out)
+{
+    json_t *settings = NULL;
+    enum cli_exit exit = settings_fetch(cli, text_given(labels) ? labels : "all", &settings);
+    const json_t *scope = json_array_get(json_object_get(settings, "scopes"), 0);
+    if (exit == CLI_DONE)
+        exit = refuse_empty(cli, scope);
+    if (exit == CLI_DONE)
+        exit = refuse_hindered(cli, scope, body, by_name);
+    if (exit == CLI_DONE)
+        *out = describe_hosts(cli, scope);
+    json_decref(settings);
+    return exit;
+}
+
+enum cli_exit settings_check_set(struct cli *cli, const char *labels, json_t *body, const char *by_name,
+                                 const char **text)
+{
+    const char *hosts = "";
+    bool is_done = false;
+    enum cli_exit exit = preview_change(cli, settings_path(cli, ""), body, text, &is_done);
+    if (exit == CLI_DONE && !is_done)
+        exit = check_hosts(cli, labels, body, by_name, &hosts);
+    *text = arena_printf(&cli->arena, "%s%s", *text, hosts);
+    return exit;
 }
 
 /* @param verb  "" for set */
@@ -249,22 +281,15 @@ static enum cli_exit make_change(struct cli *cli, const char *verb, json_t *body
     const char *path = settings_path(cli, verb), *labels = cli_value(cli, "labels"), *text = NULL;
     const bool is_set = verb[0] == '\0',
                is_repeat = cli_value(cli, "request-id") != NULL && !cli_on(cli, "dry-run");
-    json_t *settings = NULL;
     if (is_repeat)
         return repeat_change(cli, path, body, by_name);
     bool is_done = false;
     enum cli_exit exit = preview_change(cli, path, body, &text, is_set ? &is_done : NULL);
     if (is_done)
         return say_unchanged(cli, text);
-    if (exit == CLI_DONE)
-        exit = read_settings(cli, labels != NULL ? labels : "all", &settings);
-    const json_t *scope = json_array_get(json_object_get(settings, "scopes"), 0);
+    const char *hosts = "";
     if (exit == CLI_DONE && is_set)
-        exit = refuse_empty(cli, scope);
-    if (exit == CLI_DONE && is_set)
-        exit = refuse_hindered(cli, scope, body, by_name);
-    const char *hosts = exit == CLI_DONE ? describe_hosts(cli, scope, is_set) : NULL;
-    json_decref(settings);
+        exit = check_hosts(cli, labels, body, by_name, &hosts);
     if (exit != CLI_DONE)
         return exit;
     const bool has_secret = has_secrets_after(cli, NULL, body, NULL); /* among its own values */
@@ -298,6 +323,9 @@ static enum cli_exit run_change(struct cli *cli)
         json_object_set_new(body, "despite", cli_split(cli_value(cli, "despite")));
     if (strcmp(verb, "undo") == 0 && cli_value(cli, "revision") != NULL)
         json_object_set_new(body, "revision", json_integer((json_int_t)cli_number(cli, "revision")));
+    const char *services = is_set && strchr(cli->positional[0], ',') != NULL ? cli->positional[0] : NULL;
+    if (services != NULL)
+        cli->positional[0] = arena_text(&cli->arena, services, strcspn(services, ","));
     enum cli_exit exit =
         name_valid(cli->positional[0])
             ? scope_put_labels(cli, "labels", body, "labels")
@@ -307,7 +335,9 @@ static enum cli_exit run_change(struct cli *cli)
     if (exit == CLI_DONE && by_name != NULL)
         exit = hide_by_name(cli, body, &by_name);
     if (exit == CLI_DONE)
-        exit = make_change(cli, is_set ? "" : arena_printf(&cli->arena, "/%s", verb), body, by_name);
+        exit = services != NULL
+                   ? settings_set_shared(cli, services, body, by_name)
+                   : make_change(cli, is_set ? "" : arena_printf(&cli->arena, "/%s", verb), body, by_name);
     json_decref(body);
     return exit;
 }
@@ -335,8 +365,9 @@ static const struct flag with_set[] = {
      .help = "these aren't secrets, although they are in the file, or named like DB_PASSWORD"},
     PROVE_FLAG("how long the first host must stay healthy, up to 1h; 5m when absent"),
     PARALLEL_FLAG,
-    DESPITE_FLAG("override: release, policy, one_per, adopted, drain, window, withdrawn, empty, or a freeze "
-                 "by its name"),
+    DESPITE_FLAG(
+        "override: release, policy, one_per, adopted, drain, window, withdrawn, empty, shared, or a freeze "
+        "by its name"),
     WAIT_FLAG,
     REASON_OF_CHANGE_ROW,
     DRY_RUN_ROW,
@@ -347,14 +378,15 @@ static const struct command settings_set_row = {
     .summary = "Change settings and secrets, one host first",
     .run = run_change,
     .sets = {with_set, with_server_write, with_output_text},
-    .positional = "ARTIFACT [NAME=VALUE...]",
+    .positional = "ARTIFACT[,ARTIFACT...] [NAME=VALUE...]",
     .positional_min = 1,
     .positional_max = CLI_POSITIONALS_MAX,
     .needs_operator = true,
     .detail = "Settings are environment variables of the artifact's worker. What you don't name stays as it "
               "is. With security on, a name that ends like PASSWORD, SECRET, TOKEN or API_KEY is a secret. "
               "One host restarts first, and returns to its old "
-              "settings if it fails. Exit codes: 0 completed, 1 refused, 8 rolled back, 9 stopped, "
+              "settings if it fails. Several artifacts get the change one after the other, and share its "
+              "secrets from then on. Exit codes: 0 completed, 1 refused, 8 rolled back, 9 stopped, "
               "10 superseded, 11 still under way, or waiting for a host that can prove it.",
     .example = "autonomy settings set shop --labels env=prod POOL=20 --secret REDIS_URL=@url.txt --reason "
                "\"the new Redis\"",
@@ -440,7 +472,7 @@ static enum cli_exit run_view(struct cli *cli)
     json_t *settings = NULL;
     struct table table;
     size_t i, j;
-    const enum cli_exit exit = read_settings(cli, cli_value(cli, "labels"), &settings);
+    const enum cli_exit exit = settings_fetch(cli, cli_value(cli, "labels"), &settings);
     if (exit != CLI_DONE || cli->json)
         return answer_print(cli, exit, settings);
     table_begin(&table, cli, is_history ? history_names : value_names);

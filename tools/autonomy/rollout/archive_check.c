@@ -31,7 +31,7 @@ static void warn_of_counters(json_t *warnings, const struct artifact *artifact)
     const char *duration = artifact->worker.metrics.duration;
     struct selector selector;
     struct error error = {0};
-    if (artifact_check_counters(artifact, &error) != ERROR_OK) {
+    if (artifact_check_new(artifact, &error) != ERROR_OK) {
         utf8_mend(error.message);
         add_warning(warnings, error.message);
     } else if (duration != NULL && artifact_selector_init(&artifact->worker.metrics, COUNTER_DURATION,

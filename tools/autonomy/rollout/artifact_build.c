@@ -67,18 +67,22 @@ static enum cli_exit sign_and_print(struct cli *cli, const struct artifact *arti
 
 /* --- single programs --- */
 
-/** A single program needs a name and a version; anything else says them in its artifact.yaml. */
-static enum cli_exit check_program_flags(struct cli *cli, bool is_program)
+/** A single program needs a name and a version; anything else says them in its artifact.yaml. A folder's version can be replaced. */
+static enum cli_exit check_program_flags(struct cli *cli, bool is_program, bool is_folder)
 {
     const char *path = cli->positional[0], *name = cli_value(cli, "name"),
                *version = cli_value(cli, "version"), *probe = cli_value(cli, "probe");
-    if (!is_program && (name || version || probe || cli->positional_count > 1))
+    if (!is_program && (name || (version && !is_folder) || probe || cli->positional_count > 1))
         return cli_fail(cli, CLI_USAGE,
                         "%s isn't a single program, so it takes no %s; its " ARTIFACT_FILE " says that", path,
-                        name      ? "--name"
-                        : version ? "--version"
-                        : probe   ? "--probe"
-                                  : "arguments");
+                        name                        ? "--name"
+                        : probe                     ? "--probe"
+                        : cli->positional_count > 1 ? "arguments"
+                                                    : "--version");
+    if (version && !artifact_version_valid(version))
+        return cli_fail(cli, CLI_USAGE,
+                        "--version takes up to %u ASCII characters without spaces, not \"%s\"",
+                        ARTIFACT_VERSION_BYTES_MAX, version);
     if (!is_program)
         return CLI_DONE;
     if (!name || !version)
@@ -89,10 +93,6 @@ static enum cli_exit check_program_flags(struct cli *cli, bool is_program)
                         "--name takes up to 128 letters, digits, dots, dashes and underscores, and begins "
                         "with a letter or digit; not \"%s\"",
                         name);
-    if (!artifact_version_valid(version))
-        return cli_fail(cli, CLI_USAGE,
-                        "--version takes up to %u ASCII characters without spaces, not \"%s\"",
-                        ARTIFACT_VERSION_BYTES_MAX, version);
     if (probe && strncmp(probe, "http://", 7) != 0)
         return cli_fail(cli, CLI_USAGE, "--probe takes a URL that begins with http://");
     return CLI_DONE;
@@ -137,7 +137,8 @@ static enum cli_exit build_program(struct cli *cli)
     if (manifest.bytes > ARTIFACT_FILE_BYTES_MAX)
         return cli_fail(cli, CLI_USAGE, "the arguments of %s don't fit into an " ARTIFACT_FILE,
                         cli->positional[0]);
-    if (artifact_parse(manifest, &cli->arena, &artifact, &error) != ERROR_OK)
+    if (artifact_parse(manifest, &cli->arena, &artifact, &error) != ERROR_OK ||
+        artifact_check_new(&artifact, &error) != ERROR_OK)
         return refuse_file(cli, &error);
     const char *path = archive_path(cli, &artifact);
     if (tarball_pack_program(cli->positional[0], artifact.name, manifest, path, &error) != ERROR_OK)
@@ -159,16 +160,18 @@ static enum cli_exit build_folder(struct cli *cli)
 {
     struct artifact artifact;
     struct error error = {0};
+    struct span manifest = {0};
     const char *key = cli_value(cli, "sign");
     if (key && is_within(key, cli->positional[0]))
         return cli_fail(cli, CLI_FAILED,
                         "%s is in %s, so every host would get the secret key; move it elsewhere", key,
                         cli->positional[0]);
-    if (artifact_read_source(cli->positional[0], &cli->arena, &artifact, &error) != ERROR_OK ||
-        artifact_check_counters(&artifact, &error) != ERROR_OK)
+    if (artifact_read_source(cli->positional[0], cli_value(cli, "version"), &cli->arena, &artifact, &manifest,
+                             &error) != ERROR_OK ||
+        artifact_check_new(&artifact, &error) != ERROR_OK)
         return refuse_file(cli, &error);
     const char *path = archive_path(cli, &artifact);
-    if (artifact_files_pack(cli, cli->positional[0], artifact.name, path, &error) != ERROR_OK)
+    if (artifact_files_pack(cli, cli->positional[0], artifact.name, manifest, path, &error) != ERROR_OK)
         return error.code == ERROR_DENIED ? refuse_file(cli, &error) : refuse(cli, &error);
     return sign_and_print(cli, &artifact, path, key);
 }
@@ -190,7 +193,7 @@ static enum cli_exit run_artifact_build(struct cli *cli)
                         "`autonomy artifact sign`");
     if (error.code != ERROR_OK)
         return refuse_file(cli, &error);
-    const enum cli_exit exit = check_program_flags(cli, !folder);
+    const enum cli_exit exit = check_program_flags(cli, !folder, folder);
     return exit != CLI_DONE ? exit : folder ? build_folder(cli) : build_program(cli);
 }
 
@@ -224,7 +227,7 @@ static const struct flag with_artifact_program[] = {
     {.name = "version",
      .type = FLAG_WORD,
      .value = "VERSION",
-     .help = "its version; for a single program only"},
+     .help = "its version; when a folder is packed, it replaces the one in artifact.yaml"},
     {0}};
 
 static const struct flag with_artifact_probe[] = {
@@ -267,7 +270,7 @@ static enum cli_exit run_artifact_sign(struct cli *cli)
                         file);
     if (tarball_kind(file, &kind, &error) != ERROR_OK)
         return refuse_file(cli, &error);
-    const enum cli_exit exit = check_program_flags(cli, kind == TARBALL_PROGRAM);
+    const enum cli_exit exit = check_program_flags(cli, kind == TARBALL_PROGRAM, false);
     if (exit != CLI_DONE)
         return exit;
     const struct archive_check check = {

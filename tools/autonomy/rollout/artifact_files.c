@@ -151,10 +151,10 @@ static enum error_code check_choice(void *context, struct error *error)
 }
 
 enum error_code artifact_files_pack(struct cli *cli, const char *folder, const char *name,
-                                    const char *archive, struct error *error)
+                                    struct span manifest, const char *archive, struct error *error)
 {
     struct choice self = {.cli = cli, .folder = folder, .name = name};
     read_patterns(&self);
-    return tarball_pack_chosen(folder, archive, &(struct tarball_choice){takes_file, check_choice, &self},
-                               error);
+    return tarball_pack_chosen(folder, archive,
+                               &(struct tarball_choice){takes_file, check_choice, &self, manifest}, error);
 }

@@ -162,11 +162,12 @@ static bool has_completed(struct cli *cli, const json_t *plan)
 }
 
 /* A plan that has ended without success is tried again with --despite, or if it started on no host, or may be blameless.
- * The override unchecked is about the archive, so a job that repeats it still wants the first result. */
+ * The overrides unchecked and scope aren't about its past, so a job that repeats one still wants the first result. */
 static bool is_to_be_repeated(struct cli *cli, const json_t *plan)
 {
     const char *outcome = member_text(cli, plan, "outcome");
-    const bool insists = cli_typed(cli, "despite") && strcmp(cli_value(cli, "despite"), "unchecked") != 0;
+    const bool insists = cli_typed(cli, "despite") && strcmp(cli_value(cli, "despite"), "unchecked") != 0 &&
+                         strcmp(cli_value(cli, "despite"), "scope") != 0;
     if (insists && member_is(cli, plan, "phase", "rolled_back"))
         return true; /* its rollback may wait for a dead machine */
     if (*outcome == '\0' || has_completed(cli, plan))
@@ -503,6 +504,28 @@ static enum cli_exit create_plan(struct cli *cli, struct release *self)
     return exit;
 }
 
+/* Without a scope, the newest release's is taken. If that has the file already, the caller may have meant another. */
+static enum cli_exit check_repeated_scope(struct cli *cli, struct release *self)
+{
+    struct release next = *self;
+    struct cluster_answer answer;
+    if (cli_typed(cli, "labels") || cli_on(cli, "all-hosts") || self->scope == NULL)
+        return CLI_DONE;
+    if (cli_typed(cli, "version") && !cli_typed(cli, "from"))
+        return cli_fail(cli, CLI_FAILED,
+                        "nothing was promoted: release %s has this version already. Say where it should go "
+                        "with --labels",
+                        self->plan_id);
+    next.plan_id = self->next_plan_id;
+    cluster_client_send(cli->client, "POST", "/v1/rollouts?dry_run=true",
+                        json_value_text(cli, build_plan(cli, &next)), &answer);
+    const enum cli_exit exit = member_is(cli, answer.json, "path", "guard.scope_assumed")
+                                   ? cli_fail(cli, CLI_FAILED, "%s", printable(cli, answer.message))
+                                   : CLI_DONE;
+    cluster_answer_done(&answer);
+    return exit;
+}
+
 static enum cli_exit say_plan_exists(struct cli *cli, const struct release *self)
 {
     const json_t *url = json_object_get(json_object_get(self->existing, "artifact"), "url");
@@ -542,7 +565,8 @@ static enum cli_exit find_or_create_plan(struct cli *cli, struct release *self)
     enum cli_exit exit;
     while ((exit = find_plan(cli, self)) == CLI_DONE && (exit = check_kept_versions(cli, self)) == CLI_DONE) {
         if (self->existing != NULL) {
-            exit = say_plan_exists(cli, self);
+            exit = check_repeated_scope(cli, self);
+            exit = exit == CLI_DONE ? say_plan_exists(cli, self) : exit;
             break;
         }
         const bool may_repeat =
@@ -647,9 +671,8 @@ const struct flag with_release_course[] = {
     {.name = "despite",
      .type = FLAG_WORD,
      .value = "FINDING,...",
-     .help = "override withdrawn, newer, failures, unchecked, adopted, policy, compare, drain, window, or a "
-             "freeze by "
-             "name; needs --reason"},
+     .help = "override withdrawn, newer, failures, unchecked, scope, adopted, policy, compare, drain, "
+             "window, or a freeze by name; needs --reason"},
     DRY_RUN_ROW,
     PREVIEW_TOKEN_ROW,
     {0}};

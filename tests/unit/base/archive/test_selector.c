@@ -118,7 +118,7 @@ static void artifact_with_a_bad_selector_loads_but_is_not_packed(void **state)
                  rows[i][0]);
         arena_init(&arena, ARTIFACT_MEMORY);
         assert_int_equal(artifact_parse(span_text(text), &arena, &artifact, &error), ERROR_OK);
-        assert_int_equal(artifact_check_counters(&artifact, &error), ERROR_INVALID);
+        assert_int_equal(artifact_check_new(&artifact, &error), ERROR_INVALID);
         assert_non_null(strstr(error.message, rows[i][1]));
         arena_done(&arena);
     }

@@ -123,6 +123,7 @@ enum unit_state after_loading_drainer(struct unit_core *self, const struct unit_
 
 enum unit_state after_undraining(struct unit_core *self, const struct unit_event *event)
 {
+    self->sides.owes_first_port = sides_owe_first_port(self);
     if (has_failed(event) && self->interrupts == 0 &&
         !self->report.drain_failure[0]) /* each new text is a record in the log */
         drain_note_failure(self, event, event->error.message);

@@ -110,7 +110,9 @@ static const char *find_obstacle(const struct unit_core *self, const struct unit
     if (!event->look.is_healthy)
         return NULL;
     if (journal_is_drained(journal) && self->undrain_has_failed)
-        return "its `undrain` hook fails; see check/log in its folder";
+        return self->sides.owes_first_port ? "the earlier version's `undrain` can't restore the first port; "
+                                             "release a version with `ports`"
+                                           : "its `undrain` hook fails; see check/log in its folder";
     /* A resting host notes its arrival first. One that prepares the next version has a service to lose right now. */
     const bool is_arriving =
         journal_is_stranded(journal) && (self->state == STATE_WATCHING || !watch_finds_it_up(self, event));

@@ -24,6 +24,7 @@ struct sides {
     uint64_t signalled_ms; /* when the spare was asked to end; 0: it wasn't */
     uint64_t grace_ms;     /* the spare's own `stop_after` */
     bool spare_has_users;  /* `undrain` hasn't passed since the flip */
+    bool owes_first_port;  /* the last `undrain` was that of a version with `ports`, for one without */
     bool skips_grace;      /* the spare was left at the immediate pace */
     bool was_beside;       /* the switch or restart that is under way, or else the last one */
     bool is_reusing;       /* the worker that "starts" is the spare */

@@ -76,7 +76,8 @@ static bool has_failed_its_offer(const struct host_artifact *row)
                                 (text_given(row->told.on) && text_same(row->told.on, row->version)));
 }
 
-/* Only the agent knows how long a drain or a start may take. So a late switch is down once the agent has given up on it. */
+/* Only the agent knows how long a drain or a start may take. So a late switch is down once the agent has given up on it,
+ * unless the old worker runs beside it. */
 static void judge_switch(struct view *view, struct verdict *self, struct attention_time *time)
 {
     const struct host_artifact *row = self->row;
@@ -91,7 +92,8 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
     self->is_secondary = row->evidence.ran_count == 0 || self->version == NULL;
     const bool is_late = (!self->is_secondary || host_activity_is_switch(activity)) &&
                          !time_is_before(time, began_ms + SERVING_SWITCH_MS);
-    self->state = !self->is_secondary && is_late && has_failed ? SERVING_DOWN : SERVING_CHANGING;
+    self->state = !self->is_secondary && is_late && has_failed && !row->told.is_beside ? SERVING_DOWN
+                                                                                       : SERVING_CHANGING;
     self->is_late = is_late && self->state == SERVING_CHANGING;
     self->is_starting = !has_failed;
 }

@@ -15,7 +15,8 @@ static struct {
     uint32_t commands;
     uint64_t moved_ms; /* when the last one was given */
     uint32_t despite;  /* a bit for each of `overrides` */
-    char *advice;      /* the answer that was read last */
+    bool wants_ports;
+    char *advice; /* the answer that was read last */
 } person;
 
 static const char *const overrides[] = {"withdrawn", "newer",  "failures", "freeze",
@@ -67,7 +68,9 @@ static void release_good_version(void)
     const char *refusal = "";
     day.released_ms[number] = world.now_ms;
     day.versions[number] = (struct sim_version){.has_drain = !fleet.has_files, .has_apply = !fleet.has_files};
-    if (!may_borrow_broken_apply())
+    if (person.wants_ports)
+        day.versions[number] = (struct sim_version){.has_drain = true, .has_ports = true};
+    else if (!may_borrow_broken_apply())
         day.versions[number] = people_offer_ports(day.versions[number]);
     for (uint32_t refusals = 0; refusal != NULL; refusals++) {
         PROMISE(refusals < 2, "way-out/refusals", "a release is refused a second time: %s", refusal);
@@ -185,7 +188,10 @@ static void follow_status(void)
     const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
     read_status();
     note_overrides(person.advice);
-    if (person.despite != despite) {
+    const bool learns_of_ports =
+        !person.wants_ports && strstr(person.advice, "release a version with `ports`") != NULL;
+    person.wants_ports |= learns_of_ports;
+    if (person.despite != despite || learns_of_ports) {
         release_good_version();
         return;
     }
@@ -219,13 +225,13 @@ static bool is_bad_value(uint32_t number)
            day.values[number].breaks_app;
 }
 
-/* No version starts on that canary, but its old worker has run on. The next release must choose another. */
+/* No version starts on that canary in time, but its old worker has run on. The next release must choose another. */
 static bool has_hidden_fault(const char *reason)
 {
     static bool has_failed[FLEET_HOSTS_MAX];
     EACH_HOST (host)
-        if (day.has_ports && truth_is_named(host, reason) && host->broken_below > fleet.shipped &&
-            !has_failed[host - fleet.hosts])
+        if (day.has_ports && truth_is_named(host, reason) &&
+            (host->broken_below > fleet.shipped || host->must_replay) && !has_failed[host - fleet.hosts])
             return has_failed[host - fleet.hosts] = true;
     return false;
 }
@@ -343,7 +349,8 @@ static void leave_bad_settings(void)
     /* A release is refused until the correction has ended, so the operator waits a while before overriding that. */
     for (const uint64_t until_ms = world.now_ms + PATIENCE_MS / 2;
          is_bad_value(settings_read_orders().completed) && world.now_ms < until_ms; world_run(LOOK_MS))
-        if (way_out_advises("too few hosts can take it now"))
+        if (way_out_advises("too few hosts can take it now") ||
+            way_out_advises("continue, if only that host is broken"))
             (void)resume_restart();
 }
 

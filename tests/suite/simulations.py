@@ -51,6 +51,7 @@ PINNED_WITH_SETTINGS = {
     "harm_outlasts_a_plain_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17994429390564..17994429390564",
     "rollback_meets_a_read_error": "sim-whole --scenario sick-day --minutes 1 --seeds 17994429390973..17994429390973",
     "restart_beside_and_offer_take_turns": "sim-whole --scenario ports-day --minutes 1 --seeds 17994447530164..17994447530164",
+    "restart_beside_a_waiting_rollback": "sim-whole --scenario ports-day --minutes 1 --seeds 17994591820248..17994591820248",
     "harm_outlasts_a_withdrawn_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 17994419070060..17994419070060",
     "canary_awaits_an_undo_of_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17994186930922..17994186930922",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",

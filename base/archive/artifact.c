@@ -2,7 +2,6 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
-#include <jansson.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -583,8 +582,8 @@ enum error_code artifact_read_source(const char *folder, const char *version, st
     bytes_done(&text);
     if (code != ERROR_OK)
         return code;
-    if (version != NULL && json_is_object(document.json))
-        json_object_set_new(document.json, "version", json_string(version));
+    if (version != NULL)
+        document_put_text(&document, "version", version);
     code = take_document(&document, arena, out, error);
     if (code == ERROR_OK && version != NULL)
         code = write_manifest(&document, arena, manifest, error);

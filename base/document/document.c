@@ -530,3 +530,8 @@ size_t document_count_keys(const struct document *self)
 {
     return json_object_size(self->json);
 }
+
+void document_put_text(struct document *self, const char *key, const char *text)
+{
+    (void)json_object_set_new(self->json, key, json_string(text));
+}

@@ -74,3 +74,5 @@ enum error_code document_write(const struct json_t *json, char **text, struct er
 struct json_t *document_plain(const char *text);
 /** At its top level. */
 size_t document_count_keys(const struct document *self);
+/** Sets a key of its top level, if that is an object. */
+void document_put_text(struct document *self, const char *key, const char *text);

@@ -237,15 +237,18 @@ static bool lags_behind_peers(const struct slots *slots, const struct seat *seat
            start_host_keeps_failing(slots->seats, slots->apply->time_ms) && has_better_peer(slots, seat);
 }
 
-/* It may have a fault of its own, so other hosts have their try, as if it had stayed down. */
+/* It may have a fault of its own, so other hosts have their try, as if it had stayed down.
+ * While all hosts fail, the first host of an undo keeps its settings, because the rollback of a version may need them. */
 static bool is_too_sick_to_tell(const struct slots *slots, const struct seat *seat)
 {
     if (seat->node.start.failing != FAILS_NEARLY_ALL || !seat->node.unproven ||
         !plan_is_under_way(seat->plan) || !start_host_keeps_failing(slots->seats, slots->apply->time_ms))
         return false;
-    return seat->node.stage > 0 ? has_better_peer(slots, seat)
-                                : start_host_is_doubtful(slots->seats, seat) && seat->plan->retried_ms == 0 &&
-                                      guard_may_replace_canary(slots->seats, seat);
+    if ((seat->node.stage > 0 || seat->plan->start.is_undo) && !has_better_peer(slots, seat))
+        return false;
+    return seat->node.stage > 0 ||
+           (start_host_is_doubtful(slots->seats, seat) && seat->plan->retried_ms == 0 &&
+            guard_may_replace_canary(slots->seats, seat));
 }
 
 /* The monitor judges all changed hosts together. If none of them stands out, the first one speaks for them. */

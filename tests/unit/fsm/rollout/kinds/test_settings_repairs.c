@@ -110,16 +110,14 @@ static void undo_in_an_outage_stays_on_one_host_which_returns(void **state)
     fail_everywhere();
     assert_result(run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"}"),
                   RESULT_CREATED);
-    hand_over(0, working);
-    hand_over(1, working);
-    arrive_failing(2);
+    arrive_failing(0);
     assert_string_equal(await_turns(200), "");
     assert_stands(RESTART_STOPPED, STOP_UNPROVEN);
-    assert_string_equal(find_holders(working), "110111");
+    assert_string_equal(find_holders(working), "011111");
     for (uint32_t i = 0; i < HOSTS; i++)
-        tell(i, i == 2 ? FAILING : "");
-    assert_string_equal(await_turns(60), "2");
-    assert_ordered(2, working);
+        tell(i, i == 0 ? FAILING : "");
+    assert_string_equal(await_turns(60), "0");
+    assert_ordered(0, working);
 }
 
 static void later_host_that_fails_its_requests_takes_the_blame(void **state)

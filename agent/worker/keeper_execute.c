@@ -107,7 +107,8 @@ static enum error_code make_environment(struct keeper *self, int names, const st
 static void search_own_path_first(struct keeper *self)
 {
     const struct artifact_worker *worker = &self->artifact.worker;
-    const char *agents = getenv("PATH") != NULL ? getenv("PATH") : _PATH_DEFPATH;
+    const char *given = getenv("PATH"),
+               *agents = arena_printf(&self->arena, "%s", given != NULL ? given : _PATH_DEFPATH);
     for (size_t i = 0; i < worker->environment_count; i++)
         if (strcmp(worker->environment[i].key, "PATH") == 0)
             (void)setenv("PATH", arena_printf(&self->arena, "%s:%s", worker->environment[i].value, agents),

@@ -11,6 +11,7 @@
 
 #include "agent/flags/flags.h"
 #include "agent/launch/launched.h"
+#include "agent/worker/host_variables.h"
 #include "base/archive/agent_copy.h"
 #include "base/check.h"
 #include "base/clock.h"
@@ -473,6 +474,7 @@ enum error_code agent_open(const struct edge_settings *settings, struct agent **
     if (disk_folders_make(settings->state_dir, error) != ERROR_OK ||
         disk_lock_take(path, &lock, error) != ERROR_OK)
         return error->code;
+    host_variables_store(settings);
     const struct clock clock = clock_system();
     struct agent *self = memory_zero(1, sizeof *self);
     self->settings = settings;

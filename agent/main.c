@@ -27,7 +27,6 @@
 #include "agent/sync/sync.h"
 #include "agent/sync/sync_request.h"
 #include "agent/worker/group_limits.h"
-#include "agent/worker/host_variables.h"
 #include "agent/worker/keeper.h"
 #include "agent/worker/keeper_log.h"
 #include "base/archive/artifact.h"
@@ -271,7 +270,6 @@ static int run(const char *config, const struct edge_settings *settings, struct 
     struct control_relay relay = {0};
     struct serve *metrics = NULL, *flags = NULL;
     export_values(settings); /* before there are other threads */
-    host_variables_export(settings);
     keeper_log_export(settings->limits.log_bytes, settings->journal);
     confine_export(settings, config);
     signals_watch();

@@ -1,65 +1,90 @@
 #include "agent/worker/host_variables.h"
 
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/disk/file.h"
 #include "base/disk/path.h"
 #include "base/logger.h"
 
-#define HOST        "EDGED_HOST"
-#define FLAGS_URL   "EDGED_FLAGS_URL"
-#define LABELS      "EDGED_LABELS"
-#define LABELS_FILE "labels" /* in state_dir, while they aren't those of its settings */
-#define ARENA_BYTES (1u << 20)
+#define OWN_FILE    "variables" /* in state_dir: NAME=VALUE by the agent's settings, each ending with a NUL */
+#define LABELS_FILE "labels"    /* the same for the labels, while the cluster overrides them */
+#define PAIRS_MAX   4u          /* in both */
 
-void host_variables_export(const struct edge_settings *settings)
+static void append_labels(const struct edge_settings *settings, struct bytes *out)
 {
-    const char *labels = "", *listen = settings->flags.listen;
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    bytes_append_text(out, "EDGED_LABELS=");
     for (size_t i = 0; i < settings->label_count; i++)
-        labels = arena_printf(&arena, "%s%s%s=%s", labels, i > 0 ? "," : "", settings->labels[i].key,
-                              settings->labels[i].value);
-    const int failed = setenv(HOST, settings->name, 1) | setenv(LABELS, labels, 1) |
-                       (listen != NULL ? setenv(FLAGS_URL, arena_printf(&arena, "http://%s", listen), 1)
-                                       : unsetenv(FLAGS_URL));
-    CHECK(failed == 0, "out of memory");
-    arena_done(&arena);
+        bytes_printf(out, "%s%s=%s", i > 0 ? "," : "", settings->labels[i].key, settings->labels[i].value);
+    bytes_append(out, "", 1);
 }
 
-void host_variables_store_labels(const struct edge_settings *settings, const char *labels)
+/* An unchanged file isn't written, so a full disk doesn't matter. */
+static void store_file(const struct edge_settings *settings, const char *name, struct span content)
 {
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
     struct bytes stored;
-    path_join(path, settings->state_dir, LABELS_FILE);
-    if (text_same(labels, getenv(LABELS))) {
-        (void)unlink(path);
-        return;
-    }
+    path_join(path, settings->state_dir, name);
     bytes_init(&stored, 0);
-    if ((file_read(path, &stored, &(struct error){0}) != ERROR_OK ||
-         !span_equal(bytes_span(&stored), span_text(labels))) &&
-        file_make(path, span_text(labels), 0640, true, &error) != ERROR_OK)
-        log_warn("agent", "the next workers get earlier labels", "why=\"%s\"", error.message);
+    if (content.bytes == 0)
+        (void)unlink(path);
+    else if ((file_read(path, &stored, &(struct error){0}) != ERROR_OK ||
+              !span_equal(bytes_span(&stored), content)) &&
+             file_make(path, content, 0640, true, &error) != ERROR_OK)
+        log_warn("agent", "the next workers get the earlier name, labels and flag address", "why=\"%s\"",
+                 error.message);
     bytes_done(&stored);
+}
+
+void host_variables_store(const struct edge_settings *settings)
+{
+    struct bytes text;
+    bytes_init(&text, 0);
+    bytes_printf(&text, "EDGED_HOST=%s%c", settings->name, '\0');
+    if (settings->flags.listen != NULL)
+        bytes_printf(&text, "EDGED_FLAGS_URL=http://%s%c", settings->flags.listen, '\0');
+    append_labels(settings, &text);
+    store_file(settings, OWN_FILE, bytes_span(&text));
+    bytes_done(&text);
+}
+
+void host_variables_store_labels(const struct edge_settings *settings, const char *labels)
+{
+    struct bytes own, given;
+    bytes_init(&own, 0);
+    bytes_init(&given, 0);
+    append_labels(settings, &own);
+    bytes_printf(&given, "EDGED_LABELS=%s%c", labels, '\0');
+    store_file(settings, LABELS_FILE,
+               span_equal(bytes_span(&own), bytes_span(&given)) ? (struct span){0} : bytes_span(&given));
+    bytes_done(&given);
+    bytes_done(&own);
+}
+
+static void read_pairs(const char *path, struct arena *arena, struct field_pair *pairs, size_t *count)
+{
+    struct bytes text;
+    bytes_init(&text, 0);
+    const size_t length = file_read(path, &text, &(struct error){0}) == ERROR_OK ? text.length : 0;
+    for (size_t at = 0; at < length && *count < PAIRS_MAX;) {
+        const char *begin = (const char *)text.data + at,
+                   *pair = arena_text(arena, begin, strnlen(begin, length - at)), *equals = strchr(pair, '=');
+        if (equals != NULL)
+            pairs[(*count)++] =
+                (struct field_pair){arena_text(arena, pair, (size_t)(equals - pair)), equals + 1};
+        at += strlen(pair) + 1;
+    }
+    bytes_done(&text);
 }
 
 const struct field_pair *host_variables_read(const char *folder, struct arena *arena)
 {
-    char path[PATH_TEXT_BYTES];
-    struct bytes stored;
     const char *artifacts = memrchr(folder, '/', (size_t)(strrchr(folder, '/') - folder));
-    (void)text_print(path, sizeof path, "%.*s/" LABELS_FILE, (int)(artifacts - folder), folder);
-    bytes_init(&stored, 0);
-    const char *labels = file_read(path, &stored, &(struct error){0}) == ERROR_OK
-                             ? arena_text(arena, (const char *)stored.data, stored.length)
-                             : getenv(LABELS);
-    const struct field_pair pairs[] = {
-        {HOST, getenv(HOST)}, {FLAGS_URL, getenv(FLAGS_URL)}, {LABELS, labels}, {NULL, NULL}};
-    bytes_done(&stored);
-    return memcpy(arena_new(arena, sizeof pairs), pairs, sizeof pairs);
+    const int length = (int)(artifacts - folder);
+    struct field_pair *pairs = arena_new(arena, (PAIRS_MAX + 1) * sizeof *pairs);
+    size_t count = 0;
+    read_pairs(arena_printf(arena, "%.*s/" OWN_FILE, length, folder), arena, pairs, &count);
+    read_pairs(arena_printf(arena, "%.*s/" LABELS_FILE, length, folder), arena, pairs, &count);
+    return pairs;
 }

@@ -70,8 +70,7 @@ static enum error_code make_environment(struct keeper *self, int names, const st
          own->key; own++)
         set_variable(self, own->key, own->value);
     for (; host->key; host++)
-        if (host->value != NULL)
-            set_variable(self, host->key, host->value);
+        set_variable(self, host->key, host->value);
     /* Unpacking drops timestamps, so Python would rewrite the version's .pyc files. */
     set_variable(self, "PYTHONDONTWRITEBYTECODE", "1");
     if (!temporary_is_shared())

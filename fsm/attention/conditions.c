@@ -141,7 +141,7 @@ static const struct condition_rule rules[CONDITION_COUNT] = {
     [HOSTS_FLAGS_UNWRITTEN] = {"flags_unwritten", RANK_WAITS, false,
         "can't write {its|their} flag file: {names}", "Programs that read flags.json miss kill switches. Run `edgectl doctor` there."},
     [HOSTS_FLAG_PORT_TAKEN] = {"flag_port_taken", RANK_WAITS, false,
-        "can't serve flags, since {its|their} port is taken: {names}", "Programs that ask there miss kill switches. Set `flags.listen` to another port, or to off."},
+        "can't serve flags, since {its|their} port is taken: {names}", "Programs that ask there miss kill switches. Set `flags.listen` to another port, or to off, and restart the workers."},
     [HOSTS_ONE_NODE]        = {"one_node", RANK_WAITS, false,
         "{reaches|reach} only one node: {names}", "If that node fails, kill switches arrive late or never. Check `urls`, firewalls and the nodes' connection limits."},
     [HOSTS_LATE_FOLDER]     = {"late_folder", RANK_WAITS, false,

@@ -156,6 +156,11 @@ bool flag_has_own_rules(const struct flag *flag)
     return flag->own_rules.bytes > 0 && flag->set_aside == NULL;
 }
 
+bool flag_has_productions_value(const struct flag *flag)
+{
+    return flag->follows && flag->value.bytes > 0;
+}
+
 static struct own_value take_own(const struct flag *flag)
 {
     struct own_value own = {.actor = flag->actor,

@@ -17,6 +17,8 @@ void flag_environment_refresh(struct reader reader, struct arena *arena, struct 
 void flag_environment_write(struct apply *apply, const struct flag *flag);
 /** Does its environment's own definition count? */
 bool flag_has_own_rules(const struct flag *flag);
+/** Does a value that production has set hide its definition? The same definition as its own would then change it. */
+bool flag_has_productions_value(const struct flag *flag);
 /** @param request  with a scoped key  @param before  NULL: there is no such flag */
 struct flag_obstacle flag_environment_find_obstacle(const struct flag_define *request,
                                                     const struct flag *before, struct arena *arena);

@@ -5,7 +5,7 @@
 
 #include "fsm/answers.h"
 #include "fsm/commands.h"
-#include "fsm/environment.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/flags/flag_undo.h"
 #include "fsm/flags/safe_value.h"
@@ -38,7 +38,7 @@ static enum flag_imported compare_with_stored(struct reader reader, const struct
                       flag.off == request->off && span_equal(flag.fallback, request->fallback) &&
                       span_equal(flag.safe, safe) && span_equal(flag.definition, request->definition) &&
                       text_same(flag.description, request->description);
-    return same ? FLAG_IMPORT_SAME : FLAG_IMPORT_CHANGES;
+    return same && !flag_has_productions_value(&flag) ? FLAG_IMPORT_SAME : FLAG_IMPORT_CHANGES;
 }
 
 /* A staged value doesn't count, because an import leaves values alone. */

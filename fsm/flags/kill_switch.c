@@ -481,8 +481,11 @@ static bool activate_until(struct apply *apply, const char *name, const char *re
         char since[TIME_TEXT_BYTES];
         time_format(self.activated_ms, since);
         apply_refuse_with(apply, RESULT_SWITCH_ACTIVE, "activated_at", since,
-                          "kill switch \"%s\" is active already, since %s by %s", name, since,
-                          self.activated_by);
+                          "kill switch \"%s\" is active already, since %s by %s%s", name, since,
+                          self.activated_by,
+                          apply->level >= LEVEL_8 && self.asked.by != NULL
+                              ? arena_printf(apply->arena, "; %s has asked for its reset", self.asked.by)
+                              : "");
         return false;
     }
     if (until_ms != 0 && !freeze_check_end(apply, &self, until_ms))

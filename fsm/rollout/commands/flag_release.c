@@ -6,6 +6,7 @@
 #include "base/schema/shape.h"
 #include "fsm/answers.h"
 #include "fsm/environment.h"
+#include "fsm/flags/flag_environment.h"
 #include "fsm/flags/flag_internal.h"
 #include "fsm/fleet/host.h"
 #include "fsm/permissions.h"
@@ -122,7 +123,8 @@ static bool gather_changed(struct apply *apply, struct reader reader, const stru
                                       : !flag_foresee_define(apply, reader, &scoped, flag))
             return false;
         out->count += request->change_count > 0 ? !flag_has_only_value(&before, flag->value)
-                                                : !span_equal(before.definition, flag->definition);
+                                                : !span_equal(before.definition, flag->definition) ||
+                                                      flag_has_productions_value(&before);
     }
     return true;
 }

@@ -213,19 +213,22 @@ struct plan_findings plan_findings(struct reader reader, const struct plan *plan
 {
     struct history history = {.plan = plan};
     const char *plan_ids[PLAN_STARTED_MAX];
-    struct home near = {0}, anywhere = {0};
+    struct home near = {0}, beside = {0}, anywhere = {0}; /* on these hosts, in this environment, in any */
     struct arena one;
     struct plan other;
 
     if (plan_has_old_rules(plan))
         return history.found;
     const uint32_t count = plan_started(reader, plan->artifact.name, plan->arena, PLAN_STARTED_MAX, plan_ids);
+    const struct environments all = environments_read(reader, plan->arena);
     arena_init(&one, PLAN_ARENA_BYTES);
     for (uint32_t i = 0; i < count && plan_read_alone(reader, plan_ids[i], &one, &other); i++) {
         if (plans_overlap(plan, &other)) {
             compare_plans(&history, &other);
             home_add_plan(&near, &other, plan->arena);
         }
+        if (plan_environment(&all, plan) == plan_environment(&all, &other))
+            home_add_plan(&beside, &other, plan->arena);
         home_add_plan(&anywhere, &other, plan->arena);
         if (plan->guard.spec.scope_assumed && other.node_count > 0 && !has_same_scope(plan, &other))
             history.found.other_scope = plan_ids[i];
@@ -236,9 +239,11 @@ struct plan_findings plan_findings(struct reader reader, const struct plan *plan
     /* Going back to a version that has served these hosts needs no further override. */
     if (reader_meta(reader)->level < LEVEL_8 || plan_stages_flags(plan) || history.is_proven)
         return history.found;
-    history.found.texts[FINDING_SCOPE] = home_find_loss(near.is_known ? &near : &anywhere, plan);
-    history.found.lacks_scope =
-        plan->guard.spec.scope_assumed && count == 0 && environments_read(reader, plan->arena).count > 0;
+    history.found.texts[FINDING_SCOPE] = home_find_loss(near.is_known     ? &near
+                                                        : beside.is_known ? &beside
+                                                                          : &anywhere,
+                                                        plan);
+    history.found.lacks_scope = plan->guard.spec.scope_assumed && count == 0 && all.count > 0;
     if (history.found.texts[FINDING_WITHDRAWN] == NULL)
         history.found.texts[FINDING_WITHDRAWN] = find_withdrawal_elsewhere(reader, plan);
     history.found.texts[FINDING_UNCHECKED] = find_lost_check(reader, plan);

@@ -28,9 +28,14 @@ void home_add_plan(struct home *self, const struct plan *earlier, struct arena *
             self->labels[i] = (struct field_pair){arena_printf(arena, "%s", scope->labels[i].key),
                                                   arena_printf(arena, "%s", scope->labels[i].value)};
     }
-    for (size_t i = 0; i < self->count; i++)
-        if (has_key(scope->labels, scope->label_count, self->labels[i].key))
-            self->labels[kept++] = self->labels[i];
+    for (size_t i = 0; i < self->count; i++) {
+        struct field_pair label = self->labels[i];
+        if (!candidate_has_labels(
+                &(struct candidate){.labels = scope->labels, .label_count = scope->label_count}, &label, 1))
+            label.value = "VALUE"; /* it has had several */
+        if (has_key(scope->labels, scope->label_count, label.key))
+            self->labels[kept++] = label;
+    }
     self->count = kept;
 }
 

@@ -168,6 +168,8 @@ static void give_turn(struct slots *slots, struct seat *seat)
     const bool hurries = seat->node.stage > 0 && guard_hurries_host(slots, seat);
     seat->node.start.failing = standing_failing(&slots->seats->host, slots->seats->row);
     plan->start.has_met_trouble |= seat->node.stage == 0 && seat->node.start.failing != FAILS_FEW;
+    if (seat->node.stage == 0)
+        plan->start.was_hopeless = start_host_is_hopeless(slots->seats);
     start_note_way_back(slots, seat);
     start_move_seat(slots->apply, seat, NODE_OFFERED);
     start_send_order(slots, seat, plan->start.revision);

@@ -146,8 +146,7 @@ static void follow_cure(const struct slots *slots, const struct seat *seat)
         plan->revision++;
     }
     plan->start.is_cure = is_cure;
-    plan->start.is_repair =
-        is_cure && (seat->node.start.failing == FAILS_NEARLY_ALL || seat->node.budget.was_down);
+    plan->start.is_repair = is_cure && plan->start.was_hopeless;
 }
 
 static void note_return(const struct seats *seats, struct seat *seat, enum start_mark mark, uint64_t now_ms)

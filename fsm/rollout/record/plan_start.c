@@ -36,6 +36,7 @@ static const struct field start_fields[] = {
     ROW(plan_start, is_automatic, FIELD_BOOL),
     ROW(plan_start, has_users, FIELD_BOOL),
     ROW(plan_start, is_cure, FIELD_BOOL),
+    ROW(plan_start, was_hopeless, FIELD_BOOL),
     ROW(plan_start, is_repair, FIELD_BOOL),
     ROW(plan_start, has_met_trouble, FIELD_BOOL),
     ROW(plan_start, suspicion, FIELD_TEXT),

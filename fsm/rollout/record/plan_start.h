@@ -62,7 +62,8 @@ struct plan_start {
 
     bool has_users;        /* it has met a host on which a version has served */
     bool is_cure;          /* its first host has a good rate */
-    bool is_repair;        /* and was down, or failed nearly all requests, before its turn */
+    bool was_hopeless;     /* that host was down, or failed nearly all requests, before its turn */
+    bool is_repair;        /* both hold */
     bool has_met_trouble;  /* its first host was failing requests before its turn */
     const char *suspicion; /* the monitor's verdict, until the first host has taken the blame */
     const char *failure;   /* of the host that failed last */

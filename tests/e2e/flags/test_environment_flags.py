@@ -146,6 +146,9 @@ def test_staging_has_its_own_targeting():
         site.run("flags", "import", write_ramp(site, 10))
         site.read("flags", "delete", FLAG, *STAGING, "--reason", "r", **developer)
         wait_shares(site, 10, 10)
+        site.run("flags", "set", f"{FLAG}=false")
+        site.run("flags", "import", write_ramp(site, 10), *STAGING)
+        wait_shares(site, 0, 10)
 
 
 def test_monitor_in_staging_activates_no_switch():

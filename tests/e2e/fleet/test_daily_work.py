@@ -51,6 +51,16 @@ def test_promotion_stays_at_home():
         assert versions([database], "shop") == ["2"]
 
 
+def test_next_region_keeps_the_labels_of_its_environment():
+    with open_site() as site:
+        site.declare("env=prod,staging")
+        hosts = [site.add_host(*host) for host in (("try-1", "env=staging"), ("web-eu", "env=prod,region=eu,role=web"),
+                                                   ("web-us", "env=prod,region=us,role=web"), ("db-us", "env=prod,region=us,role=db"))]
+        for labels, code in ("env=staging", 0), ("env=prod,role=web,region=eu", 0), ("env=prod,region=us", 1), ("env=prod,role=web,region=us", 0):
+            site.release("1", "--labels", labels, "--wait", code=code)
+        assert versions(hosts, "shop") == ["1", "1", "1", None]
+
+
 def test_only_an_admin_resets_a_switch_alone():
     def run_as(person, *words):
         return cli(cli_env(site.cluster, AUTONOMY_TIMEOUT="30s", LEAD_TOKEN="", **person), "kill-switch", *words, check=False)
@@ -82,6 +92,10 @@ def test_fresh_canary_catches_a_fatal_flag():
         site.run("fleet", "label", "web-1", "role=web")
         site.run("fleet", "restart", "shop", "--healthy-for", "1s", "--wait")
         assert environment_of(host)["EDGED_LABELS"] == "region=eu,role=web"
+        host.stop()
+        host.config.write_text(json.dumps({**json.loads(host.config.read_text()), "flags": {"listen": "127.0.0.1:7480"}}))
+        host.start()
+        wait_for("the new address", lambda: environment_of(host).get("EDGED_FLAGS_URL") == "http://127.0.0.1:7480")  # the old worker exits
 
 
 def test_taken_flag_port_stops_nothing():

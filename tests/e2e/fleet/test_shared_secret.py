@@ -3,6 +3,7 @@ import contextlib
 import json
 import pathlib
 import subprocess
+import sys
 
 from edge import Archive, add_file
 from harness import BIN, cli, cli_env, main, wait_for
@@ -10,6 +11,15 @@ from fleet.test_secret_scopes import PROD, open_site
 from rollout.test_release import release
 
 WORKER = b'#!/bin/sh\n[ "$DB" != "wrong-for-$NAME" ] && exec sleep 3600\n'
+SERVER = b"""import http.server, os, sys, time
+began = time.monotonic()
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response_only(200 if open(sys.argv[2]).read() == os.environ["DB"] else 500)
+        self.end_headers()
+        self.wfile.write(b"requests_total %d\\nerrors_total 0\\n" % (50 * (time.monotonic() - began)))
+http.server.HTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
+"""
 
 
 def passwords(host):
@@ -27,6 +37,19 @@ def set_secret(site, services, value, *words, code=0):
                *(words if "--labels" in words else PROD + words), stdin=value, check=False, timeout_s=240)
     assert done.returncode == code, done
     return done.stdout if "json" in words else done.stdout + done.stderr
+
+
+@contextlib.contextmanager
+def start_change(site, value, prove):
+    """Its caller is killed in the end."""
+    words = "settings", "set", "shop,jobs", *PROD, "--secret", "DB", "--prove", prove, "--reason", "test"
+    with subprocess.Popen([BIN / "autonomy", *words], env=cli_env(site.cluster), stdin=subprocess.PIPE) as caller:
+        try:
+            caller.stdin.write(value)
+            caller.stdin.close()
+            yield
+        finally:
+            caller.kill()
 
 
 @contextlib.contextmanager
@@ -56,15 +79,34 @@ def test_rotation_forgets_no_service():
         assert passwords(host) == ["third", "first"] and not site.condition("secret_split")
 
 
+def test_hosts_in_no_scope_are_not_left_out():
+    with open_services() as (site, host):
+        site.add_host("prod-2", "env=prod,region=us").wait_well("jobs")
+        set_secret(site, "jobs", "own", "--labels", "env=prod,region=eu")
+        assert "leave out 1 host" in set_secret(site, "shop,jobs", "first", code=1) and passwords(host) == [None, "own"]
+
+
+def test_revoked_password_repairs_both_services_within_the_proof():
+    with open_site() as site:
+        host, database = site.add_host("prod-1", "env=prod"), site.cluster.folder / "password"
+        database.write_text("old")
+        for name, port in ("shop", 8001), ("jobs", 8002):
+            url = f"http://127.0.0.1:{port}"
+            worker = {"command": [sys.executable, "-S", "serve.py", str(port), str(database)], "environment": {"NAME": name, "DB": "old"},
+                      "probe": {"http": url, "every": "100ms"}, "metrics": {"url": url, "requests": "requests_total", "errors": "errors_total"}}
+            archive = Archive(site.cluster.folder, {"name": name, "version": "1", "worker": worker}, lambda tar: add_file(tar, "serve.py", SERVER))
+            release(site.cluster, archive, *PROD, "--wait")
+        database.write_text("new")
+        wait_for("both to be down", lambda: {row["state"] for row in site.describe("prod-1").json()["artifacts"]} == {"unwell"})
+        with start_change(site, b"new", "1h"):
+            wait_for("both to have the password", lambda: passwords(host) == ["new", "new"])
+
+
 def test_status_names_the_service_that_a_rotation_has_missed():
     with open_services() as (site, host):
         set_secret(site, "shop,jobs", "first")
-        words = "settings", "set", "shop,jobs", *PROD, "--secret", "DB", "--prove", "3s", "--reason", "test"
-        with subprocess.Popen([BIN / "autonomy", *words], env=cli_env(site.cluster), stdin=subprocess.PIPE) as caller:
-            caller.stdin.write(b"second")
-            caller.stdin.close()
+        with start_change(site, b"second", "3s"):
             wait_for("the first service to have it", lambda: passwords(host)[0] == "second")
-            caller.kill()
         assert "hasn't reached jobs" in wait_for("the warning", lambda: site.condition("secret_split"))
         worker = host.processes()
         assert "have these values already" in set_secret(site, "shop,jobs", "second")

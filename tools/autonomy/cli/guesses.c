@@ -89,7 +89,8 @@ static bool is_plain_word(const struct cli *cli, uint32_t at)
 static const char *find_name(struct cli *cli, uint32_t at)
 {
     if (is_plain_word(cli, at) &&
-        args_list_has("deployment deploy pod job service artifact node host", ' ', cli->arguments[at]))
+        args_list_has("deployment deploy pod job service artifact node host set get list show", ' ',
+                      cli->arguments[at]))
         at++;
     if (!is_plain_word(cli, at))
         return NULL;

@@ -7,6 +7,7 @@
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/scope.h"
+#include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/fleet/settings.h"
 #include "tools/autonomy/rollout/plan_text.h"
@@ -40,6 +41,35 @@ static bool has_given_labels(struct cli *cli, const char *scope)
     return has_all;
 }
 
+/* Adds the number of the artifact's hosts that have these labels. */
+static enum cli_exit count_hosts(struct cli *cli, const char *labels, json_int_t *sum)
+{
+    json_t *settings = NULL;
+    const enum cli_exit exit = settings_fetch(cli, labels, &settings);
+    const json_t *scope = json_array_get(json_object_get(settings, "scopes"), 0);
+    *sum += json_integer_value(json_object_get(json_object_get(scope, "hosts"), "total"));
+    json_decref(settings);
+    return exit;
+}
+
+/* A host in none of these scopes may have the old secret from a file. @param first  of the artifact's targets */
+static enum cli_exit refuse_left_out(const struct errand *self, size_t first)
+{
+    struct cli *cli = self->cli;
+    json_int_t meant = 0, reached = 0;
+    enum cli_exit exit = count_hosts(cli, cli_value(cli, "labels"), &meant);
+    for (size_t i = first; i < json_array_size(self->targets) && exit == CLI_DONE; i++)
+        exit = count_hosts(cli, member_text(cli, json_array_get(self->targets, i), "labels"), &reached);
+    if (exit != CLI_DONE || reached >= meant)
+        return exit;
+    return cli_fail(cli, CLI_FAILED,
+                    "no service was changed, because the scopes of %s leave out %s with these labels. "
+                    "First give them a setting of their own, or use the labels of one scope; see: autonomy "
+                    "settings show %s",
+                    cli->positional[0], voice_count(cli, (uint64_t)(meant - reached), "host"),
+                    cli->positional[0]);
+}
+
 /* @param may_widen  each scope that has the given labels is meant, not only the one with exactly these */
 static enum cli_exit add_targets(struct errand *self, const char *artifact, bool may_widen)
 {
@@ -50,7 +80,7 @@ static enum cli_exit add_targets(struct errand *self, const char *artifact, bool
     cli->positional[0] = artifact;
     if (!name_valid(artifact))
         return cli_fail(cli, CLI_USAGE, "name the artifacts with commas between, such as shop,shop-jobs");
-    const enum cli_exit exit = may_widen ? settings_fetch(cli, NULL, &settings) : CLI_DONE;
+    enum cli_exit exit = may_widen ? settings_fetch(cli, NULL, &settings) : CLI_DONE;
     json_array_foreach(json_object_get(settings, "scopes"), i, scope)
     {
         const char *labels = member_text(cli, scope, "scope");
@@ -60,7 +90,9 @@ static enum cli_exit add_targets(struct errand *self, const char *artifact, bool
             json_array_append_new(self->targets,
                                   json_pack("{s:s, s:s}", "artifact", artifact, "labels", labels));
     }
-    if (json_array_size(self->targets) == before)
+    if (json_array_size(self->targets) > before)
+        exit = refuse_left_out(self, before);
+    else
         json_array_append_new(self->targets, json_pack("{s:s, s:s*}", "artifact", artifact, "labels",
                                                        cli_value(cli, "labels")));
     json_decref(settings);

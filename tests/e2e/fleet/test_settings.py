@@ -199,7 +199,7 @@ def test_drain_hook_that_the_settings_break_stops_no_undo_and_no_fix():
         assert set_token("gone")[1] == {"gone"}
         shop.run("settings", "undo", "shop", *PROD, "--prove", "1s")
         assert not any("BALANCER" in environment_of(host) for host in shop.hosts)
-        set_token("gone")
+        set_token("gone", "--despite", "withdrawn")
         said, tokens = set_token("new", code=8)
         assert "`drain` hook" in said and tokens == {"gone"}, said
         assert "drian is no check" in set_token("new", "--despite", "drian", code=1)[0]

@@ -184,7 +184,7 @@ def test_fleet_add_fixes_labels_and_moves_no_host():
     with open_site() as site:
         site.declare("env=prod,staging")
         prod, liar = site.add_host("web-1", "env=prod"), site.add_host("web-2", "env=staging", claims={"env": "prod"})
-        site.release("1", "--wait")
+        site.release("1", "--all-hosts", "--wait")
         site.set_secret("production", *PROD)
         assert secrets(prod, liar) == ["production", ""] and site.describe("web-2").json()["labels"] == {"env": "staging"}
         for name, labels, words in ("web-2", "env=prod", "fleet label web-2 env=prod"), ("web-3", "env=stagign", "not an environment"):

@@ -544,11 +544,13 @@ static void share_unchanged(struct change *self)
     settings_note_shares(apply, &self->scope, self->request, self->scope.completed);
     apply_record_attempt(apply, fields, 1);
     struct bytes *answer = apply_answer(apply);
-    value_map(answer, 2);
+    value_map(answer, 4);
     value_text(answer, "artifact", self->scope.artifact);
     value_text(answer, "message",
                arena_printf(apply->arena, "The settings of %s have these values already",
                             settings_name(&self->scope, apply->arena)));
+    value_text(answer, "restart_id", "");
+    value_text(answer, "scope", "");
 }
 
 static void set_settings(struct apply *apply, const void *body)

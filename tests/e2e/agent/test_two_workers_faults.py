@@ -13,25 +13,29 @@ def slow(name, *command):
     return ["sh", "-c", f'touch "${{ROUTES}}/{name}"; sleep 1; exec "$@"', "sh", *command]
 
 
+def release_among_kills(own, version, marks):
+    """An agent gives a version up once it has been killed three times during that switch."""
+    site, about = own.sites[0], own.pack(version).about
+    worker = {"command": slow(f"start-{version}", *about["worker"]["command"]), "keep_warm": "4s"}
+    own.release(version, "--wait", "0s", worker=worker, before=slow(f"before-{version}", "true"), compare=slow(f"compare-{version}", *COMPARE),
+                undrain=slow(f"undrain-{version}", *about["undrain"]), code=11)
+    for mark in marks:
+        wait_for(mark, (site.routes / f"{mark}-{version}").exists)
+        site.host.kill()
+        site.host.start()
+    wait_for(f"version {version}", lambda: site.now().version == version)
+    assert site.count_workers() == 2
+    site.host.kill()
+    site.host.start()
+    wait_for("the release", lambda: "completed" in own.read("rollout", "history", "shop").splitlines()[1])
+    wait_for("one worker", lambda: site.count_workers() == 1)
+
+
 def test_the_agent_is_killed_in_each_state():
     with shop(worker={"keep_warm": "1s"}) as own, own.sites[0].clients() as answers:
-        site = own.sites[0]
-        host, marks = site.host, ("before", "start", "compare", "undrain")
-        about = own.pack("2").about
-        worker = {"command": slow("start", *about["worker"]["command"]), "keep_warm": "4s"}
-        own.release("2", "--wait", "0s", worker=worker, before=slow("before", "true"), compare=slow("compare", *COMPARE),
-                    undrain=slow("undrain", *about["undrain"]), code=11)
-        for mark in marks:
-            wait_for(mark, (site.routes / mark).exists)
-            host.kill()
-            host.start()
-        wait_for("version 2", lambda: site.now().version == "2")
-        assert site.count_workers() == 2
-        host.kill()
-        host.start()
-        wait_for("the release", lambda: "completed" in own.read("rollout", "history", "shop").splitlines()[1])
-        wait_for("one worker", lambda: site.count_workers() == 1)
-    assert count_failures(answers) == 0 and list_versions(answers) == ["1", "2"]
+        release_among_kills(own, "2", ("before", "start"))
+        release_among_kills(own, "3", ("compare", "undrain"))
+    assert count_failures(answers) == 0 and list_versions(answers) == ["1", "2", "3"]
 
 
 def restart_proxy_and_host(kind):

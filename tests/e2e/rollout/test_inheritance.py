@@ -87,7 +87,7 @@ def test_last_serving_host_stays_in_its_environment():
             return said
 
         run(cluster, "cluster", "set", "--environments", "env=prod,staging")
-        release(cluster, shop.pack("1"))
+        release(cluster, shop.pack("1"), "--all-hosts")
         assert "no other host there has shop (override: --despite down" in move(staging, "prod", code=1)
         move(moved, "staging")
         move(moved, "prod")

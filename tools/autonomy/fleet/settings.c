@@ -218,7 +218,7 @@ static enum cli_exit start_change(struct cli *cli, const char *path, const json_
         return say_unchanged(cli, arena_printf(&cli->arena, "the settings of %s have these values already",
                                                cli->positional[0]));
     cli->expected_code = NULL;
-    if (exit == CLI_DONE && json_object_get(answer, "restart_id") == NULL) { /* it has only stopped sharing */
+    if (exit == CLI_DONE && member_is(cli, answer, "restart_id", "")) { /* it has only stopped sharing */
         exit = say_unchanged(cli, printable(cli, member_text(cli, answer, "message")));
         json_decref(answer);
         return exit;

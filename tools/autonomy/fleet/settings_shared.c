@@ -174,7 +174,7 @@ static enum cli_exit change_one(struct errand *self, size_t position)
         return exit;
     if (!cli->json)
         fprintf(cli->out, "%s\n", printable(cli, member_text(cli, answer, "message")));
-    if (json_object_get(answer, "restart_id") == NULL) {
+    if (member_is(cli, answer, "restart_id", "")) {
         json_object_set_new(answer, "unchanged", json_true());
         json_array_append_new(self->outcomes, answer);
         return CLI_DONE;

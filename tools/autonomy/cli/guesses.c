@@ -23,7 +23,7 @@ static const struct meaning {
     const char *subject; /* stands for @ if no name follows */
     const char *advice;
 } meanings[] = {
-    {"apply|create|deploy|run|install|push|update|set image|job run|rollout apply|rollout start|rollout "
+    {"apply|create|run|install|push|update|set image|job run|rollout apply|rollout start|rollout "
      "deploy",
      "", RELEASE},
     {"upgrade", "", RELEASE OR "to upgrade the nodes: autonomy cluster upgrade --help"},

@@ -12,6 +12,8 @@
 #include "base/clock.h"
 #include "base/logger.h"
 
+/* Not fuzzed. Input: numbers that the kernel has written */
+
 #define LINE_BYTES     160u
 #define OUTPUT_BYTES   16384u
 #define AGENT_START_MS 120000u /* the launcher gives up first, and says why */

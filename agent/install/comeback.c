@@ -21,6 +21,7 @@ static const struct field fields[] = {ROW(comeback, started_ms, FIELD_U64),
                                       COUNT(latency_ms),
                                       COUNT(ms),
                                       COUNT(cpu_ms)};
+/* Not fuzzed as "comeback": only counters, which the agent has written itself */
 static const struct schema schema = SCHEMA("comeback", struct comeback, fields);
 
 static void store(const struct unit *self)

@@ -4,6 +4,8 @@
 
 #include "base/bytes.h"
 
+/* Fuzzed by: edge */
+
 #define OWN_PORT "${" ARTIFACT_PORT_VARIABLE "}"
 
 static bool has_fixed_port(const char *address)

@@ -35,6 +35,28 @@ static void settings_that_wait_for_a_person(void **state)
     assert_non_null(strstr(row_says(self, "hosts/old_settings"), "with older settings: y"));
 }
 
+static void share_secret(struct fixture *self, const char *artifact, const char *command)
+{
+    assert_done(run(self, "settings.set",
+                    arena_printf(&self->arena,
+                                 "{\"artifact\": \"%s\", \"values\": [{\"name\": \"A\", " SEALED
+                                 "}], \"reason\": \"r\", "
+                                 "\"shared\": {\"services\": [\"web\", \"jobs\"], \"command\": \"%s\"}}",
+                                 artifact, command)));
+    tick(self);
+}
+
+static void secret_that_one_service_has_missed(void **state)
+{
+    struct fixture *self = *state;
+    share_secret(self, "web", "first");
+    assert_non_null(strstr(settings_row(self, "split"), "hasn't reached jobs"));
+    share_secret(self, "jobs", "first");
+    assert_string_equal(settings_row(self, "split"), "no row");
+    share_secret(self, "web", "second");
+    assert_non_null(strstr(settings_row(self, "split"), "hasn't reached jobs"));
+}
+
 static void settings_that_staging_has_had(void **state)
 {
     struct fixture *self = *state;

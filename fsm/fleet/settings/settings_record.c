@@ -75,6 +75,7 @@ static const struct field shares_fields[] = {
     ROW(settings_shares, all, FIELD_LIST, .count_offset = offsetof(struct settings_shares, count),
         .schema = &settings_share_schema, .max = SETTINGS_SHARES_MAX),
 };
+/* Not fuzzed as "shared secrets": only a list of "shared secret", which is */
 static const struct schema shares_schema = SCHEMA("shared secrets", struct settings_shares, shares_fields);
 
 /* --- keys --- */

@@ -54,7 +54,9 @@ static void list_obstacles(struct apply *apply, struct reader reader, const stru
     for (enum plan_finding next;
          has_room(&all) && (next = plan_find_refusal(&all.plan, &found)) != FINDING_COUNT;)
         add_obstacle(&all, plan_finding_names[next], found.texts[next]);
-    if (objection != NULL && has_room(&all))
+    if (objection != NULL && has_room(&all) &&
+        (reader_meta(reader)->level < LEVEL_8 ||
+         !text_is_listed(all.names, plan->guard.spec.despite_count, POLICY_DESPITE)))
         add_obstacle(&all, POLICY_DESPITE, objection);
     if (publishes)
         add_freezes(&all, reader);

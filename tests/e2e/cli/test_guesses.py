@@ -45,7 +45,6 @@ ADVISED = {
     "rollback web": ["rollout undo web"],
     "deployment promote web": ["release web --version", "rollout approve web"],
     "secrets set web": ["settings set web", "settings show web"],
-    "ps": ["fleet list", "status"],
     "label web-1": ["fleet label web-1"],
     "describe deployment web": ["status web", "fleet describe HOST"],
     "is-active web": ["status web", "fleet describe HOST"],

@@ -43,8 +43,6 @@ static const struct meaning {
      "each host runs one worker; to choose the hosts: autonomy release FILE --labels KEY=VALUE"},
     {"get|describe|show|inspect|is-active|health", "ARTIFACT",
      "for an artifact: autonomy status @" OR "for a host: autonomy fleet describe HOST"},
-    {"ps|get pods|get pod|list", "",
-     "for what runs on each host: autonomy fleet list" OR "for each service: autonomy status"},
     {"secret|secrets|env|create secret|get secrets|set env", "ARTIFACT",
      "to set one: autonomy settings set @ --secret NAME --reason REASON" OR
      "to list them: autonomy settings show @"},

@@ -378,15 +378,16 @@ static const struct command settings_set_row = {
     .summary = "Change settings and secrets, one host first",
     .run = run_change,
     .sets = {with_set, with_server_write, with_output_text},
-    .positional = "ARTIFACT[,ARTIFACT...] [NAME=VALUE...]",
+    .positional = "ARTIFACT [NAME=VALUE...]",
     .positional_min = 1,
     .positional_max = CLI_POSITIONALS_MAX,
     .needs_operator = true,
     .detail = "Settings are environment variables of the artifact's worker. What you don't name stays as it "
               "is. With security on, a name that ends like PASSWORD, SECRET, TOKEN or API_KEY is a secret. "
               "One host restarts first, and returns to its old "
-              "settings if it fails. Several artifacts get the change one after the other, and share its "
-              "secrets from then on. Exit codes: 0 completed, 1 refused, 8 rolled back, 9 stopped, "
+              "settings if it fails. Several artifacts, with commas between, get the change one after the "
+              "other, and share its secrets from then on. Exit codes: 0 completed, 1 refused, 8 rolled back, "
+              "9 stopped, "
               "10 superseded, 11 still under way, or waiting for a host that can prove it.",
     .example = "autonomy settings set shop --labels env=prod POOL=20 --secret REDIS_URL=@url.txt --reason "
                "\"the new Redis\"",

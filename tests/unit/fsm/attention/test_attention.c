@@ -456,7 +456,8 @@ static void agent_that_fell_back_is_no_sick_service(void **state)
 static void hosts_that_may_miss_a_switch_have_rows(void **state)
 {
     struct fixture *self = *state;
-    host_says(self, "x", "\"lacks_second\": true, \"flags_unwritten\": true");
+    host_says(self, "x", "\"lacks_second\": true, \"flags_unwritten\": true, \"lacks_flag_port\": true");
+    assert_non_null(strstr(row_says(self, "hosts/flag_port_taken"), "its port is taken: x"));
     assert_non_null(strstr(row_says(self, "hosts/one_node"), "1 of 1 host reaches only one node: x"));
     assert_non_null(strstr(row_says(self, "hosts/flags_unwritten"), "can't write its flag file: x"));
     host_says(self, "x",
@@ -758,6 +759,7 @@ int main(void)
         attention_test(maintenance_is_harm_only_if_no_host_is_left),
         attention_test(settings_that_wait_for_a_person),
         attention_test(settings_that_staging_has_had),
+        attention_test(secret_that_one_service_has_missed),
         attention_test(plain_passwords_are_a_row_with_security_on),
         attention_test(host_that_moved_keeps_a_service_that_no_release_covers),
         attention_test(change_is_a_suspect_only_if_enough_hosts_fail_soon_after),

@@ -202,9 +202,16 @@ static void reset_needs_all_its_fields(void **state)
         assert_string_equal(error.message, wanted);
         json_object_del(json, fields[i]);
         snprintf(wanted, sizeof wanted, "%s: missing, and required", fields[i]);
-        assert_int_equal(schema_from_json(&switch_reset_schema, json, &fixture->arena, &body, &error),
-                         ERROR_INVALID);
-        assert_string_equal(error.message, wanted);
+        const enum error_code code =
+            schema_from_json(&switch_reset_schema, json, &fixture->arena, &body, &error);
+        if (strcmp(fields[i], "approver") ==
+            0) { /* without one it is a request, which an earlier level can't read */
+            assert_int_equal(code, ERROR_OK);
+            assert_int_equal(schema_level(&switch_reset_schema, &body), LEVEL_8);
+        } else {
+            assert_int_equal(code, ERROR_INVALID);
+            assert_string_equal(error.message, wanted);
+        }
         json_decref(json);
     }
 }

@@ -10,6 +10,7 @@
 #define DB             "'role': 'db'"
 #define IN_PROD        "'labels': {" PROD "}, "
 #define REQUIRED       "'required': true"
+#define DESPITE_SCOPE  ", 'despite': ['scope']"
 #define DESPITE_POLICY ", 'despite': ['policy']"
 
 enum { STAGING_WEB, STAGING_API, PROD_WEB, PROD_API, PROD_DB }; /* in `agents` */

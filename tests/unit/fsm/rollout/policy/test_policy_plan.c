@@ -115,7 +115,7 @@ static void part_of_staging_proves_only_that_part_of_production(void **state)
     set_policy("web", AFTER_STAGING);
     RELEASE("staging", "2", STAGING ", " WEB);
     complete_plan("staging");
-    assert_string_equal(TRY_RELEASE("prod", "2", PROD), UNPROVEN);
+    assert_string_equal(TRY_RELEASE("prod", "2", PROD, DESPITE_SCOPE), UNPROVEN);
     assert_string_equal(TRY_RELEASE("prod", "2", PROD ", " API), UNPROVEN);
     RELEASE("prod", "2", PROD ", " WEB);
 }
@@ -182,7 +182,7 @@ static void canaries_are_limited_only_on_the_hosts_of_a_required_policy(void **s
     set_policy("web", IN_PROD REQUIRED);
     RELEASE("first", "2", STAGING ", " WEB);
     RELEASE("second", "3", STAGING ", " API);
-    RELEASE("third", "4", PROD);
+    RELEASE("third", "4", PROD, DESPITE_SCOPE);
 }
 
 static void fix_does_not_wait_for_a_rollback_to_finish(void **state)
@@ -218,11 +218,12 @@ static void superseded_release_holds_nothing_up(void **state)
     RELEASE("first", "2", PROD ", " DB);
     steer_plan("first", "rollout.pause", "");
     fall_silent(&agents[PROD_DB]);
-    RELEASE("fix", "3", PROD, DESPITE_POLICY);
+    assert_non_null(strstr(TRY_RELEASE("fix", "3", PROD, DESPITE_POLICY), "kept to role=db"));
+    RELEASE("fix", "3", PROD, ", 'despite': ['policy', 'scope']");
     complete_plan("fix");
     assert_string_equal(read_plan("first", "phase"), "cancelled");
     assert_string_equal(agents[PROD_DB].version, "2");
-    RELEASE("second", "4", API);
+    RELEASE("second", "4", PROD ", " API);
 }
 
 /* --- a canary that can't go back --- */

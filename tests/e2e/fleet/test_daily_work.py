@@ -56,7 +56,8 @@ def test_next_region_keeps_the_labels_of_its_environment():
         site.declare("env=prod,staging")
         hosts = [site.add_host(*host) for host in (("try-1", "env=staging"), ("web-eu", "env=prod,region=eu,role=web"),
                                                    ("web-us", "env=prod,region=us,role=web"), ("db-us", "env=prod,region=us,role=db"))]
-        for labels, code in ("env=staging", 0), ("env=prod,role=web,region=eu", 0), ("env=prod,region=us", 1), ("env=prod,role=web,region=us", 0):
+        for labels, code in (("env=staging", 0), ("env=prod,role=web,region=eu", 0), ("env=prod,region=us", 1),
+                             ("env=prod,role=web,region=us", 0)):
             site.release("1", "--labels", labels, "--wait", code=code)
         assert versions(hosts, "shop") == ["1", "1", "1", None]
 

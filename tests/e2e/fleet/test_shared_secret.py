@@ -94,7 +94,8 @@ def test_revoked_password_repairs_both_services_within_the_proof():
             url = f"http://127.0.0.1:{port}"
             worker = {"command": [sys.executable, "-S", "serve.py", str(port), str(database)], "environment": {"NAME": name, "DB": "old"},
                       "probe": {"http": url, "every": "100ms"}, "metrics": {"url": url, "requests": "requests_total", "errors": "errors_total"}}
-            archive = Archive(site.cluster.folder, {"name": name, "version": "1", "worker": worker}, lambda tar: add_file(tar, "serve.py", SERVER))
+            about = {"name": name, "version": "1", "worker": worker}
+            archive = Archive(site.cluster.folder, about, lambda tar: add_file(tar, "serve.py", SERVER))
             release(site.cluster, archive, *PROD, "--wait")
         database.write_text("new")
         wait_for("both to be down", lambda: {row["state"] for row in site.describe("prod-1").json()["artifacts"]} == {"unwell"})

@@ -255,6 +255,13 @@ static const char *say_outage(struct cli *cli, const json_t *restart)
     return text;
 }
 
+static bool note_repair(struct cli *cli, const json_t *restart)
+{
+    cli->wait->is_repairing = cli->wait->leaves_repair && member_is(cli, restart, "is_repair", "true") &&
+                              member_is(cli, restart, "phase", "running");
+    return cli->wait->is_repairing;
+}
+
 static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
 {
     static const char *const lists[][2] = {
@@ -308,9 +315,7 @@ static enum cli_exit judge_restart(struct cli *cli, const json_t *restart)
                                              "To continue, once the cause is fixed: autonomy fleet "
                                              "restarts resume {artifact} --reason REASON",
                                              restart));
-    cli->wait->is_repairing = cli->wait->leaves_repair && member_is(cli, restart, "is_repair", "true") &&
-                              member_is(cli, restart, "phase", "running");
-    if (cli->wait->is_repairing)
+    if (note_repair(cli, restart))
         return note_state(cli, CLI_DONE,
                           arena_printf(&cli->arena, "%s It has repaired its first host.", text));
     cli->wait->is_left = member_is(cli, restart, "cause", "unproven");

@@ -56,8 +56,9 @@ void host_variables_store_labels(const struct edge_settings *settings, const cha
     bytes_init(&given, 0);
     append_labels(settings, &own);
     bytes_printf(&given, "EDGED_LABELS=%s%c", labels, '\0');
-    store_file(settings, LABELS_FILE,
-               span_equal(bytes_span(&own), bytes_span(&given)) ? (struct span){0} : bytes_span(&given));
+    if (span_equal(bytes_span(&own), bytes_span(&given)))
+        bytes_clear(&given);
+    store_file(settings, LABELS_FILE, bytes_span(&given));
     bytes_done(&given);
     bytes_done(&own);
 }

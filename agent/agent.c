@@ -205,7 +205,8 @@ static bool is_on_its_way(void *context, const char *name)
     pthread_mutex_lock(&self->changing);
     for (uint32_t i = 0; i < self->unit_count; i++)
         if (strcmp(self->names[i], name) == 0)
-            found = (!unit_report(self->units[i], &report) || !report.well) && report.now.version[0];
+            found = (!unit_report(self->units[i], &report) || !report.well) && report.now.version[0] &&
+                    report.stop == DRAIN_UNORDERED;
     pthread_mutex_unlock(&self->changing);
     return found;
 }
@@ -241,7 +242,9 @@ static uint32_t list_absences(void *context, const char *name, struct unit_absen
         (void)unit_report(self->units[i], &report);
         memcpy(out[i].name, self->names[i], sizeof out[i].name);
         out[i].absence = report.absence;
-        out[i].is_starting = !report.well && (report.now.version[0] || report.offered);
+        out[i].stays = self->leave == LEAVE_NONE && report.stop == DRAIN_UNORDERED;
+        out[i].is_starting =
+            !report.well && report.stop == DRAIN_UNORDERED && (report.now.version[0] || report.offered);
         out[i].changes_my_files = report.files && report.offered && is_read_by(&report, name);
     }
     pthread_mutex_unlock(&self->lock);
@@ -360,6 +363,14 @@ void agent_order_restarts(struct agent *self, const struct agent_restart *restar
     pthread_mutex_unlock(&self->changing);
 }
 
+void agent_order_one_offs(struct agent *self, const struct one_off_order *orders, size_t count)
+{
+    pthread_mutex_lock(&self->changing);
+    for (uint32_t i = 0; i < self->unit_count; i++)
+        unit_order_one_off(self->units[i], orders, count);
+    pthread_mutex_unlock(&self->changing);
+}
+
 void agent_note_canaries(struct agent *self, const char *const *names, size_t count,
                          const char *const *of_settings, size_t settings_count)
 {
@@ -434,6 +445,16 @@ void agent_order_maintenance(struct agent *self, enum maintenance_order order)
              self->settings->name);
     self->is_in_maintenance = leave != LEAVE_NONE;
     set_leave(self, leave);
+}
+
+void agent_order_stops(struct agent *self, const struct stop_order *orders, size_t count)
+{
+    pthread_mutex_lock(&self->changing);
+    for (const struct stop_order *order = orders; order < orders + count; order++)
+        for (uint32_t i = 0; i < self->unit_count; i++)
+            if (strcmp(order->artifact, self->names[i]) == 0 && unit_order_stop(self->units[i], order->order))
+                agent_note_change(self);
+    pthread_mutex_unlock(&self->changing);
 }
 
 static void add_progress(void *context, const struct unit_report *report)

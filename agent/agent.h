@@ -98,10 +98,13 @@ void agent_note_canaries(struct agent *self, const char *const *names, size_t co
                          const char *const *of_settings, size_t settings_count);
 /** The artifacts whose previous version must never start again. */
 void agent_bar_ways_back(struct agent *self, const char *const *names, size_t count);
+void agent_order_one_offs(struct agent *self, const struct one_off_order *orders, size_t count);
 /** All that the control plane wants, in place of what it wanted before. @param held  see unit_want() */
 void agent_want(struct agent *self, const struct offer *offers, uint32_t count, bool held);
 /** Call it after agent_want(), so that a host which returns knows its next versions. */
 void agent_order_maintenance(struct agent *self, enum maintenance_order order);
+/** The same for single artifacts. */
+void agent_order_stops(struct agent *self, const struct stop_order *orders, size_t count);
 enum drain_progress agent_drain_progress(struct agent *self);
 /** The machine shuts down. Returns once all workers are drained and stopped; the next agent starts them again. */
 void agent_shut_down(struct agent *self);

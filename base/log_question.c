@@ -9,6 +9,7 @@ static const struct field question_fields[] = {
     ROW(log_question, artifact, FIELD_NAME, .required = true),
     ROW(log_question, lines, FIELD_U64, .required = true, .min = 1, .max = LOG_LINES_MAX),
     ROW(log_question, previous, FIELD_BOOL),
+    ROW(log_question, run_id, FIELD_NAME, .omit_empty = true),
 };
 const struct schema log_question_schema = SCHEMA("log question", struct log_question, question_fields);
 
@@ -43,4 +44,14 @@ void log_read_record(char *record, struct log_answer *answer)
         return;
     answer->version = log_take_lines(version, 1);
     answer->output = log_take_lines(record, answer->question.lines);
+}
+
+const char *log_skip_known_lines(const char *before, const char *now)
+{
+    for (const char *line = before; line != NULL; line = strchr(line, '\n'), line += line != NULL) {
+        const size_t length = strlen(line);
+        if (strncmp(now, line, length) == 0)
+            return now + length + (now[length] == '\n');
+    }
+    return NULL;
 }

@@ -11,7 +11,8 @@ struct log_question {
     const char *id; /* chosen by the client, which repeats it until it has the answers */
     const char *artifact;
     uint64_t lines;
-    bool previous; /* of the worker that the agent has stopped last */
+    bool previous;      /* of the worker that the agent has stopped last */
+    const char *run_id; /* of a one-off command, in place of the worker; NULL: none */
 };
 
 struct log_answer {
@@ -27,3 +28,5 @@ extern const struct schema log_question_schema, log_answer_schema;
 const char *log_take_lines(char *text, uint64_t lines);
 /** Sets `version` from the first line and `output` from the others, unless the record is damaged. Both point into it. */
 void log_read_record(char *record, struct log_answer *answer);
+/** A host answers with its last lines, which have their times. @return what comes after the lines that both texts have; NULL: none do */
+const char *log_skip_known_lines(const char *before, const char *now);

@@ -292,7 +292,8 @@ bool unit_awaits_time(const struct unit_core *self)
     const struct journal *journal = &self->journal;
     return journal->owes_apply || journal_is_drained(journal) || journal_is_stranded(journal) ||
            restart_is_open(&self->restart.record) || revision_needs_watch(&self->revisions) ||
-           self->report.lease != 0 || self->sides.spare.sha256[0] || self->sides.signalled_ms != 0 ||
+           one_off_is_open(self->report.one_off.state) || self->report.lease != 0 ||
+           self->sides.spare.sha256[0] || self->sides.signalled_ms != 0 ||
            (journal->may_retry && !journal->by_hand && !self->report.well && !self->report.wants_retry);
 }
 

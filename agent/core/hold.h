@@ -19,6 +19,7 @@ enum hold_cause {
     HOLD_NONE,
     HOLD_WINDOW,
     HOLD_BUSY,
+    HOLD_ONE_OFF,    /* of an offer: a command of the version in use runs */
     HOLD_TRIAL,      /* of a restart: the version is so new that exits would take it back */
     HOLD_UNCONFIRMED /* the wait is over, and the control plane has yet to say that it still wants it */
 };

@@ -3,7 +3,8 @@
  *     `drain` -> all other artifacts are drained -> those that start after this one have stopped -> stop -> away
  *     away -> its files and `start_after` are ready -> a waiting offer, or else the version in use -> the `undrain` that is owed (drain.c)
  *
- * A switch that has begun ends first. The wish is the whole host's, so the journal doesn't have it. */
+ * A switch that has begun ends first. `autonomy stop` does the same for one artifact. The drivers store both wishes, so the journal
+ * has neither. */
 #include "agent/core/steps.h"
 
 #define AGAIN_MS     5000u   /* after a failure */
@@ -17,6 +18,12 @@ static void set_absence(struct unit_core *self, const struct unit_event *event, 
     self->has_news |= self->report.absence != absence;
     self->report.absence = absence;
     self->absence_ms = event->now_ms;
+}
+
+static const char *say_why(const struct unit_wishes *wishes)
+{
+    return wishes->stop != LEAVE_NONE ? "it was stopped; `autonomy start` starts it again"
+                                      : "its host is in maintenance";
 }
 
 /* --- leaving --- */
@@ -43,7 +50,7 @@ enum unit_state after_leave_loading(struct unit_core *self, const struct unit_ev
     if (report->absence != ABSENCE_FAILING) {
         self->drain_must_pass = report->well || (!report->was_looked_at && event->has_keeper);
         set_absence(self, event, ABSENCE_DRAINING);
-        SET_TEXT(report->why, "its host is in maintenance");
+        SET_TEXT(report->why, "%s", say_why(event->wishes));
         report->drain_failure[0] = '\0';
     }
     if (event->wishes->leave == LEAVE_ANYWAY &&
@@ -122,7 +129,7 @@ enum unit_state after_leave_stopping(struct unit_core *self, const struct unit_e
     if (has_failed(event))
         return fail_leaving(self, event);
     log_info("unit", "the worker is out of service", "artifact=%s", self->report.name);
-    SET_TEXT(self->report.why, "its host is in maintenance");
+    SET_TEXT(self->report.why, "%s", say_why(event->wishes));
     set_absence(self, event, ABSENCE_OUT);
     return STATE_AWAY;
 }

@@ -209,6 +209,11 @@ enum unit_state offer_confirm(struct unit_core *self, const struct unit_event *e
         return put_aside(self, event);
     if (event->wishes->is_held && offer->offer_id[0] && !is_rollback(self))
         return STATE_CONFIRMING;
+    if (one_off_is_open(self->report.one_off.state) && offer->offer_id[0] && !offer_is_urgent(offer) &&
+        !offer->remove && !is_in_use(self))
+        return follow_hold(self, event,
+                           hold_wait(self, HOLD_ONE_OFF,
+                                     "a one-off command runs; `autonomy run --stop` ends it", event->now_ms));
     if (!offer->offer_id[0] || offer_is_urgent(offer) || !self->journal.now.version[0] || is_in_use(self) ||
         self->report.absence == ABSENCE_ENDING)
         return follow_hold(self, event, HOLD_IS_OVER);

@@ -190,6 +190,11 @@ void report_add_wishes(struct unit_report *self, const struct unit_wishes *wishe
     self->commanded = wishes->command.name[0] != '\0';
     self->offered = (self->doing != UNIT_RESTING && !restart_is_open(&self->restart)) || (is_open && !waits);
     SET_TEXT(self->waiting_version, "%s", waits ? offer->release.version : "");
+    self->stop = wishes->stop != LEAVE_NONE ? report_drain_progress(self, DRAIN_FINISHED) : DRAIN_UNORDERED;
+    if (wishes->refuses_stop)
+        self->stop = DRAIN_FAILING;
+    if (wishes->stop_refusal != NULL && (wishes->refuses_stop || !self->drain_failure[0]))
+        SET_TEXT(self->drain_failure, "%s", wishes->stop_refusal);
 }
 
 enum drain_progress report_drain_progress(const struct unit_report *self, enum drain_progress others)

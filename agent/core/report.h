@@ -78,9 +78,11 @@ struct unit_report {
     struct rate_counts window;      /* zeros while nothing is counted */
     enum failing failing;           /* the window's grade, while it is well */
     enum absence absence;
+    enum drain_progress stop; /* of a stop of this artifact alone */
     char drain_failure
         [DETAIL_BYTES]; /* why `drain` or `undrain` last failed, until the next try or another version */
     struct hold_report hold;
+    struct one_off_report one_off;
     char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
     struct restart_record restart;                        /* the newest that the control plane has ordered */
     char revision[REVISION_ID_BYTES];          /* of the settings that the next worker gets; "": none */
@@ -98,7 +100,7 @@ struct unit_report {
 /** Sets `sample` and `window`. `worker` must be up to date. */
 void report_take_sample(struct unit_report *self, struct rate_meter *meter,
                         const struct worker_sample *sample, uint64_t now_ms);
-/** Fills `commanded`, `offered` and `waiting_version` in a copy of the core's report. */
+/** Fills `commanded`, `offered`, `waiting_version` and `stop` in a copy of the core's report. */
 void report_add_wishes(struct unit_report *self, const struct unit_wishes *wishes);
 /** Is the offer prepared, and waiting for the window or a hold? */
 bool report_is_waiting(const struct unit_report *self, const struct offer *offer);

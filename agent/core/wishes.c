@@ -67,3 +67,10 @@ enum leave_wish wishes_find_leave(enum maintenance_order order, enum leave_wish 
                                                             [ORDER_UNDRAIN] = LEAVE_NONE};
     return after[order];
 }
+
+void wishes_set_leave(struct unit_wishes *self, enum leave_wish host_leave, enum leave_wish stop)
+{
+    self->host_leave = host_leave;
+    self->stop = stop;
+    self->leave = host_leave > stop ? host_leave : stop;
+}

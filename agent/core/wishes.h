@@ -1,6 +1,7 @@
 /* What the control plane and the people on this host want of one artifact. Pure: the driver keeps it under its lock. */
 #pragma once
 
+#include "agent/core/one_off.h"
 #include "agent/core/restart.h"
 #include "agent/core/revisions.h"
 #include "agent/install/journal.h"
@@ -63,7 +64,11 @@ struct unit_wishes {
     struct prefetch_wish prefetch; /* it comes last */
     struct restart_order restart;
     struct revision_wish revision;
-    enum leave_wish leave;                        /* it comes before all of these */
+    struct one_off_wish one_off;
+    enum leave_wish leave;            /* it comes before all of these */
+    enum leave_wish host_leave, stop; /* the two sources of `leave`: all artifacts, and this one alone */
+    const char *stop_refusal;         /* why it didn't take the last stop; NULL: it did */
+    bool refuses_stop;                /* the cluster has yet to withdraw that one */
     char aborted[ARTIFACT_VERSION_BYTES_MAX + 1]; /* see offer.aborts; "": none */
     bool is_held;                                 /* the node can't confirm that the offer still stands */
     bool is_canary;                               /* by the node's last answer */
@@ -86,3 +91,4 @@ bool wishes_have_first(const struct unit_wishes *self, const struct offer *offer
 /** Forgets what has been dealt with. What came meanwhile stays. */
 void wishes_drop(struct unit_wishes *self, const struct offer *dealt);
 enum leave_wish wishes_find_leave(enum maintenance_order order, enum leave_wish before);
+void wishes_set_leave(struct unit_wishes *self, enum leave_wish host_leave, enum leave_wish stop);

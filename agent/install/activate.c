@@ -221,7 +221,7 @@ void activate_stop(struct unit *self, struct unit_event *result)
 {
     struct keepers *other = &self->sides[!self->action.is_second];
     if (self->action.only_signals) {
-        keepers_ask_to_end(self->keepers);
+        (void)keepers_ask_to_end(self->keepers->worker);
         return;
     }
     if (self->action.stops_both && keeper_pid(other->worker) != 0)

@@ -16,12 +16,11 @@
 #define READ_BYTES (LOG_TEXT_BYTES_MAX + 4096u) /* so that a secret is masked whole before the text is cut */
 #define MASKED_BYTES (2 * READ_BYTES)           /* with room for the names of variables */
 
-/** @return what log.stopped would have for the newest worker, to be freed; NULL: there is none */
-static char *read_newest(const char *folder, bool is_second)
+/** @return what log.stopped would have for this run folder, to be freed; NULL: nothing has run there */
+static char *read_run(const char *folder, const char *run)
 {
-    char run[PATH_TEXT_BYTES], version[ARTIFACT_VERSION_BYTES_MAX + 1] = "unknown", *record = NULL;
+    char version[ARTIFACT_VERSION_BYTES_MAX + 1] = "unknown", *record = NULL;
     struct keeper_status status;
-    keeper_make_run(run, folder, "worker", is_second);
     if (!keeper_status_read(run, &status))
         return NULL;
     char *text = memory_resize(keeper_read_log(run, READ_BYTES), MASKED_BYTES);
@@ -31,6 +30,19 @@ static char *read_newest(const char *folder, bool is_second)
         record = NULL;
     free(text);
     return record;
+}
+
+static char *read_newest(const char *folder, bool is_second)
+{
+    char run[PATH_TEXT_BYTES];
+    keeper_make_run(run, folder, "worker", is_second);
+    return read_run(folder, run);
+}
+
+static char *read_one_off(const char *folder, const char *id)
+{
+    char run[PATH_TEXT_BYTES];
+    return one_offs_find_output(folder, id, run) ? read_run(folder, run) : NULL;
 }
 
 static char *read_stopped(const char *folder)
@@ -96,9 +108,10 @@ struct json_t *logs_answer(const char *state_dir, const struct log_question *que
     path_join(folder, artifacts, question->artifact);
     const bool is_second = keeper_uses_second(folder);
     keeper_make_run(spare, folder, "worker", !is_second);
-    char *record = !question->previous     ? read_newest(folder, is_second)
-                   : keeper_pid(spare) > 0 ? read_newest(folder, !is_second)
-                                           : read_stopped(folder);
+    char *record = question->run_id != NULL ? read_one_off(folder, question->run_id)
+                   : !question->previous    ? read_newest(folder, is_second)
+                   : keeper_pid(spare) > 0  ? read_newest(folder, !is_second)
+                                            : read_stopped(folder);
     if (record != NULL)
         log_read_record(record, &answer);
     struct json_t *json = schema_to_json(&log_answer_schema, &answer);

@@ -81,15 +81,15 @@ enum error_code own_copy_check(const struct unit *self, const struct artifact *a
     return ERROR_OK;
 }
 
-enum error_code own_copy_allow_ports(struct error *error)
+enum error_code own_copy_allow_feature(const char *feature, struct error *error)
 {
     const struct launch_news news = launched_news();
     return !launched_is_on() || !semver_meets(news.installed, "<0.8.0")
                ? ERROR_OK
                : error_set(error, ERROR_DENIED,
                            "this host may fall back on its installed agent %s, which doesn't know "
-                           "worker.ports; upgrade its package, and restart edged",
-                           news.installed);
+                           "%s; upgrade its package, and restart edged",
+                           news.installed, feature);
 }
 
 bool own_copy_is_needed(const char *sha256)

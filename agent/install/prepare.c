@@ -305,7 +305,9 @@ static enum error_code check(struct unit *self, const struct release *release, s
     if (code == ERROR_OK && (artifact.is_agent || launched_owns(self->name)))
         code = own_copy_check(self, &artifact, version, &has_command, error);
     if (code == ERROR_OK && artifact.worker.port_count > 0)
-        code = own_copy_allow_ports(error);
+        code = own_copy_allow_feature("worker.ports", error);
+    if (code == ERROR_OK && artifact.packed_commands.bytes > 0)
+        code = own_copy_allow_feature("`commands`", error);
     if (code == ERROR_OK)
         code = links_check(self->owner.settings, self->folder, version, &artifact, error);
     if (code == ERROR_OK && !self->core.journal.now.version[0] && !self->core.journal.kept[0].version[0])

@@ -61,6 +61,7 @@ static void forget_scope(const struct unit *self)
     static const char *const names[] = {"log", "log.1", "log.before", "log.stopped"};
     char path[PATH_TEXT_BYTES];
     bool has_keeper = false;
+    one_offs_forget_output(self);
     for (const struct keepers *side = self->sides; side < self->sides + ARTIFACT_SIDES; side++) {
         for (size_t i = 0; i < 2 * (sizeof names / sizeof names[0]); i++) {
             path_join(path, i % 2 == 0 ? side->worker : side->check, names[i / 2]);

@@ -91,6 +91,8 @@ bool unit_may_continue(void *context)
 {
     struct unit *self = context;
     spares_give(self);
+    if (one_offs_tend(self))
+        unit_publish(self);
     const uint64_t now_ms = clock_monotonic_ms();
     pthread_mutex_lock(&self->lock);
     const bool continues = !unit_must_cancel(&self->core, &self->wishes);
@@ -211,7 +213,7 @@ static bool must_stop_later(const struct unit *self, uint64_t now_ms)
     struct unit_absence all[AGENT_ARTIFACTS_MAX];
     const uint32_t count = self->owner.list_absences(self->owner.context, self->name, all);
     for (const struct unit_absence *other = all; other < all + count; other++)
-        if (strcmp(other->name, self->name) != 0 && other->absence != ABSENCE_OUT &&
+        if (strcmp(other->name, self->name) != 0 && other->absence != ABSENCE_OUT && !other->stays &&
             leave_awaits_neighbour(&self->core, other->absence, is_needed_by(self, other->name), now_ms))
             return true;
     return false;
@@ -235,6 +237,7 @@ static bool must_start_later(const struct unit *self)
 static void take_step(struct unit *self, struct unit_event *event, struct unit_wishes *wishes)
 {
     const struct edge_settings *settings = self->owner.settings;
+    (void)one_offs_tend(self);
     pthread_mutex_lock(&self->lock);
     *wishes = self->wishes;
     pthread_mutex_unlock(&self->lock);
@@ -264,6 +267,7 @@ static void take_step(struct unit *self, struct unit_event *event, struct unit_w
     (void)keepers_glance(unit_spare(self), &event->spare);
     self->action = unit_step(&self->core, event);
     self->keepers = &self->sides[self->action.is_second];
+    (void)one_offs_tend(self); /* the step may have begun a rollback */
     unit_publish(self);
 }
 
@@ -339,12 +343,12 @@ enum error_code unit_open(const struct unit_owner *owner, const char *name, stru
     struct unit *self = memory_zero(1, sizeof *self);
     struct error fault = {0};
     self->owner = *owner;
-    self->wishes.leave = owner->leave;
     snprintf(self->name, sizeof self->name, "%s", name);
     if (open_folders(self, error) != ERROR_OK) {
         free(self);
         return error->code;
     }
+    stopped_recall(self);
     keepers_init(&self->sides[0], self->folder, false);
     keepers_init(&self->sides[1], self->folder, true);
     self->opened_ms = clock_monotonic_ms();
@@ -363,6 +367,7 @@ enum error_code unit_open(const struct unit_owner *owner, const char *name, stru
     bytes_init(&self->given, 0);
     revision_recall(self);
     unit_core_start(&self->core, name);
+    one_offs_recall(self);
     unit_publish(self);
     room_add_unit(owner->room, self);
     const int failed = pthread_create(&self->thread, NULL, run, self);
@@ -403,7 +408,8 @@ bool unit_is_unused(struct unit *self)
     const struct unit_report *report = &self->report;
     const bool has_offer = wishes_first(&self->wishes) != NULL,
                has_version = report->now.version[0] || report->kept[0].version[0] || report->is_drained;
-    const bool unused = !has_offer && !has_version && report->doing == UNIT_RESTING;
+    const bool unused = !has_offer && !has_version && report->doing == UNIT_RESTING &&
+                        !one_off_is_open(report->one_off.state);
     pthread_mutex_unlock(&self->lock);
     return unused && keeper_pid(self->sides[0].worker) == 0 && keeper_pid(self->sides[1].worker) == 0 &&
            !prepare_may_have_download(self);
@@ -451,6 +457,13 @@ void unit_order_restart(struct unit *self, const struct restart_order *order, co
     pthread_mutex_unlock(&self->lock);
 }
 
+void unit_order_one_off(struct unit *self, const struct one_off_order *orders, size_t count)
+{
+    pthread_mutex_lock(&self->lock);
+    one_off_take_answer(&self->wishes.one_off, self->name, orders, count);
+    pthread_mutex_unlock(&self->lock);
+}
+
 void unit_note_canary(struct unit *self, bool is_canary, bool is_settings_canary)
 {
     pthread_mutex_lock(&self->lock);
@@ -469,7 +482,7 @@ void unit_bar_way_back(struct unit *self, bool is_barred)
 void unit_leave(struct unit *self, enum leave_wish leave)
 {
     pthread_mutex_lock(&self->lock);
-    self->wishes.leave = leave;
+    wishes_set_leave(&self->wishes, leave, self->wishes.stop);
     unit_wake(self);
     pthread_mutex_unlock(&self->lock);
 }
@@ -479,7 +492,13 @@ enum error_code unit_command(struct unit *self, const struct offer *offer, struc
     enum error_code code = ERROR_OK;
     pthread_mutex_lock(&self->lock);
     struct offer *wanted = &self->wishes.command;
-    if (wanted->name[0])
+    if (self->wishes.stop != LEAVE_NONE)
+        code =
+            error_set(error, ERROR_CONFLICT,
+                      "%s is stopped; end that with: autonomy start %s --host %s. Without a cluster, remove "
+                      "%s/stopped and restart the agent",
+                      self->name, self->name, self->owner.settings->name, self->folder);
+    else if (wanted->name[0])
         code = error_set(error, ERROR_BUSY, "%s is being brought to %s; wait for that, see `edgectl status`",
                          self->name, wanted->release.version);
     else

@@ -11,7 +11,8 @@
  *   archives/SHA256   what it came from      seals/SHA256  what its files were
  *   versions/SHA256.ahead/, SHA256.ahead.part  see prefetch.c
  *   restart           see restart.h          settings/  see revision_files.h
- *   confined/SHA256   see confined.c
+ *   confined/SHA256   see confined.c         one-off/, one-off.order  see one_offs.c
+ *   stopped/          see stopped.c
  *
  * Threads: the functions here may be called from any; they wait for no disk and no worker, but for unit_open(),
  * unit_join(), unit_is_unused() and unit_forget(). */
@@ -27,6 +28,7 @@ struct unit;
 struct unit_absence {
     char name[NAME_BYTES_MAX + 1];
     enum absence absence;
+    bool stays;            /* it isn't told to leave */
     bool is_starting;      /* it has a version or is getting one, which isn't well yet */
     bool changes_my_files; /* of the artifact that asks */
 };
@@ -69,11 +71,15 @@ void unit_want(struct unit *self, const struct offer *offer, bool held);
  * @param revision  the settings that it gives, for that restart or for the next start; NULL: none */
 void unit_order_restart(struct unit *self, const struct restart_order *order,
                         const struct revision *revision);
+/** Those of all artifacts, with the answer that unit_want() gets next. */
+void unit_order_one_off(struct unit *self, const struct one_off_order *orders, size_t count);
 /** Whether this host is the canary of a release, by the answer that unit_want() gets next. */
 void unit_note_canary(struct unit *self, bool is_canary, bool is_settings_canary);
 void unit_bar_way_back(struct unit *self, bool is_barred);
 /** Takes it out of service, or back. */
 void unit_leave(struct unit *self, enum leave_wish leave);
+/** The same for this artifact alone. It waits for the disk. @return whether its report has changed */
+bool unit_order_stop(struct unit *self, enum maintenance_order order);
 /** What somebody on this host wants; it comes first. @return ERROR_BUSY: another such command isn't done yet */
 enum error_code unit_command(struct unit *self, const struct offer *offer, struct error *error) MUST_USE;
 /** Puts changed files and links back now, and not when it is time to. An unlocked artifact is left alone. */

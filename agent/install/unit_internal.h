@@ -46,6 +46,11 @@ struct room_outlook {
     uint64_t look_at_ms;
 };
 
+struct one_off_keeper {
+    char run[PATH_TEXT_BYTES]; /* "": there was none */
+    pid_t child;               /* 0: it has been reaped, or an earlier agent has started it */
+};
+
 struct unit {
     struct unit_owner owner;
     pthread_t thread;
@@ -69,6 +74,7 @@ struct unit {
     struct keepers sides[ARTIFACT_SIDES], *keepers; /* that of the action's side */
     const struct keepers *loaded_for;               /* the side whose port `artifact` has */
     struct comeback comeback;
+    struct one_off_keeper one_off;
     struct arena arena;       /* of `artifact` */
     struct artifact artifact; /* of the version whose worker is looked at */
     uint64_t opened_ms, probe_at_ms, look_at_ms, drift_at_ms, folders_at_ms;
@@ -189,6 +195,17 @@ void confined_sweep(struct unit *self);
 
 action_fn look_at_start, look_at_version;
 
+/* --- one_offs.c --- */
+
+/** Finds the command that an earlier agent has started. */
+void one_offs_recall(struct unit *self);
+/** Call it between actions, and during long ones. @return whether the core's report has changed */
+bool one_offs_tend(struct unit *self);
+/** From any thread. @param run  gets its run folder @return false: the host has no output of that command to show */
+bool one_offs_find_output(const char *folder, const char *id, char run[PATH_TEXT_BYTES]);
+/** The host moves into another scope, whose people mustn't read it. */
+void one_offs_forget_output(const struct unit *self);
+
 /* --- own_copy.c --- */
 
 /** Makes that version's folder, which has only a manifest. */
@@ -199,8 +216,8 @@ void own_copy_record_installed(struct unit *self);
 /** For a manifest that says `agent: true`, and for any of the agent's name. @param will_run  the launcher won't skip it */
 enum error_code own_copy_check(const struct unit *self, const struct artifact *artifact, const char *folder,
                                bool *will_run, struct error *error) MUST_USE;
-/** Refuses `ports` on a host that may fall back on an agent which can't read them. */
-enum error_code own_copy_allow_ports(struct error *error) MUST_USE;
+/** Refuses what came with 0.8.0 on a host that may fall back on an older agent. @param feature  for the message */
+enum error_code own_copy_allow_feature(const char *feature, struct error *error) MUST_USE;
 /** Whether the launcher runs this version, or may fall back on it, as on the installed one. */
 bool own_copy_is_needed(const char *sha256);
 action_fn own_copy_look_at_start;
@@ -209,6 +226,7 @@ bool own_copy_look(const struct unit *self, struct unit_look *look);
 
 /* --- the others --- */
 
+void stopped_recall(struct unit *self);
 action_fn revision_write;
 void revision_recall(struct unit *self);
 /** The lock is held. @param revision  NULL: the node has none to give */

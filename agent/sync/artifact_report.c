@@ -138,6 +138,14 @@ static void add_sides(json_t *artifact, const struct unit_report *report)
         put_time(artifact, "spare_until", spare->until_ms);
 }
 
+static void add_one_off(json_t *artifact, const struct one_off_report *own)
+{
+    const struct one_off_outcome outcome = {own->id, own->state, own->detail[0] ? own->detail : NULL,
+                                            own->exit_code};
+    if (own->id[0])
+        json_put(artifact, "run", schema_to_json(&one_off_outcome_schema, &outcome));
+}
+
 static void add_names(json_t *artifact, const char *member, const struct unit_report *report)
 {
     json_t *names = json_array();
@@ -240,6 +248,9 @@ json_t *artifact_report(const struct unit_report *report, uint64_t node_level, b
     if (node_level >= LEVEL_8) {
         add_disk_troubles(artifact, report);
         add_sides(artifact, report);
+        add_one_off(artifact, &report->one_off);
+        if (report->stop != DRAIN_UNORDERED)
+            json_put(artifact, "stop", json_string(drain_progress_names[report->stop]));
     }
     const struct answer_diff *diff = &report->comparison;
     if (diff->verdict != COMPARISON_PENDING)

@@ -421,11 +421,14 @@ static void take_orders(struct sync *self, const struct sync_verdict *verdict)
         agent_order_restarts(self->agent, answer->restarts, answer->restart_count, answer->revisions,
                              answer->revision_count);
         agent_bar_ways_back(self->agent, answer->no_way_back, answer->no_way_back_count);
+        agent_order_one_offs(self->agent, answer->one_offs, answer->one_off_count);
     }
     if (verdict->takes_offers)
         agent_want(self->agent, answer->offers, answer->offer_count, answer->hold != NULL);
-    if (verdict->takes_restarts)
+    if (verdict->takes_restarts) {
+        agent_order_stops(self->agent, answer->stops, answer->stop_count);
         agent_order_maintenance(self->agent, answer->maintenance);
+    }
 }
 
 static void tell_unread(struct sync *self)

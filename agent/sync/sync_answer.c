@@ -50,6 +50,9 @@ struct answer_record {
     size_t offer_count, prefetch_count;
     struct restart_order_record *restarts;
     size_t restart_count;
+    struct one_off_order *runs;
+    struct stop_order *stops;
+    size_t run_count, stop_count;
     struct revision *settings;
     size_t settings_count;
     uint64_t node_level, level;
@@ -159,6 +162,10 @@ static const struct field answer_fields[] = {
         .count_offset = offsetof(struct answer_record, restart_count), .max = OFFERS_MAX),
     ROW(answer_record, settings, FIELD_LIST, .schema = &revision_schema,
         .count_offset = offsetof(struct answer_record, settings_count), .max = OFFERS_MAX),
+    ROW(answer_record, runs, FIELD_LIST, .schema = &one_off_order_schema,
+        .count_offset = offsetof(struct answer_record, run_count), .max = OFFERS_MAX),
+    ROW(answer_record, stops, FIELD_LIST, .schema = &stop_order_schema,
+        .count_offset = offsetof(struct answer_record, stop_count), .max = OFFERS_MAX),
     ROW(answer_record, labels, FIELD_TEXT, .max = 65536),
     ROW(answer_record, node_level, FIELD_U64),
     ROW(answer_record, level, FIELD_U64),
@@ -205,6 +212,8 @@ static void leave_readable(json_t *list, const struct field *field, struct error
         struct restart_order_record restart;
         struct relay_order_record order;
         struct revision revision;
+        struct one_off_order one_off;
+        struct stop_order stop;
     } record;
     for (size_t i = json_array_size(list); i-- > 0;) {
         json_t *element = json_array_get(list, i);
@@ -299,6 +308,10 @@ static void take_prefetches(const struct answer_record *record, struct sync_answ
 /* From level 8 on, `healthy_seconds` is only for agents of 0.7.0. */
 static void take_restarts(const struct answer_record *record, struct sync_answer *out)
 {
+    out->stops = record->stops;
+    out->stop_count = record->stop_count;
+    out->one_offs = record->runs;
+    out->one_off_count = record->hold ? 0 : record->run_count;
     out->revisions = record->settings;
     out->revision_count = record->hold ? 0 : record->settings_count;
     out->restart_count = record->hold ? 0 : (uint32_t)record->restart_count;

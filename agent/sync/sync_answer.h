@@ -41,6 +41,10 @@ struct sync_answer {
     const struct revision *revisions; /* of settings */
     size_t revision_count;
     enum maintenance_order maintenance;
+    const struct stop_order *stops;
+    size_t stop_count;
+    const struct one_off_order *one_offs;
+    size_t one_off_count;
     const char **canary_of, **settings_canary_of, **no_way_back; /* names of artifacts */
     size_t canary_count, settings_canary_count, no_way_back_count;
     const char *labels;  /* that the cluster has for this host; NULL: as before */

@@ -92,6 +92,8 @@ bool sync_write(struct agent *agent, const struct sync_answer *last, const struc
     json_put(json, "incarnation", json_string(incarnation));
     json_put(json, "seq", json_integer((json_int_t)state->seq));
     json_put(json, "agent_version", json_string(AUTONOMY_VERSION));
+    if (last->node_level >= LEVEL_8)
+        json_put(json, "is_whole", json_true());
     if (last->node_level >= LEVEL_8 && confine_landlock_abi() == 0)
         json_put(json, "is_unconfined", json_true());
     if (last->node_level >= LEVEL_8 && agent_lacks_flag_port(agent))

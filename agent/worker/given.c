@@ -21,7 +21,8 @@
 #define MOVED           ".moved"
 
 static const char *const kind_names[ARTIFACT_SIDES][GIVEN_KIND_COUNT] = {
-    {"worker", "probe", "check"}, {"worker" KEEPER_SECOND, "probe" KEEPER_SECOND, "check" KEEPER_SECOND}};
+    {"worker", "probe", "check", KEEPER_ONE_OFF},
+    {"worker" KEEPER_SECOND, "probe" KEEPER_SECOND, "check" KEEPER_SECOND, KEEPER_ONE_OFF KEEPER_SECOND}};
 
 /** By the text alone, since the artifact's folder may be a link to another disk. */
 static void make_path(char out[PATH_TEXT_BYTES], const char *folder, const char *name, const char *ending)
@@ -180,6 +181,7 @@ void given_note_move(const char *folder, bool is_second)
     for (size_t kind = 0; kind < GIVEN_KIND_COUNT; kind++)
         remove_file(folder, kind_names[is_second][kind], BEFORE);
     remove_file(folder, kind_names[is_second][GIVEN_CHECK], "");
+    remove_file(folder, kind_names[is_second][GIVEN_ONE_OFF], "");
     make_path(path, folder, "", "");
     if (!disk_exists(path))
         return;

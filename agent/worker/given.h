@@ -17,6 +17,7 @@ enum given_kind {
     GIVEN_WORKER, /* and its after_stop */
     GIVEN_PROBE,
     GIVEN_CHECK, /* and the hooks */
+    GIVEN_ONE_OFF,
     GIVEN_KIND_COUNT
 };
 

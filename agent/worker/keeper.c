@@ -151,7 +151,7 @@ static void leave_parent(const struct keeper *self, int output, pid_t parent)
         0) /* nohup, or a shell's `&`, may have made the agent ignore it */
         (void)signal(artifact->worker.stop_signal_number, SIG_DFL);
     sockets_place(&self->sockets);
-    self->is_worker = true;
+    self->is_worker = self->one_off == NULL;
     keeper_execute(self, artifact->worker.command, artifact->worker.command_count);
 }
 
@@ -224,7 +224,7 @@ static void begin_log(struct keeper *self)
 {
     keeper_log_begin(&self->log);
     given_begin_again(&self->given);
-    if (!self->once)
+    if (!self->once && self->one_off == NULL)
         given_begin_again(&self->probe_given);
 }
 
@@ -318,6 +318,8 @@ static void worker_ended(struct keeper *self, int how)
         self->result = WIFEXITED(how) && WEXITSTATUS(how) == 0 && in_time ? EXIT_CLEAN : CHECK_EXIT;
         if (in_time)
             describe_end(how, self->status.last);
+    } else if (self->one_off != NULL) {
+        keeper_one_off_note_end(self, how);
     } else if (!self->stopping && self->restart) {
         snprintf(self->status.last, sizeof self->status.last, "%s", self->restart->ending);
         plan_restart(self);
@@ -532,6 +534,11 @@ static void take_time(struct keeper *self)
         start_worker(self);
     if (self->rest_at_ms > 0 && now >= self->rest_at_ms)
         signal_older_processes(self);
+    if (self->stop_at_ms > 0 && now >= self->stop_at_ms) {
+        self->stop_at_ms = 0;
+        self->is_overdue = !self->stopping;
+        stop(self);
+    }
     if (self->kill_at_ms == 0 || now < self->kill_at_ms)
         return;
     if (self->once && !self->stopping)
@@ -543,8 +550,12 @@ static void take_time(struct keeper *self)
 static int wait_ms(const struct keeper *self)
 {
     const uint64_t now = clock_monotonic_ms();
-    const uint64_t times[] = {self->alone ? self->start_at_ms : 0, self->kill_at_ms, self->rest_at_ms,
-                              self->status.worker > 0 ? self->probe.due_ms : 0, memory_due_ms(self)};
+    const uint64_t times[] = {self->alone ? self->start_at_ms : 0,
+                              self->kill_at_ms,
+                              self->rest_at_ms,
+                              self->stop_at_ms,
+                              self->status.worker > 0 ? self->probe.due_ms : 0,
+                              memory_due_ms(self)};
     uint64_t next = 0;
     for (size_t i = 0; i < sizeof times / sizeof times[0]; i++)
         if (times[i] > 0 && (next == 0 || times[i] < next))
@@ -655,7 +666,8 @@ static bool choose_command(struct artifact *artifact, const char *kind)
 static int keep(struct keeper *self, const char *limit, struct error *error)
 {
     uint64_t seconds = 0;
-    if (load_version(self, self->status.sha256, error) != ERROR_OK)
+    if (load_version(self, self->status.sha256, error) != ERROR_OK ||
+        (self->one_off != NULL && keeper_one_off_choose(self, error) != ERROR_OK))
         return EXIT_REFUSED;
     (void)choose_command(&self->artifact, self->kind);
     if ((self->once ? self->artifact.check_count : self->artifact.worker.command_count) == 0 ||
@@ -671,7 +683,10 @@ static int keep(struct keeper *self, const char *limit, struct error *error)
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1); /* who forks away is still ours to wait for */
     group_find(self->run, &self->group);
     self->is_confined = confine_applies(self->folder, self->status.sha256);
-    given_open(&self->given, self->folder, self->once ? GIVEN_CHECK : GIVEN_WORKER,
+    given_open(&self->given, self->folder,
+               self->once              ? GIVEN_CHECK
+               : self->one_off != NULL ? GIVEN_ONE_OFF
+                                       : GIVEN_WORKER,
                keeper_is_second(self->run));
     given_open(&self->probe_given, self->folder, GIVEN_PROBE, keeper_is_second(self->run));
     keeper_log_open(&self->log, self->run, self->once ? NULL : self->artifact.name);
@@ -686,7 +701,8 @@ static int keep(struct keeper *self, const char *limit, struct error *error)
                                         .is_confined = self->is_confined,
                                         .fd = -1};
     self->limit_seconds = seconds;
-    self->kill_at_ms = seconds > 0 ? clock_monotonic_ms() + seconds * 1000 : 0;
+    *(self->once ? &self->kill_at_ms : &self->stop_at_ms) =
+        seconds > 0 ? clock_monotonic_ms() + seconds * 1000 : 0;
     run(self);
     return self->result;
 }
@@ -702,9 +718,11 @@ int keeper_main(int argc, char **argv)
     self.once = choose_command(&self.artifact, self.kind);
     self.stopping = strcmp(self.kind, "after_stop") == 0;
     self.may_find_strays = self.stopping || strcmp(self.kind, "worker") == 0;
-    self.about = argc == 8 ? argv + 5 : NULL;
+    self.one_off = argc > 5 && strcmp(self.kind, KEEPER_ONE_OFF) == 0 ? argv + 5 : NULL;
+    self.about = argc == 8 && self.once ? argv + 5 : NULL;
     if (argc < 4 || strlen(argv[1]) > 1024 || strlen(argv[3]) != SHA256_TEXT_BYTES - 1 ||
-        (!self.once && !self.may_find_strays && strcmp(self.kind, "next-worker") != 0)) {
+        (!self.once && !self.may_find_strays && self.one_off == NULL &&
+         strcmp(self.kind, "next-worker") != 0)) {
         fputs("edged keep FOLDER KIND SHA256 [SECONDS [FROM TO DIRECTION]]: the agent starts it\n", stderr);
         return EXIT_USAGE;
     }
@@ -713,7 +731,11 @@ int keeper_main(int argc, char **argv)
     arena_init(&self.arena, KEEPER_MEMORY);
     arena_init(&self.settings_arena, REVISION_MEMORY);
     snprintf(self.folder, sizeof self.folder, "%s", argv[1]);
-    keeper_make_run(self.run, self.folder, self.once ? "check" : "worker", keeper_is_second(argv[2]));
+    keeper_make_run(self.run, self.folder,
+                    self.once              ? "check"
+                    : self.one_off != NULL ? KEEPER_ONE_OFF
+                                           : "worker",
+                    keeper_is_second(argv[2]));
     path_join(self.temporary, self.run, TEMPORARY_FOLDER);
     memcpy(self.status.sha256, argv[3], SHA256_TEXT_BYTES);
 

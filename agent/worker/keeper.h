@@ -4,6 +4,7 @@
  * and what it said. It lives on while the agent is restarted or upgraded. KIND is `worker`, or a command that runs once:
  * check, hold, compare, before, apply, drain or undrain.
  * `next-worker` is `worker` where the agent knows that earlier keepers have left no process. It also makes sure of that before a command.
+ * With `one-off`, the name of one of the manifest's `commands` and its arguments follow SECONDS (keeper_one_off.c).
  * With `after_stop` it starts no worker: it only runs that command for a keeper that was killed.
  *
  *     agent --start, SIGTERM--> keeper --fork--> worker
@@ -17,7 +18,7 @@
  *   (4) A worker doesn't outlive its keeper: the kernel kills it, and the next keeper kills what it had forked.
  *   (5) Between a worker's last process and the next worker, its `after_stop` runs (after_stop.h).
  *
- * The run folder (FOLDER/worker, FOLDER/check; on the second side worker.2 and check.2):
+ * The run folder (FOLDER/worker, FOLDER/check or FOLDER/one-off; on the second side with .2 at its end):
  *   lock        whose lock tells the keeper's pid
  *   status      how the worker does, replaced whole; status.new keeps the room for the next word, on a full disk, too
  *   after_stop  whether that command has yet to run
@@ -39,7 +40,10 @@
 
 #define KEEPER_SECOND                                                                                        \
     ".2" /* ends the run folders of the second side (agent/core/sides.h), and their keepers' KIND */
-#define KEEPER_LINES        50u /* of a worker's last words */
+#define KEEPER_ONE_OFF      "one-off"        /* a KIND, and its run folder */
+#define KEEPER_EXIT_CODE    "exit code "     /* begins the `last` of one that has ended by itself */
+#define KEEPER_STOPPED      "it was stopped" /* is that of one whose keeper got SIGTERM */
+#define KEEPER_LINES        50u              /* of a worker's last words */
 #define KEEPER_REASON_BYTES 160u
 #define KEEPER_STATUS_FD    50       /* of a keeper: its status, in memory */
 #define KEEPER_FOLDERS_FD   51       /* likewise: see agent/confine/late_folder.h */
@@ -85,7 +89,7 @@ struct keeper_status {
 /** `edged keep ...`. @return the exit code; 0: no process is left, and a check has passed */
 int keeper_main(int argc, char **argv);
 
-/** @param name  "worker" or "check" */
+/** @param name  "worker", "check" or KEEPER_ONE_OFF */
 void keeper_make_run(char out[PATH_TEXT_BYTES], const char *folder, const char *name, bool is_second);
 bool keeper_is_second(const char *run_or_kind);
 /** The side of the worker in use, by the journal on disk. */

@@ -49,6 +49,9 @@ struct keeper {
     uint64_t asked_ticks; /* when that one got its signal; see processes_now_ticks() */
     uint64_t signalled_ticks; /* those that were started before have had theirs */
     uint64_t limit_seconds;   /* of a command that runs once */
+    char *const *one_off;     /* its name and arguments, up to a NULL; NULL: this keeper has none */
+    uint64_t stop_at_ms;      /* its deadline, monotonic; 0: there is none */
+    bool is_overdue;
     bool once, stopping, over;
     bool is_confined;
     bool is_worker, is_probe; /* this is the child that becomes one */
@@ -63,3 +66,7 @@ struct keeper {
 
 /** In a child: confines it, makes its environment, and becomes the command. */
 [[noreturn]] void keeper_execute(struct keeper *self, const char *const *words, size_t count);
+
+/** Puts the command in the worker's place in `artifact`. */
+enum error_code keeper_one_off_choose(struct keeper *self, struct error *error) MUST_USE;
+void keeper_one_off_note_end(struct keeper *self, int how);

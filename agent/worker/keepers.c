@@ -72,6 +72,11 @@ static enum error_code start(const struct keepers *self, const char *kind, const
     return spawn(arguments, sockets, out, error);
 }
 
+enum error_code keepers_spawn(const char *const *words, pid_t *out, struct error *error)
+{
+    return spawn((char *const *)(uintptr_t)words, &(struct sockets){0}, out, error);
+}
+
 /** Reaps the worker's keeper, and learns whether it has left processes behind. */
 static void reap(struct keepers *self)
 {
@@ -137,11 +142,12 @@ void keepers_restart(const struct keepers *self, pid_t worker, int signal)
         process_signal(keeper, signal, is_keeper, self->worker);
 }
 
-void keepers_ask_to_end(const struct keepers *self)
+bool keepers_ask_to_end(const char *run)
 {
-    const pid_t keeper = keeper_pid(self->worker);
+    const pid_t keeper = keeper_pid(run);
     if (keeper > 0)
-        process_signal(keeper, SIGTERM, is_keeper, self->worker);
+        process_signal(keeper, SIGTERM, is_keeper, run);
+    return keeper > 0;
 }
 
 /** Signals a keeper until it is gone. The worker's may still be on its way. @return false: it stays */

@@ -35,8 +35,10 @@ bool keepers_busy_elsewhere(const struct keepers *self, const char *sha256);
  * The worker's after_stop has run by then, also for a keeper that was killed.
  * @return ERROR_TIMEOUT: a process can't be killed */
 enum error_code keepers_stop(struct keepers *self, struct error *error) MUST_USE;
-/** Doesn't wait, so keepers_stop() must follow. */
-void keepers_ask_to_end(const struct keepers *self);
+/** Doesn't wait, so for a worker keepers_stop() must follow. @return false: that run folder has no keeper */
+bool keepers_ask_to_end(const char *run);
+/** Starts a keeper that the caller looks after, and reaps. @param words  its command line, up to a NULL */
+enum error_code keepers_spawn(const char *const *words, pid_t *out, struct error *error) MUST_USE;
 /** Has the keeper restart this worker, unless it has exited meanwhile. @param signal  says why; see keeper.h */
 void keepers_restart(const struct keepers *self, pid_t worker, int signal);
 struct keeper_command {

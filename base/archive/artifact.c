@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/archive/agent_copy.h"
+#include "base/archive/artifact_commands.h"
 #include "base/archive/artifact_ports.h"
 #include "base/archive/selector.h"
 #include "base/archive/tarball_rules.h"
@@ -23,7 +24,6 @@
 
 /* Fuzzed by: edge */
 
-#define WORDS_MAX           256u /* of a command */
 #define LINKS_MAX           256u
 #define VARIABLES_MAX       256u
 #define LINK_BYTES_MAX      1000u
@@ -43,7 +43,7 @@ static const struct field probe_fields[] = {
     ROW(artifact_probe, tcp, FIELD_TEXT, .max = 256,
         .help = "address that takes connections while it is well"),
     ROW(artifact_probe, command, FIELD_TEXTS, .count_offset = offsetof(struct artifact_probe, command_count),
-        .max = WORDS_MAX, .help = "program and arguments; ends with 0 while it is well"),
+        .max = ARTIFACT_WORDS_MAX, .help = "program and arguments; ends with 0 while it is well"),
     ROW(artifact_probe, notify, FIELD_BOOL, .help = "it says READY=1 as sd_notify() does"),
     ROW(artifact_probe, every, FIELD_TEXT, .max = 16, .help = "how often to ask: 2s"),
     ROW(artifact_probe, timeout, FIELD_TEXT, .max = 16, .help = "how long the command may take: 5s"),
@@ -79,7 +79,7 @@ static const struct schema metrics_schema = SCHEMA("metrics", struct artifact_me
 static const struct field worker_fields[] = {
     ROW(artifact_worker, command, FIELD_TEXTS,
         .count_offset = offsetof(struct artifact_worker, command_count), .required = true, .min = 1,
-        .max = WORDS_MAX, .help = "program and arguments"),
+        .max = ARTIFACT_WORDS_MAX, .help = "program and arguments"),
     ROW(artifact_worker, probe, FIELD_STRUCT, .schema = &probe_schema, .help = "how to tell that it is well"),
     ROW(artifact_worker, limits, FIELD_STRUCT, .schema = &limits_schema,
         .help = "what its processes may use together"),
@@ -91,7 +91,7 @@ static const struct field worker_fields[] = {
     ROW(artifact_worker, stop_signal, FIELD_TEXT, .max = 16,
         .help = "stops the worker, and goes to its main process only: TERM"),
     ROW(artifact_worker, after_stop, FIELD_TEXTS,
-        .count_offset = offsetof(struct artifact_worker, after_stop_count), .max = WORDS_MAX,
+        .count_offset = offsetof(struct artifact_worker, after_stop_count), .max = ARTIFACT_WORDS_MAX,
         .help = "program and arguments; runs once the worker has ended, whatever ended it"),
     ROW(artifact_worker, metrics, FIELD_STRUCT, .schema = &metrics_schema,
         .help = "what a monitor judges the version by"),
@@ -127,8 +127,10 @@ static const struct field artifact_fields[] = {
         .help = "as plans call it"),
     ROW(artifact, worker, FIELD_STRUCT, .schema = &worker_schema, .help = "what runs; may be left out"),
     ROW(artifact, check, FIELD_TEXTS, .count_offset = offsetof(struct artifact, check_count),
-        .max = WORDS_MAX, .help = "program and arguments; must end with 0 before the version is activated"),
-    ROW(artifact, hold, FIELD_TEXTS, .count_offset = offsetof(struct artifact, hold_count), .max = WORDS_MAX,
+        .max = ARTIFACT_WORDS_MAX,
+        .help = "program and arguments; must end with 0 before the version is activated"),
+    ROW(artifact, hold, FIELD_TEXTS, .count_offset = offsetof(struct artifact, hold_count),
+        .max = ARTIFACT_WORDS_MAX,
         .help = "program and arguments; while it ends with anything but 0, this version is busy and isn't "
                 "updated"),
     ROW(artifact, links, FIELD_LIST, .schema = &link_schema,
@@ -138,18 +140,21 @@ static const struct field artifact_fields[] = {
         .max = AGENT_READERS_MAX,
         .help = "without a worker: the artifacts whose workers read these files; all when absent"),
     ROW(artifact, before, FIELD_TEXTS, .count_offset = offsetof(struct artifact, before_count),
-        .max = WORDS_MAX,
+        .max = ARTIFACT_WORDS_MAX,
         .help = "program and arguments; backs up or migrates before the switch to this version"),
     ROW(artifact, apply, FIELD_TEXTS, .count_offset = offsetof(struct artifact, apply_count),
-        .max = WORDS_MAX, .help = "program and arguments; reloads the service after each switch"),
+        .max = ARTIFACT_WORDS_MAX, .help = "program and arguments; reloads the service after each switch"),
     ROW(artifact, drain, FIELD_TEXTS, .count_offset = offsetof(struct artifact, drain_count),
-        .max = WORDS_MAX,
+        .max = ARTIFACT_WORDS_MAX,
         .help = "program and arguments; takes the host out of service before each planned stop"),
     ROW(artifact, undrain, FIELD_TEXTS, .count_offset = offsetof(struct artifact, undrain_count),
-        .max = WORDS_MAX, .help = "program and arguments; puts the host back once the probe has passed"),
+        .max = ARTIFACT_WORDS_MAX,
+        .help = "program and arguments; puts the host back once the probe has passed"),
     ROW(artifact, compare, FIELD_TEXTS, .count_offset = offsetof(struct artifact, compare_count),
-        .max = WORDS_MAX,
+        .max = ARTIFACT_WORDS_MAX,
         .help = "program and arguments; prints answers that shouldn't change between versions"),
+    ROW_AS(artifact, packed_commands, "commands", FIELD_VALUE, .of_words = true,
+           .help = "for `autonomy run`: by name, a program and its arguments; a final \"...\" admits more"),
     ROW(artifact, hooks_within, FIELD_TEXT, .max = 16, .help = "how long each hook may take: 10m"),
     ROW(artifact, restores, FIELD_BOOL,
         .help = "`apply` restores data from a backup that no `before` hook has made"),
@@ -474,6 +479,7 @@ static enum error_code check_all(const char *path, struct arena *arena, struct a
         check_environment(path, worker, error) != ERROR_OK ||
         check_metrics(path, &worker->metrics, error) != ERROR_OK ||
         check_probe(path, &worker->probe, error) != ERROR_OK ||
+        artifact_commands_parse(out, arena, error) != ERROR_OK ||
         artifact_ports_check(out, error) != ERROR_OK || check_values(worker, error) != ERROR_OK)
         return error->code;
     if (worker->start_within && worker->probe.kind == PROBE_NONE)
@@ -684,5 +690,9 @@ enum error_code artifact_fill(struct artifact *self, const struct field_pair *ot
     for (size_t list = 0; list < sizeof lists / sizeof lists[0]; list++)
         for (size_t i = 0; code == ERROR_OK && i < lists[list].count; i++)
             code = fill_text(&lists[list].words[i], others, arena, error);
+    for (const struct artifact_command *one = self->commands; one < self->commands + self->command_count;
+         one++)
+        for (size_t i = 0; code == ERROR_OK && i < one->word_count; i++)
+            code = fill_text(&one->words[i], others, arena, error);
     return code == ERROR_OK ? check_values(worker, error) : code;
 }

@@ -21,6 +21,7 @@
 #define ARTIFACT_MEMORY            (1024u * 1024u) /* what an arena for it must have room for */
 #define ARTIFACT_HOST_BYTES_MAX    260u            /* a DNS name and a port */
 #define ARTIFACT_LISTEN_MAX        16u
+#define ARTIFACT_WORDS_MAX         256u /* of a command */
 #define ARTIFACT_SIDES             2u
 #define ARTIFACT_PORT_VARIABLE     "EDGED_PORT"
 
@@ -98,6 +99,14 @@ struct artifact_link {
     const char *to;   /* the whole path where the link appears */
 };
 
+/** What `autonomy run` may start. */
+struct artifact_command {
+    const char *name;
+    const char **words;
+    size_t word_count;
+    bool takes_arguments; /* its last word was "...", which isn't among `words` */
+};
+
 struct artifact {
     const char *name, *version;
     struct artifact_worker worker;
@@ -116,6 +125,9 @@ struct artifact {
     size_t drain_count, undrain_count;
     const char **compare; /* prints answers that shouldn't change; see agent/install/compare.c */
     size_t compare_count;
+    struct span packed_commands; /* as written; the next two have them */
+    struct artifact_command *commands;
+    size_t command_count;
     const char *hooks_within;
     uint64_t hooks_within_ms; /* for each hook, in whole seconds; 0: limits.check_seconds */
     bool restores;            /* its `apply` restores data on the way back, although it has no `before` */

@@ -45,7 +45,8 @@ static const struct document_node *resolve(const struct document_node *node)
 
 static bool is_untyped(const struct field *field)
 {
-    return field == &document_json_field || field == &document_written_field;
+    return field == &document_json_field || field == &document_written_field ||
+           (field != NULL && field->of_words);
 }
 
 static enum error_code read_value(struct parsing *self, const struct document_node *node,
@@ -81,7 +82,7 @@ static enum error_code read_text(struct parsing *self, const struct document_nod
 
 static enum scalar_use use_of(const struct field *field)
 {
-    if (field == &document_text_field)
+    if (field == &document_text_field || (field != NULL && field->of_words))
         return SCALAR_WORD;
     return field == NULL || field->type == FIELD_TEXT || field->type == FIELD_VALUE ? SCALAR_PROSE
                                                                                     : SCALAR_TYPED;

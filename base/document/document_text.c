@@ -307,7 +307,7 @@ static json_t *value_of(const char *text, bool plain, const struct field *field)
         return json_null();
     if (field == &document_json_field && plain)
         return core_scalar(text);
-    if (field == NULL || field->type == FIELD_VALUE)
+    if (field == NULL || (field->type == FIELD_VALUE && !field->of_words))
         return plain ? document_plain(text) : json_string(text);
     switch (field->type) {
     case FIELD_U64:

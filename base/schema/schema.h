@@ -70,6 +70,7 @@ struct field {
     const char *help; /* one line for people: unit, meaning */
     bool borrow;   /* BLOB: after unpacking it points into `packed`, which must outlive the record; else it is
                       copied */
+    bool of_words; /* VALUE: in a document, its scalars are texts, as in TEXTS */
     bool nullable; /* of a SHAPE: null where the rule above has none */
     uint32_t level; /* of behaviour that brought it; 0: it was there from the first. Only at a table's end */
     uint32_t wide_level;     /* from then on, a NAME may be wide_name_valid(), and an ENUM its last name */
@@ -187,6 +188,8 @@ bool value_is_number(struct span packed); /* with or without a fraction */
 /** All members of such a map, in its order: texts as they are, null as NULL, anything else as compact JSON.
  * @return false: it isn't a map */
 bool value_pairs(struct span map, struct arena *arena, struct field_pair **out, size_t *count);
+/** The elements of a JSON list, such as a member from value_pairs(). @return false: it is no list of texts */
+bool json_parse_texts(struct span text, struct arena *arena, const char ***out, size_t *count);
 
 /** How many values and keys stand in it: what a tree of it costs is known before one is made. (An empty
  * object takes two bytes of a text, and a hundred times that of memory.) Of what is malformed, as far as it

@@ -712,3 +712,18 @@ json_t *schema_to_json(const struct schema *schema, const void *record)
     }
     return object;
 }
+
+bool json_parse_texts(struct span text, struct arena *arena, const char ***out, size_t *count)
+{
+    json_t *list = NULL;
+    bool are_texts = json_parse(text, &list, &(struct error){0}) == ERROR_OK && json_is_array(list);
+    *count = json_array_size(list);
+    *out = arena_new(arena, (*count + 1) * sizeof **out);
+    for (size_t i = 0; are_texts && i < *count; i++) {
+        const char *one = json_string_value(json_array_get(list, i));
+        are_texts = one != NULL;
+        (*out)[i] = are_texts ? arena_printf(arena, "%s", one) : NULL;
+    }
+    json_decref(list);
+    return are_texts;
+}

@@ -109,12 +109,15 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     const struct verdict verdict =
         serving_judge(search->view, host, row, &(struct attention_time){search->now.wall_ms, UINT64_MAX});
     /* Until its workers have stopped, it may serve a withdrawn version, or fail and come back. */
-    self->awaited += host->maintenance.state == MAINTENANCE_DRAINING && plan_is_withdrawn(search->plan) &&
-                     node->ran && serving_silent_ms(search->view, host) == 0;
+    self->awaited += host_maintenance_of(host, row)->state == MAINTENANCE_DRAINING &&
+                     plan_is_withdrawn(search->plan) && node->ran &&
+                     serving_silent_ms(search->view, host) == 0;
     if (verdict.is_in_maintenance) { /* it fails a wait only if no other host serves */
         if (!search_has_named(search, host->host_id))
-            (void)note_host(search, host->host_id, "in maintenance");
-        self->hosts[BEARING_BAD]++;
+            (void)note_host(search, host->host_id, verdict.is_stopped ? "stopped" : "in maintenance");
+        self->hosts[BEARING_BAD] += !verdict.is_stopped;
+        self->hosts[BEARING_OPEN] +=
+            verdict.is_stopped && plan_is_withdrawn(search->plan); /* until a start */
         return;
     }
     const bool counts = search->plan->phase != PLAN_COMPLETED || node->state == NODE_ACTIVATED;

@@ -88,8 +88,8 @@ struct fleet_survey {
     struct arena arena; /* a few names and one reason for each trouble */
     struct trouble silent, changed, fallen_back, foreign, relay, twins, pinned, too_old, leftover,
         lack_settings, behind;
-    struct trouble one_node, flags_unwritten, flag_port_taken, ahead, adopted, maintenance, shared_settings,
-        late_folder, lack_room;
+    struct trouble one_node, flags_unwritten, flag_port_taken, ahead, adopted, maintenance, stopped, one_offs,
+        shared_settings, late_folder, lack_room;
     struct environments environments;
     struct sick_workers {
         struct trouble crashing, unwell, drained, lacking, failing, flaky, unprobed;
@@ -475,11 +475,52 @@ static void survey_maintenance(struct fleet_survey *self, const struct host *hos
         host->host_id);
 }
 
+static void survey_stops(struct fleet_survey *self, const struct host *host)
+{
+    struct finding *finding = &self->stopped.finding;
+    for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
+         row++) {
+        const char *by = row->stop.by;
+        if (!maintenance_has_begun(&row->stop) ||
+            !count_host(self, &self->stopped, host,
+                        store_wall_ms(reader_meta(self->reader), row->stop.since_ms)))
+            continue;
+        finding->why = arena_printf(&self->arena, "%s was stopped on %s%s%s.", row->told.name, host->host_id,
+                                    by != NULL ? " by " : "", by != NULL ? by : "");
+        finding->remedies[finding->remedy_count++] =
+            arena_printf(&self->arena, "start it again: autonomy start %s --host %s --reason REASON",
+                         row->told.name, host->host_id);
+    }
+}
+
+static void survey_one_offs(struct fleet_survey *self, const struct host *host)
+{
+    struct finding *finding = &self->one_offs.finding;
+    for (const struct host_artifact *row = host->artifacts; row < host->artifacts + host->artifact_count;
+         row++) {
+        const struct host_run *run = &row->run;
+        if (!one_off_is_open(run->outcome.state) ||
+            !count_host(self, &self->one_offs, host,
+                        store_wall_ms(reader_meta(self->reader), run->ordered_ms)))
+            continue;
+        finding->why = arena_printf(
+            &self->arena, "Releases of %s wait on %s until %s has ended, which %s has ordered.",
+            row->told.name, host->host_id, run->order.command != NULL ? run->order.command : "its command",
+            run->by != NULL ? run->by : "an operator");
+        finding->remedies[finding->remedy_count++] = arena_printf(
+            &self->arena, "follow it: autonomy logs %s --run --host %s", row->told.name, host->host_id);
+        finding->remedies[finding->remedy_count++] =
+            arena_printf(&self->arena, "stop it: autonomy run %s --stop --host %s --reason REASON",
+                         row->told.name, host->host_id);
+    }
+}
+
 /* @return an artifact whose hosts in production are all in maintenance; NULL: none */
 static const char *find_deserted_service(const struct fleet_survey *self)
 {
     for (uint32_t slot = 0; slot < NAME_SLOTS; slot++)
-        if (self->services[slot] != NULL && self->services[slot]->counts.total == 0 &&
+        if (self->services[slot] != NULL &&
+            self->services[slot]->counts.total + self->services[slot]->counts.stopped == 0 &&
             self->services[slot]->environment == PRODUCTION)
             return self->artifacts.names[slot];
     return NULL;
@@ -495,7 +536,9 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     self->sick[self->environment]->total++;
     if (semver_meets(host->agent_version, "<" AGENT_FLOOR))
         (void)count_host(self, &self->too_old, host, 0);
-    if (maintenance_has_begun(host)) {
+    survey_stops(self, host);
+    survey_one_offs(self, host);
+    if (maintenance_has_begun(&host->maintenance)) {
         if (host->followed != NULL)
             survey_ahead(self, host);
         survey_maintenance(self, host, arena);
@@ -512,6 +555,8 @@ static void survey_host(void *context, const struct host *host, struct arena *ar
     survey_relay(self, host);
     survey_leftovers(self, host, arena);
     for (size_t i = 0; i < host->artifact_count; i++) {
+        if (host_row_is_stopped(&host->artifacts[i]))
+            continue;
         survey_settings(self, host, &host->artifacts[i], arena);
         survey_disk(self, host, &host->artifacts[i]);
     }
@@ -655,6 +700,8 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     self.maintenance.finding.by = find_deserted_service(&self);
     report_trouble(&self, &self.maintenance,
                    self.maintenance.finding.by != NULL ? HOSTS_ALL_OUT : HOSTS_MAINTENANCE);
+    report_trouble(&self, &self.stopped, HOSTS_STOPPED);
+    report_trouble(&self, &self.one_offs, HOSTS_RUN_COMMAND);
     report_trouble(&self, &self.pinned, HOSTS_PINNED);
     report_trouble(&self, &self.leftover, HOSTS_LEFTOVER);
     report_trouble(&self, &self.shared_settings, HOSTS_SHARE_SETTINGS);

@@ -20,7 +20,7 @@ static const char *state_name(const struct host_artifact *row, const struct verd
     const struct host_status status = host_last_status(row);
     const bool is_switching = host_activity_is_switch(status.activity) && status.failure == FAILURE_NONE;
     if (verdict->is_in_maintenance)
-        return "maintenance";
+        return verdict->is_stopped ? "stopped" : "maintenance";
     if (host_row_is_by_hand(row))
         return "by_hand";
     if (host_end_of(row, &row->told) == HOST_GAVE_UP)
@@ -57,6 +57,31 @@ static const char *detail_of(const struct host_artifact *row, const struct verdi
     return arena_printf(arena, "%s; %s", restarts, detail);
 }
 
+static json_t *maintenance_json(struct reader reader, const struct host_maintenance *self)
+{
+    return json_pack("{s:s, s:s?, s:o}", "state", maintenance_state_names[self->state], "by", self->by,
+                     "since", json_of_time(store_wall_ms(reader_meta(reader), self->since_ms)));
+}
+
+/* @return NULL: there was none */
+static json_t *one_off_json(struct reader reader, const struct host_run *run)
+{
+    const struct one_off_order *order = &run->order;
+    if (run->outcome.id == NULL)
+        return NULL;
+    json_t *json = schema_to_json(&one_off_outcome_schema, &run->outcome), *arguments = json_array();
+    for (size_t i = 0; i < order->argument_count; i++)
+        json_array_append_new(arguments, json_string(order->arguments[i]));
+    if (run->outcome.state == ONE_OFF_SUCCEEDED)
+        json_object_set_new(json, "exit_code", json_integer(0));
+    json_object_update_new(
+        json, json_pack("{s:s?, s:o, s:s?, s:s?, s:o}", "command", order->command, "arguments", arguments,
+                        "version", order->version, "by", run->by, "ordered_at",
+                        json_of_time(
+                            run->ordered_ms != 0 ? store_wall_ms(reader_meta(reader), run->ordered_ms) : 0)));
+    return json;
+}
+
 static json_t *artifact_json(struct reader reader, const struct host *host, const struct host_artifact *row,
                              struct attention_time *time, struct arena *arena)
 {
@@ -71,11 +96,15 @@ static json_t *artifact_json(struct reader reader, const struct host *host, cons
     if (verdict.state != SERVING_ABSENT)
         json_object_set_new(json, "verdict", json_string(serving_names[verdict.state]));
     if (verdict.is_in_maintenance)
-        json_object_update_new(json, json_pack("{s:s, s:n}", "verdict", "maintenance", "wanted_version"));
+        json_object_update_new(
+            json, json_pack("{s:s, s:n}", "verdict", state_name(row, &verdict), "wanted_version"));
     json_object_update_new(
         json, json_pack("{s:s*, s:o*, s:s*}", "spare", row->told.spare, "spare_until",
                         row->told.spare_until_ms != 0 ? json_of_time(row->told.spare_until_ms) : NULL,
                         "stopped_first", row->told.stopped_first));
+    if (row->stop.state != MAINTENANCE_NONE)
+        json_object_set_new(json, "stop", maintenance_json(reader, &row->stop));
+    json_object_set_new(json, "run", one_off_json(reader, &row->run));
     if (row->pin != NULL)
         json_object_set_new(json, "pinned_by", json_string(row->pin));
     if (host_waits(row) != NULL)
@@ -97,12 +126,6 @@ static json_t *relay_json(const struct host *host)
     json_t *json = schema_to_json(&host_relay_schema, &host->relay);
     json_object_set_new(json, "open_orders", json_integer((json_int_t)host->relay_order_count));
     return json;
-}
-
-static json_t *maintenance_json(struct reader reader, const struct host_maintenance *self)
-{
-    return json_pack("{s:s, s:s?, s:o}", "state", maintenance_state_names[self->state], "by", self->by,
-                     "since", json_of_time(store_wall_ms(reader_meta(reader), self->since_ms)));
 }
 
 /* Why each artifact is as it is. All plans are looked at for that, so only who asks for one host is told. */
@@ -127,6 +150,8 @@ static void show_pending_offer(void *artifacts, const struct pending_offer *offe
     for (size_t i = 0; (row = json_array_get(artifacts, i)) != NULL; i++)
         if (text_same(json_string_value(json_object_get(row, "name")), offer->artifact))
             break;
+    if (text_same(json_string_value(json_object_get(row, "state")), "stopped"))
+        return;
     if (row == NULL) {
         row = json_pack("{s:s, s:n, s:n, s:n, s:o}", "name", offer->artifact, "version", "detail", "since",
                         "status", status_json(host_last_status(NULL), ARTIFACT_HEALTH_UNKNOWN));
@@ -173,8 +198,8 @@ bool host_is_failing(struct view *view, const struct host *host, struct attentio
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
         const struct verdict verdict = serving_judge(view, host, row, time);
-        if (verdict_is_sick(&verdict) ||
-            (!host_name_is_staged(row->told.name) && host_end_of(row, &row->told) == HOST_GAVE_UP))
+        if (verdict_is_sick(&verdict) || (!host_name_is_staged(row->told.name) && !verdict.is_stopped &&
+                                          host_end_of(row, &row->told) == HOST_GAVE_UP))
             return true;
     }
     return host->twin_ms != 0;
@@ -185,7 +210,7 @@ static bool is_troubled(struct view *view, const struct host *host, struct atten
     for (size_t i = 0; i < host->artifact_count; i++)
         if (host->artifacts[i].told.changed_ms != 0)
             return true;
-    if (maintenance_has_begun(host))
+    if (maintenance_has_begun(&host->maintenance))
         return false;
     return serving_silent_ms(view, host) != 0 || host_is_failing(view, host, time);
 }

@@ -28,7 +28,7 @@ static const char *find_harmed_by_files(const struct search *self, const struct 
                                      ? row->told.restarts_since_ms
                                      : store_wall_ms(meta, row->since_ms);
         const struct verdict verdict = serving_judge(self->view, host, row, time);
-        if (row->evidence.has_worker && row->on != NULL && !verdict_is_up(&verdict) &&
+        if (evidence_has_active_worker(row) && row->on != NULL && !verdict_is_up(&verdict) &&
             evidence_is_reader(&files->told, row->told.name) && evidence_was_failing(files, row->told.name) &&
             down_ms >= opened_ms && down_ms < store_wall_ms(meta, files->since_ms) + RECOVERY_MS)
             return row->told.name;

@@ -79,12 +79,13 @@ static bool is_recovery_unconfirmed(const struct service_survey *self)
 static enum service_health judge_health(const struct service_survey *self)
 {
     const uint64_t *hosts = self->counts.hosts, sick = hosts[SERVING_DOWN] + hosts[SERVING_CRASHING];
-    if ((sick > 0 && self->counts.up == 0) || (self->counts.total == 0 && self->counts.maintenance > 0) ||
+    if ((sick > 0 && self->counts.up == 0) ||
+        (self->counts.total + self->counts.stopped == 0 && self->counts.maintenance > 0) ||
         serving_is_stalled(&self->counts))
         return SERVICE_DOWN;
     if (sick + hosts[SERVING_ERRORS] > 0 || find_failing_version(self) != NULL || is_release_harmful(self))
         return SERVICE_DEGRADED;
-    if (self->counts.total == 0)
+    if (self->counts.total + self->counts.stopped == 0)
         return SERVICE_ABSENT;
     return hosts[SERVING_UNKNOWN] + hosts[SERVING_SILENT] > 0 || self->counts.up == 0 ||
                    say_doubt(self) != NULL || self->counts.late + self->counts.returning > 0 ||
@@ -111,9 +112,12 @@ const char *service_say_health(const struct service_survey *self)
     const char *text = arena_printf(
         arena, "serves on %s%s", may_miss_errors ? "at most " : "",
         words_of(self->counts.up - self->counts.failing, self->counts.total + out, "host", arena));
-    if (out > 0)
-        text = arena_printf(arena, "%s; %s %s in maintenance", text, words_number(out, arena),
-                            out > 1 ? "are" : "is");
+    const uint64_t stopped = self->counts.stopped, drained = out - stopped;
+    if (stopped > 0)
+        text = arena_printf(arena, "%s; it is stopped on %s", text, words_number(stopped, arena));
+    if (drained > 0)
+        text = arena_printf(arena, "%s; %s %s in maintenance", text, words_number(drained, arena),
+                            drained > 1 ? "are" : "is");
     for (enum serving state = 0; state < SERVING_YES; state++)
         if (state == SERVING_ERRORS && failing != NULL && failing->serving > 0)
             text = arena_printf(arena, "%s; version %s fails %s of its requests", text, failing->name,
@@ -143,6 +147,8 @@ static json_t *hosts_json(const struct service_survey *self)
         json_object_set_new(json, "failing", count_json(self->counts.failing));
     if (self->counts.maintenance > 0)
         json_object_set_new(json, "maintenance", count_json(self->counts.maintenance));
+    if (self->counts.stopped > 0)
+        json_object_set_new(json, "stopped", count_json(self->counts.stopped));
     return json;
 }
 
@@ -325,6 +331,7 @@ static const struct field hosts_fields[] = {
     SHAPE_COUNT("changing"),
     SHAPE_COUNT("healthy"),
     SHAPE_COUNT("maintenance", .help = "not among `total`", OR_LEFT_OUT),
+    SHAPE_COUNT("stopped", .help = "of those: by a stop of this artifact alone", OR_LEFT_OUT),
 };
 static const struct schema hosts_shape = SHAPE("service hosts", hosts_fields);
 static const struct field signal_fields[] = {

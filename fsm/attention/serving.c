@@ -221,8 +221,10 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
     struct verdict self = judge_record(view, row, time);
     if (self.state == SERVING_ABSENT)
         return self;
-    if (maintenance_has_begun(host))
-        return (struct verdict){.state = SERVING_ABSENT, .is_in_maintenance = true};
+    if (maintenance_has_begun(&host->maintenance) || maintenance_has_begun(&row->stop))
+        return (struct verdict){.state = SERVING_ABSENT,
+                                .is_in_maintenance = true,
+                                .is_stopped = maintenance_has_begun(&row->stop)};
     if (!host_row_is_agent(host, row)) /* at level 7, its reading is the sum of all workers */
         self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
     self.hides_output =
@@ -367,6 +369,7 @@ const char *verdict_explain(const struct verdict *self, struct arena *arena, con
 void serving_count(struct serving_counts *self, const struct verdict *verdict)
 {
     self->maintenance += verdict->is_in_maintenance;
+    self->stopped += verdict->is_stopped;
     if (verdict->state == SERVING_ABSENT)
         return;
     self->hosts[verdict->state]++;

@@ -57,6 +57,7 @@ struct verdict {
     bool is_unrated;   /* it is up, and it is too early to say whether it fails its requests */
     bool is_by_reader;
     bool is_in_maintenance;
+    bool is_stopped;   /* by a stop of this artifact alone; it is in maintenance, too */
     bool hides_output; /* that of `worker`, from this view's audience */
     bool was_sick;     /* when it fell silent */
 };
@@ -104,6 +105,7 @@ struct serving_counts {
     uint64_t interrupted; /* late, and served before */
     uint64_t lost;        /* unknown; or silent, and sick before */
     uint64_t maintenance; /* no part of `total` */
+    uint64_t stopped;     /* of those */
 };
 void serving_count(struct serving_counts *self, const struct verdict *verdict);
 /** A switch excuses a host, but not for long while no other one is up. */

@@ -91,6 +91,7 @@ struct drained_search {
     const struct plan *plan;
     struct arena *arena;
     const char *host_id;
+    bool is_stopped; /* the artifact alone */
 };
 
 static bool find_drained_host(void *context, struct span key, struct span value)
@@ -103,8 +104,11 @@ static bool find_drained_host(void *context, struct span key, struct span value)
     arena_init(&one, PLAN_ARENA_BYTES);
     if (host_read(self->reader, arena_text(&one, (const char *)key.data + head, key.bytes - head), &one,
                   &host) &&
-        standing_of(&host, NULL) == STANDING_DRAINED && plan_has_host(self->plan, &host))
+        standing_of(&host, host_artifact(&host, self->plan->artifact.name)) == STANDING_DRAINED &&
+        plan_has_host(self->plan, &host)) {
         self->host_id = arena_printf(self->arena, "%s", host.host_id);
+        self->is_stopped = standing_of(&host, NULL) != STANDING_DRAINED;
+    }
     arena_done(&one);
     return self->host_id == NULL;
 }
@@ -113,7 +117,7 @@ static bool find_drained_host(void *context, struct span key, struct span value)
 static void add_undrain(struct view *view, struct finding *found, const struct plan *plan,
                         struct arena *arena)
 {
-    struct drained_search search = {view_reader(view), plan, arena, NULL};
+    struct drained_search search = {.reader = view_reader(view), .plan = plan, .arena = arena};
     const enum plan_blocker blocker = guard_find_blocker(plan);
     const char *partner = found->stall == STALL_PARTNER
                               ? budget_find_wait(search.reader, plan, STALL_PARTNER, arena).host_id
@@ -124,7 +128,11 @@ static void add_undrain(struct view *view, struct finding *found, const struct p
     else if (found->stall == STALL_LAST_HOST || blocker == BLOCKER_HOSTS_UNAVAILABLE ||
              blocker == BLOCKER_EMPTY_SCOPE)
         reader_scan(search.reader, &key, false, find_drained_host, &search);
-    if (search.host_id != NULL)
+    if (search.is_stopped)
+        found->remedies[found->remedy_count++] = arena_printf(
+            arena, "continue, once it may run again: autonomy start %s --host %s --reason REASON",
+            plan->artifact.name, search.host_id);
+    else if (search.host_id != NULL)
         found->remedies[found->remedy_count++] = arena_printf(
             arena, "continue, once its maintenance is done: autonomy fleet undrain %s --reason REASON",
             search.host_id);
@@ -136,7 +144,7 @@ static const char *find_absent_witness(struct reader reader, const struct plan *
     const char *host_id = budget_find_wait(reader, plan, STALL_LAST_HOST, arena).host_id;
     struct host host;
     return host_id != NULL && host_read(reader, host_id, arena, &host) &&
-                   standing_of(&host, NULL) != STANDING_DRAINED &&
+                   standing_of(&host, host_artifact(&host, plan->artifact.name)) != STANDING_DRAINED &&
                    evidence_is_overdue(&host, host_artifact(&host, plan->artifact.name),
                                        reader_meta(reader)->time_ms, BUDGET_ANSWER_MS)
                ? host_id

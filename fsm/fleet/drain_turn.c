@@ -6,6 +6,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
+#include "fsm/fleet/one_off.h"
 #include "fsm/fleet/restart_budget.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/gates/gates.h"
@@ -86,9 +87,11 @@ static void count_drained_host(const struct hearing *self, struct stake *stake, 
     if (!host_read(apply_reader(self->apply), host_id, self->apply->arena, &other))
         return;
     const struct host_artifact *row = host_artifact(&other, stake->name);
-    if (!standing_is_down(&other, row) || version_same(row->told.version, HOST_NO_VERSION))
+    const enum maintenance_state state = host_maintenance_of(&other, row)->state;
+    if (state == MAINTENANCE_NONE || !standing_is_down(&other, row) ||
+        version_same(row->told.version, HOST_NO_VERSION))
         return;
-    if (stake->has_long_been_down && other.maintenance.state == MAINTENANCE_RETURNING)
+    if (stake->has_long_been_down && state == MAINTENANCE_RETURNING)
         return; /* its maintenance is over, and isn't why the worker is down there */
     if (group_of(&other, label) != 0 && group_of(&other, label) == group_of(self->host, label))
         stake->request.drained_partner = host_id;
@@ -135,7 +138,10 @@ static struct budget_restart sum_restarts(const struct hearing *self, const char
 /* A drain lasts, so drained hosts count too, and those that went silent in any change. */
 static void count_hosts_out(const struct hearing *self, struct stake *stake)
 {
-    for (uint32_t i = 0; i < self->out_count; i++) {
+    const bool is_moot =
+        self->request->artifact != NULL && self->request->despite_max_parallel &&
+        self->request->despite_one_per; /* or stopping a whole service would cost its size squared */
+    for (uint32_t i = 0; i < self->out_count && !is_moot; i++) {
         struct apply_part part;
         apply_part_begin(self->apply, &part);
         count_drained_host(self, stake, self->out[i]);
@@ -236,6 +242,10 @@ static void judge_artifact(struct hearing *self, const struct host_artifact *row
 {
     const struct host *host = self->host;
     const uint64_t now_ms = self->apply->time_ms;
+    const char *only = self->request->artifact;
+    const bool stays = only != NULL && strcmp(only, row->told.name) != 0;
+    if (stays && !(evidence_has_readers(row) && evidence_is_reader(&row->told, only)))
+        return;
     if (is_canary(self, row->plan_id))
         OBSTACLE(self, "it is the canary of release %s, until that passes its first stage or is rolled back",
                  row->plan_id);
@@ -243,7 +253,12 @@ static void judge_artifact(struct hearing *self, const struct host_artifact *row
         OBSTACLE(self,
                  "it is the first host of a change of the settings of %s, until that is proven or taken back",
                  row->told.name);
-    if (host_name_is_staged(row->told.name) || version_same(row->told.version, HOST_NO_VERSION))
+    if (one_off_is_open(row->run.outcome.state) && !stays)
+        OBSTACLE(self, "%s", one_off_say_open(host, row, self->apply->arena));
+    if (row->stop.state == MAINTENANCE_UNDRAINING)
+        OBSTACLE(self, "it is starting %s", row->told.name);
+    if (stays || host_maintenance_of(host, row)->state == MAINTENANCE_OUT ||
+        host_name_is_staged(row->told.name) || version_same(row->told.version, HOST_NO_VERSION))
         return;
     if (evidence_is_overdue(host, row, now_ms, BUDGET_ANSWER_MS))
         add_obstacle(self, "its agent doesn't answer");

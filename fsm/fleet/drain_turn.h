@@ -5,8 +5,9 @@
 
 #include "fsm/fleet/host.h"
 
-struct drain_request { /* host.drain */
+struct drain_request { /* host.drain, host.stop */
     const char *host_id, *reason;
+    const char *artifact; /* NULL: all of the host's */
     bool despite_max_parallel, despite_one_per, despite_down, despite_drain;
 };
 

@@ -54,6 +54,11 @@ bool evidence_is_reader(const struct host_told *files, const char *worker)
     return files->reader_count == 0 || text_is_listed(files->readers, files->reader_count, worker);
 }
 
+bool evidence_has_active_worker(const struct host_artifact *row)
+{
+    return row->evidence.has_worker && !host_row_is_stopped(row);
+}
+
 bool evidence_has_readers(const struct host_artifact *row)
 {
     return row->told.files && !row->evidence.is_agent;
@@ -73,7 +78,7 @@ static bool is_judged_by(const struct host_artifact *row, const struct host_arti
         return worker == row;
     if (row->evidence.is_agent && !judges_agent(row, worker))
         return false;
-    return worker->evidence.has_worker && worker->on != NULL &&
+    return evidence_has_active_worker(worker) && worker->on != NULL &&
            evidence_is_reader(&row->told, worker->told.name);
 }
 
@@ -105,7 +110,7 @@ bool evidence_is_switching(const struct host_artifact *row)
 bool evidence_is_failing(const struct host_artifact *row, uint64_t now_ms)
 {
     const struct evidence *self = &row->evidence;
-    return self->has_worker &&
+    return evidence_has_active_worker(row) &&
            (!is_up(row) || (self->exited_ms != 0 && now_ms < self->exited_ms + RECENT_EXIT_MS));
 }
 
@@ -491,8 +496,8 @@ uint64_t evidence_count_neighbours(const struct host *host, const struct host_ar
     for (size_t i = 0; i < host->artifact_count && !row->evidence.is_agent; i++) {
         const struct host_artifact *other = &host->artifacts[i];
         const uint64_t exited_ms = other->evidence.exited_ms;
-        count += other->evidence.has_worker && !is_judged_by(row, other) && !evidence_is_switching(other) &&
-                 !is_being_released(other, now_ms) &&
+        count += evidence_has_active_worker(other) && !is_judged_by(row, other) &&
+                 !evidence_is_switching(other) && !is_being_released(other, now_ms) &&
                  (!is_up(other) ||
                   (exited_ms != 0 && !other->evidence.recent.has_recycled && now_ms < exited_ms + recent_ms));
     }

@@ -24,6 +24,8 @@ extern const struct schema evidence_schema;
 
 /** Is it of files, whose requests and errors are those of their readers? The agent has no worker either, but is no service. */
 bool evidence_has_readers(const struct host_artifact *row);
+/** One that was stopped is nobody's reader or neighbour. */
+bool evidence_has_active_worker(const struct host_artifact *row);
 /** Is the worker with this name one by which the files are judged? */
 bool evidence_is_reader(const struct host_told *files, const char *worker);
 /** Updates all rows, which already have what the report says.

@@ -152,6 +152,10 @@ static const struct field told_fields[] = {
     ROW(host_told, stopped_first, FIELD_TEXT, .max = HOST_WAITS_BYTES_MAX, .omit_empty = true,
         .level = LEVEL_8,
         .help = "why the last change stopped the worker before it started the next, despite `ports`"),
+    ROW(host_told, run, FIELD_STRUCT, .schema = &one_off_outcome_schema, .omit_empty = true, .level = LEVEL_8,
+        .help = "its newest one-off command"),
+    ROW(host_told, stop, FIELD_ENUM, .names = drain_progress_names, .names_count = DRAIN_PROGRESS_COUNT,
+        .omit_empty = true, .level = LEVEL_8, .help = "only of an artifact that was stopped alone"),
 };
 const struct schema host_told_schema = SCHEMA("host artifact", struct host_told, told_fields);
 
@@ -212,6 +216,7 @@ static const struct field report_fields[] = {
         .level = LEVEL_8),
     ROW(host_report, is_unconfined, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8),
     ROW(host_report, lacks_flag_port, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8),
+    ROW(host_report, is_whole, FIELD_BOOL, .omit_empty = true, .level = LEVEL_8),
 };
 const struct schema host_report_schema = SCHEMA("host report", struct host_report, report_fields);
 
@@ -247,6 +252,30 @@ static const struct field start_fields[] = {
 };
 static const struct schema start_schema = SCHEMA("host start", struct host_start, start_fields);
 
+static const struct field maintenance_fields[] = {
+    ROW(host_maintenance, state, FIELD_ENUM, .names = maintenance_state_names,
+        .names_count = MAINTENANCE_STATE_COUNT),
+    ROW(host_maintenance, progress, FIELD_ENUM, .names = drain_progress_names,
+        .names_count = DRAIN_PROGRESS_COUNT),
+    ARTIFACT_TEXT(host_maintenance, by, .max = HOST_PIN_BYTES_MAX),
+    ROW(host_maintenance, since_ms, FIELD_U64),
+    ROW(host_maintenance, ordered_ms, FIELD_U64),
+    ROW(host_maintenance, ordered_index, FIELD_U64),
+    ROW(host_maintenance, despite_drain, FIELD_BOOL),
+};
+static const struct schema maintenance_schema =
+    SCHEMA("host maintenance record", struct host_maintenance, maintenance_fields);
+
+static const struct field run_fields[] = {
+    ROW(host_run, order, FIELD_STRUCT, .schema = &one_off_order_schema),
+    ROW(host_run, outcome, FIELD_STRUCT, .schema = &one_off_outcome_schema),
+    ARTIFACT_TEXT(host_run, incarnation, .max = HOST_AGENT_BYTES - 1),
+    ARTIFACT_TEXT(host_run, by, .max = HOST_PIN_BYTES_MAX),
+    ROW(host_run, ordered_ms, FIELD_U64),
+    ROW(host_run, is_cancelled, FIELD_BOOL),
+};
+static const struct schema run_schema = SCHEMA("host run record", struct host_run, run_fields);
+
 static const struct field artifact_fields[] = {
     ROW(host_artifact, told, FIELD_STRUCT, .schema = &host_told_schema, .required = true),
     ROW(host_artifact, since_ms, FIELD_TIME),
@@ -270,23 +299,11 @@ static const struct field artifact_fields[] = {
     ROW(host_artifact, gives_way, FIELD_BOOL, .level = ADDED_LATER),
     ROW(host_artifact, has_lost_labels, FIELD_BOOL, .level = ADDED_LATER),
     ROW(host_artifact, start, FIELD_STRUCT, .schema = &start_schema, .level = LEVEL_8),
+    ROW(host_artifact, run, FIELD_STRUCT, .schema = &run_schema, .level = LEVEL_8),
+    ROW(host_artifact, stop, FIELD_STRUCT, .schema = &maintenance_schema, .level = LEVEL_8),
 };
 static const struct schema artifact_schema =
     SCHEMA("host artifact record", struct host_artifact, artifact_fields);
-
-static const struct field maintenance_fields[] = {
-    ROW(host_maintenance, state, FIELD_ENUM, .names = maintenance_state_names,
-        .names_count = MAINTENANCE_STATE_COUNT),
-    ROW(host_maintenance, progress, FIELD_ENUM, .names = drain_progress_names,
-        .names_count = DRAIN_PROGRESS_COUNT),
-    ARTIFACT_TEXT(host_maintenance, by, .max = HOST_PIN_BYTES_MAX),
-    ROW(host_maintenance, since_ms, FIELD_U64),
-    ROW(host_maintenance, ordered_ms, FIELD_U64),
-    ROW(host_maintenance, ordered_index, FIELD_U64),
-    ROW(host_maintenance, despite_drain, FIELD_BOOL),
-};
-static const struct schema maintenance_schema =
-    SCHEMA("host maintenance record", struct host_maintenance, maintenance_fields);
 
 static const struct field host_fields[] = {
     ROW(host, host_id, FIELD_NAME, .required = true),
@@ -333,7 +350,8 @@ struct store_key host_key(const char *host_id)
 bool host_row_is_empty(const struct host_artifact *row)
 {
     return row->plan_id == NULL && row->told.version == NULL && row->told.offer_id == NULL &&
-           row->told.on == NULL && row->pin == NULL && !host_has_facts(&row->told);
+           row->told.on == NULL && row->pin == NULL && row->stop.state == MAINTENANCE_NONE &&
+           !host_has_facts(&row->told);
 }
 
 void host_told_limit(struct host_told *told, uint32_t level)
@@ -341,7 +359,8 @@ void host_told_limit(struct host_told *told, uint32_t level)
     if (level < LEVEL_8) {
         told->lacks_room = told->is_beside = false;
         told->late_folder = told->spare = told->stopped_first = NULL;
-        told->spare_until_ms = 0;
+        told->spare_until_ms = told->stop = 0;
+        told->run = (struct one_off_outcome){0};
         told->worker.process = 0;
         told->worker.totals = told->worker.window = (struct rate_counts){0};
     }
@@ -523,6 +542,17 @@ uint64_t host_moment(const struct apply *apply)
 {
     const uint64_t last_ms = store_meta(apply->store)->moment_ms;
     return apply->time_ms > last_ms ? apply->time_ms : last_ms + 1;
+}
+
+const char *host_say_by(struct apply *apply, const char *reason)
+{
+    const char *by = arena_printf(apply->arena, "%s (%s)", apply->principal, reason);
+    return arena_text(apply->arena, by, utf8_fit(by, HOST_PIN_BYTES_MAX));
+}
+
+bool host_report_says_all(const struct host_report *report)
+{
+    return report->is_whole || semver_meets(report->agent_version, "<0.8.0");
 }
 
 bool host_is_agent(const char *artifact, const struct field_pair *labels, size_t label_count)

@@ -13,6 +13,7 @@
 
 #include "base/comparison.h"
 #include "base/limits.h"
+#include "base/one_off.h"
 #include "base/rate.h"
 #include "base/schema/schema.h"
 #include "fsm/rollout/health/monitor_score.h"
@@ -117,6 +118,8 @@ struct host_told {
     /* Of a worker with `ports` (agent/core/sides.h). Since level 8 */
     const char *spare, *stopped_first;
     uint64_t spare_until_ms;
+    uint32_t stop; /* enum drain_progress, if it was stopped alone; never in a record. Since level 8 */
+    struct one_off_outcome run; /* never in a record. Since level 8 */
 };
 /** A file that its relay couldn't deliver. */
 struct host_letter {
@@ -199,6 +202,7 @@ struct host_report {
     bool flags_unwritten; /* it can't write flags.json */
     bool lacks_flag_port; /* another program has the default one. Since level 8 */
     bool is_unconfined;   /* its agent confines no version; older ones don't say so. Since level 8 */
+    bool is_whole;        /* its agent knows that the node understands level 8, and has left nothing out */
     uint64_t ahead_ms;    /* what was ordered later is no part of the lost history; 0: unknown */
     struct host_memory memory;
     uint64_t seq;   /* counts the requests of this incarnation */
@@ -290,6 +294,36 @@ struct host_start {
     const char *refused; /* a revision that has failed here, although the earlier one serves */
 };
 
+/** See maintenance.h. */
+enum maintenance_state {
+    MAINTENANCE_NONE,
+    MAINTENANCE_DRAINING,
+    MAINTENANCE_OUT,
+    MAINTENANCE_UNDRAINING, /* its agent has yet to hear that */
+    MAINTENANCE_RETURNING,  /* its workers have yet to serve */
+    MAINTENANCE_STATE_COUNT
+};
+extern const char *const maintenance_state_names[MAINTENANCE_STATE_COUNT];
+
+struct host_maintenance {
+    uint32_t state;
+    uint32_t progress; /* enum drain_progress, as reported */
+    const char *by;    /* who has drained it, and why; NULL: unknown */
+    uint64_t since_ms;
+    uint64_t ordered_ms, ordered_index; /* of the newest drain or undrain */
+    bool despite_drain;
+};
+
+/** The newest one-off command (one_off.h). Since level 8 */
+struct host_run {
+    struct one_off_order order; /* empty if only the host knows of the command, as after a restore */
+    struct one_off_outcome outcome;
+    const char *incarnation; /* of the agent that may start it */
+    const char *by;          /* who has ordered it, and why */
+    uint64_t ordered_ms;
+    bool is_cancelled;
+};
+
 struct host_artifact {
     struct host_told told;
     uint64_t since_ms;   /* it has said so */
@@ -314,6 +348,8 @@ struct host_artifact {
     /* After a recovery its settings didn't fit its labels, and nobody has labelled it since. */
     bool has_lost_labels;
     struct host_start start;
+    struct host_run run;
+    struct host_maintenance stop; /* of this artifact alone. Since level 8 */
 };
 /** An order for a host's relay that has no outcome yet. */
 struct host_relay_order {
@@ -328,26 +364,6 @@ extern const char *const host_health_names[HEALTH_COUNT];
 struct host_summary {
     enum host_health health;
     bool is_changing;
-};
-
-/** See maintenance.h. */
-enum maintenance_state {
-    MAINTENANCE_NONE,
-    MAINTENANCE_DRAINING,
-    MAINTENANCE_OUT,
-    MAINTENANCE_UNDRAINING, /* its agent has yet to hear that */
-    MAINTENANCE_RETURNING,  /* its workers have yet to serve */
-    MAINTENANCE_STATE_COUNT
-};
-extern const char *const maintenance_state_names[MAINTENANCE_STATE_COUNT];
-
-struct host_maintenance {
-    uint32_t state;
-    uint32_t progress; /* enum drain_progress, as reported */
-    const char *by;    /* who has drained it, and why; NULL: unknown */
-    uint64_t since_ms;
-    uint64_t ordered_ms, ordered_index; /* of the newest drain or undrain */
-    bool despite_drain;
 };
 
 struct host {
@@ -394,8 +410,18 @@ extern const struct schema host_schema, host_told_schema, host_report_schema, ho
 
 /** Is it being drained, or out? Then it is in no plan, and its workers aren't meant to run. */
 bool host_is_in_maintenance(const struct host *host);
+/** Is this artifact alone stopped, or on its way there? Also if its agent has yet to hear of a start. */
+bool host_row_is_stopped(const struct host_artifact *row);
+/** The host's maintenance or the artifact's stop, whichever has it further out. @param row  may be NULL */
+const struct host_maintenance *host_maintenance_of(const struct host *host, const struct host_artifact *row);
+bool maintenance_is_out(const struct host_maintenance *self);
 /** The moment of something that happens on a host: later than all changes of plans so far, and before the next. */
 uint64_t host_moment(const struct apply *apply);
+
+/** Does what it lacks of level 8 mean that the host has none? An agent's first request leaves that out. */
+bool host_report_says_all(const struct host_report *report);
+/** Who gives an order, and why, as a row keeps it. */
+const char *host_say_by(struct apply *apply, const char *reason);
 
 struct store_key host_key(const char *host_id); /* "": the prefix of all */
 void host_write(struct apply *apply, struct host *host);
@@ -497,6 +523,8 @@ struct host_orders {
     struct json_t *offers; /* [{offer_id, name, version, url, sha256, signature, action}]: a new reference */
     struct json_t *relay_orders; /* [{order_id, segment_id, peer_id, strategy}]: likewise; NULL: none */
     struct json_t *restarts;     /* [{restart_id, name, healthy_seconds}]: likewise */
+    struct json_t *stops;        /* stop_order_schema: likewise */
+    struct json_t *runs;         /* one_off_order_schema: likewise */
     struct json_t *canary_of;    /* {canary_of, settings_canary_of}, each with names of artifacts: likewise */
     struct json_t *no_way_back;  /* likewise */
     struct json_t *settings;     /* revisions, decrypted: likewise */

@@ -153,7 +153,7 @@ static bool permit_departure(struct apply *apply, const struct host_relabel *req
     const struct drain_turn turn = drain_turn_judge_move(apply, host);
     if (request->despite_down)
         return (turn.obstacles == NULL && !turn.awaits_answers) ||
-               policy_permit_drain(apply, host, "down", request->reason);
+               policy_permit_drain(apply, host, NULL, "down", request->reason);
     if (turn.obstacles != NULL) {
         apply_refuse(apply, RESULT_NO_TURN, "%s can't leave %s now: %s", host->host_id, all.names[from],
                      turn.obstacles);

@@ -171,7 +171,7 @@ static void leave_fleet(struct apply *apply, struct host *host, bool is_by_perso
     settings_note_exposures(apply, host);
     store_delete(apply->store, &key);
     host_uncount(apply, host);
-    maintenance_set_state(apply, host, MAINTENANCE_NONE);
+    maintenance_forget(apply, host);
     plan_errands_close(apply, errands);
     if (is_by_person)
         apply_record_attempt(apply, NULL, 0);

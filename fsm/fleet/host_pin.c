@@ -50,9 +50,8 @@ static void set_pin(struct apply *apply, const struct host_pin *request, bool pi
     struct host_artifact *row = find_row(apply, request, &host);
     if (row == NULL || !policy_permit_pin(apply, &host, row, pins, request->reason))
         return;
-    const char *pin = arena_printf(apply->arena, "%s (%s)", apply->principal, request->reason);
     struct plan_errands *errands = plan_errands_open(apply);
-    row->pin = pins ? arena_text(apply->arena, pin, utf8_fit(pin, HOST_PIN_BYTES_MAX)) : NULL;
+    row->pin = pins ? host_say_by(apply, request->reason) : NULL;
     host_write(apply, &host);
     plan_host_settle(apply, host.host_id, request->artifact);
     plan_errands_close(apply, errands);

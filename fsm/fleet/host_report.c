@@ -14,6 +14,7 @@
 #include "fsm/fleet/machine.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/older/older.h"
+#include "fsm/fleet/one_off.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/commands/commands.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -91,6 +92,8 @@ static void take_waits(struct host_artifact *row, const struct host_told *told)
     row->told.spare_until_ms = told == NULL ? 0 : told->spare_until_ms;
     row->told.stopped_first = told == NULL ? NULL : told->stopped_first;
     row->told.restart = (struct host_restart_end){0};
+    row->told.run = (struct one_off_outcome){0};
+    row->told.stop = DRAIN_UNORDERED;
 }
 
 /* A version that has failed doesn't place the host until it is healthy.
@@ -371,6 +374,7 @@ static void take_report(struct apply *apply, const struct host_report *report, s
         has_evidence[i] = host.answers && told != NULL && !text_same(row->told.waiting_id, told->waiting_id);
         news[i] = take_told(apply, row, told);
         take_waits(row, told);
+        one_off_take_report(apply, &host, row, report);
         has_evidence[i] |= apply->level >= LEVEL_8 && (row->told.is_behind != before.is_behind ||
                                                        !text_same(row->told.revision, before.revision));
         has_evidence[i] |= take_facts(apply, row, &before, told);

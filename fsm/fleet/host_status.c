@@ -47,6 +47,11 @@ struct host_status host_last_status(const struct host_artifact *row)
     if (row == NULL)
         return (struct host_status){0};
     const struct host_facts facts = host_has_facts(&row->told) ? row->told.facts : host_guess_facts(row);
+    if (row->stop.state == MAINTENANCE_OUT) /* its agent calls that a restart, which would never end */
+        return (struct host_status){.version = facts.installed,
+                                    .health = ARTIFACT_HEALTH_UNKNOWN,
+                                    .failure = facts.failure,
+                                    .origin = find_origin(row, facts.installed)};
     const enum artifact_activity activity = find_activity(row, &facts);
     return (struct host_status){.version = facts.installed,
                                 .next = facts.next,
@@ -115,9 +120,30 @@ bool host_row_has_nothing(const struct host_artifact *row)
 
 /* --- the whole host --- */
 
+bool maintenance_is_out(const struct host_maintenance *self)
+{
+    return self->state == MAINTENANCE_DRAINING || self->state == MAINTENANCE_OUT;
+}
+
 bool host_is_in_maintenance(const struct host *host)
 {
-    return host->maintenance.state == MAINTENANCE_DRAINING || host->maintenance.state == MAINTENANCE_OUT;
+    return maintenance_is_out(&host->maintenance);
+}
+
+bool host_row_is_stopped(const struct host_artifact *row)
+{
+    return maintenance_is_out(&row->stop) || row->stop.state == MAINTENANCE_UNDRAINING;
+}
+
+const struct host_maintenance *host_maintenance_of(const struct host *host, const struct host_artifact *row)
+{
+    static const uint8_t distances[MAINTENANCE_STATE_COUNT] = {[MAINTENANCE_RETURNING] = 1,
+                                                               [MAINTENANCE_UNDRAINING] = 2,
+                                                               [MAINTENANCE_DRAINING] = 3,
+                                                               [MAINTENANCE_OUT] = 4};
+    return row != NULL && distances[row->stop.state] > distances[host->maintenance.state]
+               ? &row->stop
+               : &host->maintenance;
 }
 
 /* Nearly all rows are like this, and every read and write of a record sums them up. */
@@ -138,7 +164,7 @@ struct host_summary host_summarize(const struct host *host)
                                .is_changing = host->relay_order_count > 0};
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
-        if (is_settled(row))
+        if (is_settled(row) || row->stop.state == MAINTENANCE_OUT)
             continue;
         const struct host_status status = host_last_status(row);
         sum.is_changing |= is_changing(status);

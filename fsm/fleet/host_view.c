@@ -18,6 +18,7 @@
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/machine.h"
 #include "fsm/fleet/maintenance.h"
+#include "fsm/fleet/one_off.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/fleet/unheard.h"
@@ -290,7 +291,7 @@ static void add_order_with_settings(struct reader reader, const struct host *hos
     const struct host_orders before = *out;
     const size_t offers = json_array_size(out->offers), restarts = json_array_size(out->restarts);
     const bool has_labels = host_labels_same(host, report); /* else plans must see its new labels first */
-    if (standing_of(host, NULL) != STANDING_DRAINED && (row->action == HOST_REVERT || has_labels))
+    if (standing_of(host, row) != STANDING_DRAINED && (row->action == HOST_REVERT || has_labels))
         add_order(reader, host, row, now, arena, out);
     const bool has_offer = json_array_size(out->offers) > offers,
                has_restart = json_array_size(out->restarts) > restarts;
@@ -377,6 +378,24 @@ static void add_no_way_back(struct reader reader, const struct host *host, const
     json_array_append_new(out->no_way_back, json_string(row->told.name));
 }
 
+static void append_order(json_t **list, const struct schema *schema, const void *order)
+{
+    if (*list == NULL)
+        *list = json_array();
+    json_array_append_new(*list, schema_to_json(schema, order));
+}
+
+static void add_run_and_stop(struct reader reader, const struct host *host, const struct host_artifact *row,
+                             const struct host_report *report, struct host_orders *out)
+{
+    const struct one_off_order run = one_off_find_order(reader, host, row, report, out);
+    const struct stop_order stop = {row->told.name, maintenance_find_order(reader, host, row, report, out)};
+    if (run.id != NULL)
+        append_order(&out->runs, &one_off_order_schema, &run);
+    if (stop.order != ORDER_NOTHING)
+        append_order(&out->stops, &stop_order_schema, &stop);
+}
+
 bool host_orders_are_empty(const struct host_orders *self)
 {
     return !self->differs && !self->news && !self->withdrawn && !self->is_twin && !self->is_asked &&
@@ -390,6 +409,8 @@ void host_orders_done(const struct host_orders *self)
     json_decref(self->offers);
     json_decref(self->relay_orders);
     json_decref(self->restarts);
+    json_decref(self->runs);
+    json_decref(self->stops);
     json_decref(self->canary_of);
     json_decref(self->no_way_back);
     json_decref(self->settings);
@@ -425,10 +446,11 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
         add_watching(reader, &host, row, now, &one, &orders);
         await_counts(&host, row, now, reader_meta(reader)->time_ms, &one, &orders);
         add_no_way_back(reader, &host, row, now, &orders);
+        add_run_and_stop(reader, &host, row, report, &orders);
         arena_clear(&one);
     }
     if (known && !orders.is_twin)
-        maintenance_add_order(&host, report, reader_meta(reader)->time_ms, &orders);
+        orders.maintenance = maintenance_find_order(reader, &host, NULL, report, &orders);
     arena_done(&one);
     arena_done(&arena);
     const enum error_code code = view_result(self, error);
@@ -501,8 +523,27 @@ static const struct field status_fields[] = {
     SHAPE_WORD("origin", artifact_origin_names, .help = "of the installed version"),
 };
 static const struct schema status_shape = SHAPE("host artifact status", status_fields);
-static const char *const states[] = {"own",    "current", "failed",  "changing",
-                                     "unwell", "by_hand", "pending", "maintenance"};
+static const struct field maintenance_fields[] = {
+    SHAPE_WORD("state", maintenance_state_names,
+               .help = "out: its workers have stopped; returning: they have yet to serve"),
+    SHAPE_TEXT("by", .help = "who has drained it, and why", OR_NULL),
+    SHAPE_TIME("since", OR_NULL),
+};
+static const struct schema maintenance_shape = SHAPE("host maintenance", maintenance_fields);
+static const struct field run_fields[] = {
+    SHAPE_TEXT("run_id"),
+    SHAPE_WORD("state", one_off_state_names, .help = "unknown: it may have run, in whole or in part"),
+    SHAPE_TEXT("detail", .help = "how it has ended", OR_LEFT_OUT),
+    SHAPE_COUNT("exit_code", .help = "unless it was stopped or killed", OR_LEFT_OUT),
+    SHAPE_TEXT("command", .help = "null: a restore has lost its order", OR_NULL),
+    SHAPE_TEXTS("arguments"),
+    SHAPE_TEXT("version", OR_NULL),
+    SHAPE_TEXT("by", .help = "who has ordered it, and why", OR_NULL),
+    SHAPE_TIME("ordered_at", OR_NULL),
+};
+static const struct schema one_off_shape = SHAPE("host run", run_fields);
+static const char *const states[] = {"own",     "current", "failed",      "changing", "unwell",
+                                     "by_hand", "pending", "maintenance", "stopped"};
 static const struct field artifact_fields[] = {
     SHAPE_TEXT("name"),
     SHAPE_TEXT("version", .help = "what runs", OR_NULL),
@@ -515,9 +556,11 @@ static const struct field artifact_fields[] = {
     SHAPE_TEXT("detail", .help = "why it failed, and whether its worker keeps ending", OR_NULL),
     SHAPE_TIME("since", OR_NULL),
     SHAPE_STRUCT("status", status_shape, .help = "inferred where the agent's report has no facts"),
-    SHAPE_TEXT("verdict",
-               .help = "whether it serves: healthy, changing, silent, errors, crashing, down or maintenance",
-               OR_LEFT_OUT),
+    SHAPE_TEXT(
+        "verdict",
+        .help =
+            "whether it serves: healthy, changing, silent, errors, crashing, down, maintenance or stopped",
+        OR_LEFT_OUT),
     SHAPE_TEXT("output", .help = "the worker's part of `detail`, for those who may release the artifact",
                OR_LEFT_OUT),
     SHAPE_TEXT("pinned_by", .help = "who has pinned it, and why", OR_LEFT_OUT),
@@ -527,6 +570,8 @@ static const struct field artifact_fields[] = {
     SHAPE_TEXT("stopped_first",
                .help = "why the last change stopped the worker before it started the next, despite `ports`",
                OR_LEFT_OUT),
+    SHAPE_STRUCT("stop", maintenance_shape, .help = "of this artifact alone", OR_LEFT_OUT),
+    SHAPE_STRUCT("run", one_off_shape, .help = "its newest one-off command", OR_LEFT_OUT),
     SHAPE_TEXT("drain_failure", .help = "when and why its last drain or undrain failed", OR_LEFT_OUT),
     SHAPE_TEXT("drain_output", .help = "the last lines of that hook, for those who may release the artifact",
                OR_LEFT_OUT),
@@ -553,13 +598,6 @@ static const struct field relay_fields[] = {
     SHAPE_COUNT("open_orders", .help = "of `rollback execute`, that the host hasn't done yet"),
 };
 static const struct schema relay_shape = SHAPE("host relay shown", relay_fields);
-static const struct field maintenance_fields[] = {
-    SHAPE_WORD("state", maintenance_state_names,
-               .help = "out: its workers have stopped; returning: they have yet to serve"),
-    SHAPE_TEXT("by", .help = "who has drained it, and why", OR_NULL),
-    SHAPE_TIME("since", OR_NULL),
-};
-static const struct schema maintenance_shape = SHAPE("host maintenance", maintenance_fields);
 
 const char *const return_state_names[RETURN_STATE_COUNT] = {"serving", "waiting", "sick", "failed"};
 static const struct field return_fields[] = {
@@ -678,6 +716,8 @@ static const struct field orders_fields[] = {
     SHAPE_LIST("offers", offer_shape),
     SHAPE_LIST("relay_orders", relay_order_shape, .help = "for its relay; each is to be done once"),
     SHAPE_LIST("restarts", restart_order_shape, .help = "of workers; each is to be done once", OR_LEFT_OUT),
+    SHAPE_LIST("stops", stop_order_schema, .help = "as `maintenance`, for single artifacts", OR_LEFT_OUT),
+    SHAPE_LIST("runs", one_off_order_schema, .help = "of one-off commands", OR_LEFT_OUT),
     SHAPE_LIST("settings", revision_schema, .help = "the revisions that the host lacks", OR_LEFT_OUT),
     SHAPE_STRUCT("log_question", log_question_schema, .help = "the next request answers it in `logs`",
                  OR_LEFT_OUT),

@@ -52,7 +52,7 @@ static const char *find_harmed(const struct host *host, const struct host_artifa
 {
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *other = &host->artifacts[i];
-        if (other == row || !other->evidence.has_worker || standing_last(host, other) == STANDING_UP)
+        if (other == row || !evidence_has_active_worker(other) || standing_last(host, other) == STANDING_UP)
             continue;
         if (text_same(row->harmed, other->told.name) || has_failed_in_turn(row, other))
             return other->told.name;

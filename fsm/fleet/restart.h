@@ -80,7 +80,7 @@ bool restart_row_lacks(const struct host_artifact *row, const char *revision);
 /** Is the host a peer that the request means, and does it lack the request's revision? */
 bool restart_concerns(struct reader reader, const struct restart_request *request, const struct host *host);
 /** @return why the host can't be restarted; NULL: it can */
-const char *restart_obstacle(const struct host *host);
+const char *restart_obstacle(const struct host *host, const struct host_artifact *row);
 /** Does the host have an order, and its last report shows that it is busy or down for another reason? */
 bool restart_is_pending(const struct host_artifact *row);
 

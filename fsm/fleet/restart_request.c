@@ -128,10 +128,11 @@ static bool agent_restarts(const char *version)
     return strtoull(version, &rest, 10) > 0 || (rest[0] == '.' && strtoull(rest + 1, NULL, 10) >= 3);
 }
 
-const char *restart_obstacle(const struct host *host)
+const char *restart_obstacle(const struct host *host, const struct host_artifact *row)
 {
     return !agent_restarts(host->agent_version) ? "its agent is older than 0.3.0, and can't restart a worker"
            : standing_of(host, NULL) == STANDING_DRAINED ? "it is in maintenance"
+           : standing_of(host, row) == STANDING_DRAINED  ? "it is stopped there"
            : host->silent_ms != 0 || host->is_overdue    ? "it is silent"
                                                          : NULL;
 }

@@ -163,7 +163,7 @@ static bool try_host(void *context, struct span key, struct span value)
     arena_init(&one, VIEW_ARENA_BYTES);
     const bool good = view_unpack(self->view, &host_schema, value, &one, &host);
     if (good && restart_concerns(view_reader(self->view), &self->request, &host)) {
-        const char *obstacle = restart_obstacle(&host);
+        const char *obstacle = restart_obstacle(&host, host_artifact(&host, self->request.artifact));
         restart_name(obstacle == NULL ? &self->meant : &self->skipped, host.host_id, obstacle, self->arena);
     }
     arena_done(&one);

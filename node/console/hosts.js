@@ -14,7 +14,7 @@ const TROUBLES = { failed: "it failed", unwell: "it is unhealthy" };
 const troubles = ({ state, detail, files_changed_at: changed }) => [TROUBLES[state], detail, changed && `its files were changed ${when(changed)}`].filter(Boolean).join(": ");
 const spare = ({ spare: version, spare_until: until }) => version && `version ${version} runs as a spare${until ? `, until ${clock(until)}` : ""}`;
 const isChanging = one => ["pending", "changing"].includes(one.state);
-const runs = one => [link(`artifact/${one.name}`), ` ${one.state === "maintenance" ? "is in maintenance" : one.version ?? "isn't running"}`, isChanging(one) && one.wanted_version && ` → ${one.wanted_version}`];
+const runs = one => [link(`artifact/${one.name}`), ` ${one.state === "maintenance" ? "is in maintenance" : one.state === "stopped" ? "is stopped" : one.version ?? "isn't running"}`, isChanging(one) && one.wanted_version && ` → ${one.wanted_version}`];
 const tags = labels => Object.entries(labels).map(pair => pair.join("=")).map(label => [h("a", { class: "tag", href: `#/hosts${query({ label })}` }, label), " "]);
 const few = items => [items.slice(0, CELL_ITEMS), items.length > CELL_ITEMS && ` and ${items.length - CELL_ITEMS} more`];
 

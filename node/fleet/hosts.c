@@ -371,6 +371,7 @@ static void keep_lasting(struct host_report *report, uint32_t level)
 {
     report->authority = level < LEVEL_8 ? NULL : report->authority;
     report->lacks_flag_port &= level >= LEVEL_8;
+    report->is_whole &= level >= LEVEL_8;
     report->is_unconfined = level >= LEVEL_8 && report->is_unconfined;
     for (size_t i = 0; i < report->artifact_count; i++) {
         report->artifacts[i].sample = (struct span){0};

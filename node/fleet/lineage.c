@@ -285,6 +285,7 @@ void lineage_limit_orders(struct view *view, const struct lineage *lineage, cons
             !is_ordered_rollback(view, lineage, host_id, json_array_get(orders->offers, i)))
             json_array_remove(orders->offers, i);
     json_array_clear(orders->restarts);
+    json_array_clear(orders->runs);
     json_array_clear(orders->relay_orders);
     orders->waiting = 0;
 }

@@ -64,6 +64,7 @@ void report_fit(struct host_report *report, size_t request_bytes, struct arena *
             report_cut_text(arena, &report->artifacts[i].late_folder, bytes_max);
             report_cut_text(arena, &report->artifacts[i].stopped_first, bytes_max);
             report_cut_text(arena, &report->artifacts[i].restart.detail, bytes_max);
+            report_cut_text(arena, &report->artifacts[i].run.detail, bytes_max);
         }
         for (size_t i = 0; i < report->label_count; i++)
             report_cut_text(arena, &report->labels[i].value, bytes_max);

@@ -119,6 +119,8 @@ static const struct field sync_fields[] = {
            .help = "the agent confines no version, because of its settings or its kernel"),
     ROW_AS(host_sync, report.lacks_flag_port, "lacks_flag_port", FIELD_BOOL,
            .help = "another program has the default port for flags"),
+    ROW_AS(host_sync, report.is_whole, "is_whole", FIELD_BOOL,
+           .help = "the agent has seen a `node_level` of 8 or more, so it leaves nothing out"),
     ROW(host_sync, members_tag, FIELD_TEXT, .max = 2 * DIGEST_BYTES, .help = "of the members that it knows"),
     ROW_AS(host_sync, acts, "local", FIELD_LIST, .count_offset = offsetof(struct host_sync, act_count),
            .schema = &held_act_schema, .max = LOCAL_ACTS_MAX,
@@ -604,12 +606,17 @@ static void answer(const struct host_sync *self, const struct sync_next *next, c
     if (orders->maintenance != ORDER_NOTHING && hold == NULL)
         json_object_set_new(out->json, "maintenance",
                             json_string(maintenance_order_names[orders->maintenance]));
+    if (hold == NULL)
+        json_object_set(out->json, "stops", orders->stops);
     if (next->orders == SYNC_ORDERS_ALL && hold == NULL) {
         json_object_set(out->json, "settings", orders->settings);
+        json_object_set(out->json, "runs", orders->runs);
         add_prefetches(self, out->json);
         add_labels(self, has_offers, out->json);
     }
     json_decref(orders->settings);
+    json_decref(orders->runs);
+    json_decref(orders->stops);
     if (orders->canary_of != NULL)
         json_object_update_new(out->json, orders->canary_of);
     if (orders->no_way_back != NULL)

@@ -191,6 +191,12 @@ NAMED_ROUTES = {
     "hosts-5-heard": ("POST /v1/internal/heard", OPERATOR, '{"node_id":"0001","hosts":["e1","e2"]}'),
     "hosts-5-drain": ("POST /v1/hosts/e2/drain", OPERATOR, '{"reason":"r","despite_down":true}'),
     "hosts-5-undrain": ("POST /v1/hosts/e2/undrain", OPERATOR, '{"reason":"r"}'),
+    "hosts-5-v-sync": ("POST /v1/hosts/e3/sync", OPERATOR, '{"agent_version":"0.8.0","incarnation":"a","is_whole":true,"artifacts":['
+                       '{"name":"app","version":"1","stop":"finished","run":{"run_id":"1.1","state":"failed","exit_code":3}}]}'),
+    "hosts-5-w-run": ("POST /v1/hosts/e3/runs/app", OPERATOR, '{"command":"manage","arguments":["a b"],"within_seconds":5,"reason":"r"}'),
+    "hosts-5-x-cancel": ("POST /v1/hosts/e3/runs/app/cancel", OPERATOR, '{"reason":"r"}'),
+    "hosts-5-y-stop": ("POST /v1/hosts/e3/stop/app", OPERATOR, '{"reason":"r","despite_down":true}'),
+    "hosts-5-z-start": ("POST /v1/hosts/e3/start/app", OPERATOR, '{"reason":"r"}'),
     "hosts-6-silent": logged(153, ["e1"]), "hosts-7-remove": ("DELETE /v1/hosts/e1", OPERATOR, '{"reason":"r"}'),
     "artifact-rollout": ("GET /v1/artifacts/app/rollout", "", ""), "plan-nodes": ("GET /v1/rollouts/p1/nodes?state=activated&limit=2", "", ""),
     "plan-node": ("GET /v1/rollouts/p1/nodes/e1", "", ""),
@@ -435,6 +441,7 @@ TEXTS["detect"] = {
 OFFER = '{"offer_id":"871","name":"app","version":"2","url":"http://h:1/a","sha256":"' + "ab" * 32 + '","signature":null,"action":"activate","x":1}'
 SYNC = ('{"cluster_id":"c","generation":1,"index":7,"hold":null,"offers":[' + OFFER + '],"relay_orders":[{"order_id":"1.2","segment_id":"abababab",'
         '"peer_id":"hub","strategy":"retry"}],"restarts":[{"restart_id":"1.3","name":"app","healthy_seconds":5}],"node_level":3,"sync_after_ms":250,"y":{},'
+        '"runs":[{"run_id":"1.4","artifact":"app","command":"manage","arguments":["a"],"seconds":5}],"stops":[{"artifact":"app","order":"drain"}],'
         '"log_question":{"id":"q","artifact":"app","lines":5,"z":1}}')
 TEXTS["edge"] = {
     "difference": 'D{"flags":{"a":{},"b":{}}}\n' + json.dumps({
@@ -447,6 +454,7 @@ TEXTS["edge"] = {
     "settings-relay": "cname: h\nrelay: {priority: [a], peers: [{name: hub, url: 'https://h:1/', streams: [a]}], accept: {listen: 'h:1', hosts: "
                       "{w: 'sha256:" + "ab" * 32 + "'}}, workers: 2}\n",
     "environment": "e# c\nA='b c'\nB=\"d\"\nA=e\n", "environment-escapes": 'eA="b\\"" c\\ \r\nB=d\\\nC=e',
+    "manifest-commands": 'mname: app\nversion: 1\ncommands: {flush: [bin/flush, 5], manage: [bin/manage, "${EDGED_DATA}", "..."]}\n',
     "manifest-limits": 'mname: app\nversion: 1\nworker: {command: [x], probe: {tcp: 80}, listen: ["81"], start_within: 5m, limits: {memory: 1GiB, cpu: 50%}}\n',
     "settings-hours": "cname: h\nwindow: [{from: '2:00', to: '04:00'}]\nrelay: {bandwidth: [{from: '22:00', to: '06:00', rate: 1.5MB/s}], "
                       "store_bytes: 2GiB, peers: [{name: s, type: http, url: 'https://h/?a', s3_region: r, password_file: /p}]}\n",

@@ -285,6 +285,12 @@ FIXTURE_FN const char *random_policy(const struct draws *a, char *json, size_t b
 
 FIXTURE_FN const char *random_maintenance(const struct draws *a, char *json, size_t bytes)
 {
+    if (a->d[2] % 8 == 2) {
+        const char *type = PICK(a->d[3], "host.stop", "host.start", "host.run", "host.cancel_run");
+        snprintf(json, bytes, "{\"host_id\": \"e%u\", \"artifact\": \"web\", \"reason\": \"r\"%s}",
+                 a->d[1] % 3, strcmp(type, "host.run") == 0 ? ", \"command\": \"flush\"" : "");
+        return type;
+    }
     if (a->d[2] % 2 == 0) {
         snprintf(json, bytes, "{\"host_id\": \"e%u\", \"reason\": \"r\"}", a->d[1] % 3);
         return PICK(a->d[3], "host.drain", "host.undrain");

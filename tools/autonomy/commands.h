@@ -40,6 +40,8 @@
     X(wait_rows) \
     X(attention_rows) \
     X(logs_rows) \
+    X(run_rows) \
+    X(stop_rows) \
     X(top_rows) \
     X(mcp_rows) \
     X(bundle_rows) \

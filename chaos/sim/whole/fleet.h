@@ -85,8 +85,9 @@ struct fleet {
     void (*watch_action)(
         const struct sim_program *program);                /* in place of fleet_check_offer(); may be NULL */
     void (*watch_stop)(const struct sim_program *program); /* before the signal; may be NULL */
-    uint64_t files_built;                                  /* of flags, by all nodes */
-    json_t *file_tags;                                     /* of those, as keys */
+    void (*watch_one_off)(const struct sim_program *program); /* at each start of one; may be NULL */
+    uint64_t files_built;                                     /* of flags, by all nodes */
+    json_t *file_tags;                                        /* of those, as keys */
     void (*disturb_answer)(struct sim_host *host, struct client_answer *answer); /* to a sync; may be NULL */
 };
 extern struct fleet fleet;

@@ -53,6 +53,8 @@ static const struct scenario {
     {"sick-day", play_sick_day, 0},
     {"ports-day", play_ports_day, 0},
     {"drain-day", play_drain_day, 0},
+    {"stop-day", play_stop_day, 0},
+    {"one-offs", play_one_offs, 0},
     {"tight-spot", play_tight_spot, 0},
     {"situations", play_situation, 0},
     {"rules", play_rules, 0},

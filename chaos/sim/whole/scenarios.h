@@ -61,6 +61,8 @@ void play_held_flags(void);
 void play_sick_day(void);
 void play_ports_day(void);
 void play_drain_day(void);
+void play_stop_day(void);
+void play_one_offs(void);
 void play_tight_spot(void);
 void play_cross_check(void);
 void play_switch_race(void);

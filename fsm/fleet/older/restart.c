@@ -284,7 +284,7 @@ static const char *find_turn_obstacle(struct apply *apply, const struct host *ho
                                       const struct host_artifact *row)
 {
     struct older_restart self;
-    const char *obstacle = restart_obstacle(host);
+    const char *obstacle = restart_obstacle(host, row);
     return obstacle == NULL && older_read_turn(apply_reader(apply), row, apply->arena, &self)
                ? settings_hinder_turn(apply_reader(apply), &self.request, host, apply->arena)
                : obstacle;
@@ -409,7 +409,8 @@ static struct meeting meet_host(struct restart_budget *budget, struct older_rest
     if (is_new && self->request.revision != NULL)
         settings_note_exposure(apply, &host, self->request.artifact);
     struct host_artifact *row = is_meant ? host_artifact(&host, self->request.artifact) : NULL;
-    struct meeting meeting = {.turn.verdict = TURN_GO, .obstacle = is_meant ? restart_obstacle(&host) : NULL};
+    struct meeting meeting = {.turn.verdict = TURN_GO,
+                              .obstacle = is_meant ? restart_obstacle(&host, row) : NULL};
     if (is_meant && meeting.obstacle == NULL)
         meeting.obstacle = settings_hinder_turn(apply_reader(apply), &self->request, &host, apply->arena);
     if (is_meant && row->restart_id != NULL && !text_same(row->restart_id, self->restart_id))

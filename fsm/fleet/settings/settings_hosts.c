@@ -93,8 +93,8 @@ enum settings_obstacle settings_find_obstacle(struct reader reader, const struct
 static bool has_nothing_to_lose(const struct host *host, const struct settings_scope *scope)
 {
     const struct host_artifact *row = host_artifact(host, scope->artifact);
-    return (host->maintenance.state >= MAINTENANCE_OUT &&
-            host->maintenance.state <= MAINTENANCE_UNDRAINING) ||
+    const enum maintenance_state state = host_maintenance_of(host, row)->state;
+    return (state >= MAINTENANCE_OUT && state <= MAINTENANCE_UNDRAINING) ||
            (row != NULL && row->start.has_ended && row->start.revision != NULL &&
             revisions_are_same(row->start.revision, scope->completed) && standing_is_down(host, row));
 }
@@ -256,7 +256,8 @@ bool settings_permit_move(struct apply *apply, const struct host *host, struct f
     struct settings_scope scope;
     bool takes_some = false;
     for (size_t i = 0; i < host->artifact_count && !takes_some; i++)
-        takes_some = leaves_scope(reader, host, &host->artifacts[i], &moved, apply->arena, &scope);
+        takes_some = host->artifacts[i].stop.state != MAINTENANCE_OUT &&
+                     leaves_scope(reader, host, &host->artifacts[i], &moved, apply->arena, &scope);
     if (!takes_some || host->maintenance.state == MAINTENANCE_OUT)
         return true;
     apply_refuse(

@@ -69,7 +69,7 @@ static bool visit_host(void *context, struct span key, struct span value)
     if (whole) {
         const struct candidate who = candidate_host(counting->plan, &host);
         snprintf(counting->count->after, sizeof counting->count->after, "%s", host.host_id);
-        if (standing_of(&host, NULL) < STANDING_SILENT)
+        if (standing_of(&host, host_artifact(&host, counting->plan->artifact.name)) < STANDING_SILENT)
             add(counting->count, counting->plan, &who);
     }
     arena_done(&one);

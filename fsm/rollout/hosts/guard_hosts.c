@@ -104,7 +104,7 @@ static bool may_be_broken(const struct seats *seats)
 static bool is_idle_agent(const struct seats *seats)
 {
     for (size_t i = 0; i < seats->host.artifact_count; i++)
-        if (seats->host.artifacts[i].evidence.has_worker)
+        if (evidence_has_active_worker(&seats->host.artifacts[i]))
             return false;
     return seats->row != NULL && host_row_is_agent(&seats->host, seats->row);
 }

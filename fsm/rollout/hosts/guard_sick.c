@@ -160,7 +160,7 @@ static bool count_sick_peer(void *context, const struct host *host, const struct
 {
     struct outage_search *self = context;
     const struct host_artifact *worker = host_artifact(host, self->worker);
-    if (worker == NULL || standing_of(host, NULL) >= STANDING_SILENT || row->evidence.culprit != NULL)
+    if (worker == NULL || standing_of(host, worker) >= STANDING_SILENT || row->evidence.culprit != NULL)
         return true; /* a culprit: that host has the new agent, too */
     self->peers++;
     self->sick += evidence_is_failing(worker, self->now_ms);

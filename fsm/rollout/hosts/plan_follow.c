@@ -647,7 +647,7 @@ static void place(struct party *self, size_t i)
 
 /* --- all of it --- */
 
-/* The host was removed, or is in maintenance: nobody waits for it, and no rollback looks for it. */
+/* The host was removed, or is in maintenance, or has the artifact stopped: nobody waits for it, and no rollback looks for it. */
 static void release(struct apply *apply, struct plan *plan, const char *host_id)
 {
     struct plan_node node;
@@ -693,7 +693,7 @@ void plan_lineup_settle(struct apply *apply, struct lineup *lineup, const char *
         return;
     }
     const bool is_host = plan_lineup_read_seats(apply, lineup, host_id, &party.seats);
-    if (!is_host || standing_of(&party.seats.host, NULL) == STANDING_DRAINED) {
+    if (!is_host || standing_of(&party.seats.host, party.seats.row) == STANDING_DRAINED) {
         plans = plan_lineup_plans(lineup, &count);
         slots_release(apply, plans, count, host_id, is_host ? &party.seats : NULL);
         for (uint32_t i = 0; i < count; i++)

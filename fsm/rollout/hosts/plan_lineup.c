@@ -183,7 +183,8 @@ void plan_lineup_add_starts(struct apply *apply, struct lineup *self, struct sea
     const struct host *host = &seats->host;
     struct settings_scope scope;
     if (seats->row != NULL &&
-        (seats->row->told.is_behind || host->maintenance.state >= MAINTENANCE_UNDRAINING) &&
+        (seats->row->told.is_behind ||
+         host_maintenance_of(host, seats->row)->state >= MAINTENANCE_UNDRAINING) &&
         settings_find_scope(apply_reader(apply), self->roster.artifact, host->labels, host->label_count,
                             apply->arena, &scope) &&
         scope.plan_id != NULL)

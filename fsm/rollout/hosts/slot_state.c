@@ -225,7 +225,7 @@ static void set_canary(struct plan *plan, const char *host_id, uint64_t until_ms
 static bool suffers_from(const struct plan *plan, const struct host *host, const struct host_artifact *row)
 {
     return row != NULL && version_same(host_last_status(row).version, plan->artifact.version) &&
-           standing_of(host, NULL) < STANDING_SILENT &&
+           standing_of(host, row) < STANDING_SILENT &&
            (standing_last(host, row) != STANDING_UP || row->told.restarts > 0 ||
             standing_failing(host, row) != FAILS_FEW);
 }

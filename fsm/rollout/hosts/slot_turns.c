@@ -1,4 +1,5 @@
 /* Admits a host to a switch or lets it wait: for a slot, or for its partners under one_per. */
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/maintenance.h"
 #include "fsm/rollout/gates/gates.h"
@@ -26,7 +27,7 @@ static bool is_on_its_way(const struct slots *self)
 static bool has_down_worker(const struct host *host)
 {
     for (size_t i = 0; i < host->artifact_count; i++)
-        if (host->artifacts[i].evidence.has_worker && standing_is_down(host, &host->artifacts[i]))
+        if (evidence_has_active_worker(&host->artifacts[i]) && standing_is_down(host, &host->artifacts[i]))
             return true;
     return false;
 }
@@ -226,7 +227,7 @@ static bool has_version(const struct seats *seats)
 static bool is_busy(const struct slots *self)
 {
     const struct seats *seats = self->seats;
-    if (standing_of(&seats->host, NULL) == STANDING_DRAINED)
+    if (standing_of(&seats->host, seats->row) == STANDING_DRAINED)
         return has_version(seats);
     if (seats->row == NULL || !has_version(seats))
         return lacks_its_version(seats);

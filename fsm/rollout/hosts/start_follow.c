@@ -29,7 +29,7 @@ static bool gives_turns(const struct plan *plan)
 static bool may_keep_order(const struct slots *slots, const struct seat *seat)
 {
     return start_is_in_scope(slots, seat->plan) &&
-           standing_of(&slots->seats->host, NULL) != STANDING_DRAINED &&
+           standing_of(&slots->seats->host, slots->seats->row) != STANDING_DRAINED &&
            (gives_turns(seat->plan) ||
             (slots->seats->row->start.is_urgent &&
              (seat->node.state == NODE_FAILED ||
@@ -227,7 +227,7 @@ void starts_give_order(struct slots *slots)
     }
     for (struct seat *seat = first; seat < end; seat++) {
         if (!seat->is_member || (start_has_order(seats, seat) && !seats->row->holds_restart) ||
-            standing_of(&seats->host, NULL) == STANDING_DRAINED)
+            standing_of(&seats->host, seats->row) == STANDING_DRAINED)
             continue;
         const enum start_move move = start_find_wish(slots, seat).move;
         if (move == START_IN_TURN && needs_way_back_now(slots, seat))

@@ -357,7 +357,7 @@ void start_judge_host(struct slots *slots, struct seat *seat)
     else if (node->state == NODE_FAILED)
         review_return(slots, seat);
     if (node->state == NODE_PENDING && seat_has_arrived(seats, seat) &&
-        standing_of(&seats->host, NULL) != STANDING_DRAINED)
+        standing_of(&seats->host, seats->row) != STANDING_DRAINED)
         note_arrival_without_turn(slots, seat);
     if (node->state == NODE_ACTIVATED && !node->ran && is_up(seats))
         node->ran = seat->changed = true;

@@ -40,15 +40,15 @@ static const char *find_obstacle(const struct slots *slots, const struct seat *s
     const bool is_proving = plan->start.is_new && !plan->start.is_undo && plan_is_under_way(plan);
     if (seat->node.start.is_skipped)
         return seat->node.detail != NULL ? seat->node.detail : "its agent has skipped it";
-    if (standing_of(host, NULL) == STANDING_DRAINED)
-        return restart_obstacle(host);
+    if (standing_of(host, slots->seats->row) == STANDING_DRAINED)
+        return restart_obstacle(host, slots->seats->row);
     if (start_host_is_silent(host) && seat->node.start.lost_ms != 0 &&
         seat->node.start.lost_ms < plan->start.resumed_ms)
         return "it fell silent, and its worker may be down";
     if (seat->node.state != NODE_PENDING)
         return NULL;
-    if (restart_obstacle(host) != NULL && !(is_proving && start_host_is_silent(host)))
-        return restart_obstacle(host);
+    if (restart_obstacle(host, slots->seats->row) != NULL && !(is_proving && start_host_is_silent(host)))
+        return restart_obstacle(host, slots->seats->row);
     if (start_plan_leaves_unfinished(plan) && settings_have_failed(slots->seats->row, plan->start.revision) &&
         !revisions_are_same(slots->seats->row->told.revision, plan->start.way_back))
         return "they have failed there, so it keeps its earlier ones";

@@ -19,8 +19,8 @@ static bool is_measured_reader(const struct plan *plan, const struct host *host,
                                const struct host_artifact *row)
 {
     const struct host_artifact *files = host_artifact(host, plan->artifact.name);
-    return files != NULL && evidence_has_readers(files) && row->evidence.has_worker && row->evidence.counts &&
-           row->on != NULL && evidence_is_reader(&files->told, row->told.name);
+    return files != NULL && evidence_has_readers(files) && evidence_has_active_worker(row) &&
+           row->evidence.counts && row->on != NULL && evidence_is_reader(&files->told, row->told.name);
 }
 
 static bool has_open_restart(struct apply *apply, const char *artifact)

@@ -45,8 +45,8 @@ bool policy_permit_skip(struct apply *apply, const struct plan *plan, const char
 bool policy_permit_progress(struct apply *apply, const struct plan *plan, const char *reason);
 /** The same for an approval, which the plan's author can never give. */
 bool policy_permit_approval(struct apply *apply, const struct plan *plan, const char *reason);
-/** @param despite  the checks that the drain overrides */
-bool policy_permit_drain(struct apply *apply, const struct host *host, const char *despite,
+/** @param despite  the checks that the drain overrides @param only  the one artifact that stops; NULL: all */
+bool policy_permit_drain(struct apply *apply, const struct host *host, const char *only, const char *despite,
                          const char *reason);
 /** Ending or replacing a pin is an override. So is pinning a host. */
 bool policy_permit_pin(struct apply *apply, const struct host *host, const struct host_artifact *row,

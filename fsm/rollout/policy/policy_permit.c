@@ -229,12 +229,13 @@ static bool permit_on_host(struct apply *apply, const struct host *host, const c
     return is_permitted;
 }
 
-bool policy_permit_drain(struct apply *apply, const struct host *host, const char *despite,
+bool policy_permit_drain(struct apply *apply, const struct host *host, const char *only, const char *despite,
                          const char *reason)
 {
     for (size_t i = 0; i < host->artifact_count; i++) {
         const char *artifact = host->artifacts[i].told.name;
-        if (!permit_on_host(apply, host, artifact, arena_printf(apply->arena, "%s of %s", despite, artifact),
+        if ((only == NULL || text_same(only, artifact)) &&
+            !permit_on_host(apply, host, artifact, arena_printf(apply->arena, "%s of %s", despite, artifact),
                             reason))
             return false;
     }

@@ -9,7 +9,7 @@ bool plan_flags_is_reader(const struct plan *plan, const struct host *host, size
     const struct host_artifact *worker = &host->artifacts[row];
     const struct host_told change = {.readers = plan->flags.readers,
                                      .reader_count = plan->flags.reader_count};
-    return worker->evidence.has_worker && worker->on != NULL &&
+    return evidence_has_active_worker(worker) && worker->on != NULL &&
            evidence_is_reader(&change, worker->told.name);
 }
 

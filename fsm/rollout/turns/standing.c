@@ -6,19 +6,19 @@
 static bool is_up(const struct host *host, const struct host_artifact *row)
 {
     return evidence_says_up(&row->told) && (!host->answers || row->evidence.healthy_ms != 0) &&
-           host->maintenance.state !=
+           host_maintenance_of(host, row)->state !=
                MAINTENANCE_UNDRAINING; /* its workers may have stopped since that report */
 }
 
 enum standing standing_last(const struct host *host, const struct host_artifact *row)
 {
-    if (host_is_in_maintenance(host))
+    if (maintenance_is_out(host_maintenance_of(host, row)))
         return STANDING_DRAINED;
     if (row != NULL && is_up(host, row))
         return STANDING_UP;
     for (size_t i = 0; row != NULL && evidence_has_readers(row) && i < host->artifact_count; i++) {
         const struct host_artifact *other = &host->artifacts[i];
-        if (other->evidence.has_worker && evidence_is_reader(&row->told, other->told.name) &&
+        if (evidence_has_active_worker(other) && evidence_is_reader(&row->told, other->told.name) &&
             is_up(host, other))
             return STANDING_PARTLY_UP;
     }
@@ -27,7 +27,9 @@ enum standing standing_last(const struct host *host, const struct host_artifact 
 
 enum standing standing_of(const struct host *host, const struct host_artifact *row)
 {
-    return host->silent_ms != 0 && !host_is_in_maintenance(host) ? STANDING_SILENT : standing_last(host, row);
+    return host->silent_ms != 0 && !maintenance_is_out(host_maintenance_of(host, row))
+               ? STANDING_SILENT
+               : standing_last(host, row);
 }
 
 bool standing_is_down(const struct host *host, const struct host_artifact *row)

@@ -82,7 +82,7 @@ static bool holds_lease(const struct census *self, const struct host *peer, cons
 /* Is this row of the peer a worker that is down there, and serves on `host`? */
 static bool is_lacking(const struct host *host, const struct host *peer, const struct host_artifact *row)
 {
-    return row->evidence.has_worker && standing_is_down(peer, row) &&
+    return evidence_has_active_worker(row) && standing_is_down(peer, row) &&
            standing_last(host, host_artifact(host, row->told.name)) == STANDING_UP;
 }
 
@@ -146,8 +146,8 @@ static bool rule_out_peer(struct census *self, const struct host *host, const st
 {
     const uint64_t despite_ms = self->search->despite_down_ms, failing_ms = standing_failing_ms(host, row);
     bool is_awaited;
-    if (standing_of(host, NULL) == STANDING_DRAINED) /* also while it reboots, it is known not to serve */
-        is_awaited = host->maintenance.since_ms > despite_ms;
+    if (standing_of(host, row) == STANDING_DRAINED) /* also while it reboots, it is known not to serve */
+        is_awaited = host_maintenance_of(host, row)->since_ms > despite_ms;
     else if (evidence_is_overdue(host, row, self->now_ms, BUDGET_ANSWER_MS))
         is_awaited = !self->goes_back && despite_ms == 0;
     else if (standing_failing(host, row) > self->failing && !host_row_is_changing(row)) {

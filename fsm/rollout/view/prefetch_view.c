@@ -121,7 +121,8 @@ json_t *view_host_prefetches(struct view *view, const char *host_id)
     for (size_t i = 0; takes_part && i < host.artifact_count && json_array_size(list) < AGENT_ARTIFACTS_MAX;
          i++) {
         const struct host_artifact *row = &host.artifacts[i];
-        if ((bits & name_bit(row->told.name)) != 0 && host_version_on(row) != NULL)
+        if ((bits & name_bit(row->told.name)) != 0 && host_version_on(row) != NULL &&
+            !host_row_is_stopped(row))
             add_prefetch(reader, &host, row->told.name, list);
     }
     arena_done(&arena);

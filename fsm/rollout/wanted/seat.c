@@ -129,7 +129,8 @@ void seats_begin(struct reader reader, struct arena *arena, const char *artifact
         out->host.artifacts = memcpy(arena_new(arena, rows_bytes), host->artifacts, rows_bytes);
     out->row = host_artifact(&out->host, artifact);
     out->is = (struct wanted_host){.has_agent = true,
-                                   .is_returning = host->maintenance.state >= MAINTENANCE_UNDRAINING,
+                                   .is_returning =
+                                       host_maintenance_of(host, out->row)->state >= MAINTENANCE_UNDRAINING,
                                    .has_nothing = host_row_has_nothing(out->row),
                                    .enrolled_ms = seats_moment(reader, out->host.enrolled_ms)};
     if (out->row != NULL) {

@@ -368,6 +368,19 @@ const struct route hosts_routes[] = {
            REASON_EXAMPLE),
     CHANGE("POST", "/v1/hosts/{host_id}/undrain", &host_undrain_command, .id = "undrain_host",
            .about = "Ends its maintenance.", REASON_EXAMPLE),
+    CHANGE("POST", "/v1/hosts/{host_id}/stop/{artifact}", &host_stop_command, .id = "stop_worker",
+           .about =
+               "Drains and stops one artifact's worker. Repeat it each second while its state is `asking`.",
+           REASON_EXAMPLE),
+    CHANGE("POST", "/v1/hosts/{host_id}/start/{artifact}", &host_start_command, .id = "start_worker",
+           .about = "Starts it again.", REASON_EXAMPLE),
+    CHANGE(
+        "POST", "/v1/hosts/{host_id}/runs/{artifact}", &host_run_command, .id = "run_command",
+        .about =
+            "Runs a command of the artifact's manifest, at most once. The host's artifact shows it as `run`.",
+        EXAMPLE("{\"command\": \"manage\", \"arguments\": [\"backfill\"], \"reason\": \"the new column\"}")),
+    CHANGE("POST", "/v1/hosts/{host_id}/runs/{artifact}/cancel", &host_cancel_run_command, .id = "cancel_run",
+           .about = "Stops that command, or keeps it from starting.", REASON_EXAMPLE),
     CHANGE("PUT", "/v1/hosts/{host_id}/labels", &host_label_command, .id = "label_host",
            .about =
                "Overrides some of a host's labels. It gets the versions and flags of its new place at once.",

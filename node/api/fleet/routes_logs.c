@@ -68,12 +68,15 @@ static enum error_code read_inquiry(struct request *request, struct inquiry *out
 {
     const char *hosts = request_query(request, "hosts");
     out->logs = (struct log_question){.id = request_query(request, "question"),
-                                      .artifact = request_parameter(request, "artifact")};
+                                      .artifact = request_parameter(request, "artifact"),
+                                      .run_id = request_query(request, "run_id")};
     out->hosts = arena_new(&request->arena, LOG_HOSTS_MAX * sizeof *out->hosts);
     if (!name_valid(out->logs.artifact))
         return error_set(error, ERROR_INVALID, "artifact: must be an artifact's name, such as checkout");
     if (!name_valid(out->logs.id))
         return error_set(error, ERROR_INVALID, "question: give a new id of letters and digits");
+    if (out->logs.run_id != NULL && !name_valid(out->logs.run_id))
+        return error_set(error, ERROR_INVALID, "run_id: give that of the artifact's `run` on the host");
     for (char *rest = arena_printf(&request->arena, "%s", hosts != NULL ? hosts : ""); rest != NULL;) {
         const char *host_id = strsep(&rest, ",");
         if (!name_valid(host_id) || out->count == LOG_HOSTS_MAX)
@@ -185,7 +188,7 @@ static const struct field answered_fields[] = {
 static const struct schema answered_shape = SHAPE("logs at a node", answered_fields);
 
 const struct route logs_routes[] = {
-    ACT("GET", "/v1/artifacts/{artifact}/logs", get_logs, .query = "hosts question lines previous",
+    ACT("GET", "/v1/artifacts/{artifact}/logs", get_logs, .query = "hosts question lines previous run_id",
         .id = "get_logs", .about = "Asks hosts for their last lines; needs the right to release it there.",
         ANSWERS(&logs_shape)),
     ACT("POST", "/v1/internal/logs", ask_for_other_node, .by_node = true, .id = "ask_for_logs",

@@ -250,13 +250,19 @@ def test_users_stay_on_the_second_side_through_a_fallback_and_an_undo():
         assert host.processes() == workers and len(workers) == 2
 
 
-def test_a_host_that_may_fall_back_on_0_7_takes_no_ports():
+def test_a_host_that_may_fall_back_on_0_7_takes_no_ports_commands_or_stops():
     with fleet(0) as all_:
         newest, all_.program = all_.program, pathlib.Path(shutil.copy(last_released("edged"), all_.folder / "released"))
         all_.add_host(agent_keys=[all_.key])
         all_.program = newest
         all_.upgrade(all_.tarball("a"))
         assert "upgrade its package" in release(all_.cluster, pack_with_ports(all_.folder, "1", [free_port(), free_port()]), code=8)
+        about = manifest("jobs", "1", free_port())
+        assert "upgrade its package" in release(all_.cluster, Archive(all_.folder, {**about, "commands": {"a": ["true"]}}), code=8)
+        release(all_.cluster, Archive(all_.folder, {**about, "version": "2"}))
+        workers = all_.hosts[0].processes()
+        assert "upgrade its package" in run(all_.cluster, "stop", "jobs", "--host", "web-0", code=9)
+        assert all_.hosts[0].processes() == workers
 
 
 def test_a_service_that_fails_its_requests_is_no_fault_of_the_agent():

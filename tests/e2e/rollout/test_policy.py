@@ -33,7 +33,7 @@ detect_split_brain find_test_switch_reach preview_change preview_rollback try_pr
 import_flags set_flags set_flag define_flag unset_flag delete_flag evaluate_flag evaluate_flags release_flags undo_flag
 define_kill_switch delete_kill_switch activate_kill_switch activate_kill_switch_here reset_kill_switch approve_kill_switch_reset
 open_incident note_incident attach_to_incident close_incident stop_restart resume_restart delete_rollout
-set_settings apply_settings undo_settings
+set_settings apply_settings undo_settings run_command cancel_run stop_worker start_worker
 """.split()
 
 

@@ -111,6 +111,8 @@ static const char *command_for(struct cli *cli, const json_t *row)
                     {"switch/", "kill-switch status ", true},
                     {"hosts/relay", "relay status", false},
                     {"hosts/maintenance", "fleet describe HOST", false},
+                    {"hosts/stopped", "fleet describe HOST", false},
+                    {"hosts/one_off", "fleet describe HOST", false},
                     {"hosts/pinned", "fleet describe HOST", false},
                     {"hosts/twins", "fleet add --help", false},
                     {"hosts/", "fleet status", false},

@@ -100,7 +100,13 @@ static uint32_t fold_quotes(struct arena *arena, uint32_t count, char *const *ar
 uint32_t args_fold(struct arena *arena, uint32_t count, char *const *arguments, const char **out)
 {
     uint32_t kept = 0;
+    bool is_verbatim = false; /* after "--" */
     for (uint32_t i = 0; i < count;) {
+        is_verbatim |= strcmp(arguments[i], "--") == 0;
+        if (is_verbatim) {
+            out[kept++] = arguments[i++];
+            continue;
+        }
         const char *first = fold_dashes(arena, arguments[i]);
         i += fold_quotes(arena, count - i, arguments + i, first, &out[kept]);
         kept++;

@@ -199,7 +199,8 @@ int cli_run(int argc, char **argv, FILE *out, FILE *err);
 /* --- args.c: what was typed --- */
 
 /** Typographic dashes and quotes as ASCII: a leading dash of any kind means "--" (one letter after it: "-"),
- * quotes around a value go, and arguments that a shell split inside typographic quotes are joined again.
+ * quotes around a value go, and arguments that a shell split inside typographic quotes are joined again. What
+ * follows "--" stays as it is.
  * @param out  takes `count` texts  @return how many are left */
 uint32_t args_fold(struct arena *arena, uint32_t count, char *const *arguments, const char **out);
 /** Whether the word is an item of a list such as "text|json". */

@@ -23,7 +23,7 @@ static const struct meaning {
     const char *subject; /* stands for @ if no name follows */
     const char *advice;
 } meanings[] = {
-    {"apply|create|run|install|push|update|set image|job run|rollout apply|rollout start|rollout "
+    {"apply|create|install|push|update|set image|job run|rollout apply|rollout start|rollout "
      "deploy",
      "", RELEASE},
     {"upgrade", "", RELEASE OR "to upgrade the nodes: autonomy cluster upgrade --help"},
@@ -31,14 +31,14 @@ static const struct meaning {
     {"rollback|revert|undo|back|job revert|rollout revert|rollout back", "ARTIFACT", UNDO},
     {"abort|cancel|halt|rollout abort|rollout stop|deployment fail", "ARTIFACT",
      UNDO OR PAUSE OR "if no host runs it yet: autonomy rollout cancel @"},
-    {"stop|kill|job stop", "ARTIFACT", PAUSE OR UNDO OR REMOVE},
+    {"kill|job stop", "ARTIFACT",
+     "to stop its workers: autonomy stop @ --labels KEY=VALUE --reason REASON" OR PAUSE OR UNDO OR REMOVE},
     {"delete|remove|rm|uninstall", "ARTIFACT", REMOVE},
     {"promote|rollout promote|job promote|deployment promote", "ARTIFACT",
      "to take a version to production: autonomy release @ --version VERSION --labels KEY=VALUE,..." OR
      "to pass a stage that waits for you: autonomy rollout approve @ STAGE --reason REASON"},
     {"unpause|rollout unpause|rollout continue", "ARTIFACT", "to continue: autonomy rollout resume @"},
     {"restart|reload|rollout restart|job restart|alloc restart|delete pod", "ARTIFACT", RESTART},
-    {"start", "ARTIFACT", RELEASE OR RESTART},
     {"scale|job scale", "",
      "each host runs one worker; to choose the hosts: autonomy release FILE --labels KEY=VALUE"},
     {"get|describe|show|inspect|is-active|health", "ARTIFACT",
@@ -57,7 +57,9 @@ static const struct meaning {
     {"delete node|delete host|fleet delete|fleet rm", "HOST",
      "to forget a host: autonomy fleet remove @ --reason REASON"},
     {"label|taint", "HOST", "to label a host: autonomy fleet label @ KEY=VALUE --reason REASON"},
-    {"exec|ssh|attach|alloc exec", "", "no command opens a shell on a host; use ssh, and edgectl there"},
+    {"exec|ssh|attach|alloc exec", "ARTIFACT",
+     "to run a command that its manifest names: autonomy run @ COMMAND --host HOST --reason REASON" OR
+     "no command opens a shell on a host; use ssh, and edgectl there"},
     {"log|journal|tail|alloc logs", "ARTIFACT", "for the last lines of its workers: autonomy logs @"},
     {"changes", "ARTIFACT",
      "for its recent changes: autonomy status @" OR

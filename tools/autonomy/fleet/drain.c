@@ -11,6 +11,7 @@
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/fleet/service_hosts.h"
 
 #define PAUSE_MS  500u
 #define ASKING_MS 20000u /* without --wait: by then, hosts have answered or count as silent */
@@ -44,42 +45,12 @@ static bool may_ask_again(const struct errand *self, enum cli_exit exit)
 
 /* --- the order --- */
 
-static enum cli_exit preview_order(const struct errand *self, json_t **out)
-{
-    json_t *question = json_pack("{s:s, s:s, s:O}", "method", "POST", "path", self->path, "body", self->body);
-    const enum cli_exit exit = cli_call(self->cli, "POST", "/v1/preview", question, out);
-    json_decref(question);
-    return exit;
-}
-
-static enum cli_exit show_preview(const struct errand *self)
-{
-    struct cli *cli = self->cli;
-    json_t *preview = NULL;
-    enum cli_exit exit = preview_order(self, &preview);
-    const char *text = member_text(cli, preview, "text"),
-               *hint = hint_text(cli, member_text(cli, preview, "code"));
-    if (json_is_false(json_object_get(preview, "allowed"))) {
-        exit = cli_fail(cli, member_is(cli, preview, "code", "forbidden") ? CLI_DENIED : CLI_FAILED, "%s",
-                        printable(cli, text));
-        if (hint != NULL)
-            hint_say(cli, "%s", hint);
-    } else if (exit == CLI_DONE && cli->json) {
-        exit = answer_print(
-            cli, exit, json_pack("{s:b, s:s, s:s}", "dry_run", 1, "host_id", self->host_id, "message", text));
-    } else if (exit == CLI_DONE) {
-        fprintf(cli->out, "%s\nNothing was changed.\n", printable(cli, text));
-    }
-    json_decref(preview);
-    return exit;
-}
-
 /* A preview leaves no refusal in the audit trail. */
 static bool must_wait_for_turn(struct errand *self)
 {
     json_t *preview = NULL;
     const bool waits = self->drains && cli_on(self->cli, "wait") &&
-                       preview_order(self, &preview) == CLI_DONE &&
+                       service_hosts_preview(self->cli, self->path, self->body, &preview) == CLI_DONE &&
                        member_is(self->cli, preview, "code", "no_turn");
     if (waits)
         say_waiting(self, member_text(self->cli, preview, "text"));
@@ -297,21 +268,6 @@ static enum cli_exit carry_out(struct errand *self)
     return exit;
 }
 
-/* @return false: one of them is unknown */
-static bool put_overrides(struct cli *cli, json_t *body)
-{
-    json_t *words = cli_split(cli_typed(cli, "despite"));
-    bool are_known = true;
-    for (size_t i = 0; i < json_array_size(words); i++) {
-        const char *word = json_string_value(json_array_get(words, i));
-        are_known &=
-            strstr(",max_parallel,one_per,down,drain,", arena_printf(&cli->arena, ",%s,", word)) != NULL;
-        json_object_set_new(body, arena_printf(&cli->arena, "despite_%s", word), json_true());
-    }
-    json_decref(words);
-    return are_known;
-}
-
 static enum cli_exit run_maintenance(struct cli *cli)
 {
     const char *reason = cli_value(cli, "reason"), *verb = strrchr(cli->command->path, ' ') + 1;
@@ -326,11 +282,10 @@ static enum cli_exit run_maintenance(struct cli *cli)
                           .deadline_ms = clock_monotonic_ms() +
                                          (cli_on(cli, "wait") ? cli_duration_ms(cli, "wait") : ASKING_MS)};
     self.path = arena_printf(&cli->arena, "%s/%s", self.host_path, verb);
-    const enum cli_exit exit =
-        self.drains && cli_typed(cli, "despite") && !put_overrides(cli, self.body)
-            ? cli_fail(cli, CLI_USAGE, "--despite takes max_parallel, one_per, down and drain")
-        : cli_on(cli, "dry-run") ? show_preview(&self)
-                                 : carry_out(&self);
+    const enum cli_exit exit = self.drains && !service_hosts_put_overrides(cli, self.body) ? CLI_USAGE
+                               : cli_on(cli, "dry-run")
+                                   ? service_hosts_show_preview(cli, self.host_id, self.path, self.body)
+                                   : carry_out(&self);
     json_decref(self.before);
     json_decref(self.answer);
     json_decref(self.body);
@@ -348,14 +303,6 @@ static const struct flag with_maintenance[] = {
     DRY_RUN_ROW,
     {0}};
 
-static const struct flag with_overrides[] = {
-    {.name = "despite",
-     .type = FLAG_WORD,
-     .value = "CHECK,...",
-     .help = "max_parallel: exceed the budget; one_per: a partner is out; down: no other host serves; drain: "
-             "that hook fails"},
-    {0}};
-
 static const struct flag with_health[] = {{.name = "healthy-for",
                                            .type = FLAG_DURATION,
                                            .value = "DURATION",
@@ -367,7 +314,7 @@ static const struct command fleet_drain_row = {
     .path = "fleet drain",
     .summary = "Take a host out for maintenance",
     .run = run_maintenance,
-    .sets = {with_maintenance, with_overrides, with_server_write, with_output_text},
+    .sets = {with_maintenance, with_drain_overrides, with_server_write, with_output_text},
     .positional = "HOST",
     .names = NAMES_HOSTS,
     .positional_min = 1,

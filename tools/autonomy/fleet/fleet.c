@@ -50,7 +50,8 @@ static void name_unhealthy_version(struct cli *cli, json_t *artifact)
 {
     json_t *installed = json_object_get(json_object_get(artifact, "status"), "version");
     if (cli->for_people && installed != NULL &&
-        (member_is(cli, artifact, "state", "unwell") || member_is(cli, artifact, "state", "maintenance")))
+        (member_is(cli, artifact, "state", "unwell") || member_is(cli, artifact, "state", "maintenance") ||
+         member_is(cli, artifact, "state", "stopped")))
         json_object_set(artifact, "version", installed);
 }
 

@@ -69,6 +69,7 @@ static const struct host_state {
     {"changing", "is changing {name}[ from {version}][ to {wanted_version}].", MARK_UNDER_WAY},
     {"pending", "waits for its turn to change {name}[ from {version}][ to {wanted_version}].", MARK_LATER},
     {"maintenance", "has {name}[ {status.version}], which is out of service.", MARK_LATER},
+    {"stopped", "has {name}[ {status.version}], which was stopped[ by {stop.by}].", MARK_LATER},
     {"own", "has {name}[ {version}], which no release manages.", MARK_LATER},
     {"current", "is up to date with {name}[ {version}].", MARK_GOOD},
     {NULL, "has {name}[ {version}] in the state {state}.", MARK_UNKNOWN},
@@ -93,13 +94,15 @@ static void print_artifact(struct cli *cli, const json_t *host, const json_t *ar
                                                           : row->mark,
                   arena_printf(&cli->arena, "%s %s", member_text(cli, host, "host_id"),
                                voice_fill(cli, row->says, artifact)));
-    static const char *const facts[] = {"[Why: {why}]",
-                                        "[Waiting: {waits}]",
-                                        "[Pinned by {pinned_by}]",
-                                        "[Spare: version {spare}][, until {spare_until}]",
-                                        "[Its last change stopped the worker first: {stopped_first}]",
-                                        "[Its files were changed at {files_changed_at}]",
-                                        "[Reported: {detail}]"};
+    static const char *const facts[] = {
+        "[Why: {why}]",
+        "[Waiting: {waits}]",
+        "[Pinned by {pinned_by}]",
+        "[Last command: {run.command}, by {run.by}, at {run.ordered_at}: {run.state}][ ({run.detail})]",
+        "[Spare: version {spare}][, until {spare_until}]",
+        "[Its last change stopped the worker first: {stopped_first}]",
+        "[Its files were changed at {files_changed_at}]",
+        "[Reported: {detail}]"};
     for (size_t i = 0; i < sizeof facts / sizeof facts[0]; i++)
         voice_print(cli, 3, voice_fill(cli, facts[i], artifact));
 }

@@ -10,6 +10,7 @@
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/fleet/run.h"
 
 #define PAUSE_MIN_MS 100u
 #define PAUSE_MAX_MS 1000u
@@ -166,24 +167,14 @@ static enum cli_exit explain_gaps(struct cli *cli, const struct logs *self)
 
 /* --- following --- */
 
-/** A host answers with its last lines, which have their times. @return what comes after the lines that both texts have; NULL: none do */
-static const char *skip_known_lines(const char *before, const char *now)
-{
-    for (const char *line = before; line != NULL; line = strchr(line, '\n'), line += line != NULL) {
-        const size_t length = strlen(line);
-        if (strncmp(now, line, length) == 0)
-            return now + length + (now[length] == '\n');
-    }
-    return NULL;
-}
-
 /** @param before  the host's last row that had lines; NULL: there was none */
 static void print_new_lines(struct cli *cli, const json_t *before, const json_t *row)
 {
     char *all = arena_printf(&cli->arena, "%s", member_text(cli, row, "output"));
     const char *host_id = member_text(cli, row, "host_id"),
                *lines = log_take_lines(all, before ? LOG_LINES_MAX : cli_number(cli, "lines"));
-    const char *rest = before != NULL ? skip_known_lines(member_text(cli, before, "output"), lines) : lines;
+    const char *rest =
+        before != NULL ? log_skip_known_lines(member_text(cli, before, "output"), lines) : lines;
     if (rest == NULL)
         fprintf(cli->err,
                 "%s has a new worker, or prints too fast to follow; worker/log there has all lines.\n",
@@ -256,6 +247,8 @@ static enum cli_exit run_logs(struct cli *cli)
         return cli_fail(cli, CLI_USAGE, "give an artifact's name, such as checkout");
     if (cli_value(cli, "host") != NULL && !name_valid(cli_value(cli, "host")))
         return cli_fail(cli, CLI_USAGE, "--host takes one host's name");
+    if (cli_on(cli, "run"))
+        return run_follow_newest(cli);
     if (cli_number(cli, "lines") == 0 || cli_number(cli, "lines") > LOG_LINES_MAX)
         return cli_fail(cli, CLI_USAGE, "--lines takes 1 to %u; the rest is in worker/log on the host",
                         LOG_LINES_MAX);
@@ -303,6 +296,10 @@ static const struct flag with_logs[] = {
     {.name = "previous",
      .type = FLAG_SWITCH,
      .help = "the worker that the last release, rollback or restart stopped"},
+    {.name = "run",
+     .type = FLAG_SWITCH,
+     .help = "follow the newest command of `autonomy run` to its end, and exit as that does; needs --host or "
+             "--labels"},
     URL_ROW,
     OPERATOR_ROW,
     TIMEOUT_ROW("10s"),

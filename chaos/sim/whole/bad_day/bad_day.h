@@ -12,6 +12,7 @@ struct bad_day {
     struct sim_value values[DAY_VERSIONS_MAX];
     uint32_t value_count;   /* that the operator has tried to set */
     bool has_ports;         /* most versions do */
+    bool stops_service;     /* where other days drain its host */
     bool has_settings;      /* half of the changes are settings */
     uint32_t max_parallel;  /* of every release and restart */
     uint32_t prove_seconds; /* of every release; 0: five */
@@ -92,6 +93,7 @@ bool drains_was_wanted(const struct sim_host *host, uint64_t since_ms);
 /** Since when its agent keeps it out, while a person wants that; 0: it doesn't. */
 uint64_t drains_out_ms(const struct sim_host *host);
 void drains_note_undrain(const char *name);
+const char *drains_make_path(const char *name, bool undrains);
 
 /* promises.c: 2 and 6 */
 void promises_watch_action(const struct sim_program *program);

@@ -1,4 +1,5 @@
-/* Two people drain, reboot and undrain hosts, as `autonomy fleet drain --wait` does. What hosts do comes from their workers. */
+/* Two people drain, reboot and undrain hosts, as `autonomy fleet drain --wait` does. What hosts do comes from their workers.
+ * On some days they stop and start the service instead, under the same checks. */
 #include <stdio.h>
 #include <string.h>
 
@@ -50,6 +51,12 @@ void drains_note_undrain(const char *name)
         absence_of(host)->is_confirmed &= strcmp(host->name, name) != 0;
 }
 
+const char *drains_make_path(const char *name, bool undrains)
+{
+    return day.stops_service ? text_of("/v1/hosts/%s/%s/web", name, undrains ? "start" : "stop")
+                             : text_of("/v1/hosts/%s/%s", name, undrains ? "undrain" : "drain");
+}
+
 /* --- checks --- */
 
 static bool serves(const struct sim_host *host)
@@ -92,7 +99,7 @@ void drains_watch_action(const struct sim_program *program)
     const struct sim_host *host = program->host;
     struct absence_truth *self = absence_of(host);
     check_absence(host);
-    if (host->leave == LEAVE_NONE) {
+    if (!program_is_out(&host->programs[PROGRAM_WEB])) {
         self->out_ms = 0;
         self->is_missed &= !serves(host) && program->link.version[0] != '\0';
     } else if (self->out_ms == 0) {
@@ -166,8 +173,7 @@ static void send_request(void *context)
     json_t *body = json_pack("{s:s}", "reason", "r");
     self->call = fake_http_send(
         WORLD_OUTSIDE, &(struct client_request){.base = world.processes[world_draw(0, world.count - 1)].url,
-                                                .path = text_of("/v1/hosts/%s/%s", self->host->name,
-                                                                self->undrains ? "undrain" : "drain"),
+                                                .path = drains_make_path(self->host->name, self->undrains),
                                                 .json = body,
                                                 .timeout_ms = CALL_MS,
                                                 .done = take_answer,
@@ -181,10 +187,10 @@ void drains_begin(void)
         alarm_set(&self->next, world_draw(0, 1) * world_draw(0, 30000), send_request, self);
 }
 
-static const char *insist_on(const struct sim_host *host, const char *verb)
+static const char *insist_on(const struct sim_host *host, bool undrains)
 {
     return member_text(world_insist((struct question){.method = "POST",
-                                                      .path = text_of("/v1/hosts/%s/%s", host->name, verb),
+                                                      .path = drains_make_path(host->name, undrains),
                                                       .json = "{'reason': 'r'}"})
                            .json,
                        "state");
@@ -204,7 +210,7 @@ void drains_end(void)
                 ->is_doubtful) /* a node that thaws still carries out the requests that it holds */
             world_run(CALL_MS);
         drains_note_undrain(host->name);
-        (void)insist_on(host, "undrain");
+        (void)insist_on(host, true);
         absence_of(host)->wanted_until_ms = world.now_ms;
     }
 }
@@ -216,5 +222,5 @@ void drains_take_host(struct sim_host *host)
     self->wanted_until_ms = UINT64_MAX;
     for (const uint64_t end_ms = world.now_ms + TRIES_MS; !self->is_confirmed && world.now_ms < end_ms;
          world_run(SECOND_MS))
-        self->is_confirmed = strcmp(insist_on(host, "drain"), "out") == 0;
+        self->is_confirmed = strcmp(insist_on(host, false), "out") == 0;
 }

@@ -29,8 +29,8 @@ bool settings_are_owed(const struct sim_host *host)
     const uint32_t linked = fleet_number(program->link.version);
     const struct sim_version *version = &day.versions[linked];
     if (worker_serves(program) || program->link.version[0] == '\0' || host->gone ||
-        host->leave != LEAVE_NONE || linked < host->broken_below || version->flaw != FLAW_NONE ||
-        version->is_outdated ||
+        program_is_out(&host->programs[PROGRAM_WEB]) || linked < host->broken_below ||
+        version->flaw != FLAW_NONE || version->is_outdated ||
         (settings_would_start(worker_value(program)) && settings_would_start(program_next_value(program))))
         return false;
     const struct day_settings orders = settings_read_orders();

@@ -153,14 +153,17 @@ static bool remove_machine(void)
 static bool end_maintenance(void)
 {
     const bool is_due = has_ended(fleet.shipped) || world.now_ms > person.moved_ms + PATIENCE_MS / 2;
-    const char *command =
-                   is_due ? "autonomy fleet undrain " : "its maintenance is done: autonomy fleet undrain ",
+    const char *way = day.stops_service ? "autonomy start web --host " : "autonomy fleet undrain ",
+               *command =
+                   is_due ? way
+                          : text_of("%s: %s",
+                                    day.stops_service ? "it may run again" : "its maintenance is done", way),
                *at = strstr(person.advice, command);
     if (at == NULL)
         return false;
     const char *name = text_of("%.*s", (int)strcspn(at + strlen(command), " "), at + strlen(command));
     drains_note_undrain(name);
-    (void)run_command(text_of("/v1/hosts/%s/undrain", name), "{'reason': 'r'}");
+    (void)run_command(drains_make_path(name, true), "{'reason': 'r'}");
     return true;
 }
 

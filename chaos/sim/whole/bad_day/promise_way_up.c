@@ -153,7 +153,7 @@ static bool is_left_down(const struct sim_host *host)
 {
     const struct sim_program *program = &host->programs[PROGRAM_WEB];
     return day.is_sick && !worker_serves(program) && program->link.version[0] != '\0' && !host->gone &&
-           host->leave == LEAVE_NONE && !program->core.journal.by_hand && !read_orders()->is_paused &&
+           !program_is_out(program) && !program->core.journal.by_hand && !read_orders()->is_paused &&
            !truth_is_pinned(host);
 }
 

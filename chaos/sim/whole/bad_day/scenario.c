@@ -1,4 +1,4 @@
-/* The random days: `bad-day`, `sick-day`, `ports-day`, `drain-day` and `recovery`. */
+/* The random days: `bad-day`, `sick-day`, `ports-day`, `drain-day`, `stop-day` and `recovery`. */
 #include "base/amount.h"
 #include "chaos/sim/whole/bad_day/truth.h"
 #include "chaos/sim/whole/releases.h"
@@ -165,6 +165,12 @@ void play_drain_day(void)
     if (world_chance(50))
         drains_take_host(&fleet.hosts[world_draw(0, fleet.count - 1)]);
     way_out_check();
+}
+
+void play_stop_day(void)
+{
+    day.stops_service = true;
+    play_drain_day();
 }
 
 static void let_people_act(uint32_t times)

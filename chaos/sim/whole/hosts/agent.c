@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/sync/artifact_report.h"
+#include "base/levels.h"
 #include "chaos/sim/whole/fakes.h"
 #include "chaos/sim/whole/fleet.h"
 
@@ -73,7 +74,23 @@ static void take_maintenance(struct sim_host *host)
     host->leave = leave;
     host->has_changed = true;
     EACH_PROGRAM (program, host)
-        program->wishes.leave = leave;
+        wishes_set_leave(&program->wishes, leave, program->stop);
+}
+
+static void take_stop(struct sim_program *program, const struct sync_answer *answer)
+{
+    struct sim_host *host = program->host;
+    for (const struct stop_order *one = answer->stops; one < answer->stops + answer->stop_count; one++) {
+        if (strcmp(one->artifact, program->name) != 0)
+            continue;
+        const enum leave_wish stop = wishes_find_leave(one->order, program->stop);
+        const bool refuses = host->is_disk_full && stop != LEAVE_NONE;
+        world_note("program-stops", WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts), stop);
+        host->has_changed |= stop != program->stop || program->wishes.refuses_stop;
+        program->wishes.refuses_stop = refuses;
+        program->stop = refuses ? program->stop : stop;
+        wishes_set_leave(&program->wishes, host->leave, program->stop);
+    }
 }
 
 static enum drain_progress find_drain_progress(struct sim_host *host)
@@ -106,8 +123,12 @@ static enum error_code take_answer(struct sim_host *host, struct span text)
     EACH_PROGRAM (program, host) {
         if (verdict.takes_offers)
             take_offer(program, &host->answer);
-        if (verdict.takes_restarts)
+        if (verdict.takes_restarts) {
             take_restart(program, &host->answer);
+            take_stop(program, &host->answer);
+            one_off_take_answer(&program->wishes.one_off, program->name, host->answer.one_offs,
+                                host->answer.one_off_count);
+        }
         program_wake(program);
     }
     arena_done(&arena);
@@ -185,6 +206,8 @@ static json_t *describe_host(struct sim_host *host)
     json_t *body = agent_describe(host);
     agent_flags_report(host, body);
     sync_add_drain(find_drain_progress(host), body);
+    if (host->answer.node_level >= LEVEL_8)
+        json_object_set_new(body, "is_whole", json_true());
     json_object_set_new(body, "incarnation", json_sprintf("%" PRIu64, host->incarnation));
     json_object_set_new(body, "seq", json_integer((json_int_t)host->sync.seq));
     sync_add_bearings(&host->sync, switch_order_report(&host->flags.order), body);

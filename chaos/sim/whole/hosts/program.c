@@ -93,7 +93,9 @@ static void take_step(struct sim_program *self, struct unit_event *event)
         self->core.state == STATE_WATCHING && self->core.lease.granted_ms != 0 && awaits_neighbour(self);
     event->spare = worker_status(worker_find_side(self, !self->core.journal.is_second));
     const enum unit_state before = self->core.state;
+    one_off_tend(self);
     self->action = unit_step(&self->core, event);
+    one_off_tend(self);
     if (self->core.state != before && self->action.kind != ACTION_REST && self->action.kind != ACTION_LOOK)
         world_note(unit_states[self->core.state].name, WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts),
                    worker_serves(self));
@@ -156,7 +158,7 @@ void program_open(struct sim_program *self)
     if (self->is_open)
         return;
     self->is_open = true;
-    self->wishes.leave = self->host->leave;
+    wishes_set_leave(&self->wishes, self->host->leave, self->stop);
     self->core = (struct unit_core){.settings = &settings,
                                     .is_recorded = true,
                                     .restart.record = self->restart,
@@ -167,6 +169,7 @@ void program_open(struct sim_program *self)
     if (self->core.journal.step == STEP_RESTING) /* an agent mends its links */
         self->link = self->core.journal.now;
     unit_core_start(&self->core, self->name);
+    one_off_recall(self);
     program_wake(self);
 }
 
@@ -192,6 +195,7 @@ void program_preinstall(struct sim_program *self, const char *version)
 void program_erase(struct sim_program *self)
 {
     worker_kill(self);
+    one_off_kill(self);
     bytes_done(&self->journal);
     json_decref(self->given);
     *self = (struct sim_program){.host = self->host, .name = self->name};
@@ -202,7 +206,8 @@ void program_erase(struct sim_program *self)
 
 void program_command(struct sim_program *self, struct offer command)
 {
-    if (self->host->is_down || self->host->leave != LEAVE_NONE || self->wishes.command.name[0] != '\0')
+    if (self->host->is_down || self->host->leave != LEAVE_NONE || self->stop != LEAVE_NONE ||
+        self->wishes.command.name[0] != '\0')
         return;
     program_open(self);
     (void)text_print(command.name, sizeof command.name, "%s", self->name);
@@ -214,6 +219,11 @@ void program_set_unhealthy(struct sim_program *self, bool is_unhealthy)
 {
     self->is_unhealthy = is_unhealthy;
     program_wake(self);
+}
+
+bool program_is_out(const struct sim_program *self)
+{
+    return self->host->leave != LEAVE_NONE || self->stop != LEAVE_NONE;
 }
 
 bool program_is_switching(const struct sim_program *self)

@@ -77,6 +77,12 @@ struct sim_program {
     struct restart_record restart;
     struct revisions revisions;
     struct release link;
+    enum leave_wish stop;
+    struct sim_one_off {
+        struct one_off_report record; /* its id is "": there was none */
+        struct alarm end;             /* set while its process runs */
+        enum one_off_state result;    /* ONE_OFF_NONE: its keeper has left none */
+    } one_off;
     bool is_drained;      /* a `drain` has begun, and no `undrain` has succeeded since */
     bool is_unhealthy;    /* until the next keeper */
     bool lacks_neighbour; /* on which its probe depends */
@@ -113,6 +119,8 @@ void program_erase(struct sim_program *self);
 /** A command of a person on the host. It is dropped while another one is at work. */
 void program_command(struct sim_program *self, struct offer command);
 void program_set_unhealthy(struct sim_program *self, bool is_unhealthy);
+/** Has its host taken an order to drain, or to stop it alone? */
+bool program_is_out(const struct sim_program *self);
 bool program_is_switching(const struct sim_program *self);
 /** Has its agent or its worker something left to do? */
 bool program_is_busy(const struct sim_program *self);
@@ -159,3 +167,10 @@ struct worker_sample worker_sample(const struct sim_program *self);
 uint32_t worker_value(const struct sim_program *self);
 /** The same for its next worker. */
 uint32_t program_next_value(const struct sim_program *self);
+
+/* --- one_off.c: as agent/install/one_offs.c --- */
+
+void one_off_recall(struct sim_program *self);
+void one_off_tend(struct sim_program *self);
+/** Its machine has lost its power. */
+void one_off_kill(struct sim_program *self);

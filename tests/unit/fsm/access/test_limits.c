@@ -69,6 +69,10 @@ static void each_command_of_such_roles_says_what_it_touches(void **state)
 
 /* @ stands for the team. In an order in which each finds what it is about. */
 static const char *const team_commands[][2] = {
+    {"host.run", "{'host_id': 'h', 'artifact': '@', 'command': 'c', 'reason': 'r'}"},
+    {"host.cancel_run", "{'host_id': 'h', 'artifact': '@', 'reason': 'r'}"},
+    {"host.stop", "{'host_id': 'h', 'artifact': '@', 'reason': 'r'}"},
+    {"host.start", "{'host_id': 'h', 'artifact': '@', 'reason': 'r'}"},
     {"flag.define", FLAG},
     {"flags.import",
      "{'flags': [{'key': '@-c', 'type': 'integer', 'default': 1, 'definition': {}}], 'reason': 'r'}"},

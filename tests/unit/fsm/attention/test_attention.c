@@ -757,6 +757,7 @@ int main(void)
         attention_test(hosts_that_may_miss_a_switch_have_rows),
         attention_test(twins_pins_freezes_and_old_agents_have_rows),
         attention_test(maintenance_is_harm_only_if_no_host_is_left),
+        attention_test(stops_and_commands_are_no_harm),
         attention_test(settings_that_wait_for_a_person),
         attention_test(settings_that_staging_has_had),
         attention_test(secret_that_one_service_has_missed),

@@ -35,6 +35,8 @@ enum absence {
 struct unit_report {
     char name[NAME_BYTES_MAX + 1];
     enum unit_doing doing;
+    enum drain_progress stop; /* of a stop of this artifact alone */
+    struct one_off_report one_off;
     struct release now;                                /* what `current` leads to when it rests */
     char next_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* the other one of a switch; else that of `now` */
     bool is_switching;                                 /* by the journal, so not in a restart */
@@ -78,11 +80,9 @@ struct unit_report {
     struct rate_counts window;      /* zeros while nothing is counted */
     enum failing failing;           /* the window's grade, while it is well */
     enum absence absence;
-    enum drain_progress stop; /* of a stop of this artifact alone */
     char drain_failure
         [DETAIL_BYTES]; /* why `drain` or `undrain` last failed, until the next try or another version */
     struct hold_report hold;
-    struct one_off_report one_off;
     char waiting_version[ARTIFACT_VERSION_BYTES_MAX + 1]; /* of the offer that waits; "": none does */
     struct restart_record restart;                        /* the newest that the control plane has ordered */
     char revision[REVISION_ID_BYTES];          /* of the settings that the next worker gets; "": none */

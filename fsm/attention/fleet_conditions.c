@@ -700,6 +700,10 @@ struct fleet_counts fleet_find(struct view *view, struct attention_time *time, f
     self.maintenance.finding.by = find_deserted_service(&self);
     report_trouble(&self, &self.maintenance,
                    self.maintenance.finding.by != NULL ? HOSTS_ALL_OUT : HOSTS_MAINTENANCE);
+    if (self.stopped.finding.count > 1)
+        self.stopped.finding.why =
+            arena_printf(&self.arena, "%s To start many hosts, give --labels in place of --host.",
+                         self.stopped.finding.why);
     report_trouble(&self, &self.stopped, HOSTS_STOPPED);
     report_trouble(&self, &self.one_offs, HOSTS_RUN_COMMAND);
     report_trouble(&self, &self.pinned, HOSTS_PINNED);

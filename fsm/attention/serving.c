@@ -221,10 +221,9 @@ static struct verdict judge_row(struct view *view, const struct host *host, cons
     struct verdict self = judge_record(view, row, time);
     if (self.state == SERVING_ABSENT)
         return self;
-    if (maintenance_has_begun(&host->maintenance) || maintenance_has_begun(&row->stop))
-        return (struct verdict){.state = SERVING_ABSENT,
-                                .is_in_maintenance = true,
-                                .is_stopped = maintenance_has_begun(&row->stop)};
+    const bool is_stopped = maintenance_has_begun(&host_find_stopper(host, row)->stop);
+    if (maintenance_has_begun(&host->maintenance) || is_stopped)
+        return (struct verdict){.state = SERVING_ABSENT, .is_in_maintenance = true, .is_stopped = is_stopped};
     if (!host_row_is_agent(host, row)) /* at level 7, its reading is the sum of all workers */
         self.worker = pulses_find_worker(view_pulses(view), row->told.name, host->host_id, self.version);
     self.hides_output =

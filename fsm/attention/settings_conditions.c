@@ -80,7 +80,7 @@ struct tryout {
     uint32_t judged;
     uint32_t sick_without, healthy_without, sick_waiting, harmed;
     const char *down_host; /* that has failed, and doesn't serve on its way back either; NULL: none */
-    bool has_failed_everywhere;
+    bool awaits_first_host, has_failed_everywhere;
 };
 
 static bool judge_host(void *context, const struct plan_node *node)
@@ -120,6 +120,7 @@ static struct tryout judge_hosts(const struct scope_walk *walk, const struct res
         self.judged = 0;
         release_hosts(walk->view, &plan, states[i], judge_host, &self);
     }
+    self.awaits_first_host = start_plan_awaits_first_host(&plan);
     self.has_failed_everywhere = start_plan_has_failed_everywhere(&plan);
     return self;
 }
@@ -153,6 +154,9 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
                replaces_lost = settings_replaces_lost(&restart->request),
                is_first_own =
                    scope->completed == NULL && scope->before != NULL; /* an undo would leave it no secrets */
+    if (hosts.awaits_first_host)
+        finding->remedies[finding->remedy_count++] =
+            "it continues when a host is started or undrained; see which are out: autonomy fleet list";
     if (hosts.down_host != NULL)
         finding->remedies[finding->remedy_count++] =
             arena_printf(arena, "see why it doesn't serve: autonomy fleet describe %s", hosts.down_host);
@@ -169,7 +173,7 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
     if (!replaces_lost && !is_first_own &&
         (restart->request.is_undo ? hosts.has_failed_everywhere : !is_repair))
         offer_undo(reader, scope, arena, finding);
-    if (!hosts.has_failed_everywhere)
+    if (!hosts.has_failed_everywhere && !hosts.awaits_first_host)
         finding->remedies[finding->remedy_count++] =
             hosts.down_host != NULL && !is_repair && restart->stop != STOP_PARTNER
                 ? restart_spell_risky_resume(reader, restart, arena)

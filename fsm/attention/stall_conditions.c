@@ -91,7 +91,7 @@ struct drained_search {
     const struct plan *plan;
     struct arena *arena;
     const char *host_id;
-    bool is_stopped; /* the artifact alone */
+    const char *stopped; /* the artifact whose stop is the cause; NULL: the host is drained */
 };
 
 static bool find_drained_host(void *context, struct span key, struct span value)
@@ -107,7 +107,10 @@ static bool find_drained_host(void *context, struct span key, struct span value)
         standing_of(&host, host_artifact(&host, self->plan->artifact.name)) == STANDING_DRAINED &&
         plan_has_host(self->plan, &host)) {
         self->host_id = arena_printf(self->arena, "%s", host.host_id);
-        self->is_stopped = standing_of(&host, NULL) != STANDING_DRAINED;
+        if (standing_of(&host, NULL) != STANDING_DRAINED)
+            self->stopped = arena_printf(
+                self->arena, "%s",
+                host_find_stopper(&host, host_artifact(&host, self->plan->artifact.name))->told.name);
     }
     arena_done(&one);
     return self->host_id == NULL;
@@ -128,10 +131,10 @@ static void add_undrain(struct view *view, struct finding *found, const struct p
     else if (found->stall == STALL_LAST_HOST || blocker == BLOCKER_HOSTS_UNAVAILABLE ||
              blocker == BLOCKER_EMPTY_SCOPE)
         reader_scan(search.reader, &key, false, find_drained_host, &search);
-    if (search.is_stopped)
+    if (search.stopped != NULL)
         found->remedies[found->remedy_count++] = arena_printf(
             arena, "continue, once it may run again: autonomy start %s --host %s --reason REASON",
-            plan->artifact.name, search.host_id);
+            search.stopped, search.host_id);
     else if (search.host_id != NULL)
         found->remedies[found->remedy_count++] = arena_printf(
             arena, "continue, once its maintenance is done: autonomy fleet undrain %s --reason REASON",

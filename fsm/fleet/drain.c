@@ -64,7 +64,7 @@ static bool find_host(struct apply *apply, const char *host_id, struct host *hos
 static void give_order(struct apply *apply, struct host *host, struct host_artifact *only,
                        enum maintenance_state state)
 {
-    struct host_maintenance *record = only != NULL ? &only->stop : &host->maintenance;
+    struct host_maintenance *record = maintenance_record(host, only);
     struct plan_errands *errands = plan_errands_open(apply);
     plan_host_leaves(apply, host->host_id);
     maintenance_set_state(apply, host, only, state);
@@ -102,7 +102,7 @@ static const char *list_overrides(const struct drain_request *request, struct ar
 static bool record_drain(struct apply *apply, const struct drain_request *request, struct host *host,
                          struct host_artifact *only)
 {
-    struct host_maintenance *record = only != NULL ? &only->stop : &host->maintenance;
+    struct host_maintenance *record = maintenance_record(host, only);
     const char *despite = list_overrides(request, apply->arena);
     if (despite[0] != '\0' && !policy_permit_drain(apply, host, request->artifact, despite, request->reason))
         return false;

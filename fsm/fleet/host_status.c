@@ -132,7 +132,27 @@ bool host_is_in_maintenance(const struct host *host)
 
 bool host_row_is_stopped(const struct host_artifact *row)
 {
-    return maintenance_is_out(&row->stop) || row->stop.state == MAINTENANCE_UNDRAINING;
+    return row != NULL && (maintenance_is_out(&row->stop) || row->stop.state == MAINTENANCE_UNDRAINING);
+}
+
+/* Files that went to such a host would count as proven, and meet their reader on all hosts at once when it starts. */
+const struct host_artifact *host_find_stopper(const struct host *host, const struct host_artifact *row)
+{
+    const struct host_artifact *stopped = row;
+    if (row == NULL || !row->told.files || row->evidence.is_agent || host_name_is_staged(row->told.name))
+        return row;
+    for (size_t i = 0; i < host->artifact_count; i++) {
+        const struct host_artifact *other = &host->artifacts[i];
+        const bool is_stopped = host_row_is_stopped(other);
+        if (is_stopped && text_is_listed(row->told.readers, row->told.reader_count, other->told.name))
+            return other;
+        if (row->told.reader_count > 0 || !other->evidence.has_worker)
+            continue;
+        if (!is_stopped)
+            return row;
+        stopped = other;
+    }
+    return stopped;
 }
 
 const struct host_maintenance *host_maintenance_of(const struct host *host, const struct host_artifact *row)
@@ -141,8 +161,9 @@ const struct host_maintenance *host_maintenance_of(const struct host *host, cons
                                                                [MAINTENANCE_UNDRAINING] = 2,
                                                                [MAINTENANCE_DRAINING] = 3,
                                                                [MAINTENANCE_OUT] = 4};
-    return row != NULL && distances[row->stop.state] > distances[host->maintenance.state]
-               ? &row->stop
+    const struct host_artifact *stopper = host_find_stopper(host, row);
+    return stopper != NULL && distances[stopper->stop.state] > distances[host->maintenance.state]
+               ? &stopper->stop
                : &host->maintenance;
 }
 

@@ -13,12 +13,18 @@ struct store_key maintenance_key(const char *host_id)
     return store_key_named("maintenance/", host_id);
 }
 
-static bool is_concerned(const struct host_artifact *only, const struct host_artifact *row)
+static bool is_concerned(const struct host *host, const struct host_artifact *only,
+                         const struct host_artifact *row)
 {
-    return only == NULL || only == row;
+    return only == NULL || only == host_find_stopper(host, row);
 }
 
 /* --- states --- */
+
+struct host_maintenance *maintenance_record(struct host *host, struct host_artifact *only)
+{
+    return only != NULL ? &only->stop : &host->maintenance;
+}
 
 /* Open offers lose their slots, so the host must get new ones when it returns. */
 static void drop_offers(struct host *host, const struct host_artifact *only)
@@ -27,7 +33,7 @@ static void drop_offers(struct host *host, const struct host_artifact *only)
         host_hide_staged(host);
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
-        if (!is_concerned(only, row))
+        if (!is_concerned(host, only, row))
             continue;
         if (host_row_has_offer(row))
             row->plan_id = row->version = row->offer_id = NULL;
@@ -50,7 +56,7 @@ static void write_key(struct apply *apply, const struct host *host)
 void maintenance_set_state(struct apply *apply, struct host *host, struct host_artifact *only,
                            enum maintenance_state state)
 {
-    struct host_maintenance *self = only != NULL ? &only->stop : &host->maintenance;
+    struct host_maintenance *self = maintenance_record(host, only);
     const bool was_out = maintenance_is_out(self);
     if (state == self->state)
         return;
@@ -66,7 +72,7 @@ void maintenance_set_state(struct apply *apply, struct host *host, struct host_a
     }
     for (size_t i = 0; i < host->artifact_count; i++) {
         struct host_artifact *row = &host->artifacts[i];
-        if (!is_concerned(only, row))
+        if (!is_concerned(host, only, row))
             continue;
         row->since_ms = apply->time_ms; /* or a start would count as late at once */
         if (was_out && row->evidence.down_ms != 0 && apply->level >= LEVEL_8)
@@ -116,8 +122,8 @@ static bool is_back(const struct account *self)
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *row = &host->artifacts[i];
         const bool is_next = host_row_has_offer(row) && !row->holds_offer && host_waits(row) == NULL;
-        if (is_concerned(self->only, row) && !host_name_is_staged(row->told.name) &&
-            !host_row_is_agent(host, row) && !host_row_is_stopped(row) &&
+        if (is_concerned(host, self->only, row) && !host_name_is_staged(row->told.name) &&
+            !host_row_is_agent(host, row) && !host_row_is_stopped(host_find_stopper(host, row)) &&
             (is_next || standing_is_down(host, row)))
             return false;
     }
@@ -162,7 +168,7 @@ static enum maintenance_state find_next_state(const struct account *self, uint64
 static bool take_account(struct apply *apply, struct host *host, struct host_artifact *only,
                          const struct host_report *report)
 {
-    struct host_maintenance *record = only != NULL ? &only->stop : &host->maintenance;
+    struct host_maintenance *record = maintenance_record(host, only);
     const struct account account = read_account(host, only, report);
     const enum maintenance_state before = record->state;
     record->progress = account.progress;

@@ -22,6 +22,7 @@ enum return_state { RETURN_SERVING, RETURN_WAITING, RETURN_SICK, RETURN_FAILED, 
 extern const char *const return_state_names[RETURN_STATE_COUNT];
 
 struct store_key maintenance_key(const char *host_id); /* "": the prefix of all */
+struct host_maintenance *maintenance_record(struct host *host, struct host_artifact *only);
 /** The caller writes the host, and has the plans look at it. */
 void maintenance_set_state(struct apply *apply, struct host *host, struct host_artifact *only,
                            enum maintenance_state state);

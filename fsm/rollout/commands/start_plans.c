@@ -276,6 +276,13 @@ bool start_plan_resume(struct apply *apply, struct plan *plan, const char *reaso
             "autonomy settings set, or take them back with autonomy settings undo");
         return false;
     }
+    if (stop == STOP_UNPROVEN && start_plan_awaits_first_host(plan)) {
+        apply_refuse(
+            apply, RESULT_RESTART_PHASE,
+            "no host has tried these settings, so all would start with them at once. They continue when a "
+            "host is started or undrained; autonomy status says which are out");
+        return false;
+    }
     if (plan->phase == PLAN_PAUSED)
         plan_enter(apply, plan, PLAN_EVENT_RESUME);
     if (stop == STOP_UNPROVEN && !skip_stage(apply, plan, reason))

@@ -49,6 +49,12 @@ bool start_plan_has_failed_everywhere(const struct plan *plan)
            failed == plan->node_count;
 }
 
+bool start_plan_awaits_first_host(const struct plan *plan)
+{
+    return plan->start.is_new && !plan->start.is_undo && plan->current == 0 &&
+           guard_find_blocker(plan) == BLOCKER_EMPTY_SCOPE;
+}
+
 /* @return STOP_NONE: no host holds it up */
 static enum restart_stop find_stall(const struct plan *plan, uint64_t now_ms)
 {

@@ -25,5 +25,7 @@ bool start_plan_awaits_late_host(const struct plan *plan);
 bool start_plan_has_nothing_to_do(const struct plan *plan);
 /** Then it can't be resumed, since a completed revision goes to every new host without a proof. */
 bool start_plan_has_failed_everywhere(const struct plan *plan);
+/** Likewise, while no host can try its new revision, as when all are stopped or drained. */
+bool start_plan_awaits_first_host(const struct plan *plan);
 /** When it needs a tick to notice a stall, to look at a late host, or to delete its hosts' records; 0: never. */
 uint64_t start_plan_due_ms(const struct plan *plan, uint64_t now_ms);

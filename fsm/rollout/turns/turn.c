@@ -40,7 +40,7 @@ const char *turn_say_trouble(struct apply *apply, const char *host_id, const cha
     const struct host_artifact *row = host_artifact(&host, artifact);
     const enum standing standing = standing_of(&host, row);
     if (standing == STANDING_DRAINED)
-        return row != NULL && host_row_is_stopped(row) ? "has it stopped" : "is in maintenance";
+        return host_row_is_stopped(host_find_stopper(&host, row)) ? "has it stopped" : "is in maintenance";
     if (evidence_is_overdue(&host, row, apply->time_ms, BUDGET_ANSWER_MS))
         return "doesn't answer";
     if (standing != STANDING_UP && host.maintenance.state != MAINTENANCE_NONE)

@@ -22,8 +22,8 @@ const char *budget_say_host(struct reader reader, const struct plan *plan, const
     const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
     const struct host_status status = host_last_status(row);
     const enum host_arrival arrival = host_arrival(row);
-    if (row != NULL && host_row_is_stopped(row))
-        return arena_printf(arena, "%s is stopped on %s", plan->artifact.name, host_id);
+    if (host_row_is_stopped(host_find_stopper(&host, row)))
+        return arena_printf(arena, "%s is stopped on %s", host_find_stopper(&host, row)->told.name, host_id);
     if (standing_of(&host, NULL) == STANDING_DRAINED)
         return arena_printf(arena, "%s is in maintenance", host_id);
     if (host.silent_ms != 0)

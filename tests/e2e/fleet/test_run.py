@@ -1,11 +1,14 @@
 """One-off commands, with real agents and security on. Each command counts its own starts in the data folder."""
 import contextlib
+import http.server
 import json
 import os
+import re
 import signal
 import subprocess
+import threading
 
-from edge import Archive, add_file, steady
+from edge import Archive, Host, add_file, steady
 from harness import BIN, Cluster, cli, cli_env, main, wait_for
 from cluster.test_restore import make_backup, restore
 from fleet.test_secret_scopes import PROD, Site, open_site
@@ -128,11 +131,48 @@ def test_labels_name_one_environment():
         assert [starts(host) for host in hosts] == [[], ["show"]]
 
 
+@contextlib.contextmanager
+def losing_answers(node):
+    """A proxy that passes each order on, and drops its answer."""
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            with contextlib.closing(node.connect()) as upstream:
+                upstream.request(self.command, self.path, body or None, dict(self.headers))
+                answer = upstream.getresponse()
+                text = answer.read()
+            if "/runs/" not in self.path:
+                self.send_response_only(answer.status)
+                self.send_header("Content-Type", "application/json")
+                self.end_headers()
+                self.wfile.write(text)
+        do_POST = do_GET
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+def test_order_without_an_answer_is_repeated_on_its_host():
+    with Cluster(1, secure=False) as cluster, contextlib.ExitStack() as stack:
+        site, node = Site(stack, cluster), cluster.nodes[0]
+        hosts = [stack.enter_context(Host([node.url], name=name, labels={"env": "prod"})) for name in ("web-1", "web-2")]
+        wait_for("the hosts", lambda: len(node.ask("GET", "/v1/hosts").json()["items"]) == 2)
+        ship(site, "1", *PROD, "--wait")
+        with losing_answers(node) as url:
+            lost = call(site, "wait", *PROD, "--timeout", "3s", code=5, AUTONOMY_ORCHESTRATOR_URL=url)
+        wait_for("its start", lambda: starts(hosts[0]))
+        call(site, "wait", *PROD, code=11)
+        let_go(hosts[0])
+        again = re.search(r"autonomy (run .*--request-id \w+)", lost.stderr)[1]
+        assert "went" in site.read(*again.split()) and [starts(host) for host in hosts] == [["wait"], []]
+
+
 def test_release_waits_and_an_undo_stops_it():
     with open_shop() as (site, host):
         with calling(site, "wait", *PROD) as caller:
             wait_for("its start", lambda: state(site) == "running")
-            assert "already" in call(site, "wait", *PROD, code=1).stderr and "--stop" in call(site, "show", *HOST, code=1).stderr
+            assert "already" in call(site, "wait", *PROD, code=11).stderr and "--stop" in call(site, "show", *HOST, code=1).stderr
             assert "--stop" in site.run("fleet", "drain", "web-1", code=1) and "--stop" in site.run("stop", "shop", *HOST, code=9)
             site.run("fleet", "restart", "shop", "--healthy-for", "1s", "--wait")
             site.set_secret("next", *PROD)

@@ -2,18 +2,19 @@
 import contextlib
 import json
 import pathlib
+import subprocess
 
 from edge import Archive, add_file, edgectl, steady
-from harness import cli, cli_env, main, wait_for
+from harness import BIN, cli, cli_env, main, wait_for
 from cluster.test_restore import make_backup, restore
 from fleet.test_secret_scopes import PROD, open_site
-from rollout.test_release import release
+from rollout.test_release import release, versions
 
 WORKER = b'#!/bin/sh\necho "$EDGED_VERSION $DB" >>"$EDGED_DATA/starts"\n[ "$DB" != marker-wrong ] && exec sleep 3600\n'
 
 
 def ship(site, name, version, *words, code=0, prove="1s", **more):
-    about = {"name": name, "version": version, "worker": {"command": ["./serve"]}, "commands": {"migrate": ["echo", "migrated"]}, **more}
+    about = {"name": name, "version": version, "worker": {"command": ["./serve"]}, "commands": {"migrate": ["echo", "migrated"], "slow": ["sleep", "600"]}, **more}
     archive = Archive(site.cluster.folder, about, lambda tar: add_file(tar, "serve", WORKER, 0o755))
     return release(site.cluster, archive, *PROD, *(words or ["--wait"]), code=code, prove=prove)
 
@@ -59,7 +60,12 @@ def test_stop_migrate_rotate_start():
         assert "(test)" in site.condition("stopped") and "stopped on" in status(site, "shop") and not harms(site)
         assert "migrated" in site.run("run", "shop", "migrate", *PROD)
         site.set_secret("new", *PROD, "--wait", "2s", code=11)
-        assert not harms(site)
+        assert not harms(site) and "no host has tried" in site.run("fleet", "restarts", "resume", "shop", code=1)
+        with subprocess.Popen([BIN / "autonomy", "run", "shop", "slow", *PROD, "--reason", "test"], env=cli_env(site.cluster)) as caller:
+            wait_for("the command", lambda: site.condition("one_off"))
+            assert "no host was started" in site.run("start", "shop", *PROD, code=1) and running(hosts[1]) == ["jobs1"]
+            site.run("run", "shop", "--stop", *PROD)
+            assert caller.wait(timeout=60) == 9
         site.run("start", "shop", *PROD)
         assert running(*hosts) == ["jobs1 shop1"] * 2
         site.set_secret("new", *PROD)
@@ -90,6 +96,21 @@ def test_other_releases_complete_beside_it():
         hosts[1].wait_well("jobs")
         assert steady(lambda: running(*hosts) == ["jobs2"] * 2) and not harms(site) and not site.condition("maintenance")
         assert "autonomy start" in edgectl(hosts[0], "restart", "shop", code=1)
+
+
+def test_files_wait_for_their_stopped_reader():
+    with open_shop() as (site, hosts):
+        one, two = (Archive(site.cluster.folder, {"name": "rules", "version": version, "readers": ["shop"]}) for version in "12")
+        release(site.cluster, one, *PROD, "--wait")
+        site.run("stop", "shop", *PROD, "--yes")
+        release(site.cluster, two, *PROD, "--wait", "8s", code=11)
+        assert versions(hosts) == ["1", "1"] and "autonomy start shop" in status(site) and not harms(site)
+        site.run("start", "shop", *PROD)
+        release(site.cluster, two, *PROD, "--wait")
+        site.run("stop", "shop", *PROD, "--yes")
+        site.run("rollout", "undo", "rules", "--yes", "--wait", "3s", code=11)
+        site.run("start", "shop", *PROD)
+        assert versions(hosts) == ["1", "1"]
 
 
 def test_one_host_needs_a_turn_and_catches_up():

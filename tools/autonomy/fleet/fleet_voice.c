@@ -69,7 +69,10 @@ static const struct host_state {
     {"changing", "is changing {name}[ from {version}][ to {wanted_version}].", MARK_UNDER_WAY},
     {"pending", "waits for its turn to change {name}[ from {version}][ to {wanted_version}].", MARK_LATER},
     {"maintenance", "has {name}[ {status.version}], which is out of service.", MARK_LATER},
-    {"stopped", "has {name}[ {status.version}], which was stopped[ by {stop.by}].", MARK_LATER},
+    {"stopped",
+     "has {name}[ {status.version}], which is out of service, since it or its reader was stopped[ by "
+     "{stop.by}].",
+     MARK_LATER},
     {"own", "has {name}[ {version}], which no release manages.", MARK_LATER},
     {"current", "is up to date with {name}[ {version}].", MARK_GOOD},
     {NULL, "has {name}[ {version}] in the state {state}.", MARK_UNKNOWN},

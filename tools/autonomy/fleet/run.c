@@ -22,14 +22,6 @@
 #define PATIENCE_MS 60000u /* with nodes that don't answer */
 #define TIME_BYTES  (sizeof "2026-01-02T03:04:05.678Z") /* before each line, with its blank */
 
-static bool is_open(struct cli *cli, const json_t *run)
-{
-    for (enum one_off_state state = 0; state < ONE_OFF_STATE_COUNT; state++)
-        if (member_is(cli, run, "state", one_off_state_names[state]))
-            return one_off_is_open(state);
-    return false;
-}
-
 /* --- its output --- */
 
 struct following {
@@ -112,7 +104,8 @@ static enum cli_exit say_end(const struct following *self, const json_t *run)
     enum cli_exit exit = CLI_DONE;
     if (member_is(cli, run, "state", "succeeded")) {
         fprintf(cli->err, "%s has finished on %s: %s.\n", what, self->host_id, detail);
-    } else if (self->is_cancelled && !is_open(cli, run) && !member_is(cli, run, "state", "unknown")) {
+    } else if (self->is_cancelled && !service_hosts_run_is_open(cli, run) &&
+               !member_is(cli, run, "state", "unknown")) {
         fprintf(cli->err, "%s has ended on %s: %s.\n", what, self->host_id, detail);
     } else if (member_is(cli, run, "state", "not_started")) {
         exit = cli_fail(cli, CLI_FAILED, "%s didn't start on %s: %s", what, self->host_id, detail);
@@ -168,13 +161,14 @@ static json_t *look_for_end(struct following *self)
                                                                    : make_end("ordered", "no node answers");
     self->heard_ms = clock_monotonic_ms();
     json_t *run = json_object_get(service_hosts_find_row(host, self->artifact), "run");
+    const bool is_open = service_hosts_run_is_open(cli, run),
+               is_silent = *member_text(cli, host, "silent_since") != '\0';
+    if (is_open && is_silent)
+        json_object_set_new(run, "detail", json_string("its agent is silent"));
     if (!member_is(cli, run, "run_id", self->run_id))
         end = make_end("unknown",
                        "the cluster no longer has it, because of a removal, a restore or a newer command");
-    else if (!is_open(cli, run))
-        end = json_incref(run);
-    else if (*member_text(cli, host, "silent_since") &&
-             json_object_set_new(run, "detail", json_string("its agent is silent")) == 0)
+    else if (!is_open || is_silent)
         end = json_incref(run);
     else if (!member_is(cli, run, "state", "ordered") && self->heard_ms >= self->ask_at_ms)
         (void)take_output(self, OUTPUT_MS);
@@ -216,9 +210,9 @@ static const char *find_newest(struct cli *cli, json_t *rows, const char *comman
     {
         const json_t *run = json_object_get(row, "run");
         const char *rank = arena_printf(
-            &cli->arena, "%d%s", is_open(cli, run),
+            &cli->arena, "%d%s", service_hosts_run_is_open(cli, run),
             json_value_text(cli, run != NULL ? json_object_get(run, "ordered_at") : json_null()));
-        if (run == NULL || (must_be_open && !is_open(cli, run)) ||
+        if (run == NULL || (must_be_open && !service_hosts_run_is_open(cli, run)) ||
             (command != NULL && !member_is(cli, run, "command", command)) || strcmp(rank, found_rank) <= 0)
             continue;
         found = host_id;
@@ -250,41 +244,72 @@ static const char *make_path(struct cli *cli, const char *host_id)
                         cli_on(cli, "stop") ? "/cancel" : "");
 }
 
+/** The list may be older than another caller's order, which must not send this one on to the next host. */
+static void read_row_again(struct cli *cli, json_t *rows, const char *host_id)
+{
+    json_t *host = NULL;
+    if (service_hosts_read(cli, host_id, &host) && host != NULL)
+        json_object_update(json_object_get(rows, host_id), service_hosts_find_row(host, cli->positional[0]));
+    json_decref(host);
+}
+
 /** The first by name that would take the order; if none would, the first, whose refusal then says why. */
-static const char *find_willing(struct cli *cli, json_t *rows, const json_t *body)
+static enum cli_exit find_willing(struct cli *cli, json_t *rows, const json_t *body, const char **out)
 {
     const char *host_id;
     json_t *row;
+    *out = json_object_iter_key(json_object_iter(rows));
     json_object_foreach(json_object_size(rows) > 1 ? rows : NULL, host_id, row)
     {
         json_t *preview = NULL;
         const enum cli_exit exit = service_hosts_preview(cli, make_path(cli, host_id), body, &preview);
         const bool is_willing = json_is_true(json_object_get(preview, "allowed"));
         json_decref(preview);
-        if (is_willing || exit != CLI_DONE)
-            return is_willing ? host_id : NULL;
+        if (is_willing || exit != CLI_DONE) {
+            *out = host_id;
+            return exit;
+        }
+        read_row_again(cli, rows, host_id);
     }
-    return json_object_iter_key(json_object_iter(rows));
+    return CLI_DONE;
+}
+
+/** A line that is printed for repeating the request must go to the same host, whatever the others do by then. */
+static void note_choice(struct cli *cli, const char *host_id)
+{
+    const char **words = arena_new(&cli->arena, (cli->argument_count + 2) * sizeof *words);
+    words[0] = cli->arguments[0];
+    words[1] = "--host";
+    words[2] = host_id;
+    memcpy(words + 3, cli->arguments + 1, (cli->argument_count - 1) * sizeof *words);
+    cli->arguments = words;
+    cli->argument_count += 2;
 }
 
 /* A caller that was cut off and tries again must not start the same command on the next host. */
-static const char *choose_host(struct cli *cli, json_t *rows, const json_t *body)
+static enum cli_exit choose_host(struct cli *cli, json_t *rows, const json_t *body, const char **out)
 {
-    const bool stops = cli_on(cli, "stop");
-    const char *command = cli->positional_count > 1 ? cli->positional[1] : NULL,
-               *busy = find_newest(cli, rows, command, true);
-    if (stops && busy == NULL)
-        (void)cli_fail(cli, CLI_FAILED, "no %scommand of %s runs there", command != NULL ? "such " : "",
-                       cli->positional[0]);
-    if (stops || (busy != NULL && cli_value(cli, "host") != NULL))
-        return busy;
-    if (busy == NULL)
-        return find_willing(cli, rows, body);
-    (void)cli_fail(cli, CLI_FAILED,
+    const char *artifact = cli->positional[0],
+               *command = cli->positional_count > 1 ? cli->positional[1] : NULL;
+    if (cli_on(cli, "stop")) {
+        *out = find_newest(cli, rows, command, true);
+        return *out != NULL ? CLI_DONE
+                            : cli_fail(cli, CLI_FAILED, "no %scommand of %s runs there",
+                                       command != NULL ? "such " : "", artifact);
+    }
+    const enum cli_exit exit = find_willing(cli, rows, body, out);
+    if (exit != CLI_DONE || cli_value(cli, "host") != NULL)
+        return exit;
+    const char *busy = find_newest(cli, rows, command, true);
+    if (busy == NULL) {
+        note_choice(cli, *out);
+        return CLI_DONE;
+    }
+    (void)cli_fail(cli, CLI_UNDER_WAY,
                    "%s runs on %s already; to run it on another host as well, name that with --host", command,
                    busy);
-    hint_say(cli, "follow it: autonomy logs %s --run --host %s", cli->positional[0], busy);
-    return NULL;
+    hint_say(cli, "follow it: autonomy logs %s --run --host %s", artifact, busy);
+    return CLI_UNDER_WAY;
 }
 
 /* --- the order --- */
@@ -345,9 +370,11 @@ static enum cli_exit run_command(struct cli *cli)
         return CLI_USAGE;
     json_t *body = make_body(cli);
     enum cli_exit exit = service_hosts_find(cli, cli->positional[0], &rows);
-    const char *host_id = exit == CLI_DONE ? choose_host(cli, rows, body) : NULL;
+    const char *host_id = NULL;
     if (exit == CLI_DONE)
-        exit = host_id != NULL ? send_order(cli, host_id, body) : CLI_FAILED;
+        exit = choose_host(cli, rows, body, &host_id);
+    if (exit == CLI_DONE)
+        exit = send_order(cli, host_id, body);
     json_decref(rows);
     json_decref(body);
     return exit;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/one_off.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
 #include "tools/autonomy/client/cluster_client.h"
@@ -15,7 +16,7 @@ const struct flag with_service_hosts[] = {
      .letter = 'l',
      .type = FLAG_WORD,
      .value = "KEY=VALUE,...",
-     .help = "or on the hosts with these labels, within one environment"},
+     .help = "on the hosts with these labels, within one environment"},
     {0}};
 
 json_t *service_hosts_find_row(const json_t *host, const char *artifact)
@@ -83,23 +84,24 @@ static enum cli_exit find_by_labels(struct cli *cli, const char *artifact, json_
     if (exit == CLI_DONE && count > 1)
         exit = check_environment(cli, hosts, count);
     for (size_t i = 0; i < count; i++)
-        json_object_set(out, member_text(cli, hosts[i], "host_id"),
-                        service_hosts_find_row(hosts[i], artifact));
+        if (cli_value(cli, "host") == NULL || member_is(cli, hosts[i], "host_id", cli_value(cli, "host")))
+            json_object_set(out, member_text(cli, hosts[i], "host_id"),
+                            service_hosts_find_row(hosts[i], artifact));
     json_decref(fleet);
     return exit;
 }
 
 enum cli_exit service_hosts_find(struct cli *cli, const char *artifact, json_t **out)
 {
-    const char *host_id = cli_value(cli, "host");
+    const char *host_id = cli_value(cli, "host"), *labels = cli_value(cli, "labels");
     json_t *host = NULL;
     *out = json_object();
     if (!name_valid(artifact))
         return cli_fail(cli, CLI_USAGE, "give an artifact's name, such as checkout");
-    if ((host_id == NULL) == (cli_value(cli, "labels") == NULL))
-        return cli_fail(cli, CLI_USAGE, "say where: either --host HOST or --labels KEY=VALUE,...");
+    if (host_id == NULL && labels == NULL)
+        return cli_fail(cli, CLI_USAGE, "say where: --host HOST or --labels KEY=VALUE,...");
     const enum cli_exit exit =
-        host_id == NULL
+        labels != NULL
             ? find_by_labels(cli, artifact, *out)
             : cli_call(cli, "GET", arena_printf(&cli->arena, "/v1/hosts/%s", cli_escape(cli, host_id)), NULL,
                        &host);
@@ -108,10 +110,18 @@ enum cli_exit service_hosts_find(struct cli *cli, const char *artifact, json_t *
     json_decref(host);
     if (exit != CLI_DONE || json_object_size(*out) > 0)
         return exit;
-    (void)cli_fail(cli, CLI_FAILED, "%s %s",
-                   host_id != NULL ? "that host doesn't have" : "no host with these labels has", artifact);
+    (void)cli_fail(cli, CLI_FAILED, "%s %s", labels == NULL ? "that host doesn't have" : "no such host has",
+                   artifact);
     hint_say(cli, "see what the hosts have: autonomy fleet list");
     return CLI_FAILED;
+}
+
+bool service_hosts_run_is_open(struct cli *cli, const json_t *run)
+{
+    for (enum one_off_state state = 0; state < ONE_OFF_STATE_COUNT; state++)
+        if (member_is(cli, run, "state", one_off_state_names[state]))
+            return one_off_is_open(state);
+    return false;
 }
 
 bool service_hosts_read(struct cli *cli, const char *host_id, json_t **out)

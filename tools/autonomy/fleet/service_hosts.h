@@ -13,6 +13,8 @@ extern const struct flag with_service_hosts[];
 enum cli_exit service_hosts_find(struct cli *cli, const char *artifact, struct json_t **out) MUST_USE;
 /** @return borrowed; NULL: the host doesn't have it */
 struct json_t *service_hosts_find_row(const struct json_t *host, const char *artifact);
+/** @param run  that member of a row; may be NULL */
+bool service_hosts_run_is_open(struct cli *cli, const struct json_t *run);
 /** Reads a host without a word about failures. @param out  a new reference; NULL: no node answers
  * @return false: there is no such host any more */
 bool service_hosts_read(struct cli *cli, const char *host_id, struct json_t **out);

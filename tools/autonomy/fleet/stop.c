@@ -14,6 +14,7 @@
 #include "tools/autonomy/fleet/service_hosts.h"
 
 #define PAUSE_MS  300u
+#define UNWELL_MS 45000u /* a worker that has just started may wait for its turn to get new settings */
 #define ASKING_MS 30000u /* by then, hosts have answered or count as silent */
 
 struct errand {
@@ -89,7 +90,8 @@ static void judge_start(const struct errand *self, json_t *host, const json_t *r
         conclude(self, host, "failed", voice_fill(cli, "{name} was stopped again", row));
     else if (member_is(cli, row, "state", "maintenance"))
         conclude(self, host, "open", voice_fill(cli, "{name} starts when the host's maintenance ends", row));
-    else if (member_is(cli, row, "state", "unwell") || member_is(cli, row, "state", "failed"))
+    else if (member_is(cli, row, "state", "failed") ||
+             (member_is(cli, row, "state", "unwell") && clock_monotonic_ms() >= self->began_ms + UNWELL_MS))
         conclude(self, host, "failed",
                  voice_fill(cli, "{name} hasn't come up as it should[: {detail}]", row));
     else if (stop == NULL && member_is(cli, row, "verdict", "healthy"))
@@ -180,12 +182,14 @@ static enum cli_exit preview_hosts(const struct errand *self)
     json_object_foreach(self->hosts, host_id, host)
     {
         json_t *preview = NULL;
-        const enum cli_exit exit = service_hosts_preview(cli, make_path(self, host_id), self->body, &preview);
-        if (exit != CLI_DONE)
-            return exit;
-        if (json_is_false(json_object_get(preview, "allowed")))
+        enum cli_exit exit = service_hosts_preview(cli, make_path(self, host_id), self->body, &preview);
+        if (member_is(cli, preview, "code", "forbidden"))
+            exit = cli_fail(cli, CLI_DENIED, "%s", printable(cli, member_text(cli, preview, "text")));
+        else if (json_is_false(json_object_get(preview, "allowed")))
             conclude(self, host, "failed", member_text(cli, preview, "text"));
         json_decref(preview);
+        if (exit != CLI_DONE)
+            return exit;
     }
     return CLI_DONE;
 }
@@ -209,6 +213,24 @@ static enum cli_exit carry_out(struct errand *self)
     return sum_up(self, exit == CLI_DONE && !is_dry ? service_hosts_repeat(cli, take_round, self) : exit);
 }
 
+/* Only its own host would refuse, and the others would serve in the middle of a migration. */
+static enum cli_exit check_no_command_runs(const struct errand *self, json_t *rows)
+{
+    struct cli *cli = self->cli;
+    const char *host_id;
+    json_t *row;
+    json_object_foreach(rows, host_id, row)
+    {
+        if (!service_hosts_run_is_open(cli, json_object_get(row, "run")))
+            continue;
+        (void)cli_fail(cli, CLI_FAILED, "a command of %s still runs on %s, so no host was started",
+                       self->artifact, host_id);
+        hint_say(cli, "wait for its end: autonomy logs %s --run --host %s", self->artifact, host_id);
+        return CLI_FAILED;
+    }
+    return CLI_DONE;
+}
+
 static enum cli_exit run_stop_or_start(struct cli *cli)
 {
     const char *reason = cli_value(cli, "reason"), *host_id;
@@ -225,6 +247,8 @@ static enum cli_exit run_stop_or_start(struct cli *cli)
     json_object_foreach(rows, host_id, row) json_object_set_new(
         self.hosts, host_id,
         json_pack("{s:s, s:s, s:n}", "host_id", host_id, "state", "unordered", "message"));
+    if (exit == CLI_DONE && !self.stops)
+        exit = check_no_command_runs(&self, rows);
     if (exit == CLI_DONE)
         exit = carry_out(&self);
     json_decref(rows);

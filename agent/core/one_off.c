@@ -40,6 +40,8 @@ static const char *find_obstacle(const struct unit_core *self, const struct unit
     if (wishes_first(wishes) != NULL || report->doing != UNIT_RESTING || self->journal.step != STEP_RESTING ||
         strcmp(self->journal.now.version, wishes->one_off.version) != 0)
         return "the host is changing its version, or restarting the worker";
+    if (!self->is_recorded) /* the next agent might resume the last switch */
+        return "the agent can't write the artifact's journal; see edgectl doctor there";
     return report->absence == (wishes->leave == LEAVE_NONE ? ABSENCE_NONE : ABSENCE_OUT)
                ? NULL
                : "the worker is being stopped or started";

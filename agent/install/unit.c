@@ -72,6 +72,7 @@ bool unit_record(struct unit *self)
 {
     struct error error = {0};
     self->core.is_recorded = journal_write(self->journal_path, &self->core.journal, &error) == ERROR_OK;
+    self->owes_journal = !self->core.is_recorded;
     if (self->core.is_recorded)
         return true;
     log_error("unit", "the journal can't be written", "artifact=%s why=\"%s\"", self->name, error.message);
@@ -138,12 +139,14 @@ static void write_journal(struct unit *self, struct unit_event *result)
     result->error.code = ERROR_IO;
 }
 
-/** A refusal is reported even if the disk can't take it. The next agent must not accept that offer. */
-static void record_refusal(struct unit *self)
+/** An outcome is reported even if the disk can't take it. The next agent must neither accept a refused offer, nor resume a switch
+ * that is over, which would start a stopped worker. */
+static void catch_up_journal(struct unit *self)
 {
     struct unit_core *core = &self->core;
     struct error logged_before = {0};
-    if (!core->is_recorded && core->journal.failed && core->journal.step == STEP_RESTING)
+    if (!core->is_recorded && (core->journal.failed || self->owes_journal) &&
+        core->journal.step == STEP_RESTING)
         core->is_recorded = journal_write(self->journal_path, &core->journal, &logged_before) == ERROR_OK;
 }
 
@@ -152,7 +155,7 @@ static void rest(struct unit *self, struct unit_event *result)
     (void)result;
     drift_look(self);
     spares_look_ahead(self);
-    record_refusal(self);
+    catch_up_journal(self);
     if (self->core.state == STATE_AWAY)
         self->opened_ms = clock_monotonic_ms(); /* `start_after` applies as after a boot */
     else
@@ -282,7 +285,7 @@ static void *run(void *context)
     for (;;) {
         take_step(self, &event, &wishes);
         if (self->action.kind == ACTION_EXIT) {
-            record_refusal(self);
+            catch_up_journal(self);
             return NULL;
         }
         for (uint64_t slept_ms = 0; slept_ms < self->action.delay_ms && unit_may_continue(self);

@@ -69,6 +69,7 @@ struct unit {
 
     struct unit_core core; /* the thread's own, from here on */
     struct unit_action action;
+    bool owes_journal;              /* the disk didn't take its last write */
     char loaded[SHA256_TEXT_BYTES]; /* the version that `artifact` describes; "": none, and it is empty */
     struct compare_baseline baseline;
     struct keepers sides[ARTIFACT_SIDES], *keepers; /* that of the action's side */

@@ -14,7 +14,8 @@ WORKER = b'#!/bin/sh\necho "$EDGED_VERSION $DB" >>"$EDGED_DATA/starts"\n[ "$DB" 
 
 
 def ship(site, name, version, *words, code=0, prove="1s", **more):
-    about = {"name": name, "version": version, "worker": {"command": ["./serve"]}, "commands": {"migrate": ["echo", "migrated"], "slow": ["sleep", "600"]}, **more}
+    about = {"name": name, "version": version, "worker": {"command": ["./serve"]},
+             "commands": {"migrate": ["echo", "migrated"], "slow": ["sleep", "600"]}, **more}
     archive = Archive(site.cluster.folder, about, lambda tar: add_file(tar, "serve", WORKER, 0o755))
     return release(site.cluster, archive, *PROD, *(words or ["--wait"]), code=code, prove=prove)
 

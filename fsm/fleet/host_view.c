@@ -389,7 +389,8 @@ static void add_run_and_stop(struct reader reader, const struct host *host, cons
                              const struct host_report *report, struct host_orders *out)
 {
     const struct one_off_order run = one_off_find_order(reader, host, row, report, out);
-    const struct stop_order stop = {row->told.name, maintenance_find_order(reader, host, row, report, out)};
+    const struct stop_order stop = {row->told.name,
+                                    maintenance_find_order(reader_meta(reader), host, row, report, out)};
     if (run.id != NULL)
         append_order(&out->runs, &one_off_order_schema, &run);
     if (stop.order != ORDER_NOTHING)
@@ -450,7 +451,7 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
         arena_clear(&one);
     }
     if (known && !orders.is_twin)
-        orders.maintenance = maintenance_find_order(reader, &host, NULL, report, &orders);
+        orders.maintenance = maintenance_find_order(reader_meta(reader), &host, NULL, report, &orders);
     arena_done(&one);
     arena_done(&arena);
     const enum error_code code = view_result(self, error);

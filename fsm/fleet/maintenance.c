@@ -221,11 +221,10 @@ static enum maintenance_order weigh_account(const struct account *self, uint64_t
     return order;
 }
 
-enum maintenance_order maintenance_find_order(struct reader reader, const struct host *host,
+enum maintenance_order maintenance_find_order(const struct store_meta *meta, const struct host *host,
                                               const struct host_artifact *only,
                                               const struct host_report *report, struct host_orders *orders)
 {
-    const struct store_meta *meta = reader_meta(reader);
     if (only != NULL && (meta->level < LEVEL_8 || !host_report_says_all(report)))
         return ORDER_NOTHING;
     const struct account account = read_account(host, only, report);

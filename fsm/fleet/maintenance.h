@@ -31,7 +31,7 @@ void maintenance_forget(struct apply *apply, struct host *host);
 /** @param host  whose rows have the report already @return whether the plans must look at it again */
 bool maintenance_take_report(struct apply *apply, struct host *host, const struct host_report *report);
 /** @param orders  hears whether the report must be committed, and whether the order is news */
-enum maintenance_order maintenance_find_order(struct reader reader, const struct host *host,
+enum maintenance_order maintenance_find_order(const struct store_meta *meta, const struct host *host,
                                               const struct host_artifact *only,
                                               const struct host_report *report, struct host_orders *orders);
 /** Has its agent taken the order? Until then, views judge its workers as usual. */

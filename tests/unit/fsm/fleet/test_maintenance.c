@@ -92,16 +92,22 @@ static void dead_machines_are_no_witnesses(void **state)
     take_out(0, ", \"despite_down\": true");
 }
 
+static void add_order(const struct host *host, const struct host_report *report, uint64_t now_ms,
+                      struct host_orders *orders)
+{
+    orders->maintenance =
+        maintenance_find_order(&(struct store_meta){.time_ms = now_ms}, host, NULL, report, orders);
+}
+
 static void order_that_was_not_taken_lapses(void **state)
 {
     (void)state;
     struct host_orders early = {0}, late = {0}, restored = {0};
     assert_string_equal(ask_turn(0, ""), "");
     const struct host host = read_host(0);
-    maintenance_add_order(&host, &(struct host_report){0}, host.maintenance.ordered_ms + 9999, &early);
-    maintenance_add_order(&host, &(struct host_report){0}, host.maintenance.ordered_ms + 10000, &late);
-    maintenance_add_order(&host, &(struct host_report){.followed = "lost"}, host.maintenance.ordered_ms,
-                          &restored);
+    add_order(&host, &(struct host_report){0}, host.maintenance.ordered_ms + 9999, &early);
+    add_order(&host, &(struct host_report){0}, host.maintenance.ordered_ms + 10000, &late);
+    add_order(&host, &(struct host_report){.followed = "lost"}, host.maintenance.ordered_ms, &restored);
     assert_int_equal(early.maintenance, ORDER_DRAIN);
     assert_int_equal(late.maintenance, ORDER_NOTHING);
     assert_int_equal(restored.maintenance, ORDER_NOTHING);
@@ -174,7 +180,7 @@ static void reinstalled_host_stays_out(void **state)
     enrol_host(0, "");
     assert_turns("");
     const struct host host = read_host(0);
-    maintenance_add_order(&host, &(struct host_report){0}, UINT64_MAX, &orders);
+    add_order(&host, &(struct host_report){0}, UINT64_MAX, &orders);
     assert_int_equal(orders.maintenance, ORDER_DRAIN);
 }
 

@@ -10,7 +10,7 @@
 
 #include "node/http/log_desk.h"
 
-static const struct log_answer answer = {{"q1", "web", 2, false}, "7", "one\n\ttwo\n\033[2J"};
+static const struct log_answer answer = {{"q1", "web", 2, false, NULL}, "7", "one\n\ttwo\n\033[2J"};
 
 static bool is_asked(struct log_desk *desk, const char *host_id, uint64_t now_ms)
 {
@@ -30,8 +30,8 @@ static void answer_belongs_to_its_host_and_question(void **state)
     assert_true(is_asked(desk, "a", 1));
     log_desk_take_answer(desk, "a", &answer, 1);
     assert_false(is_asked(desk, "a", 1));
-    assert_null(log_desk_ask(desk, "a", &(struct log_question){"q1", "other", 2, false}, 1));
-    assert_null(log_desk_ask(desk, "a", &(struct log_question){"q2", "web", 2, false}, 1));
+    assert_null(log_desk_ask(desk, "a", &(struct log_question){"q1", "other", 2, false, NULL}, 1));
+    assert_null(log_desk_ask(desk, "a", &(struct log_question){"q2", "web", 2, false, NULL}, 1));
     json_t *found = log_desk_ask(desk, "a", &answer.question, 1);
     assert_string_equal(json_string_value(json_object_get(found, "output")), "\ttwo\n?[2J");
     json_decref(found);

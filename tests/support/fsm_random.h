@@ -285,12 +285,6 @@ FIXTURE_FN const char *random_policy(const struct draws *a, char *json, size_t b
 
 FIXTURE_FN const char *random_maintenance(const struct draws *a, char *json, size_t bytes)
 {
-    if (a->d[2] % 8 == 2) {
-        const char *type = PICK(a->d[3], "host.stop", "host.start", "host.run", "host.cancel_run");
-        snprintf(json, bytes, "{\"host_id\": \"e%u\", \"artifact\": \"web\", \"reason\": \"r\"%s}",
-                 a->d[1] % 3, strcmp(type, "host.run") == 0 ? ", \"command\": \"flush\"" : "");
-        return type;
-    }
     if (a->d[2] % 2 == 0) {
         snprintf(json, bytes, "{\"host_id\": \"e%u\", \"reason\": \"r\"}", a->d[1] % 3);
         return PICK(a->d[3], "host.drain", "host.undrain");
@@ -299,6 +293,14 @@ FIXTURE_FN const char *random_maintenance(const struct draws *a, char *json, siz
              "{\"hosts\": [{\"host_id\": \"e%u\", \"agent_version\": \"0.6.0\", \"drain\": \"%s\"}]}",
              a->d[1] % 3, PICK(a->d[3], "none", "finished", "failing"));
     return "host.report";
+}
+
+FIXTURE_FN const char *random_run_or_stop(const struct draws *a, char *json, size_t bytes)
+{
+    const char *type = PICK(a->d[3], "host.stop", "host.start", "host.run", "host.cancel_run");
+    snprintf(json, bytes, "{\"host_id\": \"e%u\", \"artifact\": \"web\", \"reason\": \"r\"%s}", a->d[1] % 3,
+             strcmp(type, "host.run") == 0 ? ", \"command\": \"flush\"" : "");
+    return type;
 }
 
 /* What hosts say: versions that plans roll out, offers that they may have heard of, or never. */
@@ -315,6 +317,8 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
                  a.d[1] % 12);
         return PICK(a.d[2], "host.pin", "host.unpin");
     }
+    if (r->level >= LEVEL_8 && a.d[0] % 8 == 5)
+        return random_run_or_stop(&a, json, bytes);
     if (a.d[0] % 16 == 11)
         return random_maintenance(&a, json, bytes);
     if (a.d[0] % 16 == 14)

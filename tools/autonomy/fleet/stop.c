@@ -257,19 +257,20 @@ static enum cli_exit run_stop_or_start(struct cli *cli)
     return exit;
 }
 
-static const struct flag with_stop[] = {{.name = "wait",
-                                         .type = FLAG_DURATION,
-                                         .optional = true,
-                                         .value = "[DURATION]",
-                                         .fallback = "10m",
-                                         .help = "how long to wait for the hosts; then exit with 11"},
-                                        REASON_OF_CHANGE_ROW,
-                                        DRY_RUN_ROW,
-                                        {.name = "yes", .type = FLAG_SWITCH, .help = "don't ask"},
-                                        URL_ROW,
-                                        OPERATOR_ROW,
-                                        TIMEOUT_ROW("30s"),
-                                        {0}};
+static const struct flag with_stop[] = {
+    {.name = "wait",
+     .type = FLAG_DURATION,
+     .optional = true,
+     .value = "[DURATION]",
+     .fallback = "10m",
+     .help = "how long to wait for the hosts; then exit with 11"},
+    REASON_OF_CHANGE_ROW,
+    DRY_RUN_ROW,
+    {.name = "yes", .letter = 'y', .type = FLAG_SWITCH, .help = "don't ask"},
+    URL_ROW,
+    OPERATOR_ROW,
+    TIMEOUT_ROW("30s"),
+    {0}};
 
 static const struct command stop_row = {
     .path = "stop",

@@ -1,7 +1,7 @@
 /* A tool's arguments as a command line.
  *
- * Whatever a text holds, it stays one value: flags are given as --name=value, and words come after "--". The
- * command line mends what people paste, though: typographic quotes around a value go, and a dash becomes "--".
+ * Whatever a text holds, it stays one value: flags are given as --name=value, and words come after "--". Before
+ * that, the command line mends what people paste: typographic quotes around a value go, and a dash becomes "--".
  * A pair of such quotes around a value makes it take exactly what stands between them. */
 #include "tools/autonomy/mcp/mcp.h"
 
@@ -196,7 +196,7 @@ static char **arguments_of(const struct mcp_line *self, struct arena *arena, boo
     if (dashed)
         out[(*count)++] = arena_printf(arena, "--");
     json_array_foreach(self->words, i, item) out[(*count)++] =
-        exactly(arena, "", json_string_value(item), for_process);
+        arena_printf(arena, "%s", json_string_value(item));
     CHECK(*count < most, "%u arguments in %zu places", *count, most);
     return out;
 }

@@ -83,7 +83,7 @@ static void mistyped_words_name_what_was_meant(void **state)
         {{"flags", "lost"}, "did you mean: autonomy flags list?\n"},
         {{"rollout", "halt", "--plan", "p"}, "did you mean: --plan-id PLAN?\n"},
         {{"rollout", "halt", "--reasn=x"}, "did you mean: --reason REASON?\n"},
-        {{"stop"}, "autonomy rollout pause ARTIFACT"},
+        {{"kill"}, "autonomy rollout pause ARTIFACT"},
         {{"rollout", "abort"}, "autonomy rollout cancel ARTIFACT"},
         {{"undo", "checkout"}, "autonomy rollout undo checkout --reason REASON"},
         {{"rollback", "checkout"}, "autonomy rollout undo checkout --reason REASON"},

@@ -295,6 +295,12 @@ FIXTURE_FN const char *random_maintenance(const struct draws *a, char *json, siz
     return "host.report";
 }
 
+FIXTURE_FN const char *random_pin(const struct draws *a, char *json, size_t bytes)
+{
+    snprintf(json, bytes, "{\"host_id\": \"e%u\", \"artifact\": \"web\", \"reason\": \"r\"}", a->d[1] % 12);
+    return PICK(a->d[2], "host.pin", "host.unpin");
+}
+
 FIXTURE_FN const char *random_run_or_stop(const struct draws *a, char *json, size_t bytes)
 {
     const char *type = PICK(a->d[3], "host.stop", "host.start", "host.run", "host.cancel_run");
@@ -312,11 +318,8 @@ FIXTURE_FN const char *random_host(struct fsm_random *r, const struct fixture_lo
         snprintf(json, bytes, "{\"host_id\": \"e%u\", \"reason\": \"r\"}", a.d[1] % 12);
         return "host.remove";
     }
-    if (a.d[0] % 32 == 31) {
-        snprintf(json, bytes, "{\"host_id\": \"e%u\", \"artifact\": \"web\", \"reason\": \"r\"}",
-                 a.d[1] % 12);
-        return PICK(a.d[2], "host.pin", "host.unpin");
-    }
+    if (a.d[0] % 32 == 31)
+        return random_pin(&a, json, bytes);
     if (r->level >= LEVEL_8 && a.d[0] % 8 == 5)
         return random_run_or_stop(&a, json, bytes);
     if (a.d[0] % 16 == 11)

@@ -236,7 +236,7 @@ def test_rollback_borrows_no_version_from_another_scope():
     with open_site() as site:
         east, west = site.add_host("east-1", "env=prod,site=east"), site.add_host("west-1", "env=prod,site=west")
         site.release("1", "--labels", "env=prod,site=east", "--wait")
-        site.release("2", *PROD, "--wait")
+        site.release("2", *PROD, "--despite", "scope", "--wait")
         with watching(lambda: versions([west], "shop")[0]) as seen:
             cli(cli_env(site.cluster), "rollout", "undo", "shop", "--despite", "way_back", "--reason", "test")
             wait_for("the rollback", lambda: versions([east], "shop") == ["1"], 90)

@@ -143,7 +143,9 @@ const struct host_artifact *host_find_stopper(const struct host *host, const str
         return row;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *other = &host->artifacts[i];
-        const bool is_stopped = host_row_is_stopped(other);
+        const bool is_stopped =
+            host_row_is_stopped(other) ||
+            (other->stop.state == MAINTENANCE_RETURNING && other->told.facts.activity == ACTIVITY_RESTARTING);
         if (is_stopped && text_is_listed(row->told.readers, row->told.reader_count, other->told.name))
             return other;
         if (row->told.reader_count > 0 || !other->evidence.has_worker)

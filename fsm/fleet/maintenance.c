@@ -236,8 +236,9 @@ bool maintenance_awaits_start(const struct host *host, const struct host_artifac
     const struct host_maintenance *self = host_maintenance_of(host, row);
     if (self->state == MAINTENANCE_UNDRAINING && self->progress == DRAIN_FINISHED)
         return true; /* also for files, whose readers have stopped */
-    return self->state >= MAINTENANCE_UNDRAINING && row != NULL &&
-           row->told.facts.activity == ACTIVITY_RESTARTING;
+    const struct host_artifact *worker = host_find_stopper(host, row);
+    return self->state >= MAINTENANCE_UNDRAINING && worker != NULL &&
+           worker->told.facts.activity == ACTIVITY_RESTARTING;
 }
 
 bool maintenance_has_begun(const struct host_maintenance *self)

@@ -3,7 +3,6 @@
 const char *const maintenance_order_names[MAINTENANCE_ORDER_COUNT] = {"none", "drain", "force", "undrain"};
 const char *const drain_progress_names[DRAIN_PROGRESS_COUNT] = {"none", "finished", "under_way", "failing"};
 
-/* Fuzzed by: edge */
 static const struct field order_fields[] = {
     ROW(stop_order, artifact, FIELD_NAME, .required = true),
     ROW(stop_order, order, FIELD_ENUM, .names = maintenance_order_names,

@@ -4,8 +4,6 @@
 
 #include "base/limits.h"
 
-/* Fuzzed by: edge */
-
 const char *const one_off_state_names[ONE_OFF_STATE_COUNT] = {
     "none", "ordered", "running", "stopping", "succeeded", "failed", "not_started", "unknown"};
 static const char *const verb_names[ONE_OFF_VERB_COUNT] = {"start", "withdraw", "stop"};

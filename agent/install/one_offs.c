@@ -15,6 +15,7 @@
 #include "base/logger.h"
 
 /* Not fuzzed as "one-off record": the agent's own file, with a checksum */
+/* Not fuzzed. Input: the agent's own record, and an exit code that its keeper has written */
 
 #define RECORD_FILE "one-off.order"
 #define SHOWN_FILE  "shown" /* in the run folder, while its output may leave the host */

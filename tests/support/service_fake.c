@@ -481,7 +481,6 @@ enum error_code service_hear(struct service *self, struct service_call *call, st
     arena_init(&arena, 4u * 1024u * 1024u);
     bytes_init(&command, 0);
     enum error_code code = schema_unpack(&host_report_schema, call->command, &arena, &report, error);
-    report.incarnation = NULL;
     const struct host_reports reports = {.hosts = &report, .host_count = 1};
     if (code == ERROR_OK)
         code = command_encode(command_by_name("host.report"), "", "system", service_wall_ms(self), &reports,

@@ -193,8 +193,10 @@ NAMED_ROUTES = {
     "hosts-5-undrain": ("POST /v1/hosts/e2/undrain", OPERATOR, '{"reason":"r"}'),
     "hosts-5-v-sync": ("POST /v1/hosts/e3/sync", OPERATOR, '{"agent_version":"0.8.0","incarnation":"a","is_whole":true,"artifacts":['
                        '{"name":"app","version":"1","stop":"finished","run":{"run_id":"1.1","state":"failed","exit_code":3}}]}'),
-    "hosts-5-w-run": ("POST /v1/hosts/e3/runs/app", OPERATOR, '{"command":"manage","arguments":["a b"],"within_seconds":5,"reason":"r"}'),
-    "hosts-5-x-cancel": ("POST /v1/hosts/e3/runs/app/cancel", OPERATOR, '{"reason":"r"}'),
+    "hosts-5-v-sync-idle": ("POST /v1/hosts/e7/sync", OPERATOR, '{"agent_version":"0.8.0","incarnation":"a","is_whole":true,"artifacts":['
+                            '{"name":"app","version":"1"}]}'),
+    "hosts-5-w-run": ("POST /v1/hosts/e7/runs/app", OPERATOR, '{"command":"manage","arguments":["a b"],"within_seconds":5,"reason":"r"}'),
+    "hosts-5-x-cancel": ("POST /v1/hosts/e7/runs/app/cancel", OPERATOR, '{"reason":"r"}'),
     "hosts-5-y-stop": ("POST /v1/hosts/e3/stop/app", OPERATOR, '{"reason":"r","despite_down":true}'),
     "hosts-5-z-start": ("POST /v1/hosts/e3/start/app", OPERATOR, '{"reason":"r"}'),
     "hosts-6-silent": logged(153, ["e1"]), "hosts-7-remove": ("DELETE /v1/hosts/e1", OPERATOR, '{"reason":"r"}'),

@@ -49,6 +49,7 @@ def restart_proxy_and_host(kind):
         site.host.clean()
         site.host.start()
         wait_for("the reboot", lambda: site.now().version == "2")
+        site.host.wait_well("shop")  # a worker that has passed no probe yet is stopped first
         assert site.count_workers() == 1
         with site.clients() as answers:
             own.undo("2")

@@ -246,8 +246,8 @@ enum unit_state after_restart_loading(struct unit_core *self, const struct unit_
     self->drain_must_pass = report->well && report->failing != FAILS_NEARLY_ALL && !self->is_offer_dealt &&
                             !is_returning(self) && !self->revisions.owes_restart && !order->is_urgent &&
                             !order->despite_drain;
-    const bool may_have_users =
-        report->well || report->owes_undrain || (is_returning(self) && self->sides.was_beside);
+    const bool may_have_users = report->well || sides_may_have_users(self, event->now_ms) ||
+                                (is_returning(self) && self->sides.was_beside);
     undrain_forget_failures(self);
     sides_choose(self, event, may_have_users, is_held_by_spare(self));
     report->well = false; /* also beside: nobody looks at the old worker meanwhile */

@@ -45,6 +45,16 @@ static const char *find_conflict(const struct unit_core *self)
                                                                           : NULL;
 }
 
+bool sides_may_have_users(const struct unit_core *self, uint64_t now_ms)
+{
+    const struct unit_report *report = &self->report;
+    const struct keeper_status *worker = &report->worker;
+    const bool awaits_first_pass = worker->worker > 0 && worker->exits == 0 &&
+                                   report->failed_ms < worker->began_ms &&
+                                   now_ms < worker->began_ms + self->loaded.start_ms;
+    return report->owes_undrain || (awaits_first_pass && !report->well);
+}
+
 /** An earlier spare makes room for the new worker. */
 static const char *find_obstacle(const struct unit_core *self, const struct unit_event *event,
                                  bool is_serving)

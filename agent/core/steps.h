@@ -84,6 +84,9 @@ void undrain_forget_failures(struct unit_core *self);
 step_fn after_retiring;
 /** Could the spare serve as a worker of this version and revision? */
 bool sides_hold(const struct unit_core *self, const struct release *release, const char *revision);
+/** Of a worker that isn't well: its `undrain` has failed, or it has only just started, as after a reboot, and may answer
+ * before its next probe. */
+bool sides_may_have_users(const struct unit_core *self, uint64_t now_ms);
 /** Decides the journal's `is_beside`. @param event  of a load  @param is_held  the spare is the destination */
 void sides_choose(struct unit_core *self, const struct unit_event *event, bool is_serving, bool is_held);
 /** Gives the action its side, and a spare's stop its delay. */

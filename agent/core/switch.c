@@ -281,7 +281,8 @@ enum unit_state switch_begin(struct unit_core *self, const struct unit_event *ev
         event->wishes->is_canary && is_offered && !is_rollback && !offer->remove && !journal->is_one_way;
     journal->shadow = journal->goes_back ? SHADOW_NONE : offer->shadow;
     journal->has_same_answers = false;
-    const bool may_have_users = journal->was_serving || (self->report.owes_undrain && !offer->is_final);
+    const bool may_have_users =
+        journal->was_serving || (sides_may_have_users(self, event->now_ms) && !offer->is_final);
     sides_choose(self, event, may_have_users && !journal->is_immediate,
                  journal->goes_back && sides_hold(self, &journal->next, self->revisions.current));
     if (journal->shadow == SHADOW_ONLY && self->other.ports[0] != 0 && self->sides.obstacle != NULL) {

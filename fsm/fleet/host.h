@@ -412,6 +412,8 @@ extern const struct schema host_schema, host_told_schema, host_report_schema, ho
 bool host_is_in_maintenance(const struct host *host);
 /** Is this artifact alone stopped, or on its way there? Also if its agent has yet to hear of a start. */
 bool host_row_is_stopped(const struct host_artifact *row);
+/** Is that drain or stop over, while the worker has yet to start? */
+bool host_row_awaits_start(const struct host_artifact *row, const struct host_maintenance *absence);
 /** The row whose stop takes this one out: itself, or for files a reader that they name, until that has started again. Files that name none
  * are out if all workers are stopped. @param row  may be NULL, as the result then is */
 const struct host_artifact *host_find_stopper(const struct host *host, const struct host_artifact *row);

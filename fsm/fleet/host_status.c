@@ -135,6 +135,11 @@ bool host_row_is_stopped(const struct host_artifact *row)
     return row != NULL && (maintenance_is_out(&row->stop) || row->stop.state == MAINTENANCE_UNDRAINING);
 }
 
+bool host_row_awaits_start(const struct host_artifact *row, const struct host_maintenance *absence)
+{
+    return absence->state >= MAINTENANCE_UNDRAINING && row->told.facts.activity == ACTIVITY_RESTARTING;
+}
+
 /* Files that went to such a host would count as proven, and meet their reader on all hosts at once when it starts. */
 const struct host_artifact *host_find_stopper(const struct host *host, const struct host_artifact *row)
 {
@@ -143,9 +148,7 @@ const struct host_artifact *host_find_stopper(const struct host *host, const str
         return row;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const struct host_artifact *other = &host->artifacts[i];
-        const bool is_stopped =
-            host_row_is_stopped(other) ||
-            (other->stop.state == MAINTENANCE_RETURNING && other->told.facts.activity == ACTIVITY_RESTARTING);
+        const bool is_stopped = host_row_is_stopped(other) || host_row_awaits_start(other, &other->stop);
         if (is_stopped && text_is_listed(row->told.readers, row->told.reader_count, other->told.name))
             return other;
         if (row->told.reader_count > 0 || !other->evidence.has_worker)

@@ -237,8 +237,7 @@ bool maintenance_awaits_start(const struct host *host, const struct host_artifac
     if (self->state == MAINTENANCE_UNDRAINING && self->progress == DRAIN_FINISHED)
         return true; /* also for files, whose readers have stopped */
     const struct host_artifact *worker = host_find_stopper(host, row);
-    return self->state >= MAINTENANCE_UNDRAINING && worker != NULL &&
-           worker->told.facts.activity == ACTIVITY_RESTARTING;
+    return worker != NULL && host_row_awaits_start(worker, self);
 }
 
 bool maintenance_has_begun(const struct host_maintenance *self)

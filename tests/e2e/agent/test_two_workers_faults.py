@@ -41,7 +41,8 @@ def test_the_agent_is_killed_in_each_state():
 def restart_proxy_and_host(kind):
     with shop(kind) as own:
         site = own.sites[0]
-        own.release("2")
+        rare_probe = {"http": "http://127.0.0.1:${EDGED_PORT}/health", "every": "5s"}  # the undo comes between two of them
+        own.release("2", worker={"probe": rare_probe, "environment": {"START_MS": "1500"}})
         site.proxy.send_signal(signal.SIGKILL)
         site.proxy.wait()
         site.start_proxy()
@@ -49,7 +50,6 @@ def restart_proxy_and_host(kind):
         site.host.clean()
         site.host.start()
         wait_for("the reboot", lambda: site.now().version == "2")
-        site.host.wait_well("shop")  # a worker that has passed no probe yet is stopped first
         assert site.count_workers() == 1
         with site.clients() as answers:
             own.undo("2")

@@ -33,4 +33,5 @@
 #define STAGED_CHANGES_MAX   8u /* flag changes that are under way at a time */
 #define STAGED_NAME                                                                                          \
     "staged-flags." /* begins the name under which plans and hosts have one of them, in the place of an artifact */
-#define STAGED_READ "a program has read it" /* a host's `detail` about one */
+#define STAGED_PLAN_ID "flags-"                /* begins the id of its plan */
+#define STAGED_READ    "a program has read it" /* a host's `detail` about one */

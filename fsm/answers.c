@@ -177,10 +177,11 @@ static const struct field flag_fields[] = {
         "set_aside",
         .help = "that environment's own definition doesn't count, because production has changed this member",
         OR_LEFT_OUT),
-    SHAPE_ANY("environments",
-              .help = "in production: `stored`, `staged_by`, `has_own_definition` and `set_aside` of the "
-                      "others that have any",
-              OR_LEFT_OUT),
+    SHAPE_ANY(
+        "environments",
+        .help = "in production: `value`, `stored`, `staged_by`, `has_own_definition` and `set_aside` of the "
+                "others that have any",
+        OR_LEFT_OUT),
     SHAPE_SUPERSEDED,
 };
 const struct schema flag_shape = SHAPE("flag", flag_fields);

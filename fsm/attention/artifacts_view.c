@@ -21,7 +21,7 @@
 
 struct version {
     char *name;
-    uint64_t hosts;
+    uint64_t hosts, hosts_in[ENVIRONMENTS_MAX];
 };
 
 struct artifact {
@@ -34,6 +34,7 @@ struct artifact {
 /* The first names after the cursor, in order: one more than the page has, which says that there is a next one. */
 struct listing {
     struct view *view;
+    struct environments environments;
     const char *after;
     const struct page *page;
     struct artifact **all;
@@ -73,7 +74,7 @@ static struct artifact *list_artifact(struct listing *self, const char *name)
     return self->all[low];
 }
 
-static void count_version(struct artifact *self, const char *name)
+static void count_version(struct artifact *self, const char *name, uint32_t environment)
 {
     uint32_t at = 0;
     while (at < self->version_count && strcmp(self->versions[at].name, name) != 0)
@@ -83,11 +84,13 @@ static void count_version(struct artifact *self, const char *name)
     if (at == self->version_count)
         self->versions[self->version_count++].name = text_copy(name);
     self->versions[at].hosts++;
+    self->versions[at].hosts_in[environment]++;
 }
 
 static void count_host(void *context, const struct host *host, struct arena *arena)
 {
     struct listing *self = context;
+    const uint32_t environment = environment_of_labels(&self->environments, host->labels, host->label_count);
     (void)arena;
     for (size_t i = 0; i < host->artifact_count; i++) {
         const char *version = host_status(host, &host->artifacts[i]).version;
@@ -97,7 +100,7 @@ static void count_host(void *context, const struct host *host, struct arena *are
             continue;
         artifact->hosts++;
         artifact->silent += serving_silent_ms(self->view, host) != 0;
-        count_version(artifact, version);
+        count_version(artifact, version, environment);
     }
 }
 
@@ -122,11 +125,11 @@ static json_t *newest_json(struct view *view, const char *artifact, struct atten
     if (plan_id != NULL && plan_read(view_reader(view), plan_id, &arena, &plan)) {
         const struct finding finding = release_find(view, &plan, time, &arena);
         const enum attention_rank rank = condition_rule(finding.condition)->rank;
-        json = json_pack("{s:s, s:s, s:s, s:s?, s:s, s:o, s:b}", "plan_id", plan_id, "version",
-                         plan.artifact.version, "phase", plan_phase_names[plan.phase], "rank",
-                         rank == RANK_NONE ? NULL : attention_rank_names[rank], "text",
-                         finding_row(&finding, &arena).text, "at", json_of_time(plan.updated_ms), "pending",
-                         pending_in_plan(view_reader(view), &plan));
+        json = json_pack(
+            "{s:s, s:s, s:s, s:s, s:s?, s:s, s:o, s:b}", "plan_id", plan_id, "subject", finding.subject,
+            "version", plan.artifact.version, "phase", plan_phase_names[plan.phase], "rank",
+            rank == RANK_NONE ? NULL : attention_rank_names[rank], "text", finding_row(&finding, &arena).text,
+            "at", json_of_time(plan.updated_ms), "pending", pending_in_plan(view_reader(view), &plan));
     }
     arena_done(&arena);
     return json;
@@ -138,13 +141,23 @@ static int compare_versions(const void *a, const void *b)
     return x->hosts != y->hosts ? (x->hosts > y->hosts ? -1 : 1) : strcmp(x->name, y->name);
 }
 
-static json_t *artifact_json(struct view *view, struct artifact *self, struct attention_time *time)
+static json_t *version_json(const struct version *self, const struct environments *all)
 {
+    json_t *places = all->count > 0 ? json_object() : NULL;
+    for (uint32_t i = 0; i < all->count; i++)
+        json_object_set_new(places, all->names[i], json_integer((json_int_t)self->hosts_in[i]));
+    return json_pack("{s:s, s:I, s:o*}", "version", self->name, "hosts", (json_int_t)self->hosts,
+                     "environments", places);
+}
+
+static json_t *artifact_json(const struct listing *listing, struct artifact *self,
+                             struct attention_time *time)
+{
+    struct view *view = listing->view;
     json_t *versions = json_array();
     qsort(self->versions, self->version_count, sizeof self->versions[0], compare_versions);
     for (uint32_t i = 0; i < self->version_count; i++)
-        json_array_append_new(versions, json_pack("{s:s, s:I}", "version", self->versions[i].name, "hosts",
-                                                  (json_int_t)self->versions[i].hosts));
+        json_array_append_new(versions, version_json(&self->versions[i], &listing->environments));
     return view_shown(view,
                       json_pack("{s:s, s:I, s:I, s:o, s:o}", "artifact", self->name, "hosts",
                                 (json_int_t)self->hosts, "silent", (json_int_t)self->silent, "versions",
@@ -152,12 +165,11 @@ static json_t *artifact_json(struct view *view, struct artifact *self, struct at
                       "artifact", self->name);
 }
 
-static json_t *page_json(struct view *view, const struct listing *listing, uint32_t limit,
-                         struct attention_time *time)
+static json_t *page_json(const struct listing *listing, uint32_t limit, struct attention_time *time)
 {
     json_t *items = json_array();
     for (uint32_t i = 0; i < listing->count && i < limit; i++)
-        json_array_append_new(items, artifact_json(view, listing->all[i], time));
+        json_array_append_new(items, artifact_json(listing, listing->all[i], time));
     return json_pack("{s:o, s:o}", "items", items, "next_cursor",
                      listing->count > limit ? json_sprintf(CURSOR_HEAD "%s", listing->all[limit - 1]->name)
                                             : json_null());
@@ -173,28 +185,35 @@ enum error_code view_artifacts(struct view *view, const struct page *page, struc
     if (page->cursor != NULL &&
         (strncmp(page->cursor, CURSOR_HEAD, head) != 0 || !name_valid(page->cursor + head)))
         return error_set(error, ERROR_INVALID, "cursor: must come from an earlier answer of this list");
+    struct arena arena;
+    arena_init(&arena, PLAN_ARENA_BYTES);
     struct listing listing = {.view = view,
+                              .environments = environments_read(view_reader(view), &arena),
                               .after = page->cursor == NULL ? "" : page->cursor + head,
                               .page = page,
                               .all = memory_zero(page->limit + 1, sizeof(struct artifact *)),
                               .count_max = page->limit + 1};
     list_released(view, &listing);
     fleet_each(view, count_host, &listing);
-    json_t *json = page_json(view, &listing, page->limit, time);
+    json_t *json = page_json(&listing, page->limit, time);
     for (uint32_t i = 0; i < listing.count; i++)
         artifact_free(listing.all[i]);
     free(listing.all);
+    arena_done(&arena);
     return view_answer(view, json, out, error);
 }
 
-static const struct field version_fields[] = {SHAPE_TEXT("version"), SHAPE_COUNT("hosts")};
+static const struct field version_fields[] = {
+    SHAPE_TEXT("version"), SHAPE_COUNT("hosts"),
+    SHAPE_ANY("environments", .help = "its hosts in each of them", OR_LEFT_OUT)};
 static const struct schema version_shape = SHAPE("artifact version", version_fields);
 static const struct field newest_fields[] = {
     SHAPE_TEXT("plan_id"),
+    SHAPE_TEXT("subject", .help = "the artifact, the version and the scope"),
     SHAPE_TEXT("version"),
     SHAPE_WORD("phase", plan_phase_names),
     SHAPE_WORD("rank", attention_rank_names, .help = "null: it needs nobody", OR_NULL),
-    SHAPE_TEXT("text", .help = "follows the artifact's name and this version, as one sentence"),
+    SHAPE_TEXT("text", .help = "follows the subject, as one sentence"),
     SHAPE_TIME("at", .help = "when the plan last changed", OR_NULL),
     SHAPE_YES_NO("pending", .help = PENDING_HELP),
 };

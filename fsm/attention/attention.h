@@ -96,4 +96,9 @@ enum error_code view_artifacts(struct view *view, const struct page *page, struc
 void attention_describe_plan(struct view *view, uint64_t now_ms, const struct host_answers *answers,
                              struct json_t *shown);
 
+/* --- restart_summary_view.c --- */
+
+/** Adds its sentence and the next steps to a restart as view_restart() shows it. Errors latch. */
+void attention_describe_restart(struct view *view, struct json_t *shown);
+
 extern const struct schema attention_shape, artifact_page_shape, plan_failure_shape;

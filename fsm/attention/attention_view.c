@@ -11,6 +11,7 @@
 #include "fsm/attention/pulses.h"
 #include "fsm/attention/settled.h"
 #include "fsm/drill/drill.h"
+#include "fsm/fleet/restart.h"
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/wanted/wanted.h"
@@ -59,9 +60,12 @@ static json_t *row_json(const struct finding *finding)
         json_object_set_new(json, "suspects", json_string(finding->suspicion.text));
     if (finding->suspicion.flag != NULL)
         json_object_set_new(json, "undo_flag", json_string(finding->suspicion.flag));
-    if (finding->artifact != NULL)
+    if (finding->artifact != NULL && !host_name_is_staged(finding->artifact))
         json_object_set_new(json, "artifact", json_string(finding->artifact));
+    if (finding->restart_id != NULL)
+        json_object_set_new(json, "restart_id", json_string(finding->restart_id));
     finding_put_remedies(finding, json);
+    settings_undo_put(&finding->undo_settings, json);
     CHECK(json != NULL, "row %s has no JSON form", row.id);
     arena_done(&arena);
     return json;
@@ -348,6 +352,8 @@ static const struct field row_fields[] = {
     SHAPE_TEXT("artifact", .help = "of the plan, or of the first sick worker", OR_LEFT_OUT),
     SHAPE_TEXTS("remedies", .help = "commands that help, each after its purpose", OR_LEFT_OUT),
     SHAPE_TEXT("undo_flag", .help = "whose undo would take that one back", OR_LEFT_OUT),
+    UNDO_SETTINGS_ROW,
+    SHAPE_TEXT("restart_id", .help = "of the restart or change of settings that it is about", OR_LEFT_OUT),
 };
 static const struct schema row_shape = SHAPE("attention row", row_fields);
 static const struct field release_fields[] = {

@@ -142,6 +142,17 @@ struct condition_rule {
 };
 const struct condition_rule *condition_rule(enum condition condition);
 
+/** What takes back a change of settings, or continues its undo. */
+struct settings_undo {
+    const char *command; /* NULL: nothing does */
+    const char *artifact;
+    const struct field_pair *labels;
+    size_t label_count;
+    uint64_t revision;
+};
+/** Adds `undo_settings`, if there is a command. */
+void settings_undo_put(const struct settings_undo *self, struct json_t *object);
+
 /** A condition that holds, and the words for its sentences. */
 struct finding {
     enum condition condition;
@@ -159,7 +170,9 @@ struct finding {
     struct suspicion suspicion;
     const char *remedies[8]; /* "continue: autonomy rollout resume web-2 --reason REASON", the safest first */
     uint32_t remedy_count;
-    uint32_t stall;   /* enum stall */
+    struct settings_undo undo_settings; /* if that is among the remedies */
+    const char *restart_id;             /* of the restart or change of settings that it is about */
+    uint32_t stall;                     /* enum stall */
     bool may_recover; /* its hosts have been down for only a moment, or wait out an outage */
     bool undo;        /* as its rule says, if release_may_advise_undo() */
 };
@@ -281,6 +294,8 @@ struct later_change {
 };
 struct later_change release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
                                               struct arena *arena);
+/** Would its rollback move hosts, and uninstall none that serves? */
+bool release_has_way_back(struct view *view, const struct plan *plan, struct arena *arena);
 /** Has the plan a way back that uninstalls no serving host, and did no restart come between it and the trouble?
  * @param since_ms  when that began; 0: not known */
 bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,
@@ -338,12 +353,16 @@ const char *restart_spell_resume(struct reader reader, const struct restart *res
 const char *restart_spell_risky_resume(struct reader reader, const struct restart *restart,
                                        struct arena *arena);
 #define SETTINGS_UNDO_PURPOSE "if the earlier settings still work, take the change back"
-/** @return NULL: the suspect has brought no new settings, or the command would take back another change */
-const char *settings_spell_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena);
+/** Has no command if the suspect has brought no new settings, or if that would take back another change. */
+struct settings_undo settings_find_undo(struct view *view, const struct suspicion *suspicion,
+                                        struct arena *arena);
 struct settings_scope;
-/** The command that takes back the scope's newest change, or continues its undo. */
-const char *settings_spell_newest_undo(struct reader reader, const struct settings_scope *scope,
-                                       struct arena *arena);
+/** Of the scope's newest change. */
+struct settings_undo settings_find_newest_undo(struct reader reader, const struct settings_scope *scope,
+                                               struct arena *arena);
+/** The command that corrects a change, with its purpose. @param override  further words, after a blank */
+const char *settings_spell_correction(const struct settings_scope *scope, const char *override,
+                                      struct arena *arena);
 void settings_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 void restarts_find(struct view *view, struct attention_time *time, finding_fn *found, void *context);
 

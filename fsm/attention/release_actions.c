@@ -79,6 +79,12 @@ struct later_change release_find_later_change(struct view *view, const struct pl
     return search.found;
 }
 
+bool release_has_way_back(struct view *view, const struct plan *plan, struct arena *arena)
+{
+    return !plan_is_withdrawn(plan) && !release_would_stay(view_reader(view), plan, arena) &&
+           !release_undo_uninstalls(view, plan, arena);
+}
+
 bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_t since_ms,
                              struct arena *arena)
 {

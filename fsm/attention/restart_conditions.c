@@ -143,6 +143,7 @@ static void report_restart(const struct restart_walk *walk, const struct restart
                                     : arena_printf(arena, "restart/%s/%s", name, restart->request.host_id),
                           .subject = arena_printf(arena, "The restart of %s", name),
                           .artifact = restart->request.artifact,
+                          .restart_id = restart->restart_id,
                           .since_ms = since_ms,
                           .count = restart->restarted + restart->failed.count,
                           .why = words_line(arena_printf(arena, "The reason: %s", why), arena),

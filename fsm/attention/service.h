@@ -91,6 +91,8 @@ struct advice {
     const char *command; /* NULL: none is needed */
 };
 struct advice service_advise(const struct service_survey *self);
+/** The release that a person would roll back now, advised or not. @return NULL: none has a way back */
+const char *service_find_way_back(const struct service_survey *self);
 
 /* --- service_view.c --- */
 

@@ -61,6 +61,26 @@ static const struct plan *find_plan_to_undo(const struct service_survey *self)
                : NULL;
 }
 
+/* The plan that most needs a person may have no host any more, as after its rollback. */
+const char *service_find_way_back(const struct service_survey *self)
+{
+    const struct service_version *chosen = NULL;
+    struct plan plan;
+    for (const struct service_version *one = self->versions; one < self->versions + self->version_count;
+         one++) {
+        if (self->plan != NULL && text_same(one->plan_id, self->plan->plan_id)) {
+            chosen = one;
+            break;
+        }
+        chosen = chosen == NULL || one->hosts > chosen->hosts ? one : chosen;
+    }
+    return chosen != NULL && chosen->plan_id != NULL && self->question->cluster->takes_changes &&
+                   plan_read(view_reader(self->view), chosen->plan_id, self->arena, &plan) &&
+                   release_has_way_back(self->view, &plan, self->arena)
+               ? chosen->plan_id
+               : NULL;
+}
+
 struct advice service_advise(const struct service_survey *self)
 {
     struct arena *arena = self->arena;
@@ -71,7 +91,7 @@ struct advice service_advise(const struct service_survey *self)
         return (struct advice){ADVICE_UNDO_FLAG, flag, "take the flag back",
                                arena_printf(arena, "autonomy flags undo %s --reason REASON",
                                             environment_spell(view_reader(self->view), flag, arena))};
-    const char *old_settings = settings_spell_undo(self->view, &self->suspicion, arena);
+    const char *old_settings = settings_find_undo(self->view, &self->suspicion, arena).command;
     if (old_settings != NULL && self->sick_count > 0)
         return (struct advice){ADVICE_UNDO_SETTINGS, self->suspicion.restart, SETTINGS_UNDO_PURPOSE,
                                old_settings};

@@ -263,9 +263,14 @@ static json_t *service_json(const struct service_survey *self)
                   "changes", changes_json(self), "suspect", suspect_json(&self->suspicion), "shared_cause",
                   self->suspicion.is_shared, "next", advice_json(advice));
     put_remedies(self, &advice, json);
-    json_object_update_new(
-        json,
-        json_pack("{s:s*}", "scope", plan_labels_join(question->labels, question->label_count, self->arena)));
+    if (advice.action == ADVICE_UNDO_SETTINGS) {
+        const struct settings_undo undo = settings_find_undo(self->view, &self->suspicion, self->arena);
+        settings_undo_put(&undo, json);
+    }
+    json_object_update_new(json,
+                           json_pack("{s:s*, s:s*}", "scope",
+                                     plan_labels_join(question->labels, question->label_count, self->arena),
+                                     "way_back", service_find_way_back(self)));
     return view_shown(self->view, json, "artifact", question->artifact);
 }
 
@@ -398,6 +403,8 @@ static const struct field service_fields[] = {
     SHAPE_YES_NO("shared_cause", .help = "there is no suspect, because hosts without the change fail too"),
     SHAPE_STRUCT("next", next_shape, .help = "null: nothing needs to be done", OR_NULL),
     SHAPE_TEXTS("remedies", .help = "further commands, each after its purpose and its cost", OR_LEFT_OUT),
+    UNDO_SETTINGS_ROW,
+    SHAPE_TEXT("way_back", .help = "the plan whose rollback would bring the version before", OR_LEFT_OUT),
     SHAPE_TEXT("scope", .help = "the labels of the hosts that it is about", OR_LEFT_OUT),
     SHAPE_ANY("environments",
               .help = "without labels: a list with the same for each environment, production first",

@@ -18,8 +18,8 @@ struct scope_walk {
 };
 
 /* With the number, a second responder can't take back the fix that the first has made meanwhile. */
-const char *settings_spell_newest_undo(struct reader reader, const struct settings_scope *scope,
-                                       struct arena *arena)
+struct settings_undo settings_find_newest_undo(struct reader reader, const struct settings_scope *scope,
+                                               struct arena *arena)
 {
     const struct settings_history history = settings_read_history(reader, scope, arena);
     const struct revision_note *in_force = settings_find_note(&history, scope->completed),
@@ -29,8 +29,13 @@ const char *settings_spell_newest_undo(struct reader reader, const struct settin
     const uint64_t number = history.count == 0                     ? 0
                             : settings_is_undoing(scope, &history) ? undone->undoes
                                                                    : undone->number;
-    return arena_printf(arena, "autonomy settings undo %s --revision %" PRIu64 " --reason REASON",
-                        settings_spell(scope, arena), number);
+    return (struct settings_undo){
+        .command = arena_printf(arena, "autonomy settings undo %s --revision %" PRIu64 " --reason REASON",
+                                settings_spell(scope, arena), number),
+        .artifact = scope->artifact,
+        .labels = scope->labels,
+        .label_count = scope->label_count,
+        .revision = number};
 }
 
 /* No worker has ever run without them. */
@@ -39,7 +44,8 @@ static bool is_first_for_empty_scope(const struct restart *restart)
     return restart->phase == RESTART_COMPLETED && restart->restarted == 0;
 }
 
-const char *settings_spell_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena)
+struct settings_undo settings_find_undo(struct view *view, const struct suspicion *suspicion,
+                                        struct arena *arena)
 {
     struct restart restart;
     const struct restart_request *request = &restart.request;
@@ -47,12 +53,12 @@ const char *settings_spell_undo(struct view *view, const struct suspicion *suspi
         restart.is_rolled_back || settings_replaces_lost(request) || is_first_for_empty_scope(&restart) ||
         revision_time_ms(request->revision) <
             restart.started_ms) /* it is a plain restart, or only applies an earlier change */
-        return NULL;
+        return (struct settings_undo){0};
     const struct settings_scope scope = settings_read_scope(view_reader(view), request->artifact,
                                                             request->labels, request->label_count, arena);
     const char *undone = scope.pending != NULL || scope.is_unsettled ? scope.pending : scope.completed;
-    return text_same(undone, request->revision) ? settings_spell_newest_undo(view_reader(view), &scope, arena)
-                                                : NULL;
+    return text_same(undone, request->revision) ? settings_find_newest_undo(view_reader(view), &scope, arena)
+                                                : (struct settings_undo){0};
 }
 
 static struct finding begin_finding(struct reader reader, const struct settings_scope *scope,
@@ -125,23 +131,29 @@ static struct tryout judge_hosts(const struct scope_walk *walk, const struct res
     return self;
 }
 
+const char *settings_spell_correction(const struct settings_scope *scope, const char *override,
+                                      struct arena *arena)
+{
+    return arena_printf(arena, "correct it: autonomy settings set %s --from-file FILE%s --reason REASON",
+                        settings_spell(scope, arena), override);
+}
+
 static void offer_correction(const struct settings_scope *scope, const char *override, struct arena *arena,
                              struct finding *finding)
 {
-    finding->remedies[finding->remedy_count++] =
-        arena_printf(arena, "correct it: autonomy settings set %s --from-file FILE%s --reason REASON",
-                     settings_spell(scope, arena), override);
+    finding->remedies[finding->remedy_count++] = settings_spell_correction(scope, override, arena);
 }
 
 static void offer_undo(struct reader reader, const struct settings_scope *scope, struct arena *arena,
                        struct finding *finding)
 {
     const struct settings_history history = settings_read_history(reader, scope, arena);
+    finding->undo_settings = settings_find_newest_undo(reader, scope, arena);
     finding->remedies[finding->remedy_count++] = arena_printf(
         arena, "%s: %s",
         settings_is_undoing(scope, &history) ? "continue the undo"
                                              : "if the earlier settings still work, take it back",
-        settings_spell_newest_undo(reader, scope, arena));
+        finding->undo_settings.command);
 }
 
 /* A correction begins on a host that is down, so it costs no other. An undo would end a repair. */
@@ -229,6 +241,7 @@ static void report_unfinished(const struct scope_walk *walk, const struct settin
                          arena)
             : "Some hosts may have settings that never completed.";
     finding.since_ms = has_restart ? store_wall_ms(reader_meta(reader), restart.updated_ms) : 0;
+    finding.restart_id = has_restart ? restart.restart_id : NULL;
     if (!is_open)
         advise_on_late_stop(reader, scope, &restart, arena, &finding);
     else if (may_resume)

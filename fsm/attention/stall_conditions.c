@@ -203,7 +203,7 @@ static void add_settings_undo(struct view *view, struct finding *found, const st
     if (row != NULL && scope.pending != NULL && text_same(row->told.revision, scope.pending))
         found->remedies[found->remedy_count++] =
             arena_printf(arena, "%s has settings that aren't proven yet, so take those back first: %s",
-                         host.host_id, settings_spell_newest_undo(reader, &scope, arena));
+                         host.host_id, settings_find_newest_undo(reader, &scope, arena).command);
     else if (has_changed_since(reader, &scope, plan, arena) && row != NULL &&
              text_same(row->told.version, plan->artifact.version) &&
              settings_read_history(reader, &scope, arena).notes[0].outcome == REVISION_ROLLED_BACK)
@@ -217,7 +217,7 @@ static void add_settings_undo(struct view *view, struct finding *found, const st
         found->remedies[found->remedy_count++] = arena_printf(
             arena,
             "if the old version needs the settings from before the last change, take that back too: %s",
-            settings_spell_newest_undo(reader, &scope, arena));
+            settings_find_newest_undo(reader, &scope, arena).command);
 }
 
 void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,

@@ -205,8 +205,9 @@ static struct suspect *find_plan(struct suspects *self, const char *plan_id)
         const bool is_flags = plan_stages_flags(&plan);
         found = &self->all[self->count++];
         *found = (struct suspect){
-            .deed = arena_printf(self->arena, "release %s changed %s", plan_id,
-                                 is_flags ? plan.artifact.version : plan.artifact.name),
+            .deed = is_flags
+                        ? arena_printf(self->arena, "a staged release changed %s", plan.artifact.version)
+                        : arena_printf(self->arena, "release %s changed %s", plan_id, plan.artifact.name),
             .flag = is_flags && !plan_phase_terminal(plan.phase)
                         ? arena_printf(self->arena, "%s", plan.flags.keys[0])
                         : NULL,

@@ -358,16 +358,17 @@ static const struct flag_evaluation *add_plan(struct view *view, struct flag_eva
 
 /* What the other environments have of their own: a value, a definition, or a staged change. */
 static void add_environments(struct view *view, const struct environments *all, const char *key,
-                             struct arena *arena, json_t *json)
+                             const char *switch_name, struct arena *arena, json_t *json)
 {
     json_t *others = json_object();
     for (uint32_t i = PRODUCTION + 1; i < all->count; i++) {
         struct flag_evaluation own = {0};
-        if (!flag_read(view_reader(view), environment_qualify(all, i, key, arena), arena, &own.flag) ||
+        if (!flag_evaluate_under(view_reader(view), environment_qualify(all, i, key, arena), switch_name,
+                                 arena, &own) ||
             (add_plan(view, &own, arena)->staged_by == NULL && own.flag.follows &&
              own.flag.own_rules.bytes == 0))
             continue;
-        json_t *one = json_pack("{s:o, s:s*}", "stored",
+        json_t *one = json_pack("{s:o, s:o, s:s*}", "value", flag_value_json(own.value), "stored",
                                 own.flag.follows ? json_null() : flag_value_json(own.flag.value), "staged_by",
                                 own.staged_by);
         add_own_rules(&own.flag, one);
@@ -390,7 +391,7 @@ static json_t *flag_item(struct view *view, uint32_t environment, const char *ke
         json =
             view_shown(view, flag_json(add_plan(view, &evaluation, &arena), view_index(view)), "flag", key);
     if (json != NULL && environment == PRODUCTION)
-        add_environments(view, &all, key, &arena, json);
+        add_environments(view, &all, key, switch_name, &arena, json);
     arena_done(&arena);
     return json;
 }
@@ -435,7 +436,7 @@ static bool has_other_environments(struct view *view, const char *key, struct ar
     if (all.count == 0)
         return false;
     json_t *json = json_object();
-    add_environments(view, &all, key, arena, json);
+    add_environments(view, &all, key, NULL, arena, json);
     const bool has_some = json_object_size(json) > 0;
     json_decref(json);
     return has_some;

@@ -12,6 +12,9 @@
 
 #define RESTART_PARALLEL_MAX        256u
 #define RESTART_HEALTHY_SECONDS_MAX 3600u
+#define RETURN_REASON_HEAD          "change "
+#define RETURN_REASON                                                                                        \
+    RETURN_REASON_HEAD "%s was rolled back" /* of the undo that follows, with the change's id */
 
 struct restart_request { /* fleet.restart */
     const char *artifact, *reason;
@@ -136,6 +139,11 @@ bool restart_follow_environments(struct apply *apply, const struct environments 
 bool restart_permit_raise(struct apply *apply);
 
 /* --- restart_view.c --- */
+
+#define UNDO_SETTINGS_ROW                                                                                    \
+    SHAPE_ANY("undo_settings",                                                                               \
+              .help = "the `artifact`, `labels` and `revision` for POST /v1/settings/{artifact}/undo",       \
+              OR_LEFT_OUT)
 
 /** What the host is to do, if it has an order. @return a new reference, or NULL */
 struct json_t *restart_order_json(struct reader reader, const struct host_artifact *row, struct arena *arena);

@@ -237,6 +237,14 @@ static const struct field restart_fields[] = {
     SHAPE_LIST("current_hosts", named_shape, .help = "with why they wait; not in a list", OR_LEFT_OUT),
     SHAPE_LIST("failed_hosts", named_shape, .help = "the first ten; not in a list", OR_LEFT_OUT),
     SHAPE_LIST("skipped_hosts", named_shape, .help = "the first ten; not in a list", OR_LEFT_OUT),
+    SHAPE_TEXT("subject", .help = "from here on: not in a list", OR_LEFT_OUT),
+    SHAPE_TEXT("text", .help = "follows the subject, as one sentence", OR_LEFT_OUT),
+    SHAPE_TEXT("detail", OR_LEFT_OUT),
+    SHAPE_YES_NO("can_resume", OR_LEFT_OUT),
+    SHAPE_TEXTS("remedies", .help = "after a rollback: commands that help, each after its purpose",
+                OR_LEFT_OUT),
+    SHAPE_TEXT("follows", .help = "the change whose rollback has begun this undo", OR_LEFT_OUT),
+    UNDO_SETTINGS_ROW,
 };
 const struct schema restart_shape = SHAPE("restart", restart_fields);
 static const struct field page_fields[] = SHAPE_PAGE(restart_shape);

@@ -9,7 +9,7 @@
 #include "base/schema/shape.h"
 #include "fsm/incident/incident.h"
 #include "fsm/trail/audit_store.h"
-#include "fsm/trail/record_text.h"
+#include "fsm/trail/record_view.h"
 
 /* Fuzzed by: route */
 
@@ -53,9 +53,11 @@ static json_t *item_json(const char *kind, uint64_t timestamp, const char *actor
                      "records", (json_int_t)records);
 }
 
-static json_t *record_json(const char *kind, const struct audit_record *record, struct arena *arena)
+static json_t *record_json(struct view *view, const char *kind, const struct audit_record *record,
+                           struct arena *arena)
 {
-    return item_json(kind, record->timestamp, record->actor, record_text(record, arena), record->seq, 1);
+    return item_json(kind, record->timestamp, record->actor, view_record_text(view, record, arena),
+                     record->seq, 1);
 }
 
 static void add_item(struct timeline *self, json_t *item)
@@ -63,12 +65,13 @@ static void add_item(struct timeline *self, json_t *item)
     json_array_append_new(self->items, view_shown(self->view, item, "timeline of incident", self->resource));
 }
 
-static void fold_record(struct fold *fold, const struct audit_record *record, struct arena *arena)
+static void fold_record(struct timeline *self, const struct audit_record *record, struct arena *arena)
 {
+    struct fold *fold = &self->fold;
     if (fold->count++ == 0) {
         fold->seq = record->seq;
         fold->timestamp = record->timestamp;
-        fold->first = record_json("folded", record, arena);
+        fold->first = record_json(self->view, "folded", record, arena);
     }
     for (size_t i = 0; i < FOLD_EVENTS_MAX; i++) {
         if (fold->events[i].count == 0)
@@ -177,9 +180,9 @@ static bool add_next(struct timeline *self, uint32_t limit, struct arena *arena,
     }
     self->place.seq = record.seq + 1;
     if (concerns && !is_left_out)
-        add_item(self, record_json("record", &record, arena));
+        add_item(self, record_json(self->view, "record", &record, arena));
     else if (!is_left_out)
-        fold_record(&self->fold, &record, arena);
+        fold_record(self, &record, arena);
     return true;
 }
 

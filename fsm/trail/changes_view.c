@@ -12,7 +12,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/schema/shape.h"
-#include "fsm/trail/record_text.h"
+#include "fsm/trail/record_view.h"
 
 #define ARENA_BYTES (64u * 1024u * 1024u) /* the texts of CHANGES_LIMIT_MAX rows for each decision */
 #define BY_ITSELF   "system"
@@ -28,6 +28,8 @@ static const struct decision {
 } decisions[] = {
     /* clang-format off */
     {EVENT_ROLLOUT_RECOVERED, DONE " strategy=rollback", "rollout", "releases were rolled back"},
+    {EVENT_SETTINGS_ROLLED_BACK, NULL, "artifact", "changes of settings were rolled back"},
+    {EVENT_FLEET_RESTART_FAILED, NULL, "artifact", "restarts or changes of settings have stopped"},
     {EVENT_ROLLOUT_RECOVERED, DONE " strategy=skip_failed", "rollout", "stages were skipped"},
     {EVENT_ROLLOUT_RECOVERED, DONE " strategy=retry", "rollout", "releases were retried"},
     {EVENT_ROLLOUT_PLAN_CANCELLED, DONE, "rollout", "releases were cancelled"},
@@ -48,10 +50,10 @@ static const struct decision {
     {EVENT_FLAGS_DELETED, DONE, NULL, "flags were deleted"},
     {EVENT_INCIDENT_OPENED, DONE, "incident", "incidents were opened"},
     {EVENT_INCIDENT_CLOSED, DONE, "incident", "incidents were closed"},
-    {EVENT_FLEET_RESTART_STARTED, DONE, NULL, "restarts were begun"},
-    {EVENT_FLEET_RESTART_STOPPED, DONE, NULL, "restarts were stopped"},
-    {EVENT_FLEET_RESTART_RESUMED, DONE, NULL, "restarts were resumed"},
-    {EVENT_SETTINGS_CHANGED, DONE, NULL, "changes of settings were begun"},
+    {EVENT_FLEET_RESTART_STARTED, DONE, "artifact", "restarts were begun"},
+    {EVENT_FLEET_RESTART_STOPPED, DONE, "artifact", "restarts were stopped"},
+    {EVENT_FLEET_RESTART_RESUMED, DONE, "artifact", "restarts were resumed"},
+    {EVENT_SETTINGS_CHANGED, DONE, "artifact", "changes of settings were begun"},
     {EVENT_FLEET_ADOPTED, DONE, NULL, "fleets were adopted"},
     {EVENT_HOST_REMOVED, DONE, NULL, "hosts were removed"},
     {EVENT_HOST_DRAINED, DONE, NULL, "hosts were drained"},
@@ -88,6 +90,7 @@ struct change {
 };
 
 struct search {
+    struct view *view;
     struct arena arena;
     const struct decision *decision;           /* that is being read */
     uint32_t read;                             /* records of it */
@@ -139,7 +142,7 @@ static void join_entry(struct search *self, struct change *row, const struct aud
     struct audit_record short_one = *record;
     short_one.reason = NULL; /* the row has one */
     if (row->also_count++ == 0)
-        row->also = record_text(&short_one, &self->arena);
+        row->also = view_record_text(self->view, &short_one, &self->arena);
 }
 
 /** @return false: it is older than all rows, and there are enough */
@@ -158,7 +161,7 @@ static bool add_row(struct search *self, const struct audit_record *record)
                                      .index = record->index,
                                      .timestamp = record->timestamp,
                                      .actor = keep_text(self, record->actor),
-                                     .text = record_text(record, &self->arena),
+                                     .text = view_record_text(self->view, record, &self->arena),
                                      .reason = keep_text(self, record->reason)};
     join_series(self, &self->rows[at], record);
     return true;
@@ -201,22 +204,27 @@ static bool take_record(void *context, const struct audit_record *record)
 
 /* --- showing --- */
 
-static const char *series_text(const struct change *row, struct arena *arena)
+static const char *series_text(struct view *view, const struct change *row, struct arena *arena)
 {
-    const char *names = row->resources[0];
-    for (uint32_t i = 1; i < row->resource_count; i++)
-        names = arena_printf(arena, "%s, %s", names, row->resources[i]);
+    const char *names = "";
+    for (uint32_t i = 0; i < row->resource_count; i++) {
+        const char *flags = text_same(row->decision->subject, "rollout")
+                                ? view_name_staged_flags(view, row->resources[i], arena)
+                                : NULL;
+        names = arena_printf(arena, "%s%s%s", names, i > 0 ? ", " : "",
+                             flags != NULL ? flags : row->resources[i]);
+    }
     const bool with_reason = row->reason && !row->reasons_differ;
     return arena_printf(arena, "%s%" PRIu64 " %s (%s%s)%s%s", row->is_cut ? "At least " : "", row->count,
                         row->decision->series, names, row->has_more_resources ? " and others" : "",
                         with_reason ? ": " : "", with_reason ? row->reason : "");
 }
 
-static const char *change_text(const struct change *row, struct arena *arena)
+static const char *change_text(struct view *view, const struct change *row, struct arena *arena)
 {
     const char *text = row->count == 1 ? row->text
                        : row->resource_count > 1
-                           ? series_text(row, arena)
+                           ? series_text(view, row, arena)
                            : arena_printf(arena, "%s (the last of %s%" PRIu64 " such changes)", row->text,
                                           row->is_cut ? "at least " : "", row->count);
     if (row->also == NULL)
@@ -232,13 +240,13 @@ static json_t *time_json(uint64_t time_ms)
     return time_ms != 0 ? json_string(text) : json_null();
 }
 
-static json_t *change_json(const struct change *row, struct arena *arena)
+static json_t *change_json(struct view *view, const struct change *row, struct arena *arena)
 {
     const char *subject = row->decision->subject && row->resource_count == 1
                               ? arena_printf(arena, "%s/%s", row->decision->subject, row->resources[0])
                               : NULL;
     return json_pack("{s:I, s:o, s:s?, s:s, s:I, s:s?, s:b}", "seq", (json_int_t)row->seq, "timestamp",
-                     time_json(row->timestamp), "actor", row->actor, "text", change_text(row, arena),
+                     time_json(row->timestamp), "actor", row->actor, "text", change_text(view, row, arena),
                      "records", (json_int_t)row->count + (json_int_t)row->also_count, "subject", subject,
                      "automatic", text_same(row->actor, BY_ITSELF));
 }
@@ -246,7 +254,7 @@ static json_t *change_json(const struct change *row, struct arena *arena)
 enum error_code view_changes(struct view *self, uint32_t limit, struct json_t **out, struct error *error)
 {
     struct audit_anchor anchor;
-    struct search search = {.limit = limit};
+    struct search search = {.view = self, .limit = limit};
     enum error_code code = ERROR_OK;
     CHECK(limit >= 1 && limit <= CHANGES_LIMIT_MAX, "a limit of %u", limit);
     (void)view_audit_anchor(self, &anchor);
@@ -263,7 +271,7 @@ enum error_code view_changes(struct view *self, uint32_t limit, struct json_t **
     if (code == ERROR_OK) {
         json_t *items = json_array();
         for (uint32_t i = 0; i < search.count; i++)
-            json_array_append_new(items, change_json(&search.rows[i], &search.arena));
+            json_array_append_new(items, change_json(self, &search.rows[i], &search.arena));
         *out = json_pack("{s:o, s:o}", "items", items, "searched_to", time_json(search.searched_ms));
     }
     arena_done(&search.arena);
@@ -276,7 +284,8 @@ static const struct field change_fields[] = {
     SHAPE_TEXT("actor", OR_NULL),
     SHAPE_TEXT("text"),
     SHAPE_COUNT("records", .help = "decisions in this row"),
-    SHAPE_TEXT("subject", .help = "rollout/PLAN_ID, switch/NAME, flag/KEY or incident/N", OR_NULL),
+    SHAPE_TEXT("subject", .help = "rollout/PLAN_ID, switch/NAME, flag/KEY, artifact/NAME or incident/N",
+               OR_NULL),
     SHAPE_YES_NO("automatic", .help = "the cluster decided it, not a person"),
 };
 static const struct schema change_shape = SHAPE("recent change", change_fields);

@@ -99,7 +99,31 @@ static const char *pattern_of(const struct audit_record *record)
     return event != NULL && event->text != NULL ? event->text : PLAIN_TEXT;
 }
 
+/* Turns a sentence that ends in "Release flags-7" into one that ends in "The change of flag X". */
+static void rename_plan(struct bytes *text, const struct flag_change_name *change)
+{
+    char old[NAME_BYTES_MAX + 16];
+    text_print(old, sizeof old, "elease %s", change->plan_id);
+    if (text->length <= strlen(old) || memcmp(text->data + text->length - strlen(old), old, strlen(old)) != 0)
+        return;
+    text->length -= strlen(old) + 1;
+    bytes_printf(text, "%s change of %s", text->data[text->length] == 'R' ? "The" : "the", change->flags);
+}
+
+/* Its plan poses as the release of an artifact, whose name and versions mean nothing to people. */
+static bool is_pretence(struct span place)
+{
+    return span_is(place, "artifact") || span_is(place, "version") || span_is(place, "previous_version") ||
+           span_is(place, "destinations");
+}
+
 const char *record_text(const struct audit_record *record, struct arena *arena)
+{
+    return record_text_of_flags(record, NULL, arena);
+}
+
+const char *record_text_of_flags(const struct audit_record *record, const struct flag_change_name *change,
+                                 struct arena *arena)
 {
     struct bytes text;
     size_t before_part = 0;
@@ -114,6 +138,10 @@ const char *record_text(const struct audit_record *record, struct arena *arena)
         } else if (*at == '{') {
             const struct span place = span_of(at + 1, strcspn(at + 1, "}"));
             part_is_whole = fill_place(&text, record, place) && part_is_whole;
+            if (change != NULL) {
+                part_is_whole &= !is_pretence(place);
+                rename_plan(&text, change);
+            }
             at += place.bytes + 1;
         } else {
             bytes_append(&text, at, 1);

@@ -11,6 +11,12 @@
 
 /** "Plan p-7 was paused: error rate is up": without a full stop, in the arena, never NULL. */
 const char *record_text(const struct audit_record *record, struct arena *arena);
+struct flag_change_name {
+    const char *plan_id, *flags; /* "flags-7", "flag NEW_CART" */
+};
+/** The same for a record about a staged change of flags. @param change  NULL: it is about something else */
+const char *record_text_of_flags(const struct audit_record *record, const struct flag_change_name *change,
+                                 struct arena *arena);
 extern const struct schema record_shape; /* audit_schema, and `text` */
 /** Whether the record is as described.
  * @param conditions  "decision=rollback outcome=success": fields, `action` and `outcome`; NULL: any record is */

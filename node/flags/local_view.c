@@ -17,10 +17,15 @@ static void amend_flag(json_t *flag, const struct switch_local *act, const struc
     const char *disabled = flag_reason_names[FLAG_DISABLED];
     const bool is_own =
         named->built_in && strcmp(key, FLAG_DISABLE_NEW) == 0; /* it says that the switch is on */
-    if (strcmp(json_string_value(json_object_get(flag, "reason")), disabled) == 0 ||
-        (!is_own && !kill_switch_covers(named, key)))
+    if (!is_own && !kill_switch_covers(named, key))
         return;
-    json_object_set(flag, "value", is_own ? json_true() : json_object_get(flag, "safe"));
+    json_t *safe = is_own ? json_true() : json_object_get(flag, "safe"),
+           *others = json_object_get(flag, "environments");
+    for (void *at = json_object_iter(others); at != NULL; at = json_object_iter_next(others, at))
+        json_object_set(json_object_iter_value(at), "value", safe);
+    if (strcmp(json_string_value(json_object_get(flag, "reason")), disabled) == 0)
+        return;
+    json_object_set(flag, "value", safe);
     json_object_set_new(flag, "reason", json_string(disabled));
     json_object_set_new(flag, "switch", json_string(act->name));
 }

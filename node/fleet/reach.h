@@ -1,7 +1,7 @@
 /* Which programs have a kill switch that is attached to an open incident.
  *
- * Only the node that a host or a program asks knows whether it has the latest flags. So the leader asks all nodes, one switch a
- * second, and commits what has changed. It stops once everybody has the switch, or no open incident needs to know.
+ * The leader asks what `kill-switch status` asks (base/switch_reach.h), for one switch a second, and commits what has
+ * changed. It stops once everybody has the switch, or no open incident needs to know.
  *
  * Threads: the loop thread. */
 #pragma once

@@ -194,6 +194,7 @@ enum service_act {
     SERVICE_EXCHANGE,        /* POST /v1/internal/pulses {contacts}: on this node */
     SERVICE_ASK_HOSTS,       /* see node/fleet/questions.h; on this node */
     SERVICE_REACH,           /* {}: how many hosts have all flags; on this node */
+    SERVICE_ASK_REACH,       /* see node/fleet/reach_question.h; on this node */
     SERVICE_HEARD,           /* POST /v1/internal/heard {node_id, hosts}: on this node */
     SERVICE_SCRUB_REPORT,    /* POST /v1/internal/scrub: on this node */
     SERVICE_ALERT_TEST,      /* POST /v1/alerts/targets/{name}/test {name} */

@@ -225,6 +225,7 @@ NAMED_ROUTES = {
     "definitions-2": ("POST /v1/flag-definitions", OPERATOR, FLAG_FILE), "definitions-3": ("GET /v1/flag-definitions", "", ""),
     "switch-here": ("POST /v1/kill-switches/DISABLE_NEW/activate-here", OPERATOR, '{"reason":"r"}'),
     "switch-reach": ("GET /v1/kill-switches/DISABLE_NEW/reach", "", ""),
+    "switch-reach-fleet": ("GET /v1/kill-switches/DISABLE_NEW/reach?fleet=true", "", ""),
     "switch-ask-1": ("POST /v1/kill-switches/DISABLE_NEW/activate", OPERATOR, '{"reason":"r"}'),
     "switch-ask-2": logged(55, "DISABLE_NEW", "r", "bob", "c", False, 0, by="system"),
     "switch-ask-3": ("POST /v1/kill-switches/DISABLE_NEW/approve-reset", OPERATOR, "{}"),

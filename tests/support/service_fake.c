@@ -120,7 +120,8 @@ static void answer_act(struct service *self, struct job *job, const struct error
                    : job->act == SERVICE_REACH
                        ? json_pack("{s:i, s:i, s:[], s:[], s:I}", "hosts", 0, "hosts_behind", 0, "lagging",
                                    "heard", "index", (json_int_t)self->index)
-                       : json_pack("{s:b}", "success", 1);
+                   : job->act == SERVICE_ASK_REACH ? json_pack("{s:[n]}", "nodes")
+                                                   : json_pack("{s:b}", "success", 1);
     uint32_t status = self->act_status;
     pthread_mutex_unlock(&self->lock);
     if (fail->code != ERROR_OK) {

@@ -82,7 +82,7 @@ OWNERS = {
     r"rocksdb/.*": ["base/kv/kv.c", "base/kv/kv_options.?", "base/kv/kv_purge.c"],
     r"msgpack.*": ["base/schema/*.c"],
     r"jansson\.h": ["base/schema/*.c", "base/document/*.c", "base/crypto/jwt*.c", "base/net/refusal.c", "base/evaluation/*", "fsm/*view.c",
-                    "fsm/flags/safe_value.c",
+                    "fsm/flags/safe_value.c", "base/switch_reach.c",
                     "fsm/rollout/rollback/targets.c", "node/*.c", "node/http/*", "node/api/*", "agent/*.c", "tools/autonomy/*", "chaos/*"],
     r"raft\.h|raft/.*": ["consensus/engine*"],
     r"uv\.h": ["base/process/*.c", "base/httpd/loop.h", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/node_internal.h", "chaos/*"],

@@ -175,7 +175,7 @@ static bool make_plan(struct apply *apply, struct reader reader, const struct fl
 {
     const char *first = self->changed.flags[0].key;
     struct plan_create create = {
-        .plan_id = arena_printf(apply->arena, "flags-%" PRIu64, apply->index),
+        .plan_id = arena_printf(apply->arena, STAGED_PLAN_ID "%" PRIu64, apply->index),
         .artifact = {.name = arena_printf(apply->arena, STAGED_NAME "%" PRIx64 ".%" PRIx64, apply->index,
                                           apply->time_ms), /* a restore repeats indexes */
                      .version = self->changed.count == 1

@@ -233,7 +233,7 @@ void start_plan_roll_back(struct apply *apply, struct plan *plan, const char *re
     request.revision = revision_or_none(scope.completed);
     request.is_undo = true;
     request.healthy_seconds = amount_min(request.healthy_seconds, SETTINGS_UNDO_SECONDS);
-    request.reason = arena_printf(apply->arena, "change %s was rolled back", plan->plan_id);
+    request.reason = arena_printf(apply->arena, RETURN_REASON, plan->plan_id);
     const struct restart begun = begin_for_system(apply, &request);
     start_plan_make(apply, &begun, &undo);
     undo.start.is_automatic = true;

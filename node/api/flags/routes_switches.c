@@ -8,14 +8,13 @@
 #include "fsm/answers.h"
 #include "fsm/flags/kill_switch.h"
 #include "fsm/fleet/host_leave.h"
+#include "node/api/flags/switch_reach.h"
 #include "node/api/routes.h"
 #include "node/flags/active_switches.h"
 #include "node/flags/local_switches.h"
 #include "node/flags/local_view.h"
 #include "node/http/access.h"
-#include "node/http/admission.h"
 #include "node/http/body.h"
-#include "node/http/flow.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
 #include "node/http/server_internal.h"
@@ -55,21 +54,6 @@ static const struct field done_fields[] = {
     SHAPE_TIME("activated_at"),
 };
 static const struct schema local_activation_shape = SHAPE("activated here", done_fields);
-static const struct field reach_fields[] = {
-    SHAPE_TEXT("name"),
-    SHAPE_TEXT("node", .help = "that answers"),
-    SHAPE_YES_NO("active", .help = "for whoever asks this node"),
-    SHAPE_COUNT("clients", .help = "that keep a connection to this node, to hear of changed flags"),
-    SHAPE_COUNT("behind", .help = "of them: haven't fetched the latest flags yet"),
-    SHAPE_COUNT("hosts", .help = "whose agents ask this node"),
-    SHAPE_COUNT("hosts_behind", .help = "of them: lack the latest flags"),
-    SHAPE_TEXTS("lagging", .help = "up to ten of those"),
-    SHAPE_TEXTS("heard", .help = "with names=true: all hosts that ask this node"),
-    SHAPE_YES_NO("has_forgotten_hosts", .help = "they aren't counted, and may still run", OR_LEFT_OUT),
-    SHAPE_TEXT("stale", .help = "why this node may lack changes", OR_LEFT_OUT),
-    SHAPE_COUNT("index"),
-};
-static const struct schema switch_reach_shape = SHAPE("kill switch reach", reach_fields);
 static const struct field taken_fields[] = {SHAPE_COUNT("taken")};
 static const struct schema told_acts_shape = SHAPE("activations taken", taken_fields);
 
@@ -280,91 +264,11 @@ static void internal_switches(struct request *request)
 
 /* --- reading --- */
 
-static void ask_hosts(struct request *request);
-
-/* What a stale node has told its hosts and clients proves nothing, unless that was the switch. */
-static bool may_lack_switch(const json_t *answer)
-{
-    return json_object_get(answer, "stale") != NULL && !json_is_true(json_object_get(answer, "active"));
-}
-
-/* The loop may know of less than the view had: then the hosts are counted again. */
-static void on_hosts(struct request *request)
-{
-    json_t *answer = request->json, *hosts = request->act_json;
-    if (request->outcome.error != ERROR_OK || hosts == NULL || request->act_status >= 400) {
-        flow_act_answer(request);
-        return;
-    }
-    if (json_integer_value(json_object_get(hosts, "index")) <
-        json_integer_value(json_object_get(answer, "index"))) {
-        json_decref(hosts);
-        request->act_json = NULL;
-        ask_hosts(request);
-        return;
-    }
-    const struct stream_reach reach = stream_hub_reach(server_streams(request->server));
-    json_object_update(answer, hosts);
-    json_object_set_new(answer, "node", json_string(status_take(request)->name));
-    json_object_set_new(answer, "clients", json_integer(reach.clients));
-    json_object_set_new(answer, "behind",
-                        json_integer(may_lack_switch(answer) ? reach.clients : reach.behind));
-    answer_json(request, 200, json_incref(answer));
-}
-
-static json_t *make_reach_question(struct request *request)
-{
-    const bool is_active = json_is_true(json_object_get(request->json, "active"));
-    return json_pack("{s:b, s:b, s:s*, s:s*}", "names", (int)(request->parsed != NULL), "all_behind",
-                     (int)may_lack_switch(request->json), "host", request_query(request, "host"), "active",
-                     is_active ? request_parameter(request, "name") : NULL);
-}
-
-/* The loop names all hosts for one request at a time. Many such questions in its queue would hold up changes. */
-static void ask_for_names(struct request *request)
-{
-    if (request->is_dismissed) {
-        admission_answer_dismissed(request);
-        return;
-    }
-    json_t *body = make_reach_question(request);
-    request_await_act(request, SERVICE_REACH, body);
-    json_decref(body);
-    request->then = on_hosts;
-}
-
-static void ask_hosts(struct request *request)
-{
-    if (request->parsed != NULL) {
-        request_take_turn(request, LANE_REACH, ask_for_names);
-        return;
-    }
-    json_t *body = make_reach_question(request);
-    request_act(request, SERVICE_REACH, body, on_hosts);
-    json_decref(body);
-}
-
 static void switch_reach(struct request *request)
 {
-    const char *name = request_parameter(request, "name");
     struct seen seen;
-    struct error error = {0};
-    bool names = false;
-    if (query_bool(request, "names", &names, &error) != ERROR_OK) {
-        problem_error(request, &error);
-        return;
-    }
-    if (!read_switch(request, name, false, &seen))
-        return;
-    request->parsed = names ? name : NULL;
-    request->json = json_pack("{s:s, s:b, s:I}", "name", name, "active", (int)seen.active, "index",
-                              (json_int_t)request->answer.index);
-    const struct service_status *node = status_take(request);
-    if (node->freshness != NODE_CURRENT)
-        json_object_set_new(request->json, "stale", json_string(node->stale_reason));
-    if (seen.has_forgotten_hosts)
-        json_object_set_new(request->json, "has_forgotten_hosts", json_true());
-    ask_hosts(request);
+    if (read_switch(request, request_parameter(request, "name"), false, &seen))
+        switch_reach_answer(request, seen.active, seen.has_forgotten_hosts);
 }
 
 static void tell_active_switches(struct request *request)
@@ -445,9 +349,10 @@ const struct route switches_routes[] = {
      .kind = ROUTE_LOCAL,
      .serve = switch_reach,
      .permission = PERMISSION_READ,
-     .query = "names host",
+     .query = "names host fleet",
      .id = "get_kill_switch_reach",
-     .about = "Whether a kill switch is active on this node, and how many of its clients know.",
+     .about = "Whether a kill switch is active on this node, and how many of its clients know; or the same "
+              "for the fleet.",
      ANSWERS(&switch_reach_shape)},
     CHANGE("PUT", "/v1/kill-switches/{name}", &switch_define_command, .id = "define_kill_switch",
            .about = "Creates a kill switch for a list of flags, a key prefix, or all flags.",

@@ -7,6 +7,7 @@
 #include "base/net/refusal.h"
 #include "base/schema/json_text.h"
 #include "fsm/answers.h"
+#include "fsm/attention/attention.h"
 #include "fsm/attention/hosts_view.h"
 #include "fsm/attention/return_view.h"
 #include "fsm/fleet/adoption.h"
@@ -348,8 +349,13 @@ static enum error_code restart_get(struct request *request, struct view *view, j
                *fault = "scope: write it as KEY=VALUE, such as env=staging";
     if (text == NULL || plan_labels_split(text, &request->arena, &which.scope, &which.scope_count))
         fault = environment_find_fault(view_reader(view), which.scope, which.scope_count, &request->arena);
-    return fault != NULL ? error_set(error, ERROR_INVALID, "%s", fault)
-                         : view_restart(view, &which, out, error);
+    if (fault != NULL)
+        return error_set(error, ERROR_INVALID, "%s", fault);
+    json_t *shown = NULL;
+    if (view_restart(view, &which, &shown, error) != ERROR_OK)
+        return error->code;
+    attention_describe_restart(view, shown);
+    return view_answer(view, shown, out, error);
 }
 
 const struct route hosts_routes[] = {

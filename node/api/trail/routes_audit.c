@@ -12,7 +12,7 @@
 #include "fsm/trail/audit_query_view.h"
 #include "fsm/trail/audit_view.h"
 #include "fsm/trail/changes_view.h"
-#include "fsm/trail/record_text.h"
+#include "fsm/trail/record_view.h"
 #include "fsm/view.h"
 #include "node/api/answers.h"
 #include "node/api/routes.h"
@@ -25,6 +25,7 @@
 
 struct audit_page {
     struct audit_filter filter;
+    struct view *view;
     const char *word; /* NULL: any record */
     bool oldest_first, with_text;
     uint64_t limit;
@@ -112,25 +113,26 @@ static enum error_code audit_query_check(struct request *request, struct error *
 }
 
 /* Only on request: released command lines refuse a record with a member that they don't know. */
-static json_t *record_json(const struct audit_record *record, bool with_text)
+static json_t *record_json(const struct audit_page *page, const struct audit_record *record)
 {
     json_t *json = schema_to_json(&audit_schema, record);
-    if (with_text) {
+    if (page->with_text) {
         struct arena arena;
         arena_init(&arena, RECORD_TEXT_ARENA_BYTES);
-        json_object_set_new(json, "text", status_text(record_text(record, &arena)));
+        json_object_set_new(json, "text", status_text(view_record_text(page->view, record, &arena)));
         arena_done(&arena);
     }
     return json;
 }
 
-static bool has_word(const struct audit_record *record, const char *word)
+static bool has_word(const struct audit_page *page, const struct audit_record *record)
 {
-    const struct page search = {.find = word};
+    const struct page search = {.find = page->word};
     struct arena arena;
     arena_init(&arena, RECORD_TEXT_ARENA_BYTES);
-    const bool found = page_finds(&search, span_text(record_text(record, &arena))) ||
-                       (record->actor != NULL && page_finds(&search, span_text(record->actor)));
+    const bool found = page_finds(&search, span_text(view_record_text(page->view, record, &arena))) ||
+                       (record->actor != NULL && page_finds(&search, span_text(record->actor))) ||
+                       (record->approver != NULL && page_finds(&search, span_text(record->approver)));
     arena_done(&arena);
     return found;
 }
@@ -142,11 +144,11 @@ static bool take_record(void *context, const struct audit_record *record)
         page->next_seq = record->seq;
         return false;
     }
-    if (page->word != NULL && !has_word(record, page->word))
+    if (page->word != NULL && !has_word(page, record))
         return true;
     page->count++;
     if (page->format == AUDIT_FORMAT_JSON)
-        json_array_append_new(page->items, record_json(record, page->with_text));
+        json_array_append_new(page->items, record_json(page, record));
     else
         (void)audit_format_record(page->format, record, &page->lines);
     return true;
@@ -187,6 +189,7 @@ static enum error_code audit_query(struct request *request, struct view *view, j
     if (answer_pruned(request, view, request->parsed))
         return ERROR_OK;
     struct audit_page page = *(const struct audit_page *)request->parsed;
+    page.view = view;
     page.items = json_array();
     bytes_init(&page.lines, 0);
     if (page.from_seq == 0)

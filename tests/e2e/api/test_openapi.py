@@ -305,6 +305,7 @@ def use_flags(judge):
     ask("PUT", "/v1/kill-switches/stop", {"flags": ["mine"]}, 201)
     ask("PUT", "/v1/kill-switches/stop", {"prefix": "mi"}, 200)
     ask("GET", "/v1/kill-switches/stop/reach", status=200)
+    ask("GET", "/v1/kill-switches/stop/reach?fleet=true", status=200)
     ask("GET", "/v1/kill-switches/none/reach", status=404)
     ask("POST", "/v1/kill-switches/stop/approve-reset", {}, 409)  # needs two people who prove who they are
     ask("POST", "/v1/kill-switches/none/activate-here", {"reason": "r"}, 404)

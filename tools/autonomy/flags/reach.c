@@ -61,21 +61,6 @@ json_t *reach_ask_member(struct cli *cli, const json_t *members, const json_t *m
     return row;
 }
 
-/* A host that has changed nodes is listed by both for a while. */
-json_t *reach_list_hosts(struct cli *cli, const json_t *members)
-{
-    json_t *heard = json_object(), *member, *name;
-    size_t i, j;
-    json_array_foreach(members, i, member)
-    {
-        json_t *row = reach_ask_member(cli, members, member, HOSTS_PATH "?names=true");
-        json_array_foreach(json_object_get(row, "heard"), j, name)
-            json_object_set_new(heard, json_string_value(name), json_true());
-        json_decref(row);
-    }
-    return heard;
-}
-
 const char *reach_explain_absence(struct cli *cli, const json_t *members, const char *host_id)
 {
     const char *path = arena_printf(&cli->arena, HOSTS_PATH "?host=%s", cli_escape(cli, host_id));

@@ -7,7 +7,5 @@
 /** @return a new reference: the member's answer, or {node, problem} if it gave none */
 struct json_t *reach_ask_member(struct cli *cli, const struct json_t *members, const struct json_t *member,
                                 const char *path);
-/** @return a new reference: an object whose keys are the hosts that have polled any node lately */
-struct json_t *reach_list_hosts(struct cli *cli, const struct json_t *members);
 /** @return a sentence in the command's arena; NULL: the host has polled a node lately */
 const char *reach_explain_absence(struct cli *cli, const struct json_t *members, const char *host_id);

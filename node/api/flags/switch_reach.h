@@ -1,0 +1,10 @@
+/* Which hosts and programs have a kill switch: those that ask this node, or all of them (base/switch_reach.h).
+ *
+ * Threads: the request's HTTP thread. */
+#pragma once
+
+#include "node/http/request.h"
+
+/** Answers GET /v1/kill-switches/{name}/reach, once the switch has been read. */
+void switch_reach_answer(struct request *request, bool is_active, bool has_forgotten_hosts);
+extern const struct schema switch_reach_shape;

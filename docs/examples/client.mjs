@@ -5,17 +5,22 @@ const usage = `
   client.mjs halt PLAN_ID REASON
   client.mjs flag KEY VALUE [VERSION]      sets a flag, only if it still has this version
   client.mjs wait KEY [TIMES]              prints a flag's value now and whenever it changes
-  client.mjs follow [AFTER] [COUNT]        prints audit records as they are committed, those after record AFTER
+  client.mjs follow [AFTER] [COUNT]        prints the audit records after AFTER as they are committed
 
-The nodes: AUTONOMY_ORCHESTRATOR_URL, then AUTONOMY_ORCHESTRATOR_FALLBACK_URLS (commas between). You: AUTONOMY_OPERATOR,
-or with \`security: on\` AUTONOMY_TOKEN, and NODE_EXTRA_CA_CERTS, which Node reads: the cluster's authority.pem.
+The nodes: AUTONOMY_ORCHESTRATOR_URL, then AUTONOMY_ORCHESTRATOR_FALLBACK_URLS (commas between).
+You: AUTONOMY_OPERATOR, or with \`security: on\` AUTONOMY_TOKEN, and NODE_EXTRA_CA_CERTS, which Node reads:
+the cluster's authority.pem.
 Exit: 0 done, 1 refused, 2 usage, 5 the outcome is unknown.`;
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const env = process.env;
-const urls = `${env.AUTONOMY_ORCHESTRATOR_URL ?? "http://127.0.0.1:7101"},${env.AUTONOMY_ORCHESTRATOR_FALLBACK_URLS ?? ""}`;
-const nodes = urls.split(",").map((u) => u.trim().replace(/\/$/, "")).filter(Boolean); // the one that answered last stands first
+const first = env.AUTONOMY_ORCHESTRATOR_URL ?? "http://127.0.0.1:7101";
+const urls = `${first},${env.AUTONOMY_ORCHESTRATOR_FALLBACK_URLS ?? ""}`;
+const nodes = urls
+  .split(",")
+  .map(u => u.trim().replace(/\/$/, ""))
+  .filter(Boolean); // the one that answered last stands first
 const who = env.AUTONOMY_TOKEN
   ? { Authorization: `Bearer ${env.AUTONOMY_TOKEN}` }
   : { "X-Autonomy-Operator": env.AUTONOMY_OPERATOR ?? "client.mjs" };
@@ -29,8 +34,10 @@ function nextNode() {
   return sleep(200);
 }
 
-// The answer of whichever node gives one. After no answer, 429, 502, 503, 504 or 507 the next node is asked. All attempts at a
-// change carry the same Idempotency-Key: it happens once, and a retry gets the first answer. A 401, a 403 or a proxy's refusal says
+// The answer of whichever node gives one. After no answer, 429, 502, 503, 504 or 507 the next node is asked.
+// All attempts at a
+// change carry the same Idempotency-Key: it happens once, and a retry gets the first answer. A 401, a 403 or
+// a proxy's refusal says
 // nothing about earlier attempts.
 async function ask(method, path, body, key = randomUUID(), timeoutMs = 10_000) {
   const headers = { ...who };
@@ -42,14 +49,23 @@ async function ask(method, path, body, key = randomUUID(), timeoutMs = 10_000) {
     let why;
     try {
       const signal = AbortSignal.timeout(timeoutMs);
-      const answer = await fetch(nodes[0] + path, { method, headers, signal, body: body && JSON.stringify(body) });
-      const json = answer.headers.get("Content-Type")?.includes("json") ? await answer.json() : { title: answer.statusText };
+      const answer = await fetch(nodes[0] + path, {
+        method,
+        headers,
+        signal,
+        body: body && JSON.stringify(body),
+      });
+      const json = answer.headers.get("Content-Type")?.includes("json")
+        ? await answer.json()
+        : { title: answer.statusText };
       if (answer.ok) return json;
       why = json.detail ?? json.title;
       if (![429, 502, 503, 504, 507].includes(answer.status)) {
         const fromNode = answer.headers.get("Content-Type")?.startsWith("application/problem+json");
         const inDoubt = answer.status >= 500 || (sent && ([401, 403].includes(answer.status) || !fromNode));
-        throw again && inDoubt ? new Unknown(`the outcome is unknown; ${again}last: ${why}`) : new Refused(`${json.code}: ${why}`);
+        throw again && inDoubt
+          ? new Unknown(`the outcome is unknown; ${again}last: ${why}`)
+          : new Refused(`${json.code}: ${why}`);
       }
       sent = true;
     } catch (error) {
@@ -88,9 +104,17 @@ async function flag(key, value, version) {
 
 // Long poll: an answer comes when anything newer than `index` is applied, or after 30 s.
 async function wait(key, times = 0) {
-  let seen, index = 0, left = Number(times);
+  let seen,
+    index = 0,
+    left = Number(times);
   for (;;) {
-    const now = await ask("GET", `/v1/flags/${key}${index ? `?index=${index}&wait=30s` : ""}`, undefined, undefined, 40_000);
+    const now = await ask(
+      "GET",
+      `/v1/flags/${key}${index ? `?index=${index}&wait=30s` : ""}`,
+      undefined,
+      undefined,
+      40_000,
+    );
     const mark = JSON.stringify([now.version, now.value]);
     if (mark !== seen) {
       console.log(now.key, JSON.stringify(now.value), now.version);
@@ -116,7 +140,12 @@ async function* events(after) {
         timer = setTimeout(() => silence.abort(), 40_000);
         text += decoder.decode(chunk, { stream: true });
         for (let end; (end = text.indexOf("\n\n")) >= 0; text = text.slice(end + 2)) {
-          const event = Object.fromEntries(text.slice(0, end).split("\n").map((line) => [line.split(": ")[0], line.slice(line.indexOf(": ") + 2)]));
+          const event = Object.fromEntries(
+            text
+              .slice(0, end)
+              .split("\n")
+              .map(line => [line.split(": ")[0], line.slice(line.indexOf(": ") + 2)]),
+          );
           if (event.data && event.event.includes(".")) yield JSON.parse(event.data);
           else if (event.data) console.error(`${event.event}: ${event.data}`); // overflow, end, pruned
           after = event.id ?? after; // one without data only tells where the stream is

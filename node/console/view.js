@@ -1,6 +1,8 @@
-// Builds elements from data, and changes the page as little as it can. Whatever comes from outside enters as text.
+// Builds elements from data, and changes the page as little as it can. Whatever comes from outside enters as
+// text.
 
-const SETTLE_MS = 400; // so long a row that has moved takes no click: the finger was meant for what stood there
+// So long a row that has moved takes no click: the finger was meant for what stood there.
+const SETTLE_MS = 400;
 
 const present = children => children.flat(Infinity).filter(child => child || child === 0);
 
@@ -13,9 +15,12 @@ function fill(element, attributes, children) {
   return element;
 }
 
-/** An element. `attributes.on` has its handlers by event; children that are null, false or "" are left out. */
+/**
+ * An element. `attributes.on` has its handlers by event; children that are null, false or "" are left out.
+ */
 export const h = (name, attributes, ...children) => fill(document.createElement(name), attributes, children);
-export const svg = (name, attributes, ...children) => fill(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
+export const svg = (name, attributes, ...children) =>
+  fill(document.createElementNS("http://www.w3.org/2000/svg", name), attributes, children);
 
 const idOf = node => node.dataset?.id;
 
@@ -25,7 +30,8 @@ function patch(old, fresh) {
     return;
   }
   for (const name of old.getAttributeNames()) {
-    if (!fresh.hasAttribute(name) && name !== "open") old.removeAttribute(name); // what somebody has unfolded stays so
+    // What somebody has unfolded stays so.
+    if (!fresh.hasAttribute(name) && name !== "open") old.removeAttribute(name);
   }
   for (const { name, value } of fresh.attributes) {
     if (old.getAttribute(name) !== value) old.setAttribute(name, value);
@@ -33,12 +39,18 @@ function patch(old, fresh) {
   old.handlers = fresh.handlers;
   const { value } = fresh;
   show(old, [...fresh.childNodes]);
-  if (old.hasAttribute("data-filter") && old !== document.activeElement) old.value = value; // it follows the address
+  // It follows the address.
+  if (old.hasAttribute("data-filter") && old !== document.activeElement) old.value = value;
 }
 
-/** Makes these the children of `parent`. What has a data-id keeps its element, and with it the focus and what was typed. */
+/**
+ * Makes these the children of `parent`. What has a data-id keeps its element, and with it the focus and what
+ * was typed.
+ */
 export function show(parent, children) {
-  const fresh = present(children), staying = new Set(fresh.map(idOf)), known = new Map();
+  const fresh = present(children),
+    staying = new Set(fresh.map(idOf)),
+    known = new Map();
   for (const child of [...parent.children].filter(idOf)) {
     if (staying.has(idOf(child))) known.set(idOf(child), child);
     else child.remove();
@@ -68,8 +80,10 @@ function removed(node) {
 
 /** Shows a newer state of the same screen. */
 export function update(parent, children) {
-  const places = () => new Map([...parent.querySelectorAll("li, tr")].map(row => [row, row.getBoundingClientRect().top]));
-  const before = places(), focused = document.activeElement;
+  const places = () =>
+    new Map([...parent.querySelectorAll("li, tr")].map(row => [row, row.getBoundingClientRect().top]));
+  const before = places(),
+    focused = document.activeElement;
   show(parent, children);
   for (const [row, top] of places()) {
     if (before.get(row) !== top) row.movedAt = performance.now();
@@ -83,6 +97,10 @@ for (const type of ["click", "submit", "input"]) {
     const byPointer = type === "click" && event.detail > 0;
     const tooSoon = byPointer && performance.now() - event.target.closest("li, tr")?.movedAt < SETTLE_MS;
     if (tooSoon || type === "submit") event.preventDefault();
-    if (!tooSoon) event.composedPath().find(node => node.handlers?.[type])?.handlers[type](event);
+    if (!tooSoon)
+      event
+        .composedPath()
+        .find(node => node.handlers?.[type])
+        ?.handlers[type](event);
   });
 }

@@ -133,6 +133,9 @@ class Browser:
         wait_for(f"the choice {words}", lambda: words in self.text(f"select[name={name}]"))
         self.driver.find_element("css selector", f"select[name={name}]").send_keys(words)
 
+    def texts(self, selector: str) -> list[str]:
+        return list(self.run("return [...document.querySelectorAll(arguments[0])].map(one => one.textContent)", selector))
+
     def count(self, selector: str) -> int:
         return int(self.run("return document.querySelectorAll(arguments[0]).length", selector))
 

@@ -1,9 +1,10 @@
-// What programs do with OpenFeature's own clients. Reads commands from standard input, one JSON list a line, and answers each with a line.
+// What programs do with OpenFeature's own clients. Reads commands from standard input, one JSON list a line,
+// and answers each with a line.
 //
 //   ["server", URL, TOKEN, HOST]        asks the node at each evaluation
-//   ["web", URL, TOKEN, CONTEXT]        evaluates all flags once, and again when the node says that they have changed
+//   ["web", URL, TOKEN, CONTEXT]        evaluates all flags once, and again after each change
 //   ["get", KIND, TYPE, KEY, DEFAULT, CONTEXT]   the details of one flag, by the client of that kind
-//   ["wait", KEY, VALUE]                until the web client has that value for a boolean flag, for a minute at most
+//   ["wait", KEY, VALUE]                until the web client has that value for a boolean flag; up to 60 s
 import { createInterface } from "node:readline";
 import { EventSource } from "eventsource";
 import { OpenFeature as Server } from "@openfeature/server-sdk";
@@ -12,9 +13,16 @@ import { OpenFeature as Web } from "@openfeature/web-sdk";
 import { OFREPWebProvider } from "@openfeature/ofrep-web-provider";
 
 globalThis.EventSource = EventSource; // browsers have it
-const evaluate = { boolean: "getBooleanDetails", string: "getStringDetails", number: "getNumberDetails", object: "getObjectDetails" };
+const evaluate = {
+  boolean: "getBooleanDetails",
+  string: "getStringDetails",
+  number: "getNumberDetails",
+  object: "getObjectDetails",
+};
 const clients = {};
-const headers = (token, host) => ({ headers: [token && ["Authorization", `Bearer ${token}`], host && ["Autonomy-Host", host]].filter(Boolean) });
+const headers = (token, host) => ({
+  headers: [token && ["Authorization", `Bearer ${token}`], host && ["Autonomy-Host", host]].filter(Boolean),
+});
 
 const commands = {
   async server(url, token, host) {
@@ -33,7 +41,7 @@ const commands = {
     const end = Date.now() + 60_000;
     while (clients.web.getBooleanValue(key, !value) !== value) {
       if (Date.now() > end) throw new Error(`${key} isn't ${value}`);
-      await new Promise((done) => setTimeout(done, 5));
+      await new Promise(done => setTimeout(done, 5));
     }
   },
 };

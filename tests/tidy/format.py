@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""clang-format agrees with every C file; functions stop at 70 lines, files at 800. Fails when it has looked at no file."""
+"""clang-format agrees with every C file; functions stop at 70 lines, files at 800, and lines of JavaScript at 110 columns.
+
+Fails when it has looked at no file."""
 import pathlib
 import re
 import subprocess
@@ -9,6 +11,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDERS = ("agent", "base", "fsm", "consensus", "node", "tools", "tests", "chaos")
 FILE_LINES_MAX = 800
 FUNCTION_LINES_MAX = 70
+SCRIPT_COLUMNS_MAX = 110
 
 
 def long_functions(path):
@@ -25,7 +28,8 @@ def long_functions(path):
 
 def main():
     files = sorted(p for folder in FOLDERS for p in (ROOT / folder).rglob("*.[ch]"))
-    if not files:
+    scripts = sorted(p for folder in (*FOLDERS, "docs") for p in (ROOT / folder).rglob("*js") if p.suffix in (".js", ".mjs"))
+    if not files or not scripts:
         print("not ok - format: no file was looked at")
         return 1
     errors = []
@@ -39,9 +43,11 @@ def main():
         if lines > FILE_LINES_MAX:
             errors.append(f"{path.relative_to(ROOT)}: {lines} lines")
         errors += long_functions(path)
+    errors += [f"{path.relative_to(ROOT)}:{number}: a line of {len(line)} columns" for path in scripts
+               for number, line in enumerate(path.read_text().splitlines(), 1) if len(line) > SCRIPT_COLUMNS_MAX]
     for error in errors:
         print(error)
-    print(f"{'not ok' if errors else 'ok'} - format of {len(files)} files")
+    print(f"{'not ok' if errors else 'ok'} - format of {len(files) + len(scripts)} files")
     return 1 if errors else 0
 
 

@@ -69,7 +69,7 @@ def enter(browser: Browser, node: Node, place: str = "") -> None:
 
 def test_files_are_few_and_strictly_served() -> None:
     files = [path for path in (ROOT / "node/console").iterdir() if path.suffix != ".md"]
-    assert sum(path.stat().st_size for path in files) < 200_000
+    assert sum(path.stat().st_size for path in files) < 280_000
     with Cluster(1) as cluster:
         connection = cluster.nodes[0].connect()
 

@@ -34,7 +34,7 @@ def a_flag_is_changed_in_stages(browser: Browser, demo: Any) -> None:
     browser.sees("at the earliest", ".ladder")
     browser.look("demo-flag-release")
     browser.tap("one-page-pay")
-    browser.sees("changes flag one-page-pay to true", "[data-id=History]")
+    browser.sees("sets flag one-page-pay to true", "[data-id=History]")
     browser.sees("a change to true is under way")
     browser.look("demo-flag")
     browser.tap("Undo the last change…")

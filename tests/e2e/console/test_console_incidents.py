@@ -6,10 +6,6 @@ from harness import ROOT, main, wait_for
 from rollout.test_release import run, versions
 
 
-def texts(browser, selector):
-    return browser.run("return [...document.querySelectorAll(arguments[0])].map(one => one.textContent)", selector)
-
-
 def is_red(browser, picture):
     return browser.count(f"{picture} :is(.f-harm, .l-harm)") and not browser.count(f"{picture} :is(.f-new, .l-new, .f-runs, .f-wash)")
 
@@ -42,7 +38,7 @@ def test_errors_after_completion():
         for place, picture in ("release/shop-2", "errors-release"), ("artifact/shop", "errors-artifact"), ("hosts", None), ("", "errors-now"):
             shows(browser, place, picture, "version 2 fails", "(baseline 0 %, limit ", "after release shop-2 changed shop")
             assert "Stage early" not in browser.text(".events"), "it was omitted"
-        wait_for("three red tiles", lambda: texts(browser, ".tiles .failing") == ["web-0", "web-1", "web-2"])
+        wait_for("three red tiles", lambda: browser.texts(".tiles .failing") == ["web-0", "web-1", "web-2"])
         cure(browser, shop, "Roll back…", "Roll back 3 hosts")
         assert versions(shop.hosts, "shop") == ["1"] * 3
         browser.verdict("No ")
@@ -55,7 +51,7 @@ def test_failing_canary():
         run(shop.cluster, "rollout", "pause", "shop-2")  # or its monitor may be faster than the browser
         canary = f"web-{versions(shop.hosts, 'shop').index('2')}"
         shows(browser, "release/shop-2", "canary-release", "version 2 fails", "Version 1 serves on 2 of 2 hosts")
-        wait_for("the canary's red tile", lambda: texts(browser, ".tiles .failing") == [canary])
+        wait_for("the canary's red tile", lambda: browser.texts(".tiles .failing") == [canary])
         assert browser.count(".ladder li") == 2
         assert is_red(browser, ".ladder") and is_red(browser, ".axes")
         shows(browser, "artifact/shop", "canary-artifact", "version 2 fails")
@@ -65,7 +61,7 @@ def test_failing_canary():
         shows(browser, "", "canary-now", "after release shop-2 changed shop", "Stage 1 of 2")
         assert is_red(browser, ".stairs")
         browser.go("hosts?state=failing", "1 host is failing")
-        assert texts(browser, ".hosts tbody th") == [canary]
+        assert browser.texts(".hosts tbody th") == [canary]
         cure(browser, shop, "Roll back…", "Roll back 1 host")
         assert versions(shop.hosts, "shop") == ["1"] * 3
 
@@ -78,7 +74,7 @@ def test_flag_that_crashes_workers():
         shows(browser, "host/web-1", "flag-host", outages.CRASH_LINE)
         for place, picture in ("release/shop-1", None), ("artifact/shop", None), ("hosts", "flag-hosts"), ("", "flag-now"):
             shows(browser, place, picture, "serves on 0 of 3 hosts", "set NEW_CART", outages.CRASH_LINE)
-            assert texts(browser, "#screen .safer") == ["Undo NEW_CART…"]
+            assert browser.texts("#screen .safer") == ["Undo NEW_CART…"]
         cure(browser, shop, "Undo NEW_CART…", "Undo")
         browser.verdict("No ")
 
@@ -89,7 +85,7 @@ def test_database_outage():
         outages.database_outage(shop)
         for place, picture in ("release/shop-2", None), ("", "database-now"), ("artifact/shop", "database-artifact"):
             shows(browser, place, picture, "serves on 0 of 3 hosts", "hosts without it fail too", outages.DATABASE_LINE)
-            assert not texts(browser, "#screen .safer")
+            assert not browser.texts("#screen .safer")
         shop.set_fault("database", False)
         wait_for("good answers from all workers", shop.serves)
         browser.verdict("shop serves on 3 of 3 hosts")
@@ -103,7 +99,7 @@ def test_bad_flag_without_a_quorum():
         enter(browser, shop.node)
         for place, picture in ("", "quorum-now"), ("cluster", "quorum-cluster"):
             shows(browser, place, picture, "serves on 0 of 3 hosts", "no majority", "set NEW_CART", outages.CRASH_LINE, "Open the runbook")
-            assert texts(browser, "#screen .safer") == ["Turn on kill switch cart…"]
+            assert browser.texts("#screen .safer") == ["Turn on kill switch cart…"]
         assert not browser.find("Start a drill")
         runbook = browser.run("return fetch(arguments[0].href).then(answer => answer.text())", browser.find("Open the runbook"))
         assert runbook == (ROOT / "docs/runbooks/quorum-loss.md").read_text()
@@ -119,7 +115,7 @@ def test_global_switch_leads_without_a_quorum_only_if_a_service_is_down():
         enter(browser, shop.node)
         for place in "cluster", "":
             browser.go(place, "Kill switches still work")
-            assert browser.find("Turn on…", "DISABLE_NEW") and not texts(browser, "#screen .safer")
+            assert browser.find("Turn on…", "DISABLE_NEW") and not browser.texts("#screen .safer")
         browser.look("quorum-serving")
         shop.set_fault("database")
         shop.wait_down()

@@ -108,7 +108,7 @@ static enum error_code prepare_by_grpc(const struct load_setting *setting, struc
                                                            .token = workload->authorization,
                                                            .done = count_failure,
                                                            .context = &failures});
-    for (uint64_t i = 0; i < WORKLOAD_KEYS; i++) {
+    for (uint64_t i = 0; i < workload->keys; i++) {
         bytes_clear(buffer);
         workload->prepare[0](workload, i, buffer);
         grpc_call(session, workload->grpc_prepare_method, bytes_span(buffer), i);
@@ -129,11 +129,11 @@ static enum error_code prepare_in_turn(const struct workload *workload, struct c
         workload->greet(request);
         code = exchange(workload, channel, request, error);
     }
-    for (uint64_t i = 0; code == ERROR_OK && i < 2u * WORKLOAD_KEYS; i++) {
-        if (workload->prepare[i / WORKLOAD_KEYS] == NULL)
+    for (uint64_t i = 0; code == ERROR_OK && i < 2ull * workload->keys; i++) {
+        if (workload->prepare[i / workload->keys] == NULL)
             break;
         bytes_clear(request);
-        workload->prepare[i / WORKLOAD_KEYS](workload, i % WORKLOAD_KEYS, request);
+        workload->prepare[i / workload->keys](workload, i % workload->keys, request);
         code = exchange(workload, channel, request, error);
     }
     return code;

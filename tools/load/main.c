@@ -20,7 +20,7 @@
 static struct load_setting setting = {.connections = 64,
                                       .duration_ms = 5000,
                                       .warmup_ms = 500,
-                                      .workload = {.value_bytes = 200, .hosts = 10000}};
+                                      .workload = {.value_bytes = 200, .keys = 64, .hosts = 10000}};
 static bool json;
 
 static void help(void)
@@ -32,6 +32,7 @@ static void help(void)
            "  --sockets N         the clients share so many connections, by HTTP/2 if those are fewer\n"
            "  --duration T        measured time, such as 5s (default)\n"
            "  --warmup T          time before it that isn't counted (default 500ms)\n"
+           "  --flags N           over which writes and reads are spread (1 to 4000; default 64)\n"
            "  --value-bytes N     size of a value that is written (1 to %u; default 200)\n"
            "  --hosts N           of the workload fleet (default 10000)\n"
            "  --plan-every T      of the same: a plan for all hosts that often, beside other changes\n"
@@ -113,6 +114,7 @@ static enum error_code take_workload(char *value, struct error *error)
     if (!workload_find(value, &setting.workload))
         return error_set(error, ERROR_INVALID, "there is no %s", value);
     setting.workload.value_bytes = before.value_bytes;
+    setting.workload.keys = before.keys;
     setting.workload.hosts = before.hosts;
     setting.workload.plan_every_ms = before.plan_every_ms;
     memcpy(setting.workload.authorization, before.authorization, sizeof before.authorization);
@@ -133,6 +135,7 @@ static const struct option_row options[] = {
     {"sockets", .number = &setting.sockets, .min = 1, .max = LOAD_CONNECTIONS_MAX},
     {"duration", .take = take_duration},
     {"warmup", .take = take_warmup},
+    {"flags", .number = &setting.workload.keys, .min = 1, .max = 4000},
     {"value-bytes", .number = &setting.workload.value_bytes, .min = 1, .max = WORKLOAD_VALUE_BYTES_MAX},
     {"hosts", .number = &setting.workload.hosts, .min = 1, .max = FLEET_HOSTS_MAX},
     {"plan-every", .take = take_plan_every},

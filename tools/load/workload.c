@@ -45,7 +45,7 @@ static void flag_define(const struct workload *self, uint64_t number, struct byt
     char path[64];
     bytes_init(&body, BODY_BYTES_MAX);
     bytes_append_text(&body, "{\"type\":\"string\",\"default\":\"\",\"reason\":\"load\"}");
-    snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64 "/definition", number % WORKLOAD_KEYS);
+    snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64 "/definition", number % self->keys);
     frame(self, out, "PUT", path, &body);
     bytes_done(&body);
 }
@@ -57,7 +57,7 @@ static void flag_set(const struct workload *self, uint64_t number, struct bytes 
     value(text, self->value_bytes, number);
     bytes_init(&body, BODY_BYTES_MAX);
     bytes_printf(&body, "{\"value\":\"%s\",\"reason\":\"load\"}", text);
-    snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64, number % WORKLOAD_KEYS);
+    snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64, number % self->keys);
     frame(self, out, "PUT", path, &body);
     bytes_done(&body);
 }
@@ -93,14 +93,14 @@ static void plan_publish(const struct workload *self, uint64_t number, struct by
 static void flag_read(const struct workload *self, uint64_t number, struct bytes *out)
 {
     char path[64];
-    snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64, number % WORKLOAD_KEYS);
+    snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64, number % self->keys);
     frame(self, out, "GET", path, NULL);
 }
 
 static void flag_read_stale(const struct workload *self, uint64_t number, struct bytes *out)
 {
     char path[64];
-    snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64 "?consistency=stale", number % WORKLOAD_KEYS);
+    snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64 "?consistency=stale", number % self->keys);
     frame(self, out, "GET", path, NULL);
 }
 
@@ -142,10 +142,10 @@ static void append_field(struct bytes *out, uint8_t field, struct span content)
     bytes_append(out, content.data, content.bytes);
 }
 
-static void append_flag_key(struct bytes *out, uint64_t number)
+static void append_flag_key(const struct workload *self, struct bytes *out, uint64_t number)
 {
     char key[32];
-    snprintf(key, sizeof key, "flag/bench-%" PRIu64, number % WORKLOAD_KEYS);
+    snprintf(key, sizeof key, "flag/bench-%" PRIu64, number % self->keys);
     append_field(out, KEY, span_text(key));
 }
 
@@ -153,7 +153,7 @@ static void etcd_put(const struct workload *self, uint64_t number, struct bytes 
 {
     char text[WORKLOAD_VALUE_BYTES_MAX + 1];
     value(text, self->value_bytes, number);
-    append_flag_key(out, number);
+    append_flag_key(self, out, number);
     append_field(out, PUT_VALUE, span_text(text));
 }
 
@@ -185,7 +185,7 @@ static void etcd_txn(const struct workload *self, uint64_t number, struct bytes 
 static void etcd_read(const struct workload *self, uint64_t number, struct bytes *out)
 {
     (void)self;
-    append_flag_key(out, number);
+    append_flag_key(self, out, number);
 }
 
 static void etcd_read_stale(const struct workload *self, uint64_t number, struct bytes *out)
@@ -205,7 +205,7 @@ struct flag_znode {
 
 static void znode_path(const struct workload *self, uint64_t number, char out[64])
 {
-    snprintf(out, 64, "/flag-%s-%" PRIu64, self->run, number % WORKLOAD_KEYS);
+    snprintf(out, 64, "/flag-%s-%" PRIu64, self->run, number % self->keys);
 }
 
 static const struct znode *znode_fill(const struct workload *self, uint64_t number, struct flag_znode *out)
@@ -256,7 +256,7 @@ static void znode_read_stale(const struct workload *self, uint64_t number, struc
 
 static const struct workload workloads[] = {
     {.name = "flag-set",
-     .help = "sets one of 64 flags",
+     .help = "sets one of the flags",
      .prepare = {flag_define, flag_set},
      .request = flag_set},
     {.name = "plan-create", .help = "creates a plan of one stage, as a draft", .request = plan_create},

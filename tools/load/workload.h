@@ -7,7 +7,6 @@
 #include "base/bytes.h"
 #include "tools/load/response.h"
 
-#define WORKLOAD_KEYS 64u /* flags (or etcd's keys) that writes and reads are spread over */
 #define WORKLOAD_RECORD_BYTES                                                                                \
     300u /* the second put of an etcd transaction: about what a record of the audit takes */
 #define WORKLOAD_VALUE_BYTES_MAX 8192u
@@ -27,6 +26,7 @@ struct workload {
     /* With gRPC, `request` and `prepare` encode only the message for these methods. NULL: not gRPC. */
     const char *grpc_method, *grpc_prepare_method;
     uint32_t value_bytes;
+    uint32_t keys;           /* flags, or etcd's keys, that writes and reads are spread over */
     uint32_t hosts;          /* of the workload `fleet`, */
     uint64_t plan_every_ms;  /* and how often it gets a plan; 0: never */
     char run[17];            /* sets this run's plans apart from another's */

@@ -267,7 +267,10 @@ static void internal_switches(struct request *request)
 static void switch_reach(struct request *request)
 {
     struct seen seen;
-    if (read_switch(request, request_parameter(request, "name"), false, &seen))
+    struct error error = {0};
+    if (switch_reach_read_query(request, &error) != ERROR_OK)
+        problem_error(request, &error);
+    else if (read_switch(request, request_parameter(request, "name"), false, &seen))
         switch_reach_answer(request, seen.active, seen.has_forgotten_hosts);
 }
 

@@ -173,21 +173,21 @@ static void ask_hosts(struct request *request)
     json_decref(body);
 }
 
-void switch_reach_answer(struct request *request, bool is_active, bool has_forgotten_hosts)
+enum error_code switch_reach_read_query(struct request *request, struct error *error)
 {
     struct wishes *wishes = arena_new(&request->arena, sizeof *wishes);
-    struct error error = {0};
     request->parsed = wishes;
-    if (query_bool(request, "names", &wishes->names, &error) != ERROR_OK ||
-        query_bool(request, "fleet", &wishes->fleet, &error) != ERROR_OK) {
-        problem_error(request, &error);
-        return;
-    }
-    if (wishes->fleet && (wishes->names || request_query(request, "host") != NULL)) {
-        problem_answer(request, 400, "invalid_field", "fleet: it goes with neither `names` nor `host`");
-        return;
-    }
+    if (query_bool(request, "names", &wishes->names, error) != ERROR_OK ||
+        query_bool(request, "fleet", &wishes->fleet, error) != ERROR_OK)
+        return error->code;
+    if (wishes->fleet && (wishes->names || request_query(request, "host") != NULL))
+        return error_set(error, ERROR_INVALID, "fleet: it goes with neither `names` nor `host`");
     wishes->names |= wishes->fleet;
+    return ERROR_OK;
+}
+
+void switch_reach_answer(struct request *request, bool is_active, bool has_forgotten_hosts)
+{
     request->json = json_pack("{s:s, s:b, s:I}", "name", request_parameter(request, "name"), "active",
                               (int)is_active, "index", (json_int_t)request->answer.index);
     const struct service_status *node = status_take(request);

@@ -141,7 +141,10 @@ void kv_recent_change(struct kv_recent *self, struct span key, const struct span
 {
     pthread_mutex_lock(&self->lock);
     struct recent_row **at = find_row(self, key);
-    if (*at != NULL) {
+    if (*at != NULL && value != NULL && !(*at)->is_absent && (*at)->value_bytes == value->bytes) {
+        memcpy((*at)->data + key.bytes, value->data, value->bytes);
+        (*at)->since = self->version + 1;
+    } else if (*at != NULL) {
         drop_row(self, at);
         insert_row(self, at, self->version + 1, key, value);
     }

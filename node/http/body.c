@@ -55,7 +55,8 @@ static bool make_tree(struct request *request, enum form form)
 {
     struct error error = {0};
     const struct span body = bytes_span(&request->body);
-    const size_t count = form == FORM_JSON ? json_tokens(body) : value_tokens(body);
+    const bool is_short = body.bytes < BODY_VALUES_MAX; /* in JSON, each value takes a byte at least */
+    const size_t count = form != FORM_JSON ? value_tokens(body) : is_short ? 0 : json_tokens(body);
     if (count > BODY_VALUES_MAX) {
         problem_answer(request, 413, "too_big", "the body has %zu values and keys; at most %u are allowed",
                        count, BODY_VALUES_MAX);

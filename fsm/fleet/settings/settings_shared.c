@@ -57,9 +57,11 @@ bool settings_permit_shared(struct apply *apply, const struct settings_scope *sc
         for (size_t j = 0; j < shares.count && !apply_refused(apply); j++)
             if (settings_is_patched(request, shares.all[j].name) && leaves_one_out(request, &shares.all[j]))
                 apply_refuse(apply, RESULT_NEEDS_OVERRIDE,
-                             "%s is shared, so name all of its services: autonomy settings set %s. To stop "
+                             "%s is shared, so name all of its services: autonomy settings set %s --secret "
+                             "%s. To stop "
                              "sharing it, add --despite shared",
-                             shares.all[j].name, settings_spell_share(&shares.all[j], apply->arena));
+                             shares.all[j].name, settings_spell_share(&shares.all[j], apply->arena),
+                             shares.all[j].name);
     }
     return !apply_refused(apply);
 }

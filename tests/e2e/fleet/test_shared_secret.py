@@ -70,7 +70,7 @@ def test_rotation_forgets_no_service():
         assert "Nothing was changed" in set_secret(site, "shop,jobs", "first", "--dry-run") and passwords(host) == [None, "own"]
         assert len(json.loads(set_secret(site, "shop,jobs", "first", "--output", "json"))["changes"]) == 2
         assert passwords(host) == ["first", "first"] and not site.condition("secret_split")
-        assert "settings set shop,jobs --labels env=prod" in set_secret(site, "shop", "second", code=1)
+        assert "settings set shop,jobs --labels env=prod --secret " in set_secret(site, "shop", "second", code=1)
         site.run("settings", "set", "shop", *PROD, "POOL=5", "--prove", "1s")
         set_secret(site, "shop", "second", code=1)
         assert passwords(host) == ["first", "first"] and not site.condition("secret_split")

@@ -17,13 +17,18 @@
 
 static const struct {
     const char *name, *media_type;
+    const char *events[2]; /* the only ones that can have a line; none: all have one */
 } formats[AUDIT_FORMAT_COUNT] = {
     [AUDIT_FORMAT_JSON] = {"json", "application/json"},
     [AUDIT_FORMAT_JSONL] = {"jsonl", "application/x-ndjson"},
     [AUDIT_FORMAT_CSV] = {"csv", "text/csv; charset=utf-8; header=present"},
     [AUDIT_FORMAT_CSV_RAW] = {"csv-raw", "text/csv; charset=utf-8; header=present"},
-    [AUDIT_FORMAT_ROLLBACK] = {"rollback-jsonl", "application/x-ndjson"},
-    [AUDIT_FORMAT_KILL_SWITCH] = {"kill-switch-log", "text/plain; charset=utf-8"},
+    [AUDIT_FORMAT_ROLLBACK] = {"rollback-jsonl",
+                               "application/x-ndjson",
+                               {EVENT_MONITOR_DECISION, EVENT_ROLLOUT_RECOVERED}},
+    [AUDIT_FORMAT_KILL_SWITCH] = {"kill-switch-log",
+                                  "text/plain; charset=utf-8",
+                                  {EVENT_KILLSWITCH_ACTIVATED, EVENT_KILLSWITCH_RESET}},
 };
 
 bool audit_format_find(const char *name, enum audit_format *out)
@@ -45,6 +50,12 @@ const char *audit_format_name(enum audit_format format)
 const char *audit_format_media_type(enum audit_format format)
 {
     return formats[format].media_type;
+}
+
+const char *audit_format_events(enum audit_format format, struct arena *arena)
+{
+    const char *const *events = formats[format].events;
+    return events[0] != NULL ? arena_printf(arena, "%s,%s", events[0], events[1]) : NULL;
 }
 
 /* --- small parts --- */
@@ -279,10 +290,28 @@ static bool switch_record(const struct audit_record *record, struct bytes *out)
 
 /* --- */
 
+static bool is_csv(enum audit_format format)
+{
+    return format == AUDIT_FORMAT_CSV || format == AUDIT_FORMAT_CSV_RAW;
+}
+
 void audit_format_head(enum audit_format format, struct bytes *out)
 {
-    if (format == AUDIT_FORMAT_CSV || format == AUDIT_FORMAT_CSV_RAW)
+    if (is_csv(format))
         bytes_append_text(out, csv_head);
+}
+
+uint64_t audit_format_count(enum audit_format format, struct span page, bool has_head)
+{
+    const char *text = page.data;
+    const bool has_cells = is_csv(format);
+    bool is_quoted = false; /* a cell may hold line breaks */
+    uint64_t lines = 0;
+    for (size_t i = 0; i < page.bytes; i++) {
+        is_quoted ^= has_cells && text[i] == '"';
+        lines += text[i] == '\n' && !is_quoted;
+    }
+    return lines - (has_head && has_cells && lines > 0);
 }
 
 bool audit_format_record(enum audit_format format, const struct audit_record *record, struct bytes *out)

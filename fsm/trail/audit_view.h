@@ -18,6 +18,8 @@ enum audit_format {
 bool audit_format_find(const char *name, enum audit_format *out);
 const char *audit_format_name(enum audit_format format);
 const char *audit_format_media_type(enum audit_format format);
+/** The only events that can have a line, as a filter's `event_type`; NULL: all have one. */
+const char *audit_format_events(enum audit_format format, struct arena *arena);
 
 /** What stands before the first record: the header row of csv, nothing elsewhere. Appended to `out`. */
 void audit_format_head(enum audit_format format, struct bytes *out);
@@ -25,3 +27,5 @@ void audit_format_head(enum audit_format format, struct bytes *out);
  * @param format  not AUDIT_FORMAT_JSON
  * @return false: a record that has no line in this format; nothing was appended */
 bool audit_format_record(enum audit_format format, const struct audit_record *record, struct bytes *out);
+/** How many records a page of such lines has. */
+uint64_t audit_format_count(enum audit_format format, struct span page, bool has_head);

@@ -104,6 +104,8 @@ static enum error_code audit_query_check(struct request *request, struct error *
     if (code == ERROR_OK && page->with_text && page->format != AUDIT_FORMAT_JSON)
         code =
             error_set(error, ERROR_INVALID, "text: only the format json has it; exports hold what is hashed");
+    if (page->filter.event_type == NULL)
+        page->filter.event_type = audit_format_events(page->format, &request->arena);
     page->word = request_query(request, "find");
     if (page->limit == 0)
         page->limit = PAGE_LIMIT_MAX; /* the largest page, and the cursor for the next one */

@@ -13,6 +13,7 @@
 #include "tools/autonomy/cli/progress.h"
 #include "tools/autonomy/cli/typed_time.h"
 
+struct bytes;
 struct cluster_client;
 struct json_t;
 
@@ -301,6 +302,8 @@ enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct
  * @param out  a new array */
 enum cli_exit cli_page(struct cli *cli, const char *path, uint64_t rows, const char **cursor,
                        struct json_t **out) MUST_USE;
+/** The same for a page of lines, which is appended to `out`. */
+enum cli_exit cli_page_lines(struct cli *cli, const char *path, const char **cursor, struct bytes *out) MUST_USE;
 /** Percent-encodes a path segment or a query value. */
 const char *cli_escape(struct cli *cli, const char *text);
 /** Adds `name=value` to a path, with '?' or '&'; leaves the path alone when value is NULL. */

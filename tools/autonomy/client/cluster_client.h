@@ -100,6 +100,7 @@ struct cluster_answer {
     char code[64];       /* problem+json's, "" without */
     char message[1024];  /* what went wrong, a sentence */
     char request_id[REQUEST_ID_BYTES_MAX + 1]; /* X-Request-Id; "" without */
+    const char *next_cursor; /* X-Autonomy-Next-Cursor, in the client's arena; NULL without */
 };
 
 /** Adds a comma-separated list of URLs; "host:port" is read as http. Doubles are left out, and so is what is

@@ -297,8 +297,9 @@ static bool misses_log(const struct cluster_client *client, const struct cluster
                                                           strcmp(answer->code, CODE_REQUEST_TOO_OLD) != 0));
 }
 
-enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, const struct json_t *body,
-                       struct json_t **out)
+/** @param out  the caller ends it; on CLI_DONE only */
+static enum cli_exit ask_cluster(struct cli *cli, const char *method, const char *path, const json_t *body,
+                                 struct cluster_answer *out)
 {
     struct cluster_client *client = cli_client(cli);
     if (!client)
@@ -327,16 +328,31 @@ enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, co
         (void)interrupt_release();
     if (!cli->progress.what[0])
         progress_wipe(&cli->progress);
-    enum cli_exit exit = answer.exit;
-    if (exit != CLI_DONE && cli->expected_code != NULL && strcmp(answer.code, cli->expected_code) == 0)
+    const enum cli_exit exit = answer.exit;
+    if (exit == CLI_DONE) {
+        *out = answer;
+        return exit;
+    }
+    if (cli->expected_code != NULL && strcmp(answer.code, cli->expected_code) == 0)
         cli->expected_code = NULL;
     else if (change && cli->expects_no_quorum && misses_log(client, &answer)) {
         cli->expects_no_quorum = false;
         client->missed_code = arena_printf(&cli->arena, "%s", answer.code);
         client->unknown_why = exit == CLI_UNKNOWN ? arena_printf(&cli->arena, "%s", answer.message) : NULL;
-    } else if (exit != CLI_DONE)
+    } else
         explain(cli, client, change, &answer);
-    else if (!answer.json)
+    cluster_answer_done(&answer);
+    return exit;
+}
+
+enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, const struct json_t *body,
+                       struct json_t **out)
+{
+    struct cluster_answer answer;
+    enum cli_exit exit = ask_cluster(cli, method, path, body, &answer);
+    if (exit != CLI_DONE)
+        return exit;
+    if (!answer.json)
         exit = not_ours(cli, answer.url, "answered with something that isn't JSON");
     else {
         *out = json_incref(answer.json);
@@ -347,13 +363,36 @@ enum cli_exit cli_call(struct cli *cli, const char *method, const char *path, co
     return exit;
 }
 
+static const char *page_path(struct cli *cli, const char *path, uint64_t rows, const char *cursor)
+{
+    const char *limit = arena_printf(&cli->arena, "%llu", (unsigned long long)rows);
+    return cli_query(cli, cli_query(cli, path, "limit", limit), "cursor", cursor);
+}
+
+/* Any web server may answer with text. And a proxy that drops a node's headers would make the first page look like the last. */
+enum cli_exit cli_page_lines(struct cli *cli, const char *path, const char **cursor, struct bytes *out)
+{
+    struct cluster_answer answer;
+    enum cli_exit exit = ask_cluster(cli, "GET", page_path(cli, path, CLI_PAGE_ROWS, *cursor), NULL, &answer);
+    if (exit != CLI_DONE)
+        return exit;
+    const char *next = answer.next_cursor;
+    if (answer.index == 0)
+        exit = not_ours(cli, answer.url, "answered without the header X-Autonomy-Index");
+    else if (text_given(next) && text_same(next, *cursor))
+        exit = not_ours(cli, answer.url, "answered with the same page again");
+    else
+        bytes_append(out, answer.text, answer.text_bytes);
+    *cursor = text_given(next) ? next : NULL;
+    cluster_answer_done(&answer);
+    return exit;
+}
+
 enum cli_exit cli_page(struct cli *cli, const char *path, uint64_t rows, const char **cursor,
                        struct json_t **out)
 {
-    const char *limit = arena_printf(&cli->arena, "%llu", (unsigned long long)rows);
     json_t *page = NULL;
-    enum cli_exit exit = cli_call(
-        cli, "GET", cli_query(cli, cli_query(cli, path, "limit", limit), "cursor", *cursor), NULL, &page);
+    enum cli_exit exit = cli_call(cli, "GET", page_path(cli, path, rows, *cursor), NULL, &page);
     if (exit != CLI_DONE)
         return exit;
     cli->pending |= json_is_true(json_object_get(page, "pending"));

@@ -137,7 +137,7 @@ static uint64_t index_of(CURL *curl)
 static enum attempt read_answer(struct transfer *self)
 {
     struct cluster_answer *out = &self->answer;
-    struct curl_header *ends = NULL, *id = NULL;
+    struct curl_header *ends = NULL, *id = NULL, *next = NULL;
     bool change = transfer_is_change(self->method, self->path);
     curl_easy_getinfo(self->curl, CURLINFO_RESPONSE_CODE, &out->status);
     out->url = self->url;
@@ -146,6 +146,8 @@ static enum attempt read_answer(struct transfer *self)
         (void)time_parse(ends->value, &self->client->token_ends_ms);
     if (curl_easy_header(self->curl, "X-Request-Id", 0, CURLH_HEADER, -1, &id) == CURLHE_OK)
         snprintf(out->request_id, sizeof out->request_id, "%s", id->value);
+    if (curl_easy_header(self->curl, "X-Autonomy-Next-Cursor", 0, CURLH_HEADER, -1, &next) == CURLHE_OK)
+        out->next_cursor = arena_printf(self->client->arena, "%s", next->value);
     struct span body = bytes_span(&self->response);
     struct error error = {0};
     if (body.bytes > 0 && json_parse(body, &out->json, &error) != ERROR_OK)

@@ -1,7 +1,7 @@
 /* `autonomy audit export`: record by record, since a trail may be larger than memory.
  *
- * From the cluster it comes in pages; each asks for what follows a seq, so any node can give the next one. A
- * file gets its name when it is whole and on the disk. */
+ * From the cluster it comes in pages; each asks for what follows a seq, so any node can give the next one. The node
+ * writes every format but the array. A file gets its name when it is whole and on the disk. */
 #include <errno.h>
 #include <fcntl.h>
 #include <jansson.h>
@@ -20,9 +20,6 @@
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/trail/audit_internal.h"
 
-#define RECORD_ARENA_BYTES                                                                                   \
-    (16ul * AUDIT_LINE_BYTES_MAX) /* one record of a page, as the folder's reader has it */
-
 struct export {
     struct cli *cli;
     struct audit_filter filter;
@@ -30,8 +27,7 @@ struct export {
     FILE *out;
     uint64_t count;   /* records written */
     bool reader_left; /* `| head` has seen enough */
-    struct bytes line;
-    struct arena arena; /* one record's */
+    struct bytes lines;
     struct audit_damage damage;
 };
 
@@ -44,26 +40,24 @@ static void write_json(struct export *self, const json_t *record)
         CHECK(ferror(self->out), "a record that can't be written");
 }
 
-static void write_line(struct export *self, const struct audit_record *record)
+static void flush_lines(struct export *self)
 {
-    bytes_clear(&self->line);
-    if (!audit_format_record(self->format, record, &self->line))
-        return;
-    self->count++;
-    fwrite(self->line.data, 1, self->line.length, self->out);
+    if (self->lines.length > 0)
+        fwrite(self->lines.data, 1, self->lines.length, self->out);
+    bytes_clear(&self->lines);
 }
 
-/* @return false when there is no use in going on: the file can't be written, nobody reads the pipe, or Ctrl-C
- */
-static bool write_record(struct export *self, const struct audit_record *record, const json_t *json)
+static void write_line(struct export *self, const struct audit_record *record)
 {
-    if (self->format == AUDIT_FORMAT_JSON)
-        write_json(self, json);
-    else
-        write_line(self, record);
+    self->count += audit_format_record(self->format, record, &self->lines);
+    flush_lines(self);
+}
+
+/* @return false when there is no use in going on: the file can't be written, nobody reads the pipe, or Ctrl-C */
+static bool report_progress(struct export *self)
+{
     if (self->cli->progress.terminal)
-        progress_say(&self->cli->progress, "%llu records written, at seq %llu",
-                     (unsigned long long)self->count, (unsigned long long)record->seq);
+        progress_say(&self->cli->progress, "%llu records written", (unsigned long long)self->count);
     return !ferror(self->out) && !interrupt_seen();
 }
 
@@ -86,7 +80,13 @@ static enum cli_exit write_failed(struct export *self)
 static bool export_visit(void *context, const struct audit_line *line)
 {
     struct export *self = context;
-    return !audit_filter_match(&self->filter, line->record) || write_record(self, line->record, line->json);
+    if (!audit_filter_match(&self->filter, line->record))
+        return true;
+    if (self->format == AUDIT_FORMAT_JSON)
+        write_json(self, line->json);
+    else
+        write_line(self, line->record);
+    return report_progress(self);
 }
 
 static bool export_damaged(void *context, const char *where, const char *why)
@@ -104,6 +104,8 @@ static enum cli_exit export_folder(struct export *self, const char *path)
                               .context = self,
                               .records_only = self->format != AUDIT_FORMAT_JSON};
     struct audit_folder *folder = NULL;
+    audit_format_head(self->format, &self->lines);
+    flush_lines(self);
     enum cli_exit exit = audit_open_folder(self->cli, path, &self->filter, &folder);
     if (exit != CLI_DONE)
         return exit;
@@ -120,37 +122,25 @@ static enum cli_exit export_folder(struct export *self, const char *path)
 
 /* --- from the cluster --- */
 
-/* As an array, records are passed on as they came. */
-static enum error_code read_record(struct export *self, const json_t *json, struct audit_record *out,
-                                   struct error *error)
+static enum cli_exit copy_records(struct export *self, const char *path, const char **cursor)
 {
-    *out = (struct audit_record){.seq = (uint64_t)json_integer_value(json_object_get(json, "seq"))};
-    if (self->format == AUDIT_FORMAT_JSON)
-        return ERROR_OK;
-    return schema_from_json(&audit_schema, json, &self->arena, out, error);
+    json_t *records = NULL;
+    const enum cli_exit exit = cli_page(self->cli, path, CLI_PAGE_ROWS, cursor, &records);
+    for (size_t i = 0; i < json_array_size(records) && !ferror(self->out); i++)
+        write_json(self, json_array_get(records, i));
+    json_decref(records);
+    return exit;
 }
 
-static enum cli_exit export_page(struct export *self, const json_t *records)
+static enum cli_exit copy_lines(struct export *self, const char *path, const char **cursor)
 {
-    size_t i;
-    json_t *json;
-    json_array_foreach(records, i, json)
-    {
-        struct audit_record record;
-        struct error error = {0};
-        if (read_record(self, json, &record, &error) != ERROR_OK) {
-            (void)cli_fail(self->cli, CLI_FAILED, "the server sent a record that can't be read: %s",
-                           error.message);
-            hint_say(self->cli,
-                     "compare the versions: autonomy version --server; --format json passes it on as it is");
-            return CLI_FAILED;
-        }
-        const bool more = write_record(self, &record, json);
-        arena_clear(&self->arena);
-        if (!more)
-            return write_failed(self);
-    }
-    return CLI_DONE;
+    const bool has_head = *cursor == NULL;
+    const enum cli_exit exit =
+        cli_page_lines(self->cli, cli_query(self->cli, path, "format", audit_format_name(self->format)),
+                       cursor, &self->lines);
+    self->count += audit_format_count(self->format, bytes_span(&self->lines), has_head);
+    flush_lines(self);
+    return exit;
 }
 
 static enum cli_exit export_server(struct export *self)
@@ -162,11 +152,9 @@ static enum cli_exit export_server(struct export *self)
         return CLI_USAGE;
     client->watches = true; /* it takes long: a node may well end meanwhile */
     do {
-        json_t *records = NULL;
-        exit = cli_page(self->cli, path, CLI_PAGE_ROWS, &cursor, &records);
-        if (exit == CLI_DONE)
-            exit = export_page(self, records);
-        json_decref(records);
+        exit = (self->format == AUDIT_FORMAT_JSON ? copy_records : copy_lines)(self, path, &cursor);
+        if (exit == CLI_DONE && !report_progress(self))
+            exit = write_failed(self);
     } while (exit == CLI_DONE && cursor);
     return exit;
 }
@@ -176,10 +164,6 @@ static enum cli_exit export_server(struct export *self)
 static enum cli_exit export_all(struct export *self)
 {
     const char *folder = cli_typed(self->cli, "audit-dir");
-    bytes_clear(&self->line);
-    audit_format_head(self->format, &self->line);
-    if (self->line.length > 0)
-        fwrite(self->line.data, 1, self->line.length, self->out);
     enum cli_exit exit = folder ? export_folder(self, folder) : export_server(self);
     if (exit == CLI_DONE && self->format == AUDIT_FORMAT_JSON)
         fputs(self->count > 0 ? "\n]\n" : "[]\n", self->out);
@@ -245,8 +229,7 @@ static enum cli_exit run_audit_export(struct cli *cli)
     struct error error = {0};
     if (path && file_check_replaceable(path, &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "%s, or omit --output to print the records", error.message);
-    bytes_init(&export.line, 0);
-    arena_init(&export.arena, RECORD_ARENA_BYTES);
+    bytes_init(&export.lines, 0);
     if (!path && isatty(fileno(cli->out)))
         cli->progress.terminal = NULL; /* the records themselves show that it goes on */
     interrupt_catch();
@@ -256,8 +239,7 @@ static enum cli_exit run_audit_export(struct cli *cli)
         exit = tell_interrupted(&export, path);
     if (export.reader_left)
         exit = CLI_DONE;
-    arena_done(&export.arena);
-    bytes_done(&export.line);
+    bytes_done(&export.lines);
     return exit;
 }
 

@@ -177,7 +177,8 @@ struct page {       /* of a list */
     uint32_t limit; /* 1 .. 1,000 */
     /* Opaque text of an earlier answer; NULL: from the start; a damaged one is ERROR_INVALID. */
     const char *cursor;
-    const char *find; /* only rows that have this in their name, in any case; NULL: all */
+    const char *find;  /* only rows that have this in their name, in any case; NULL: all */
+    uint32_t rows_max; /* to look at, where leaving one out is costly; 0: VIEW_PAGE_ROWS_MAX */
 };
 enum error_code view_plan(struct view *self, const char *plan_id, struct json_t **out,
                           struct error *error) MUST_USE;

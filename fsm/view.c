@@ -307,7 +307,8 @@ static bool cursor_parse(const char *cursor, const struct store_key *prefix, str
 static bool page_visit(void *context, struct span key, struct span value)
 {
     struct page_walk *walk = context;
-    if (json_array_size(walk->items) >= walk->page->limit || walk->rows >= VIEW_PAGE_ROWS_MAX ||
+    const uint32_t rows_max = walk->page->rows_max != 0 ? walk->page->rows_max : VIEW_PAGE_ROWS_MAX;
+    if (json_array_size(walk->items) >= walk->page->limit || walk->rows >= rows_max ||
         walk->room >= VIEW_PAGE_ROOM_MAX) {
         walk->more = true;
         return false;

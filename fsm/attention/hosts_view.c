@@ -117,6 +117,18 @@ static json_t *artifact_json(struct reader reader, const struct host *host, cons
     return view_shown(reader.view, json, "artifact", row->told.name);
 }
 
+/* As much as host_counts_add() reads. */
+static json_t *artifact_brief_json(struct reader reader, const struct host *host,
+                                   const struct host_artifact *row, struct attention_time *time,
+                                   struct arena *)
+{
+    const struct verdict verdict = serving_judge(reader.view, host, row, time);
+    return view_shown(reader.view,
+                      json_pack("{s:s, s:s?, s:s}", "name", row->told.name, "version", row->told.version,
+                                "state", state_name(row, &verdict)),
+                      "artifact", row->told.name);
+}
+
 /* null: it has said nothing of a relay */
 static json_t *relay_json(const struct host *host)
 {
@@ -162,7 +174,8 @@ static void show_pending_offer(void *artifacts, const struct pending_offer *offe
 }
 
 static json_t *host_json(struct reader reader, const struct host *host, struct pending *pending,
-                         struct attention_time *time, struct arena *arena)
+                         typeof(artifact_json) *show_artifact, struct attention_time *time,
+                         struct arena *arena)
 {
     json_t *labels = json_object(), *artifacts = json_array();
     for (size_t i = 0; i < host->label_count; i++)
@@ -171,7 +184,7 @@ static json_t *host_json(struct reader reader, const struct host *host, struct p
         if ((!host_row_is_empty(&host->artifacts[i]) ||
              serving_judge(reader.view, host, &host->artifacts[i], time).state != SERVING_ABSENT) &&
             !host_name_is_staged(host->artifacts[i].told.name))
-            json_array_append_new(artifacts, artifact_json(reader, host, &host->artifacts[i], time, arena));
+            json_array_append_new(artifacts, show_artifact(reader, host, &host->artifacts[i], time, arena));
     if (pending != NULL && standing_of(host, NULL) != STANDING_DRAINED)
         pending_find_offers(pending, host, show_pending_offer, artifacts);
     json_t *json = json_pack("{s:s, s:s?, s:o, s:o, s:o, s:o, s:o}", "host_id", host->host_id,
@@ -190,7 +203,7 @@ static json_t *host_json(struct reader reader, const struct host *host, struct p
 json_t *host_record_json(struct view *view, const struct host *host, struct attention_time *time,
                          struct arena *arena)
 {
-    return host_json(view_reader(view), host, NULL, time, arena);
+    return host_json(view_reader(view), host, NULL, artifact_json, time, arena);
 }
 
 bool host_is_failing(struct view *view, const struct host *host, struct attention_time *time)
@@ -216,34 +229,80 @@ static bool is_troubled(struct view *view, const struct host *host, struct atten
 }
 
 struct host_list {
-    bool troubled_only;
+    struct view *view;
+    const struct host_filter *filter;
     struct pending *pending;
+    typeof(artifact_json) *show_artifact;
 };
 
-static json_t *host_item(void *context, struct view *view, struct span key, struct span value,
-                         struct arena *arena)
+/* @return NULL: the filter leaves it out */
+static json_t *show_matching(const struct host_list *list, const struct host *host, struct arena *arena)
 {
-    const struct host_list *list = context;
-    struct attention_time time = {view_wall_ms(view), UINT64_MAX};
-    struct host host;
-    (void)key;
-    if (!view_unpack(view, &host_schema, value, arena, &host) ||
-        (list->troubled_only && !is_troubled(view, &host, &time)))
+    struct attention_time time = {view_wall_ms(list->view), UINT64_MAX};
+    if (list->filter->troubled_only && !is_troubled(list->view, host, &time))
         return NULL;
-    return host_json(view_reader(view), &host, list->pending, &time, arena);
+    json_t *json = host_json(view_reader(list->view), host, list->pending, list->show_artifact, &time, arena);
+    if (json != NULL && host_filter_apply(list->filter, json, arena))
+        return json;
+    json_decref(json);
+    return NULL;
 }
 
-enum error_code view_hosts(struct view *self, const struct page *page, bool troubled_only,
+static json_t *host_item(void *list, struct view *view, struct span, struct span value, struct arena *arena)
+{
+    struct host host;
+    return view_unpack(view, &host_schema, value, arena, &host) ? show_matching(list, &host, arena) : NULL;
+}
+
+enum error_code view_hosts(struct view *self, const struct page *page, const struct host_filter *filter,
                            struct json_t **out, struct error *error)
 {
     const struct store_key all = host_key("");
-    struct host_list list = {troubled_only, pending_new(self)};
+    struct host_list list = {self, filter, pending_new(self), artifact_json};
     const bool is_pending = pending_in_any_plan(self);
-    const enum error_code code = view_page(self, &all, page, host_item, &list, out, error);
+    struct page bounded = *page;
+    if (filter->artifact != NULL || filter->labels != NULL || filter->text != NULL)
+        bounded.rows_max = PAGE_LIMIT_MAX; /* such a filter reads a host's whole row */
+    const enum error_code code = view_page(self, &all, &bounded, host_item, &list, out, error);
     pending_free(list.pending);
     if (code == ERROR_OK)
         json_object_set_new(*out, "pending", json_boolean(is_pending));
     return code;
+}
+
+struct host_census {
+    struct host_list list;
+    struct host_counts counts;
+    uint64_t seen;
+    bool is_truncated;
+};
+
+static void count_host(void *context, const struct host *host, struct arena *arena)
+{
+    struct host_census *self = context;
+    self->is_truncated = json_object_size(self->counts.rows) >= VIEW_PAGE_ROWS_MAX;
+    if (self->is_truncated)
+        return;
+    if (self->seen++ % PAGE_LIMIT_MAX == 0) { /* the budget of each page of the list, so that both agree */
+        pending_free(self->list.pending);
+        self->list.pending = pending_new(self->list.view);
+    }
+    json_t *json = show_matching(&self->list, host, arena);
+    if (json != NULL)
+        host_counts_add(&self->counts, json);
+    json_decref(json);
+}
+
+enum error_code view_host_counts(struct view *self, const struct host_filter *filter, struct json_t **out,
+                                 struct error *error)
+{
+    struct host_census census = {.list = {self, filter, NULL, artifact_brief_json}};
+    host_counts_init(&census.counts);
+    fleet_each_with_flags(self, count_host, &census);
+    pending_free(census.list.pending);
+    json_t *json = host_counts_take(&census.counts, pending_in_any_plan(self));
+    json_object_set_new(json, "truncated", json_boolean(census.is_truncated));
+    return view_answer(self, json, out, error);
 }
 
 enum error_code view_host(struct view *self, const char *host_id, struct json_t **out, struct error *error)
@@ -255,7 +314,7 @@ enum error_code view_host(struct view *self, const char *host_id, struct json_t 
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && found) {
         struct pending *pending = pending_new(self);
-        *out = host_json(view_reader(self), &host, pending,
+        *out = host_json(view_reader(self), &host, pending, artifact_json,
                          &(struct attention_time){view_wall_ms(self), UINT64_MAX}, &arena);
         pending_free(pending);
         add_reasons(view_reader(self), &host, *out);

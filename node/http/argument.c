@@ -25,6 +25,12 @@ static const char *tile_word(uint32_t position)
     return position < TILE_COUNT ? tile_names[position] : NULL;
 }
 
+#define HOST_LABELS(route)                                                                                   \
+    {.name = "labels",                                                                                       \
+     .path = (route),                                                                                        \
+     .type = ARGUMENT_TEXT,                                                                                  \
+     .help = "KEY=VALUE,...: only hosts with all of these"}
+
 static const struct argument arguments[] = {
     /* of every route, by its kind */
     {.name = "timeout",
@@ -166,6 +172,12 @@ static const struct argument arguments[] = {
      .path = "/v1/services/{artifact}",
      .type = ARGUMENT_TEXT,
      .help = "KEY=VALUE,...: only hosts and releases with all of these"},
+    HOST_LABELS("/v1/hosts"),
+    HOST_LABELS("/v1/fleet/status"),
+    {.name = "contains",
+     .type = ARGUMENT_TEXT,
+     .max = 2048,
+     .help = "part of any text in a host's row, in any case; KEY=VALUE matches a label or a member exactly"},
     {.name = "restart_id",
      .type = ARGUMENT_TEXT,
      .help =

@@ -86,7 +86,7 @@ static void print_views(struct printer *self, struct fsm *fsm)
     print_plans(self, view);
     MUST(view_monitors(view, &page, &list, &error));
     print_items(self, "monitor", "plan_id", list);
-    MUST(view_hosts(view, &page, false, &list, &error));
+    MUST(view_hosts(view, &page, &(struct host_filter){}, &list, &error));
     print_items(self, "host", "host_id", list);
     print_attention(self, view);
     view_close(view);

@@ -45,7 +45,7 @@ MAY_INCLUDE = {
                "agent/core/core.h", "agent/core/steps.h", "agent/sync/artifact_report.h", "agent/sync/second_state.h"],
     "chaos/probe/": ["chaos/check/", "fsm/"],  # it is part of the product
     "consensus/": [],
-    "tools/": ["fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/events.h", "fsm/trail/record_text.h",
+    "tools/": ["fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/events.h", "fsm/trail/record_text.h", "fsm/fleet/host_list_view.h",
                "fsm/rollout/health/monitor_rule.h", "fsm/rollout/health/release_score.h", "fsm/rollout/gates/guard.h",
                "fsm/rollout/record/plan.h", "fsm/rollout/policy/policy.h", "fsm/rollout/rollback/targets.h", "fsm/drill/", "chaos/probe/probe.h"],
 

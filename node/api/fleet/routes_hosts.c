@@ -273,14 +273,34 @@ static void catch_up_with_clock(struct request *request, struct view *view)
         view_pass_time(view, reader_meta(view_reader(view))->time_ms + wall_ms - view_wall_ms(view));
 }
 
+static enum error_code read_host_filter(struct request *request, struct host_filter *out, struct error *error)
+{
+    *out = (struct host_filter){.artifact = request_query(request, "artifact"),
+                                .labels = request_query(request, "labels"),
+                                .text = request_query(request, "contains")};
+    if (!host_filter_labels_valid(out->labels))
+        return error_set(error, ERROR_INVALID, "labels: write them as KEY=VALUE,..., such as env=staging");
+    return query_bool(request, "troubled", &out->troubled_only, error);
+}
+
 static enum error_code host_list(struct request *request, struct view *view, json_t **out,
                                  struct error *error)
 {
-    bool troubled = false;
-    if (query_bool(request, "troubled", &troubled, error) != ERROR_OK)
+    struct host_filter filter;
+    if (read_host_filter(request, &filter, error) != ERROR_OK)
         return error->code;
     catch_up_with_clock(request, view);
-    return view_hosts(view, request->parsed, troubled, out, error);
+    return view_hosts(view, request->parsed, &filter, out, error);
+}
+
+static enum error_code count_hosts(struct request *request, struct view *view, json_t **out,
+                                   struct error *error)
+{
+    struct host_filter filter;
+    if (read_host_filter(request, &filter, error) != ERROR_OK)
+        return error->code;
+    catch_up_with_clock(request, view);
+    return view_host_counts(view, &filter, out, error);
 }
 
 static enum error_code host_get(struct request *request, struct view *view, json_t **out, struct error *error)
@@ -353,9 +373,12 @@ static enum error_code restart_get(struct request *request, struct view *view, j
 }
 
 const struct route hosts_routes[] = {
-    LIST("/v1/hosts", host_list, "limit cursor find troubled", .id = "list_hosts",
+    LIST("/v1/hosts", host_list, "limit cursor find troubled artifact labels contains", .id = "list_hosts",
          .about = "The hosts that run an agent, with what each has and should have.",
          ANSWERS(&host_page_shape)),
+    READ("/v1/fleet/status", count_hosts, BOUND_SUMMARY, NULL, .query = "troubled artifact labels",
+         .id = "get_fleet_status", .about = "How many of those hosts run which version, and which agent.",
+         ANSWERS(&host_counts_shape)),
     READ("/v1/hosts/{host_id}", host_get, BOUND_FEW, "host_not_found", .query = "asked_ms",
          .fetch = wait_ask_hosts, AGENTS_TOO, .id = "get_host",
          .about = "One host, with what it has and should have.", ANSWERS(&host_shape)),

@@ -295,6 +295,9 @@ enum cli_exit cli_get_if_there(struct cli *cli, const char *path, struct json_t 
 /** Reads a list page by page, and keeps the rows that its filters ask for.
  * @param out  a new array  @param limit  0: all, which fails past CLI_ROWS_MAX */
 enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct json_t **out) MUST_USE;
+/** The same from a cursor on. @param place  that cursor, which is moved behind the last row; NULL: as cli_list() */
+enum cli_exit cli_list_from(struct cli *cli, const char *path, uint64_t limit, const char **place,
+                            struct json_t **out) MUST_USE;
 #define CLI_PAGE_ROWS 1000u
 #define CLI_ROWS_MAX  100000u /* held for one printed list; an export holds none */
 /** One page of at most `rows`. @param cursor  NULL for the first page; set for the next one, NULL after the
@@ -303,7 +306,8 @@ enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct
 enum cli_exit cli_page(struct cli *cli, const char *path, uint64_t rows, const char **cursor,
                        struct json_t **out) MUST_USE;
 /** The same for a page of lines, which is appended to `out`. */
-enum cli_exit cli_page_lines(struct cli *cli, const char *path, const char **cursor, struct bytes *out) MUST_USE;
+enum cli_exit cli_page_lines(struct cli *cli, const char *path, const char **cursor,
+                             struct bytes *out) MUST_USE;
 /** Percent-encodes a path segment or a query value. */
 const char *cli_escape(struct cli *cli, const char *text);
 /** Adds `name=value` to a path, with '?' or '&'; leaves the path alone when value is NULL. */

@@ -8,6 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/renamed.h"
+#include "base/schema/json_find.h"
 #include "base/schema/json_text.h"
 #include "tools/autonomy/cli/screen.h"
 #include "tools/autonomy/cli/voice.h"
@@ -57,21 +58,6 @@ void padded_print(const struct cli *cli, const char *text, uint32_t width, const
         fprintf(cli->out, "%*s", (int)(width - own), "");
 }
 
-/* A list of texts reads as "a, b"; any other list as JSON. */
-static const char *joined(struct cli *cli, const json_t *list)
-{
-    const char *text = "";
-    size_t i;
-    json_t *item;
-    json_array_foreach(list, i, item)
-    {
-        if (!json_is_string(item))
-            return NULL;
-        text = arena_printf(&cli->arena, "%s%s%s", text, i > 0 ? ", " : "", json_string_value(item));
-    }
-    return text;
-}
-
 const char *json_value_text(struct cli *cli, const struct json_t *json)
 {
     struct bytes text;
@@ -82,21 +68,9 @@ const char *json_value_text(struct cli *cli, const struct json_t *json)
     return copy;
 }
 
-static const char *value_of(struct cli *cli, const json_t *value)
-{
-    if (!value || json_is_null(value))
-        return "";
-    const char *list = json_is_array(value) ? joined(cli, value) : NULL;
-    if (list)
-        return list;
-    if (json_is_string(value))
-        return json_string_value(value);
-    return json_value_text(cli, value);
-}
-
 const char *member_text(struct cli *cli, const struct json_t *object, const char *name)
 {
-    return value_of(cli, json_object_get(object, name));
+    return json_cell_text(json_object_get(object, name), &cli->arena);
 }
 
 bool member_is(struct cli *cli, const struct json_t *object, const char *name, const char *text)
@@ -122,7 +96,7 @@ void labels_print(struct cli *cli, const struct json_t *object, const char *inde
 {
     for (uint32_t i = 0; i < count; i++) {
         const json_t *value = json_object_get(object, labels[i].member);
-        const char *text = value_of(cli, value);
+        const char *text = json_cell_text(value, &cli->arena);
         if (labels[i].unit && json_is_number(value))
             text = arena_printf(&cli->arena, "%s%s", text, labels[i].unit);
         else if (labels[i].unit && !*text)
@@ -178,13 +152,13 @@ void object_print(struct cli *cli, const struct json_t *object)
     json_object_foreach((json_t *)object, key, value)
     {
         if (!json_is_object(value) || json_object_size(value) == 0 || is_flag_value(key)) {
-            label_print(cli, "", width, title_of(cli, key), value_of(cli, value));
+            label_print(cli, "", width, title_of(cli, key), json_cell_text(value, &cli->arena));
             continue;
         }
         fprintf(cli->out, "%s:\n", title_of(cli, key));
         uint32_t inner_width = widest_key(value);
         json_object_foreach(value, inner_key, inner)
-            label_print(cli, "  ", inner_width, title_of(cli, inner_key), value_of(cli, inner));
+            label_print(cli, "  ", inner_width, title_of(cli, inner_key), json_cell_text(inner, &cli->arena));
     }
 }
 

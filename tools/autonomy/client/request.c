@@ -410,15 +410,17 @@ enum cli_exit cli_page(struct cli *cli, const char *path, uint64_t rows, const c
     return exit;
 }
 
-enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct json_t **out)
+enum cli_exit cli_list_from(struct cli *cli, const char *path, uint64_t limit, const char **place,
+                            struct json_t **out)
 {
     enum cli_exit exit = filter_check(cli);
     if (exit != CLI_DONE)
         return exit;
     json_t *rows = json_array();
-    const char *cursor = NULL;
+    const char *cursor = place != NULL ? *place : NULL;
+    const bool asks_exactly = limit > 0 && (place != NULL || !filter_is_on(cli));
     do {
-        uint64_t missing = limit > 0 && !filter_is_on(cli) ? limit - json_array_size(rows) : CLI_PAGE_ROWS;
+        uint64_t missing = asks_exactly ? limit - json_array_size(rows) : CLI_PAGE_ROWS;
         json_t *page = NULL;
         exit = cli_page(cli, path, missing < CLI_PAGE_ROWS ? missing : CLI_PAGE_ROWS, &cursor, &page);
         for (size_t i = 0; i < json_array_size(page) && (limit == 0 || json_array_size(rows) < limit); i++)
@@ -431,11 +433,18 @@ enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct
         exit = cli_fail(cli, CLI_FAILED, "more than %u rows", CLI_ROWS_MAX);
         hint_say(cli, "add filters: autonomy %s --help", command_name(cli->command));
     }
+    if (exit == CLI_DONE && place != NULL)
+        *place = cursor;
     if (exit == CLI_DONE)
         *out = rows;
     else
         json_decref(rows);
     return exit;
+}
+
+enum cli_exit cli_list(struct cli *cli, const char *path, uint64_t limit, struct json_t **out)
+{
+    return cli_list_from(cli, path, limit, NULL, out);
 }
 
 const char *cli_escape(struct cli *cli, const char *text)

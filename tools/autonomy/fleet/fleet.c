@@ -8,18 +8,87 @@
 #include "base/limits.h"
 #include "tools/autonomy/access/credential.h"
 #include "tools/autonomy/cli/command_flags.h"
+#include "tools/autonomy/cli/filter.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/page.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
+#include "tools/autonomy/cli/watch.h"
 #include "tools/autonomy/client/cluster_client.h"
 #include "tools/autonomy/commands.h"
 #include "tools/autonomy/fleet/fleet_voice.h"
 
-static enum cli_exit hosts_get(struct cli *cli, json_t **out)
+#define HOSTS_PER_PAGE 10u /* one with ten artifacts takes 3 kB */
+
+/* --- asking --- */
+
+static const char *hosts_path(struct cli *cli, const char *route)
 {
-    return cli_list(
-        cli, cli_read_path(cli, cli_on(cli, "troubled") ? "/v1/hosts?troubled=true" : "/v1/hosts"), 0, out);
+    return cli_query(cli, cli_read_path(cli, route), "troubled", cli_on(cli, "troubled") ? "true" : NULL);
 }
+
+static const char *filtered_path(struct cli *cli, const char *route)
+{
+    const struct host_filter filter = filter_of_hosts(cli);
+    const char *path = cli_query(cli, hosts_path(cli, route), "artifact", filter.artifact);
+    return cli_query(cli, cli_query(cli, path, "labels", filter.labels), "contains", filter.text);
+}
+
+/* Follows a request with `cli->expected_code`. A node of 0.7.0 neither filters nor counts. */
+static bool was_unknown_to_node(struct cli *cli)
+{
+    const bool was_unknown = cli->expected_code == NULL;
+    cli->expected_code = NULL;
+    if (was_unknown && cli->watch != NULL)
+        cli->watch->asked = false; /* so the next request is the one that waits for a change */
+    return was_unknown;
+}
+
+/* @param cursor  as for cli_list_from(); NULL: all hosts */
+static enum cli_exit list_hosts(struct cli *cli, const char **cursor, json_t **out)
+{
+    const uint64_t limit = cursor != NULL ? HOSTS_PER_PAGE : 0;
+    cli->expected_code = "invalid_field";
+    const enum cli_exit exit = cli_list_from(cli, filtered_path(cli, "/v1/hosts"), limit, cursor, out);
+    return was_unknown_to_node(cli) ? cli_list_from(cli, hosts_path(cli, "/v1/hosts"), limit, cursor, out)
+                                    : exit;
+}
+
+/* @param out  NULL if the node can't count them */
+static enum cli_exit ask_for_counts(struct cli *cli, json_t **out)
+{
+    json_t *counts = NULL;
+    const struct host_filter filter = filter_of_hosts(cli);
+    enum cli_exit exit = filter_check(cli);
+    if (exit != CLI_DONE || filter.text != NULL || (filter.artifact != NULL && !name_valid(filter.artifact)))
+        return exit;
+    cli->expected_code = "route_not_found";
+    exit = cli_call(cli, "GET", filtered_path(cli, "/v1/fleet/status"), NULL, &counts);
+    if (json_is_false(json_object_get(counts, "truncated"))) {
+        json_object_del(counts, "truncated");
+        cli->pending = json_is_true(json_object_get(counts, "pending"));
+        *out = json_incref(counts);
+    }
+    json_decref(counts);
+    return was_unknown_to_node(cli) ? CLI_DONE : exit;
+}
+
+static enum cli_exit count_hosts(struct cli *cli, json_t **out)
+{
+    json_t *hosts = NULL;
+    struct host_counts counts;
+    enum cli_exit exit = ask_for_counts(cli, out);
+    if (exit != CLI_DONE || *out != NULL || (exit = list_hosts(cli, NULL, &hosts)) != CLI_DONE)
+        return exit;
+    host_counts_init(&counts);
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        host_counts_add(&counts, json_array_get(hosts, i));
+    json_decref(hosts);
+    *out = host_counts_take(&counts, cli->pending);
+    return exit;
+}
+
+/* --- the list --- */
 
 #define NOBODY "no host has asked yet: install an agent (edge.md)"
 
@@ -55,12 +124,30 @@ static void name_unhealthy_version(struct cli *cli, json_t *artifact)
         json_object_set(artifact, "version", installed);
 }
 
+static enum cli_exit print_host_page(struct cli *cli)
+{
+    json_t *hosts = NULL, *summary = NULL;
+    const char *cursor = NULL;
+    enum cli_exit exit = page_read(cli, &cursor);
+    if (exit == CLI_DONE)
+        exit = list_hosts(cli, &cursor, &hosts);
+    if (exit == CLI_DONE)
+        exit = count_hosts(cli, &summary);
+    if (exit == CLI_DONE)
+        page_print(cli, summary, hosts, cursor);
+    json_decref(summary);
+    json_decref(hosts);
+    return exit;
+}
+
 static enum cli_exit run_fleet_list(struct cli *cli)
 {
     static const char *const names[] = {"HOST", "ARTIFACT", "VERSION", "WANTED", "STATE", "SINCE", NULL};
     json_t *hosts = NULL, *host, *artifact;
     size_t i, j;
-    const enum cli_exit exit = hosts_get(cli, &hosts);
+    if (cli_value(cli, "page") != NULL)
+        return print_host_page(cli);
+    const enum cli_exit exit = list_hosts(cli, NULL, &hosts);
     struct table table;
     if (exit != CLI_DONE)
         return exit;
@@ -69,7 +156,7 @@ static enum cli_exit run_fleet_list(struct cli *cli)
         json_decref(hosts);
         return exit;
     }
-    fleet_print_verdict(cli, hosts);
+    fleet_print_verdict(cli, json_array_size(hosts));
     table_begin(&table, cli, names);
     json_array_foreach(hosts, i, host)
     {
@@ -97,67 +184,23 @@ static enum cli_exit run_fleet_list(struct cli *cli)
     return exit;
 }
 
-static const struct flag with_troubled[] = {
+static const struct flag with_fleet_list[] = {
     {.name = "troubled",
      .type = FLAG_SWITCH,
      .help = "only hosts that are silent or unhealthy, have failed, or have changed files"},
+    PAGE_ROW,
     {0}};
 
 static const struct command fleet_list_row = {
     .path = "fleet list",
     .summary = "Every host with what it has and should have",
     .run = run_fleet_list,
-    .sets = {with_troubled, with_find_hosts, with_server_read, with_watched, with_output_text},
+    .sets = {with_fleet_list, with_find_hosts, with_server_read, with_watched, with_output_text},
     .example = "autonomy fleet list checkout -l region=eu",
     .mcp = {.kind = MCP_READS},
 };
 
 /* --- in sums --- */
-
-/* One row: hosts that run this version of this artifact. */
-static json_t *row_of(json_t *rows, const json_t *artifact)
-{
-    const char *name = json_string_value(json_object_get(artifact, "name"));
-    const char *version = json_string_value(json_object_get(artifact, "version"));
-    json_t *row;
-    size_t i;
-    version = version == NULL ? "none" : version;
-    json_array_foreach(rows, i, row)
-    {
-        if (strcmp(json_string_value(json_object_get(row, "artifact")), name) == 0 &&
-            strcmp(json_string_value(json_object_get(row, "version")), version) == 0)
-            return row;
-    }
-    row = json_pack("{s:s, s:s, s:i, s:i, s:i, s:i}", "artifact", name, "version", version, "hosts", 0,
-                    "changing", 0, "failed", 0, "silent", 0);
-    json_array_append_new(rows, row);
-    return row;
-}
-
-static void count(json_t *row, const char *member)
-{
-    json_object_set_new(row, member, json_integer(json_integer_value(json_object_get(row, member)) + 1));
-}
-
-/* [{cluster_id, hosts}]: the other clusters that hosts follow. */
-static json_t *count_unadopted(const json_t *hosts)
-{
-    json_t *by_id = json_object(), *rows = json_array(), *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
-        const char *id = json_string_value(json_object_get(host, "follows_cluster"));
-        if (!name_valid(id)) /* it goes into a command that people paste */
-            continue;
-        if (json_object_get(by_id, id) == NULL) {
-            json_object_set_new(by_id, id, json_pack("{s:s, s:i}", "cluster_id", id, "hosts", 0));
-            json_array_append(rows, json_object_get(by_id, id));
-        }
-        count(json_object_get(by_id, id), "hosts");
-    }
-    json_decref(by_id);
-    return rows;
-}
 
 static void print_unadopted(struct cli *cli, const json_t *rows)
 {
@@ -174,33 +217,6 @@ static void print_unadopted(struct cli *cli, const json_t *rows)
                 member_text(cli, row, "hosts"), one ? "host follows" : "hosts follow", one ? "gets" : "get",
                 member_text(cli, row, "cluster_id"));
     }
-}
-
-/* [{version, hosts, silent}], newest first. */
-static json_t *count_agents(const json_t *hosts)
-{
-    json_t *by_version = json_object(), *rows = json_array(), *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
-        const char *version = json_string_value(json_object_get(host, "agent_version"));
-        version = text_given(version) ? version : "unknown";
-        json_t *row = json_object_get(by_version, version);
-        if (row == NULL) {
-            size_t at = 0;
-            while ((row = json_array_get(rows, at)) != NULL &&
-                   strverscmp(json_string_value(json_object_get(row, "version")), version) > 0)
-                at++;
-            row = json_pack("{s:s, s:i, s:i}", "version", version, "hosts", 0, "silent", 0);
-            json_object_set_new(by_version, version, row);
-            json_array_insert(rows, at, row);
-        }
-        count(row, "hosts");
-        if (json_is_string(json_object_get(host, "silent_since")))
-            count(row, "silent");
-    }
-    json_decref(by_version);
-    return rows;
 }
 
 /* A pipe gets only the table of artifacts, so mixed versions are a remark on stderr there. */
@@ -221,44 +237,17 @@ static enum cli_exit run_fleet_status(struct cli *cli)
     static const char *const names[] = {"ARTIFACT", "VERSION", "HOSTS", "CHANGING", "FAILED", "SILENT", NULL};
     static const char *const members[] = {"artifact", "version", "hosts", "changing",
                                           "failed",   "silent",  NULL};
-    json_t *hosts = NULL, *host, *artifact;
-    size_t i, j;
-    const enum cli_exit exit = hosts_get(cli, &hosts);
-    if (exit != CLI_DONE)
-        return exit;
-    json_t *rows = json_array(), *unadopted = count_unadopted(hosts), *agents = count_agents(hosts);
-    json_array_foreach(hosts, i, host)
-    {
-        json_array_foreach(json_object_get(host, "artifacts"), j, artifact)
-        {
-            const char *state = member_text(cli, host, "silent_since")[0] != '\0'
-                                    ? "silent"
-                                    : json_string_value(json_object_get(artifact, "state"));
-            json_t *row = row_of(rows, artifact);
-            count(row, "hosts");
-            state = strcmp(state, "pending") == 0 ? "changing" : state;
-            if (strcmp(state, "changing") == 0 || strcmp(state, "failed") == 0 ||
-                strcmp(state, "silent") == 0)
-                count(row, state);
-        }
-    }
-    if (cli->json) {
-        json_t *whole =
-            json_pack("{s:i, s:O, s:O, s:b, s:O}", "hosts", (int)json_array_size(hosts), "artifacts", rows,
-                      "to_adopt", unadopted, "pending", cli->pending, "agents", agents);
-        json_print(cli, whole);
-        json_decref(whole);
-    } else {
-        fleet_print_verdict(cli, hosts);
-        rows_print(cli, rows, names, members, explain_empty(cli, json_array_size(hosts)));
-        print_agents(cli, agents);
-        print_unadopted(cli, unadopted);
-        pending_print(cli);
-    }
-    json_decref(agents);
-    json_decref(unadopted);
-    json_decref(rows);
-    json_decref(hosts);
+    json_t *counts = NULL;
+    const enum cli_exit exit = count_hosts(cli, &counts);
+    if (exit != CLI_DONE || cli->json)
+        return answer_print(cli, exit, counts);
+    const size_t hosts = (size_t)json_integer_value(json_object_get(counts, "hosts"));
+    fleet_print_verdict(cli, hosts);
+    rows_print(cli, json_object_get(counts, "artifacts"), names, members, explain_empty(cli, hosts));
+    print_agents(cli, json_object_get(counts, "agents"));
+    print_unadopted(cli, json_object_get(counts, "to_adopt"));
+    pending_print(cli);
+    json_decref(counts);
     return exit;
 }
 

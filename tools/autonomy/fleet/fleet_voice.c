@@ -46,11 +46,11 @@ static void print_health(struct cli *cli, const char *count)
     json_decref(troubled);
 }
 
-void fleet_print_verdict(struct cli *cli, const json_t *hosts)
+void fleet_print_verdict(struct cli *cli, size_t hosts)
 {
-    if (!cli->for_people || json_array_size(hosts) == 0)
+    if (!cli->for_people || hosts == 0)
         return;
-    const char *count = voice_count(cli, json_array_size(hosts), "host");
+    const char *count = voice_count(cli, hosts, "host");
     if (filter_is_on(cli) || cli_on(cli, "troubled"))
         fprintf(cli->out, "%s found.\n", count);
     else

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/schema/json_text.h"
 #include "base/schema/schema.h"
+#include "tools/autonomy/cli/page.h"
 
 /* Not fuzzed. Input: what mcp_protocol.c has taken; a child's output */
 
@@ -175,6 +176,8 @@ struct json_t *mcp_read(struct mcp_server *server, const struct mcp_tool *tool,
     struct mcp_line line;
     if (mcp_line_read(tool->command, arguments, &line, &error) != ERROR_OK)
         return mcp_result_error("%s", error.message);
+    if (command_flag(tool->command, "page", 0) != NULL && !json_is_string(json_object_get(arguments, "page")))
+        mcp_line_add(&line, "page", PAGE_FIRST);
     if (mcp_line_check(&line, server->cli, &error) != ERROR_OK) {
         mcp_line_done(&line);
         return mcp_result_error("%s", error.message);

@@ -7,12 +7,14 @@
 #include "tools/autonomy/cli/command_flags.h"
 #include "tools/autonomy/cli/hints.h"
 #include "tools/autonomy/cli/output.h"
+#include "tools/autonomy/cli/page.h"
 #include "tools/autonomy/cli/scope.h"
 #include "tools/autonomy/cli/table.h"
 #include "tools/autonomy/cli/voice.h"
 #include "tools/autonomy/cli/watch.h"
 #include "tools/autonomy/cluster/level.h"
 #include "tools/autonomy/commands.h"
+#include "tools/autonomy/rollout/plan_page.h"
 #include "tools/autonomy/rollout/plan_text.h"
 #include "tools/autonomy/rollout/plan_voice.h"
 #include "tools/autonomy/rollout/release.h"
@@ -155,6 +157,8 @@ static enum cli_exit run_plan_list(struct cli *cli)
 {
     json_t *plans = NULL;
     const char *path = cli_query(cli, cli_read_path(cli, "/v1/rollouts"), "phase", cli_value(cli, "phase"));
+    if (cli_value(cli, "page") != NULL)
+        return plan_page_print(cli, path);
     enum cli_exit exit = cli_list(cli, path, cli_number(cli, "limit"), &plans);
     if (exit == CLI_DONE && cli->json)
         json_print(cli, plans);
@@ -176,7 +180,7 @@ static enum cli_exit run_plan_list(struct cli *cli)
          .fallback = "0",                                                                                    \
          .help = "show at most N (0 = all)"}
 
-static const struct flag with_plan_list[] = {PLAN_LIST_ROWS, {0}};
+static const struct flag with_plan_list[] = {PLAN_LIST_ROWS, PAGE_ROW, {0}};
 
 static const struct command rollout_plan_list_row = {
     .path = "rollout plan list",
@@ -185,6 +189,7 @@ static const struct command rollout_plan_list_row = {
     .run = run_plan_list,
     .counts = {"release", "PHASE"},
     .sets = {with_plan_list, with_find_artifact, with_server_read, with_watched, with_output_text},
+    .detail = "With --page, --limit is the size of a page, and 0 means 50.",
     .example = "autonomy rollout list checkout",
     .mcp = {.kind = MCP_READS},
 };

@@ -52,7 +52,9 @@ static size_t count_troubled(struct fixture *fixture)
     struct error error = {0};
     json_t *json = NULL;
     struct view *view = view_open(fixture->fsm);
-    assert_int_equal(view_hosts(view, &(struct page){.limit = 100}, true, &json, &error), ERROR_OK);
+    assert_int_equal(view_hosts(view, &(struct page){.limit = 100},
+                                &(struct host_filter){.troubled_only = true}, &json, &error),
+                     ERROR_OK);
     view_close(view);
     const size_t count = json_array_size(json_object_get(json, "items"));
     json_decref(json);

@@ -15,7 +15,9 @@ static const char *read_list(bool troubled_only, const char *path)
 {
     json_t *json = NULL;
     struct view *view = view_open(fixture->fsm);
-    assert_int_equal(view_hosts(view, &(struct page){.limit = 10}, troubled_only, &json, &(struct error){0}),
+    assert_int_equal(view_hosts(view, &(struct page){.limit = 10},
+                                &(struct host_filter){.troubled_only = troubled_only}, &json,
+                                &(struct error){0}),
                      ERROR_OK);
     return take_path(view, json, path);
 }

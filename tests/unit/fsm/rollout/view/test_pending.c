@@ -26,7 +26,7 @@ static json_t *read_views(void)
     attention_describe_plan(view, reader_meta(view_reader(view))->time_ms, NULL, plan);
     assert_int_equal(view_plan_nodes(view, "p", NULL, &page, &nodes, &error), ERROR_OK);
     assert_int_equal(view_host(view, "h1", &host, &error), ERROR_OK);
-    assert_int_equal(view_hosts(view, &page, false, &hosts, &error), ERROR_OK);
+    assert_int_equal(view_hosts(view, &page, &(struct host_filter){}, &hosts, &error), ERROR_OK);
     assert_int_equal(view_artifacts(view, &page, &time, &artifacts, &error), ERROR_OK);
     assert_int_equal(attention_survey_new(view, &time, &survey, &error), ERROR_OK);
     json_t *attention = attention_json(survey, &(struct attention_cluster){.name = "n1"}, 0);

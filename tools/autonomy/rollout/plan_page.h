@@ -1,0 +1,7 @@
+/* `autonomy rollout list --page`. */
+#pragma once
+
+#include "tools/autonomy/cli/cli.h"
+
+/** @param path  of the plans, which come ordered by id */
+enum cli_exit plan_page_print(struct cli *cli, const char *path);

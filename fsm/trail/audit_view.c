@@ -307,9 +307,14 @@ uint64_t audit_format_count(enum audit_format format, struct span page, bool has
     const bool has_cells = is_csv(format);
     bool is_quoted = false; /* a cell may hold line breaks */
     uint64_t lines = 0;
-    for (size_t i = 0; i < page.bytes; i++) {
-        is_quoted ^= has_cells && text[i] == '"';
-        lines += text[i] == '\n' && !is_quoted;
+    for (size_t at = 0; at < page.bytes; at++) {
+        const char *end = memchr(text + at, '\n', page.bytes - at);
+        if (end == NULL)
+            break;
+        for (; has_cells && text + at < end; at++)
+            is_quoted ^= text[at] == '"';
+        at = (size_t)(end - text);
+        lines += !is_quoted;
     }
     return lines - (has_head && has_cells && lines > 0);
 }

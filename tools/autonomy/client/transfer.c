@@ -150,7 +150,8 @@ static enum attempt read_answer(struct transfer *self)
         out->next_cursor = arena_printf(self->client->arena, "%s", next->value);
     struct span body = bytes_span(&self->response);
     struct error error = {0};
-    if (body.bytes > 0 && json_parse(body, &out->json, &error) != ERROR_OK)
+    const bool has_lines = out->next_cursor != NULL; /* JSON has its cursor in the body */
+    if (body.bytes > 0 && !has_lines && json_parse(body, &out->json, &error) != ERROR_OK)
         out->json = NULL;
     out->text = (char *)bytes_take(&self->response, &out->text_bytes);
     if (out->status >= 200 && out->status < 300) {

@@ -10,8 +10,7 @@
 #include "base/disk/file.h"
 #include "base/disk/path.h"
 
-#define LINKS_MAX  40u  /* that Linux follows in one path */
-#define HEAD_BYTES 256u /* of a script that Linux reads */
+#define HEAD_BYTES OUTLINE_HEAD_BYTES
 
 enum fault {
     FAULT_NONE,
@@ -46,7 +45,7 @@ bool programs_path_leaves(const char *folder, const char *name)
         return true;
     path_join(path, folder, name);
     size_t start = strlen(path) - strlen(name);
-    for (uint32_t links = 0; path[start] != '\0' && links <= LINKS_MAX;) {
+    for (uint32_t links = 0; path[start] != '\0' && links <= TARBALL_LINKS_MAX;) {
         const size_t end = start + strcspn(path + start, "/");
         const char separator = path[end];
         path[end] = '\0';
@@ -78,6 +77,13 @@ static enum fault find_script_fault(const char *head)
     return *end == '\r' || (is_env && end[strspn(end, " \t")] != '-') ? FAULT_CRLF : FAULT_CRLF_OPTION;
 }
 
+static void find_venv_settings(const char *script, char out[PATH_TEXT_BYTES])
+{
+    const char *slash = strrchr(script, '/');
+    (void)text_print(out, PATH_TEXT_BYTES, "%.*s../pyvenv.cfg", slash ? (int)(slash + 1 - script) : 0,
+                     script);
+}
+
 /* pip writes the interpreter's absolute path into each script that it installs. */
 static bool is_venv_script(const char *path, const char *head)
 {
@@ -85,7 +91,7 @@ static bool is_venv_script(const char *path, const char *head)
     if (strncmp(head, "#!/", 3) != 0)
         return false;
     (void)text_print(interpreter, sizeof interpreter, "%.*s", (int)strcspn(head + 2, " \n"), head + 2);
-    (void)text_print(settings, sizeof settings, "%.*s/../pyvenv.cfg", (int)(strrchr(path, '/') - path), path);
+    find_venv_settings(path, settings);
     return strstr(interpreter, "/bin/python") && !tarball_link_to_python(interpreter) &&
            access(settings, F_OK) == 0;
 }
@@ -142,6 +148,17 @@ static enum fault find_fault(const char *folder, const char *program)
     return fault != FAULT_CRLF && (status.st_mode & 0111) == 0 ? FAULT_MODE : fault;
 }
 
+/** Makes the files that find_fault() reads. */
+static enum error_code reach_program(struct outline *outline, const char *program, struct error *error)
+{
+    char name[TARBALL_PATH_BYTES], settings[PATH_TEXT_BYTES];
+    if (tarball_path(program, name, &(struct error){0}) != ERROR_OK)
+        return ERROR_OK;
+    find_venv_settings(name, settings);
+    return outline_reach(outline, name, error) == ERROR_OK ? outline_reach(outline, settings, error)
+                                                           : error->code;
+}
+
 enum need { NEEDED_TO_SWITCH, NEEDED_TO_RUN, NOT_NEEDED };
 
 /* An earlier program may create a file. A repair lasts only for the switch, because the agent then puts changed files back. */
@@ -152,8 +169,8 @@ static bool is_fatal(enum fault fault, enum need need, bool runs_first)
     return runs_first || (need == NEEDED_TO_RUN && fault != FAULT_MISSING);
 }
 
-enum error_code programs_check(const char *folder, const struct artifact *artifact, programs_warn_fn *warn,
-                               void *context, struct error *error)
+enum error_code programs_check(const char *folder, struct outline *outline, const struct artifact *artifact,
+                               programs_warn_fn *warn, void *context, struct error *error)
 {
     const struct artifact_worker *worker = &artifact->worker;
     const struct {
@@ -178,6 +195,8 @@ enum error_code programs_check(const char *folder, const struct artifact *artifa
         if (commands[i].count == 0)
             continue;
         const char *program = commands[i].words[0];
+        if (reach_program(outline, program, error) != ERROR_OK)
+            return error->code;
         const bool runs_first = seen++ == 0, may_be_on_path = strchr(program, '/') == NULL;
         const enum fault fault = find_fault(folder, program);
         char text[ERROR_MESSAGE_BYTES];

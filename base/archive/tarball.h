@@ -15,6 +15,7 @@
 
 #include <stdint.h>
 
+#include "base/archive/outline.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/limits.h"
@@ -47,6 +48,7 @@ struct tarball_bounds {
     bool (*go_on)(void *context);
     void *context;
     struct tarball_totals *totals; /* gets what tarball_unpack() has counted; may be NULL */
+    struct outline *outline; /* gets most files in place of the folder, but not artifact.yaml; may be NULL */
 };
 
 struct tarball; /* one that is being written */

@@ -14,6 +14,7 @@
 
 #define TARBALL_PATH_BYTES 1024u /* with its NUL */
 #define TARBALL_DEPTH_MAX  32u
+#define TARBALL_LINKS_MAX  40u /* that Linux follows in one path */
 
 /** Brings a path into its one form: "./bin//x/" is "bin/x"; the folder itself is "".
  * @return ERROR_DENIED with the reason */

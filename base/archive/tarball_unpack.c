@@ -17,6 +17,10 @@ struct unpacking {
     struct tarball_reader reader;
     int root;
     uint64_t files, looked_at;
+    int parent; /* of the last entry, which the next one mostly shares; -1: none */
+    char parent_path[TARBALL_PATH_BYTES];
+    char head[OUTLINE_HEAD_BYTES]; /* of the last file */
+    size_t head_bytes;
 };
 
 enum error_code tarball_disk_full(uint64_t free_bytes, struct error *error)
@@ -30,22 +34,41 @@ enum error_code tarball_disk_full(uint64_t free_bytes, struct error *error)
 
 /** Opens the folder in which the path's last name lies, and makes what is missing. No link is followed.
  * @return -1 with errno */
-static int parent_open(int root, const char *path, const char **last)
+static int parent_open(const struct unpacking *self, const char *path, const char **last)
 {
-    char name[TARBALL_PATH_BYTES];
-    int folder = fcntl(root, F_DUPFD_CLOEXEC, 0);
-    for (const char *slash; folder >= 0 && (slash = strchr(path, '/')); path = slash + 1) {
-        snprintf(name, sizeof name, "%.*s", (int)(slash - path), path);
+    char walked[TARBALL_PATH_BYTES];
+    size_t at = 0;
+    int folder = fcntl(self->root, F_DUPFD_CLOEXEC, 0);
+    for (const char *slash; folder >= 0 && (slash = strchr(path + at, '/'));
+         at = (size_t)(slash + 1 - path)) {
+        snprintf(walked, sizeof walked, "%.*s", (int)(slash - path), path);
         int below = -1;
-        if (mkdirat(folder, name, 0755) == 0 || errno == EEXIST)
-            below = openat(folder, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+        if (outline_make(self->reader.bounds->outline, walked) &&
+            (mkdirat(folder, walked + at, 0755) == 0 || errno == EEXIST))
+            below = openat(folder, walked + at, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
         const int number = errno;
         close(folder);
         errno = number;
         folder = below;
     }
-    *last = path;
+    *last = path + at;
     return folder;
+}
+
+/** The same, but the folder stays open for the next entry. */
+static int parent_enter(struct unpacking *self, const char *path, const char **last)
+{
+    const char *slash = strrchr(path, '/');
+    const size_t length = slash ? (size_t)(slash + 1 - path) : 0;
+    *last = path + length;
+    if (self->parent >= 0 && strlen(self->parent_path) == length &&
+        memcmp(self->parent_path, path, length) == 0)
+        return self->parent;
+    if (self->parent >= 0)
+        close(self->parent);
+    snprintf(self->parent_path, sizeof self->parent_path, "%.*s", (int)length, path);
+    self->parent = parent_open(self, path, last);
+    return self->parent;
 }
 
 static enum error_code failed(const char *path, struct error *error)
@@ -78,20 +101,23 @@ static enum error_code count_bytes(struct unpacking *self, uint64_t bytes, struc
     return self->reader.bytes - self->looked_at >= LOOK_BYTES ? look(self, error) : ERROR_OK;
 }
 
-/** @param size  with the hole at its end, of which libarchive says nothing */
+/** @param file  -1: only the head is kept  @param size  with the hole at its end, of which libarchive says nothing */
 static enum error_code copy_data(struct unpacking *self, int file, uint64_t size, const char *path,
-                                 bool *is_program, struct error *error)
+                                 struct error *error)
 {
     char *block = self->reader.block;
     la_ssize_t got;
     uint64_t written = 0;
+    self->head_bytes = 0;
     for (; (got = archive_read_data(self->reader.archive, block, BLOCK_BYTES)) > 0;
          written += (uint64_t)got) {
-        if (written == 0)
-            *is_program = tarball_is_program(span_of(block, (size_t)got));
+        if (written == 0) {
+            self->head_bytes = (size_t)got < sizeof self->head ? (size_t)got : sizeof self->head;
+            memcpy(self->head, block, self->head_bytes);
+        }
         if (count_bytes(self, (uint64_t)got, error) != ERROR_OK)
             return error->code;
-        if (!file_write(file, block, (size_t)got))
+        if (file >= 0 && !file_write(file, block, (size_t)got))
             return failed(path, error);
     }
     if (got < 0)
@@ -100,23 +126,42 @@ static enum error_code copy_data(struct unpacking *self, int file, uint64_t size
         return ERROR_OK;
     if (count_bytes(self, size - written, error) != ERROR_OK)
         return error->code;
-    return ftruncate(file, (off_t)size) == 0 ? ERROR_OK : failed(path, error);
+    return file < 0 || ftruncate(file, (off_t)size) == 0 ? ERROR_OK : failed(path, error);
+}
+
+/** Follows copy_data(). Windows and many build servers write zip archives without modes, and libarchive doesn't tell which. */
+static mode_t choose_mode(const struct unpacking *self, mode_t kept)
+{
+    const bool is_program = tarball_is_program(span_of(self->head, self->head_bytes));
+    return is_program && self->reader.kind != TARBALL_TAR ? kept | (kept & 0444) >> 2 : kept;
+}
+
+/** Not the files that are read whole or right away, nor one whose name is taken. */
+static bool may_leave_out(const struct outline *outline, int folder, const char *name, const char *path)
+{
+    struct stat status;
+    return outline != NULL && outline->count < OUTLINE_FILES_MAX && strcmp(path, ARTIFACT_FILE) != 0 &&
+           strncmp(name, "._", 2) != 0 && fstatat(folder, name, &status, AT_SYMLINK_NOFOLLOW) != 0 &&
+           errno == ENOENT;
 }
 
 static enum error_code make_file(struct unpacking *self, struct archive_entry *entry, int folder,
                                  const char *name, const char *path, struct error *error)
 {
-    mode_t kept = tarball_kept_mode(archive_entry_mode(entry));
-    bool is_program = false;
+    const mode_t kept = tarball_kept_mode(archive_entry_mode(entry));
+    const uint64_t size = (uint64_t)archive_entry_size(entry);
+    struct outline *outline = self->reader.bounds->outline;
+    if (may_leave_out(outline, folder, name, path)) {
+        if (copy_data(self, -1, size, path, error) != ERROR_OK)
+            return error->code;
+        outline_add(outline, path, choose_mode(self, kept), span_of(self->head, self->head_bytes));
+        return ERROR_OK;
+    }
     const int file = openat(folder, name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, kept);
     if (file < 0)
         return failed(path, error);
-    enum error_code code =
-        copy_data(self, file, (uint64_t)archive_entry_size(entry), path, &is_program, error);
-    /* Windows and many build servers write zip archives without modes, and libarchive doesn't tell which. */
-    if (is_program && self->reader.kind != TARBALL_TAR)
-        kept |= (kept & 0444) >> 2;
-    if (code == ERROR_OK && fchmod(file, kept) != 0) /* whatever the umask says */
+    enum error_code code = copy_data(self, file, size, path, error);
+    if (code == ERROR_OK && fchmod(file, choose_mode(self, kept)) != 0) /* whatever the umask says */
         code = failed(path, error);
     close(file);
     return code;
@@ -145,7 +190,8 @@ static enum error_code make_hard_link(struct unpacking *self, int folder, const 
     struct stat status;
     if (tarball_reader_path(&self->reader, written, target, error) != ERROR_OK)
         return error->code;
-    const int from = parent_open(self->root, target, &last);
+    const int from =
+        outline_make(self->reader.bounds->outline, target) ? parent_open(self, target, &last) : -1;
     if (from < 0)
         return failed(target, error);
     enum error_code code = ERROR_OK;
@@ -211,14 +257,13 @@ static enum error_code take_entry(struct unpacking *self, struct archive_entry *
     if (drops_macos && self->reader.kind == TARBALL_ZIP && strcspn(path, "/") == 8 &&
         strncmp(path, "__MACOSX", 8) == 0)
         return ERROR_OK;
-    const int folder = parent_open(self->root, path, &name);
-    if (folder < 0)
+    const int folder = parent_enter(self, path, &name);
+    if (folder < 0 || !outline_make(self->reader.bounds->outline, path))
         return failed(path, error);
     enum error_code code = make_entry(self, entry, folder, name, path, error);
     if (code == ERROR_OK && drops_macos && holds_macos_attributes(folder, name) &&
         unlinkat(folder, name, 0) != 0)
         code = failed(path, error);
-    close(folder);
     return code;
 }
 
@@ -253,7 +298,7 @@ static enum error_code unpack_all(struct unpacking *self, struct error *error)
 enum error_code tarball_unpack(const char *file, const char *folder, const struct tarball_bounds *bounds,
                                struct error *error)
 {
-    struct unpacking self = {.root = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    struct unpacking self = {.root = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC), .parent = -1};
     if (self.root < 0)
         return path_error(error, folder);
     enum error_code code = tarball_reader_open(&self.reader, file, bounds, error);
@@ -263,6 +308,8 @@ enum error_code tarball_unpack(const char *file, const char *folder, const struc
         *bounds->totals =
             (struct tarball_totals){(uint64_t)self.reader.file_bytes, self.reader.bytes, self.files};
     tarball_reader_close(&self.reader);
+    if (self.parent >= 0)
+        close(self.parent);
     close(self.root);
     return code;
 }

@@ -1,5 +1,6 @@
 /* A file that a host is offered: tar, zip or a single program. It is refused with a sentence that names no path of the host, or
- * unpacked within its bounds: nothing beside its folder, no link that leads out, no file that others may write. */
+ * unpacked within its bounds: nothing beside its folder, no link that leads out, no file that others may write. An outline of it
+ * gets the same verdict. */
 #include <ftw.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -48,14 +49,14 @@ static void check_refusal(const struct error *error, enum error_code code)
     CHECK(!strstr(error->message, fuzz_folder()), "%s", error->message);
 }
 
-static void check_warning(void *context, const char *warning)
+static void check_warning(void *verdict, const char *warning)
 {
-    (void)context;
+    bytes_printf(verdict, "%s\n", warning);
     CHECK(utf8_valid(warning, strlen(warning)) && !strstr(warning, fuzz_folder()), "%s", warning);
     fuzz_reached("program doubted");
 }
 
-static void check_manifest(const char *file)
+static void check_manifest(const char *file, struct outline *outline, struct bytes *verdict)
 {
     enum tarball_kind kind = TARBALL_TAR;
     struct artifact artifact;
@@ -70,8 +71,45 @@ static void check_manifest(const char *file)
     if (code == ERROR_OK)
         fuzz_reached("%s unpacked", kind == TARBALL_TAR ? "tar" : kind == TARBALL_ZIP ? "zip" : "program");
     if (code == ERROR_OK)
-        check_refusal(&error, programs_check(folder, &artifact, check_warning, NULL, &error));
+        check_refusal(&error, programs_check(folder, outline, &artifact, check_warning, verdict, &error));
+    bytes_append_text(verdict, error.message);
     arena_done(&arena);
+}
+
+/** @return false: the manifest is a link, for which no outline will do */
+static bool unpack_and_judge(const char *file, struct outline *outline, struct bytes *verdict)
+{
+    char manifest[PATH_TEXT_BYTES];
+    struct tarball_bounds own = bounds;
+    struct error error = {0};
+    struct stat status;
+    own.outline = outline;
+    CHECK(disk_remove(folder, &error) == ERROR_OK && mkdir(folder, 0755) == 0, "%s", error.message);
+    const enum error_code code = tarball_unpack(file, folder, &own, &error);
+    check_refusal(&error, code);
+    if (code == ERROR_OK)
+        check_manifest(file, outline, verdict);
+    else
+        bytes_append_text(verdict, error.message);
+    CHECK(nftw(folder, check_entry, 8, FTW_PHYS) == 0, "%s can't be looked through", folder);
+    CHECK(disk_list(fuzz_folder(), check_neighbour, NULL, &error) == ERROR_OK, "%s", error.message);
+    path_join(manifest, folder, ARTIFACT_FILE);
+    return lstat(manifest, &status) != 0 || (!S_ISLNK(status.st_mode) && status.st_nlink == 1);
+}
+
+static void compare_with_outline(const char *file)
+{
+    struct outline outline = {.folder = folder};
+    struct bytes whole, outlined;
+    bytes_init(&whole, 0);
+    bytes_init(&outlined, 0);
+    if (unpack_and_judge(file, NULL, &whole))
+        CHECK(unpack_and_judge(file, &outline, &outlined) &&
+                  span_equal(bytes_span(&whole), bytes_span(&outlined)),
+              "an outline is judged otherwise");
+    outline_done(&outline);
+    bytes_done(&whole);
+    bytes_done(&outlined);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
@@ -85,13 +123,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t length)
     fuzz_file("offered", data, length);
     path_join(file, fuzz_folder(), "offered");
     path_join(folder, fuzz_folder(), "version");
-    CHECK(disk_remove(folder, &error) == ERROR_OK && mkdir(folder, 0755) == 0, "%s", error.message);
-    const enum error_code code = tarball_unpack(file, folder, &bounds, &error);
-    check_refusal(&error, code);
-    CHECK(nftw(folder, check_entry, 8, FTW_PHYS) == 0, "%s can't be looked through", folder);
-    CHECK(disk_list(fuzz_folder(), check_neighbour, NULL, &error) == ERROR_OK, "%s", error.message);
-    if (code == ERROR_OK)
-        check_manifest(file);
+    compare_with_outline(file);
     check_refusal(&error, tarball_measure(file, &bounds, &bytes, &error));
     bytes_init(&text, ARTIFACT_FILE_BYTES_MAX);
     check_refusal(&error, tarball_read(file, ARTIFACT_FILE, &text, &error));

@@ -5,6 +5,7 @@
 #include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/archive/programs.h"
 #include "base/archive/selector.h"
@@ -55,27 +56,59 @@ static void warn_of_limit(json_t *warnings, uint64_t found, const char *unit, co
                                            found, unit, standard, setting));
 }
 
-/** Does what a host does before it runs anything, as one whose settings allow the most. */
-static enum error_code unpack_as_host(struct cli *cli, const struct archive_check *check, const char *folder,
-                                      struct artifact *out, struct error *error)
+/* An outline has only the beginning of the file that it would lead to. */
+static bool is_manifest_a_link(struct cli *cli, const char *folder)
+{
+    struct stat status;
+    return lstat(arena_printf(&cli->arena, "%s/" ARTIFACT_FILE, folder), &status) == 0 &&
+           (S_ISLNK(status.st_mode) || status.st_nlink > 1);
+}
+
+/** Unpacks as a host whose settings allow the most. */
+static enum error_code unpack_outline(struct cli *cli, const struct archive_check *check,
+                                      struct outline *outline, struct tarball_totals *totals,
+                                      struct error *error)
 {
     static const char *const anywhere[] = {"/"};
+    const char *folder = outline->folder;
+    struct tarball_bounds bounds = {.bytes = UINT64_MAX,
+                                    .files = TARBALL_FILES_MAX,
+                                    .links_to = anywhere,
+                                    .links_to_count = 1,
+                                    .name = check->name,
+                                    .version = check->version,
+                                    .go_on = is_not_interrupted,
+                                    .totals = totals,
+                                    .outline = outline};
+    const enum error_code code = tarball_unpack(check->path, folder, &bounds, error);
+    if (code != ERROR_OK || !is_manifest_a_link(cli, folder))
+        return code;
+    outline_done(outline);
+    bounds.outline = NULL;
+    if (disk_remove(folder, error) != ERROR_OK)
+        return error->code;
+    return mkdir(folder, 0700) == 0 ? tarball_unpack(check->path, folder, &bounds, error)
+                                    : path_error(error, folder);
+}
+
+/** Does what a host does before it runs anything. */
+static enum error_code check_as_host(struct cli *cli, const struct archive_check *check,
+                                     struct outline *outline, struct artifact *out, struct error *error)
+{
+    const char *folder = outline->folder;
     struct tarball_totals totals = {0};
-    const struct tarball_bounds bounds = {.bytes = UINT64_MAX,
-                                          .files = TARBALL_FILES_MAX,
-                                          .links_to = anywhere,
-                                          .links_to_count = 1,
-                                          .name = check->name,
-                                          .version = check->version,
-                                          .go_on = is_not_interrupted,
-                                          .totals = &totals};
-    if (tarball_unpack(check->path, folder, &bounds, error) != ERROR_OK ||
+    if (unpack_outline(cli, check, outline, &totals, error) != ERROR_OK ||
         tarball_manifest(folder, &cli->arena, out, error) != ERROR_OK)
         return error->code;
-    for (size_t i = 0; i < out->link_count; i++)
-        if (!programs_path_leaves(folder, out->links[i].from) &&
-            !disk_exists(arena_printf(&cli->arena, "%s/%s", folder, out->links[i].from)))
-            return error_set(error, ERROR_NOT_FOUND, "links: the archive has no %.300s", out->links[i].from);
+    for (size_t i = 0; i < out->link_count; i++) {
+        const char *from = out->links[i].from;
+        if (programs_path_leaves(folder, from))
+            continue;
+        if (outline_reach(outline, from, error) != ERROR_OK)
+            return error->code;
+        if (!disk_exists(arena_printf(&cli->arena, "%s/%s", folder, from)))
+            return error_set(error, ERROR_NOT_FOUND, "links: the archive has no %.300s", from);
+    }
     if (check->warnings == NULL)
         return ERROR_OK;
     warn_of_counters(check->warnings, out);
@@ -84,7 +117,7 @@ static enum error_code unpack_as_host(struct cli *cli, const struct archive_chec
                   TARBALL_DEFAULT_ARCHIVE_BYTES);
     warn_of_limit(check->warnings, totals.unpacked_bytes, "bytes when unpacked", "unpacked_bytes",
                   TARBALL_DEFAULT_UNPACKED_BYTES);
-    return programs_check(folder, out, add_warning, check->warnings, error);
+    return programs_check(folder, outline, out, add_warning, check->warnings, error);
 }
 
 static enum error_code refuse_tmpdir(int number, struct error *error)
@@ -104,7 +137,9 @@ static enum error_code check_in_tmpdir(struct cli *cli, const struct archive_che
     path_join(folder, parent ? parent : "/tmp", "autonomy-check-XXXXXX");
     if (!mkdtemp(folder))
         return refuse_tmpdir(errno, error);
-    const enum error_code code = unpack_as_host(cli, check, folder, out, error);
+    struct outline outline = {.folder = folder};
+    const enum error_code code = check_as_host(cli, check, &outline, out, error);
+    outline_done(&outline);
     (void)!disk_remove(folder, &ignored);
     return code == ERROR_NO_SPACE ? refuse_tmpdir(ENOSPC, error) : code;
 }

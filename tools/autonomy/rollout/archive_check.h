@@ -1,4 +1,4 @@
-/* Unpacks an archive into a temporary folder with the agent's code, to find its faults before a host does. Nothing in it is run. */
+/* Unpacks an archive's outline into a temporary folder with the agent's code, to find its faults before a host does. Nothing in it is run. */
 #pragma once
 
 #include "base/archive/artifact.h"

@@ -192,6 +192,7 @@ static void on_frame(void *context, uint64_t from, const char *address, struct s
         break;
     case MESSAGE_APPEND:
         freshness_note_commit(&self->freshness, message.append.commit);
+        snapshot_consider_shortcut(self, &message);
         engine_receive(self->engine, &message, address, self->disk_full);
         break;
     case MESSAGE_CLOCK:

@@ -106,6 +106,7 @@ struct snapshots {
     uint64_t retry_ms; /* no fetch before */
     bool fetching;     /* machine.fetch runs */
     bool fetched;      /* a checkpoint waits for a leader to be installed from */
+    bool is_shortcut;  /* the last fetch only saves replaying the log */
     bool state_lost;
     bool replacing, diverged; /* see consensus_replace_state() */
     bool retired;             /* see consensus_fetch_state() */
@@ -352,6 +353,7 @@ void membership_fail(struct consensus *self, enum error_code code, const char *r
 void snapshot_init(struct consensus *self);
 void snapshot_progress(struct consensus *self);
 void snapshot_needed(struct consensus *self, const struct message *message);
+void snapshot_consider_shortcut(struct consensus *self, const struct message *append);
 /** We told a follower that it needs a state of at least this index: the log from there on is kept for it. */
 void snapshot_hold(struct consensus *self, uint64_t index);
 bool snapshot_may_apply(const struct consensus *self);

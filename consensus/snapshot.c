@@ -12,6 +12,9 @@
  * Meanwhile the leader keeps its log from where that state may begin: under load a big state is older than
  * the log's head by the time it has arrived, and the next one would be, too.
  *
+ * Shortcut: a new member of a cluster with a long log fetches the state once, while it gets the log as usual and applies none of
+ * it. If that fails, it replays the log.
+ *
  * Replacement: our store is damaged or diverged. It is fetched in the same way, while we keep our own log from the
  * snapshot on. A checkpoint that is behind the present store catches up from that log before it is installed. */
 #include "consensus/consensus_internal.h"
@@ -22,6 +25,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/logger.h"
 
 /* Not fuzzed. Input: the number in the name of a state folder, which consensus made itself */
 
@@ -36,6 +40,9 @@
 #define HELD_SPACE_FACTOR                                                                                    \
     16u /* reserves that the disk must have free: what is kept for others never fills it */
 
+/** From here on a new member fetches the state. An entry may take milliseconds to apply. */
+#define SHORTCUT_ENTRIES_MIN 512u
+
 void snapshot_init(struct consensus *self)
 {
     const char *folder = log_state_folder(self->log);
@@ -45,10 +52,19 @@ void snapshot_init(struct consensus *self)
     self->snapshots.number = dot == NULL ? 0 : strtoull(dot + 1, NULL, 10);
 }
 
+/* A node that campaigns or leads can't wait for another one's state. */
+static bool takes_shortcut(const struct consensus *self)
+{
+    const struct snapshots *snapshots = &self->snapshots;
+
+    return snapshots->is_shortcut && (snapshots->fetching || snapshots->fetched) &&
+           self->seen.role == CONSENSUS_FOLLOWER;
+}
+
 /* While the store is older than the log's snapshot, the entries in between are nowhere to be had. */
 bool snapshot_may_apply(const struct consensus *self)
 {
-    return !self->snapshots.state_lost || self->snapshots.catching_up;
+    return (!self->snapshots.state_lost && !takes_shortcut(self)) || self->snapshots.catching_up;
 }
 
 uint64_t snapshot_deadline_ms(const struct consensus *self)
@@ -191,11 +207,14 @@ static void fetch_done(void *context, const struct machine_state *state, const s
     }
     if (snapshots->retired)
         snapshots->replace_ms = CONSENSUS_NEVER;
-    if (error != NULL && error->code == ERROR_INVALID && !self->closing) {
+    if (error != NULL && error->code == ERROR_INVALID && !self->closing && !snapshots->is_shortcut) {
         consensus_fatal(self, error);
         consensus_drive(self);
         return;
     }
+    if (error != NULL && snapshots->is_shortcut && !self->closing)
+        log_info("consensus", "no state came, so this node catches up from the leader's log", "error=\"%s\"",
+                 error->message);
     if (self->closing || self->failed || error != NULL || !checkpoint_fits(self, state))
         return; /* a leader that still wants us to have it says so again */
     snapshots->state = *state;
@@ -209,6 +228,7 @@ static void start_fetch(struct consensus *self, uint64_t index_min)
     const struct machine *machine = &self->options.machine;
 
     snapshots->fetching = true;
+    snapshots->is_shortcut = false;
     snapshots->fetches++;
     snapshots->wanted = index_min;
     snprintf(snapshots->folder, sizeof snapshots->folder, "state.%" PRIu64, snapshots->number + 1);
@@ -226,6 +246,15 @@ void snapshot_needed(struct consensus *self, const struct message *message)
     if (index <= self->applied_index || log_term_of(self->log, index) == message->snapshot_needed.last_term)
         return;
     start_fetch(self, index);
+}
+
+void snapshot_consider_shortcut(struct consensus *self, const struct message *append)
+{
+    if (append->append.commit < SHORTCUT_ENTRIES_MIN || log_last_index(self->log) > 0 ||
+        append->term < self->seen.term || self->snapshots.fetches > 0 || needs_other_store(self))
+        return;
+    start_fetch(self, append->append.commit - SHORTCUT_ENTRIES_MIN / 2); /* a source may lag a little */
+    self->snapshots.is_shortcut = true;
 }
 
 static void installed(struct consensus *self)
@@ -299,7 +328,7 @@ static void try_install(struct consensus *self)
         return;
     }
     memcpy(snapshot.configuration, state->configuration, state->configuration_bytes);
-    if (needs_other_store(self))
+    if (needs_other_store(self) || snapshots->is_shortcut)
         taken = engine_replace(self->engine, &snapshot, snapshots->folder, &retry);
     if (!taken && !retry)
         engine_install(self->engine, &snapshot, snapshots->folder, &taken, &retry);

@@ -120,6 +120,47 @@ static void refused_state_is_asked_for_in_moderation(void **state)
     assert_true(cluster_end(cluster));
 }
 
+/* A node joins after so many commands, catches up while more come, and survives a power cut. @return the states that it took */
+static uint64_t join_after(struct cluster_options options, uint32_t commands)
+{
+    struct cluster *cluster = cluster_new(&options);
+    cluster_form(cluster, 3);
+    const uint32_t leader = cluster_await_leader(cluster, 10000);
+    for (uint32_t i = 0; i < commands; i++) {
+        assert_true(cluster_propose(cluster, leader) != 0);
+        cluster_run(cluster, 1);
+    }
+    const uint32_t node = cluster_join(cluster);
+    assert_int_equal(cluster_add(cluster, node, 5000), ERROR_OK);
+    for (uint32_t i = 0; i < 200; i++) {
+        assert_true(cluster_propose(cluster, leader) != 0);
+        cluster_run(cluster, 5);
+    }
+    assert_true(cluster_settle(cluster, 20000));
+    assert_int_equal(cluster_assign(cluster, node, MEMBER_VOTER, 5000), ERROR_OK);
+    cluster_crash(cluster, node);
+    const uint64_t installs = cluster_installs(cluster);
+    assert_int_equal(cluster_restart(cluster, node, &(struct error){0}), ERROR_OK);
+    assert_true(cluster_settle(cluster, 20000));
+    assert_int_equal(cluster_applied(cluster, node),
+                     cluster_applied(cluster, cluster_await_leader(cluster, 10000)));
+    assert_true(cluster_end(cluster));
+    return installs;
+}
+
+/* Goal: a new member takes the state in place of a long log, whether the state or the log reaches it first. A short log is
+ * replayed, and so is a long one if no node gives a state. Method: no snapshots, so the log begins at its first entry. */
+static void new_member_fetches_the_state_of_a_long_log(void **)
+{
+    for (uint64_t seed = 1; seed <= 6; seed++) {
+        const struct cluster_options options = {
+            .seed = seed, .fetch_max_ms = seed % 2 ? 1 : 2000, .fetch_as_begun = seed > 2};
+        assert_int_equal(join_after(options, 600), 1);
+    }
+    assert_int_equal(join_after((struct cluster_options){.seed = 7}, 300), 0);
+    assert_int_equal(join_after((struct cluster_options){.seed = 8, .fetch_fails = true}, 600), 0);
+}
+
 #define GATHER_MS 200u
 
 static void commit_quietly(struct cluster *cluster, uint32_t leader, uint32_t count)
@@ -275,6 +316,7 @@ int main(void)
         cmocka_unit_test(backlog_is_applied_in_small_pieces),
         cmocka_unit_test(log_waits_for_who_fetches_the_state),
         cmocka_unit_test(refused_state_is_asked_for_in_moderation),
+        cmocka_unit_test(new_member_fetches_the_state_of_a_long_log),
         cmocka_unit_test(follower_gathers_under_load),
         cmocka_unit_test(follower_gathers_single_commands),
         cmocka_unit_test(entries_announce_the_commit_under_load),

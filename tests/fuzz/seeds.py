@@ -177,6 +177,8 @@ NAMED_ROUTES = {
                       '"memory":{"compared":"2","flags":{"cart":"true"},"switches":{"stop":"cart"},"returns":[{"name":"web","versions":["1"]}]}}'),
     "hosts-4-adoption": ("GET /v1/fleet/adoption", "", ""),
     "hosts-4-recovery": ("GET /v1/fleet/recovery", "", ""),
+    "hosts-4-status": ("GET /v1/fleet/status?artifact=web&labels=site%3Dlab", "", ""),
+    "hosts-4-contains": ("GET /v1/hosts?labels=site%3Dlab,env%3Dtest&contains=state%3Dfailed", "", ""),
     "hosts-4-adopt": ("POST /v1/fleet/adopt", OPERATOR, '{"cluster_id":"0123456789abcdef0123456789abcdef","reason":"r"}'),
     "echo": ("POST /v1/internal/echo", OPERATOR, '{"padding":"x"}'),
     "scrub-report": ("POST /v1/internal/scrub", OPERATOR, '{"node_id":"0123456789abcdef","order":"hold","stage":"waiting","round":7,"index":9}'),

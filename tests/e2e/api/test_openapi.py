@@ -198,6 +198,8 @@ def use_rollouts(judge):
     ask("DELETE", "/v1/hosts/edge-8", {"reason": "r"}, 200)
     ask("GET", "/v1/fleet/adoption", None, 200)
     ask("GET", "/v1/fleet/recovery", None, 200)
+    ask("GET", "/v1/fleet/status", None, 200)
+    ask("GET", "/v1/fleet/status?labels=site", None, 422)
     ask("POST", "/v1/fleet/adopt", {"cluster_id": "c0ffee", "reason": "r"}, 200)
     ask("DELETE", "/v1/hosts/edge-9", {"reason": "r"}, 200)
     ask("DELETE", "/v1/hosts/edge-9?reason=r", None, 404)

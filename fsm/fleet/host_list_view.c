@@ -160,14 +160,14 @@ static const struct field artifact_fields[] = {
     SHAPE_COUNT("hosts"),   SHAPE_COUNT("changing"),
     SHAPE_COUNT("failed"),  SHAPE_COUNT("silent"),
 };
-static const struct schema artifact_shape = SHAPE("version count", artifact_fields);
+static const struct schema artifact_shape = SHAPE("fleet version row", artifact_fields);
 
 static const struct field unadopted_fields[] = {SHAPE_TEXT("cluster_id"), SHAPE_COUNT("hosts")};
-static const struct schema unadopted_shape = SHAPE("unadopted count", unadopted_fields);
+static const struct schema unadopted_shape = SHAPE("fleet adoption row", unadopted_fields);
 
 static const struct field agent_fields[] = {SHAPE_TEXT("version"), SHAPE_COUNT("hosts"),
                                             SHAPE_COUNT("silent")};
-static const struct schema agent_shape = SHAPE("agent count", agent_fields);
+static const struct schema agent_shape = SHAPE("fleet agent row", agent_fields);
 
 static const struct field counts_fields[] = {
     SHAPE_COUNT("hosts"),

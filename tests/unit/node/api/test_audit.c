@@ -142,15 +142,15 @@ static void vague_prunes_are_refused(void **state)
 }
 
 /* Goal: each format comes with its media type, csv with one header row over all pages, and the next page is
- * named by a header; an unknown format is refused.
- * Method: pages of two. */
+ * named by a header; an unknown format is refused. Records without a line in a format take no place in its pages.
+ * Method: pages of two, of a trail without rollbacks and kill switches. */
 static void formats_have_media_types_and_pages(void **state)
 {
     struct http_fixture *self = *state;
-    static const char *const rows[][2] = {{"jsonl", "application/x-ndjson"},
-                                          {"csv", "text/csv; charset=utf-8; header=present"},
-                                          {"rollback-jsonl", "application/x-ndjson"},
-                                          {"kill-switch-log", "text/plain; charset=utf-8"}};
+    static const char *const rows[][3] = {{"jsonl", "application/x-ndjson", "a3"},
+                                          {"csv", "text/csv; charset=utf-8; header=present", "a3"},
+                                          {"rollback-jsonl", "application/x-ndjson", ""},
+                                          {"kill-switch-log", "text/plain; charset=utf-8", ""}};
     populate(self, 2);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char path[100];
@@ -158,7 +158,7 @@ static void formats_have_media_types_and_pages(void **state)
         struct http_answer answer = fixture_get(self, path);
         assert_status(&answer, 200);
         assert_string_equal(http_answer_header(&answer, "Content-Type"), rows[i][1]);
-        assert_string_equal(http_answer_header(&answer, "X-Autonomy-Next-Cursor"), "a3");
+        assert_string_equal(http_answer_header(&answer, "X-Autonomy-Next-Cursor"), rows[i][2]);
         assert_int_equal(strncmp(answer.body, "timestamp,", 10) == 0, strcmp(rows[i][0], "csv") == 0);
         http_answer_done(&answer);
     }

@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include "base/archive/outline.h"
+#include "base/archive/tarball_rules.h"
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/limits.h"
@@ -44,6 +45,8 @@ struct tarball_bounds {
     const char *name, *version; /* of the artifact that a single program becomes; NULL: one is refused */
     bool composes_names;        /* lets libarchive rewrite names to Unicode NFC; see agent/retired */
     bool keeps_macos_files;     /* unpacks `._NAME` and `__MACOSX`; likewise */
+    const char
+        *top; /* of tarball_read_with_top(); NULL: it is searched for, which may read the whole archive */
     /** Asked about every megabyte; false ends it with ERROR_CLOSED. May be NULL. */
     bool (*go_on)(void *context);
     void *context;
@@ -102,3 +105,6 @@ enum error_code tarball_measure(const char *file, const struct tarball_bounds *b
  * @return ERROR_NOT_FOUND, ERROR_TOO_BIG past the bound of `out`, ERROR_CORRUPT */
 enum error_code tarball_read(const char *file, const char *name, struct bytes *out,
                              struct error *error) MUST_USE;
+/** Likewise. @param top  gets the one folder that holds everything; "": there is none */
+enum error_code tarball_read_with_top(const char *file, const char *name, struct bytes *out,
+                                      char top[TARBALL_PATH_BYTES], struct error *error) MUST_USE;

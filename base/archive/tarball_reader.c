@@ -257,29 +257,41 @@ static bool is_of_macos(const char *path)
     return strncmp(path, "._", 2) == 0 || (strcspn(path, "/") == 8 && strncmp(path, "__MACOSX", 8) == 0);
 }
 
-/** Reads until two entries are in different folders, or one is in none. It has to be known before the first link is judged. */
-static enum error_code find_top(struct tarball_reader *self, struct error *error)
+/** Reads until two entries are in different folders, or one is in none. It has to be known before the first link is judged.
+ * @param entry  the one that shows that there is no top folder, with its path; NULL: no entry does */
+static enum error_code find_top(struct tarball_reader *self, struct archive_entry **entry,
+                                char path[TARBALL_PATH_BYTES], struct error *error)
 {
-    char top[TARBALL_PATH_BYTES] = "", path[TARBALL_PATH_BYTES];
-    struct archive_entry *entry;
+    char top[TARBALL_PATH_BYTES] = "";
     for (uint64_t files = 0; files <= self->bounds->files; files++) { /* more of them are refused later */
-        if (tarball_reader_next(self, &entry, path, error) != ERROR_OK)
+        if (tarball_reader_next(self, entry, path, error) != ERROR_OK)
             return error->code;
-        if (!entry) {
+        if (!*entry) {
             memcpy(self->top, top, sizeof top);
             break;
         }
         if (path[0] && !is_of_macos(path)) {
-            const bool in_folder = strchr(path, '/') || archive_entry_filetype(entry) == AE_IFDIR;
-            path[strcspn(path, "/")] = '\0';
-            if (!in_folder || (top[0] && strcmp(top, path) != 0))
-                break;
-            memcpy(top, path, sizeof top);
+            const size_t length = strcspn(path, "/");
+            const bool in_folder = path[length] == '/' || archive_entry_filetype(*entry) == AE_IFDIR;
+            if (!in_folder || (top[0] && (strlen(top) != length || memcmp(top, path, length) != 0)))
+                return ERROR_OK;
+            memcpy(top, path, length);
         }
-        if (pass_entry(self, entry, error) != ERROR_OK)
+        if (pass_entry(self, *entry, error) != ERROR_OK)
             return error->code;
     }
-    return rewind_archive(self, error);
+    *entry = NULL;
+    return ERROR_OK;
+}
+
+static enum error_code settle_top(struct tarball_reader *self, struct error *error)
+{
+    char path[TARBALL_PATH_BYTES];
+    struct archive_entry *entry;
+    if (self->bounds->top == NULL)
+        return find_top(self, &entry, path, error) == ERROR_OK ? rewind_archive(self, error) : error->code;
+    snprintf(self->top, sizeof self->top, "%s", self->bounds->top);
+    return ERROR_OK;
 }
 
 enum error_code tarball_reader_open(struct tarball_reader *self, const char *file,
@@ -305,7 +317,7 @@ enum error_code tarball_reader_open(struct tarball_reader *self, const char *fil
         self->bytes_max = bounds->bytes;
     if (rewind_archive(self, error) != ERROR_OK)
         return error->code;
-    return self->kind == TARBALL_PROGRAM ? ERROR_OK : find_top(self, error);
+    return self->kind == TARBALL_PROGRAM ? ERROR_OK : settle_top(self, error);
 }
 
 void tarball_reader_close(struct tarball_reader *self)
@@ -348,16 +360,17 @@ static enum error_code read_named(struct tarball_reader *self, const char *name,
     struct archive_entry *entry;
     char path[TARBALL_PATH_BYTES], size[SIZE_TEXT_BYTES];
     la_ssize_t got = 0;
-    for (;;) {
-        if (tarball_reader_next(self, &entry, path, error) != ERROR_OK)
-            return error->code;
-        if (!entry)
-            return tarball_lacks(name, error);
-        if (strcmp(path, name) == 0)
-            break;
-        if (pass_entry(self, entry, error) != ERROR_OK)
-            return error->code;
-    }
+    enum error_code code = find_top(self, &entry, path, error);
+    /* Without a top folder, the entries that were passed are all in folders, so the search continues. */
+    if (code == ERROR_OK && !entry && (code = rewind_archive(self, error)) == ERROR_OK)
+        code = tarball_reader_next(self, &entry, path, error);
+    while (code == ERROR_OK && entry && strcmp(path, name) != 0)
+        if ((code = pass_entry(self, entry, error)) == ERROR_OK)
+            code = tarball_reader_next(self, &entry, path, error);
+    if (code != ERROR_OK)
+        return code;
+    if (!entry)
+        return tarball_lacks(name, error);
     while (!out->overflow && (got = archive_read_data(self->archive, self->block, BLOCK_BYTES)) > 0)
         bytes_append(out, self->block, (size_t)got);
     if (out->overflow)
@@ -366,13 +379,22 @@ static enum error_code read_named(struct tarball_reader *self, const char *name,
     return got < 0 ? tarball_reader_fault(self, error) : ERROR_OK;
 }
 
-enum error_code tarball_read(const char *file, const char *name, struct bytes *out, struct error *error)
+enum error_code tarball_read_with_top(const char *file, const char *name, struct bytes *out,
+                                      char top[TARBALL_PATH_BYTES], struct error *error)
 {
-    const struct tarball_bounds bounds = {.bytes = UINT64_MAX, .files = TARBALL_FILES_MAX};
+    const struct tarball_bounds bounds = {.bytes = UINT64_MAX, .files = TARBALL_FILES_MAX, .top = ""};
     struct tarball_reader self;
     enum error_code code = tarball_reader_open(&self, file, &bounds, error);
     if (code == ERROR_OK)
         code = read_named(&self, name, out, error);
+    if (code == ERROR_OK)
+        memcpy(top, self.top, sizeof self.top);
     tarball_reader_close(&self);
     return code;
+}
+
+enum error_code tarball_read(const char *file, const char *name, struct bytes *out, struct error *error)
+{
+    char top[TARBALL_PATH_BYTES];
+    return tarball_read_with_top(file, name, out, top, error);
 }

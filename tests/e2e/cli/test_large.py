@@ -261,6 +261,20 @@ def test_release_checks_an_archive_without_writing_its_files():
             assert done.returncode == 0 and "wasn't checked" not in done.stderr, done
 
 
+def test_release_reads_an_archive_at_most_three_times():
+    """Once for its digest, once up to the manifest, and once for the check. A folder before the manifest may hold everything."""
+    with Cluster(1, secure=False) as cluster:
+        add_hosts(cluster, 1)
+        archive, trace = cluster.folder / "web.tar", cluster.folder / "trace"
+        for names in ("app/data", "artifact.yaml"), ("web/artifact.yaml", "web/data"):
+            with tarfile.open(archive, "w") as tar:
+                for name in names:
+                    add_file(tar, name, bytes(8 << 20) if "data" in name else b"{name: web, version: '1', worker: {command: ['true']}}")
+            subprocess.run(["strace", "-o", trace, "-P", archive, "-e", "trace=read,pread64", BIN / "autonomy", "release", archive, "--dry-run"],
+                           env={**os.environ, **cli_env(cluster, AUTONOMY_TIMEOUT="60s", ASAN_OPTIONS="detect_leaks=0")}, capture_output=True, check=True)
+            assert round(sum(map(int, re.findall(r"= (\d+)$", trace.read_text(), re.M))) / archive.stat().st_size) == 3, names
+
+
 def test_files_that_are_not_written_still_count():
     script, manifest = b"#!/bin/sh\n", {"name": "web", "version": "1", "worker": {"command": ["true"]}}
 

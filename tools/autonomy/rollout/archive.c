@@ -62,12 +62,13 @@ static enum error_code put_same(json_t *artifact, const char *member, const char
 }
 
 enum error_code archive_put_identity(struct cli *cli, const char *path, json_t *artifact,
-                                     struct artifact *about, struct error *error)
+                                     struct archive_identity *out, struct error *error)
 {
+    struct artifact *about = &out->about;
     *about = (struct artifact){.name = "", .version = ""};
     struct bytes text;
     bytes_init(&text, DOCUMENT_BYTES_MAX);
-    enum error_code code = tarball_read(path, "artifact.yaml", &text, error);
+    enum error_code code = tarball_read_with_top(path, "artifact.yaml", &text, out->top, error);
     if (code == ERROR_OK)
         code = artifact_parse(bytes_span(&text), &cli->arena, about, error);
     bytes_done(&text);

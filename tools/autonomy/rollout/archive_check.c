@@ -77,6 +77,7 @@ static enum error_code unpack_outline(struct cli *cli, const struct archive_chec
                                     .links_to_count = 1,
                                     .name = check->name,
                                     .version = check->version,
+                                    .top = check->top,
                                     .go_on = is_not_interrupted,
                                     .totals = totals,
                                     .outline = outline};

@@ -7,6 +7,7 @@
 struct archive_check {
     const char *path;
     const char *name, *version; /* of a single program; else NULL */
+    const char *top;            /* see struct tarball_bounds */
     struct json_t *
         warnings; /* an array that gets what may fail on hosts; NULL: programs and default limits aren't checked */
 };

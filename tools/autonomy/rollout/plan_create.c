@@ -190,8 +190,8 @@ static enum cli_exit put_archive_and_flags(struct cli *cli, json_t *plan)
     if (path != NULL && archive_put_file(cli, path, artifact_of(plan), &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "--artifact-file: %s", error.message);
     put_artifact(cli, plan);
-    if (path != NULL &&
-        archive_put_identity(cli, path, artifact_of(plan), &(struct artifact){0}, &error) == ERROR_CONFLICT)
+    if (path != NULL && archive_put_identity(cli, path, artifact_of(plan), &(struct archive_identity){0},
+                                             &error) == ERROR_CONFLICT)
         return cli_fail(cli, CLI_USAGE, "--artifact-file: %s", error.message);
     return CLI_DONE;
 }

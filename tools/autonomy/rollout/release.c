@@ -31,7 +31,7 @@
 
 struct release {
     json_t *artifact, *scope;
-    struct artifact about;
+    struct archive_identity archive;
     struct document file;               /* of -f, or empty: the plan is built on top of it */
     const char *plan_id, *next_plan_id; /* the second is free */
     json_t *existing;                   /* that plan; NULL: it is to be created */
@@ -58,7 +58,7 @@ static enum cli_exit read_archive(struct cli *cli, struct release *self)
                         cli_quoted(cli, path));
     if (archive_put_file(cli, path, self->artifact, &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "%s", error.message);
-    if (archive_put_identity(cli, path, self->artifact, &self->about, &error) != ERROR_OK)
+    if (archive_put_identity(cli, path, self->artifact, &self->archive, &error) != ERROR_OK)
         return cli_fail(cli, CLI_USAGE, "%s isn't an artifact: %s\nbuild one: autonomy artifact build FOLDER",
                         path, error.message);
     if (cli_value(cli, "url") == NULL)
@@ -74,7 +74,7 @@ static enum cli_exit read_removal(struct cli *cli, struct release *self)
     json_t *newest = NULL;
     if (!name_valid(name) || cli_value(cli, "url") != NULL)
         return cli_fail(cli, CLI_USAGE, "--remove takes an artifact's name, and no --url");
-    self->about.name = name;
+    self->archive.about.name = name;
     self->artifact = json_pack("{s:s, s:s}", "name", name, "version", HOST_NO_VERSION);
     const enum cli_exit exit =
         cli_call(cli, "GET", arena_printf(&cli->arena, "/v1/artifacts/%s/rollout", name), NULL, &newest);
@@ -307,9 +307,9 @@ static void print_stages(struct cli *cli, const struct release *self, const json
     json_t *item;
     const json_t *stages = json_object_get(trial, "stages");
     fprintf(cli->out, cli->for_people ? "%s %s %s, as release %s:\n" : "%s %s %s, as plan %s:\n",
-            self->about.name,
+            self->archive.about.name,
             cli_on(cli, "remove") ? "is removed from"
-                                  : arena_printf(&cli->arena, "%s goes to%s", self->about.version,
+                                  : arena_printf(&cli->arena, "%s goes to%s", self->archive.about.version,
                                                  cli_on(cli, "skip-promote") ? " one canary among" : ""),
             self->scope == NULL ? "all hosts that aren't pinned"
                                 : plan_target_text(cli, json_object_get(json_array_get(stages, 0), "target")),
@@ -351,9 +351,9 @@ static enum cli_exit check_scope(struct cli *cli, const json_t *trial)
 }
 
 /* Prints the warnings at once, so that there is time to stop the upload. As JSON, the trial has them, too. */
-static enum cli_exit check_archive(struct cli *cli, json_t *trial)
+static enum cli_exit check_archive(struct cli *cli, const char *top, json_t *trial)
 {
-    const struct archive_check check = {.path = cli->positional[0], .warnings = json_array()};
+    const struct archive_check check = {.path = cli->positional[0], .top = top, .warnings = json_array()};
     struct error error = {0};
     size_t i;
     json_t *warning;
@@ -431,12 +431,12 @@ static json_t *build_plan(struct cli *cli, const struct release *self)
     json_object_update_new(guard,
                            json_pack("{s:o, s:b, s:b}", "despite", split_overrides(cli, &(bool){false}),
                                      "scope_assumed", !cli_typed(cli, "labels") && !cli_on(cli, "all-hosts"),
-                                     "has_matchers", has_matchers(&self->about.worker.metrics)));
+                                     "has_matchers", has_matchers(&self->archive.about.worker.metrics)));
     if (cli_typed(cli, "canary"))
         json_object_set_new(guard, "canary", json_string(cli_value(cli, "canary")));
-    release_ask_comparison(cli, &self->about, guard);
+    release_ask_comparison(cli, &self->archive.about, guard);
     if (self->level >= LEVEL_8)
-        describe_checks(&self->about.worker, guard);
+        describe_checks(&self->archive.about.worker, guard);
     move_dropped_settings(plan, self->level);
     return plan;
 }
@@ -472,14 +472,17 @@ static enum cli_exit create_plan(struct cli *cli, struct release *self)
     if (exit == CLI_DONE && json_is_object(counters))
         exit = cli_call(cli, "POST", "/v1/prometheus/trial", counters, &found);
     if (!cli_on(cli, "remove"))
-        json_object_set_new(trial, "undetected", release_list_undetected(&self->about, found != NULL));
+        json_object_set_new(trial, "undetected",
+                            release_list_undetected(&self->archive.about, found != NULL));
     if (!cli_on(cli, "remove") && cli_on(cli, "dry-run"))
-        json_object_set_new(trial, "signals", release_list_signals(&self->about, counters));
-    if (exit == CLI_DONE && found == NULL && cli_on(cli, "dry-run") && self->about.worker.metrics.url != NULL)
-        release_warn_of_counters(cli, self->about.name, json_object_get(trial, "warnings"));
-    if (self->about.worker.port_count > 0)
-        json_object_set_new(trial, "switch",
-                            json_string(release_say_switch(&self->about, cli_on(cli, "skip-promote"))));
+        json_object_set_new(trial, "signals", release_list_signals(&self->archive.about, counters));
+    if (exit == CLI_DONE && found == NULL && cli_on(cli, "dry-run") &&
+        self->archive.about.worker.metrics.url != NULL)
+        release_warn_of_counters(cli, self->archive.about.name, json_object_get(trial, "warnings"));
+    if (self->archive.about.worker.port_count > 0)
+        json_object_set_new(
+            trial, "switch",
+            json_string(release_say_switch(&self->archive.about, cli_on(cli, "skip-promote"))));
     json_object_set_new(trial, "prometheus", found);
     if (exit == CLI_DONE)
         exit = check_scope(cli, trial);
@@ -488,7 +491,7 @@ static enum cli_exit create_plan(struct cli *cli, struct release *self)
     if (exit == CLI_DONE)
         self->cautions = release_print_cautions(cli, trial);
     if (exit == CLI_DONE && !cli_on(cli, "remove"))
-        exit = check_archive(cli, trial);
+        exit = check_archive(cli, self->archive.top, trial);
     if (exit == CLI_DONE && uploads_file(cli))
         exit = upload_archive(cli, cli->positional[0], self->artifact);
     if (exit == CLI_DONE && !cli_on(cli, "dry-run"))

@@ -210,10 +210,10 @@ static enum cli_exit run_artifact_upload(struct cli *cli)
     const char *path = cli->positional[0];
     json_t *artifact = json_object(), *status = NULL;
     struct error error = {0};
-    struct artifact about;
+    struct archive_identity identity;
     enum cli_exit exit =
         archive_put_file(cli, path, artifact, &error) != ERROR_OK ||
-                archive_put_identity(cli, path, artifact, &about, &error) != ERROR_OK
+                archive_put_identity(cli, path, artifact, &identity, &error) != ERROR_OK
             ? cli_fail(cli, CLI_USAGE, "%s can't be read as an artifact: %s", path, error.message)
             : cli_call(cli, "GET", "/v1/ha/status", NULL, &status); /* finds a node that answers */
     json_decref(status);

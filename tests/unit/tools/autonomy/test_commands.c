@@ -592,6 +592,20 @@ static void export_streams_pages_into_one_array(void **state)
     ran_done(&ran);
 }
 
+/* Goal: text from something that is no node, or whose cursor a proxy may have dropped, isn't taken for a whole export.
+ * Method: an answer without a node's headers. */
+static void export_refuses_lines_without_a_nodes_headers(void **)
+{
+    struct fake_server *server = fake_start(&(struct fake_reply){200, "{\"seq\":1}\n", 0}, 1);
+    struct ran ran = run("audit", "export", "--format", "jsonl", "--orchestrator-url", server->url, NULL);
+    fake_stop(server);
+    assert_non_null(strstr(server->requests[0], "format=jsonl"));
+    fake_free(server);
+    assert_int_equal(ran.exit, CLI_FAILED);
+    assert_string_equal(ran.out, "");
+    ran_done(&ran);
+}
+
 /* Goal: a chain that the server finds broken exits 1 and says which record.
  * Method: an answer that says so. */
 static void broken_chain_over_http_exits_1(void **state)
@@ -750,6 +764,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(description_shows_stages_nodes_and_revert, operator_set_up,
                                         operator_tear_down),
         cmocka_unit_test_setup_teardown(control_characters_never_reach_the_terminal, operator_set_up,
+                                        operator_tear_down),
+        cmocka_unit_test_setup_teardown(export_refuses_lines_without_a_nodes_headers, operator_set_up,
                                         operator_tear_down),
         cmocka_unit_test_setup_teardown(export_streams_pages_into_one_array, operator_set_up,
                                         operator_tear_down),

@@ -15,8 +15,6 @@
 #include "base/disk/file.h"
 #include "base/disk/path.h"
 
-/* Fuzzed by: archive */
-
 struct left_file {
     const char *path; /* in `bytes`, after the head */
     mode_t mode;

@@ -9,8 +9,6 @@
 #include "base/schema/shape.h"
 #include "fsm/rollout/view/pending.h"
 
-/* Fuzzed by: route */
-
 /* --- filters --- */
 
 bool host_filter_labels_valid(const char *labels)

@@ -62,7 +62,8 @@ def add_plan(cluster, name, artifact, **more):
 def add_hosts(cluster, count, artifacts=10, versions=3):
     node = cluster.nodes[0]
     for number in range(count):
-        body = {"incarnation": "ab", "seq": 1, "labels": {"site": f"s{number % 7}", "rack": f"r{number % 10}"}, "agent_version": f"0.{7 + number % 4}.0",
+        body = {"incarnation": "ab", "seq": 1, "labels": {"site": f"s{number % 7}", "rack": f"r{number % 10}"},
+                "agent_version": f"0.{7 + number % 4}.0",
                 "artifacts": [{"name": f"svc{each}", "version": f"1.{number % versions}"} for each in range(artifacts)]}
         assert node.ask("POST", f"/v1/hosts/h{number}/sync", body).status == 200
     wait_for("all hosts on record", lambda: ask(node, "/v1/fleet?limit=1")["total"] == count)
@@ -189,6 +190,12 @@ def test_either_program_may_be_of_0_7():
         check_exports(cluster)
         check_host_pages(env)
         assert list_answers(env) == list_answers(env, old)
+        for number in range(512):
+            change(cluster, "PUT", "/v1/flags/PROMPT_MODE", value="verbose" if number % 2 else "full", reason="a long log")
+        new = cluster.grow()
+        cluster.wait_ready()
+        cluster.wait_equal()
+        assert read_metric(new, "state_transfers_total") == 1
         node.stop()
         node.program = "autonomyd"
         node.start()
@@ -201,12 +208,12 @@ def restore_backup(cluster):
     cli(env, "backup", "download", str(file), "--reason", "to compare")
     for one in cluster.nodes:
         one.stop()
-    measure("a restore", lambda: subprocess.run([BIN / "autonomyd", "backup", "restore", file, "--config", node.config, "--confirm", "--reason", "r"],
-                                                env=env, capture_output=True, check=True))
+    command = BIN / "autonomyd", "backup", "restore", file, "--config", node.config, "--confirm", "--reason", "r"
+    measure("a restore", lambda: subprocess.run(command, env=env, capture_output=True, check=True))
 
 
 def test_new_node_fetches_the_state():
-    with Cluster(1, secure=False) as cluster:
+    with Cluster(1) as cluster:
         first = cluster.nodes[0]
         add_hosts(cluster, HOSTS)
         for number in range(PLANS):
@@ -256,7 +263,7 @@ def test_release_checks_an_archive_without_writing_its_files():
             print(f"# {files} files, {megabytes} MB")
             measure("tar czf", lambda: subprocess.run(["tar", "czf", archive, "-C", folder, "."], check=True))
             measure("artifact build", lambda: cli(cli_env(cluster), "artifact", "build", str(folder), "--archive", str(archive), timeout_s=600))
-            measure("tar tzf, sha256sum", lambda: [subprocess.run([*words, archive], capture_output=True, check=True) for words in (["tar", "tzf"], ["sha256sum"])])
+            measure("tar tzf, sha256sum", lambda: subprocess.check_output(["sh", "-c", 'tar tzf "$0" && sha256sum "$0"', archive]))
             done = measure("release --dry-run", lambda: check_archive(cluster, archive))
             assert done.returncode == 0 and "wasn't checked" not in done.stderr, done
 
@@ -266,12 +273,13 @@ def test_release_reads_an_archive_at_most_three_times():
     with Cluster(1, secure=False) as cluster:
         add_hosts(cluster, 1)
         archive, trace = cluster.folder / "web.tar", cluster.folder / "trace"
+        env = {**os.environ, **cli_env(cluster, AUTONOMY_TIMEOUT="60s", ASAN_OPTIONS="detect_leaks=0")}
         for names in ("app/data", "artifact.yaml"), ("web/artifact.yaml", "web/data"):
             with tarfile.open(archive, "w") as tar:
                 for name in names:
                     add_file(tar, name, bytes(8 << 20) if "data" in name else b"{name: web, version: '1', worker: {command: ['true']}}")
             subprocess.run(["strace", "-o", trace, "-P", archive, "-e", "trace=read,pread64", BIN / "autonomy", "release", archive, "--dry-run"],
-                           env={**os.environ, **cli_env(cluster, AUTONOMY_TIMEOUT="60s", ASAN_OPTIONS="detect_leaks=0")}, capture_output=True, check=True)
+                           env=env, capture_output=True, check=True)
             assert round(sum(map(int, re.findall(r"= (\d+)$", trace.read_text(), re.M))) / archive.stat().st_size) == 3, names
 
 

@@ -23,6 +23,7 @@ from console.test_console import change
 
 SCALE = int(os.environ.get("LARGE_SCALE", "1"))
 RECORDS, HOSTS, PLANS, FILES, MEGABYTES = 20_500 * SCALE, 100 * SCALE, 200 * SCALE, 5_000 * SCALE, 20 * SCALE
+PATIENT = "fleet: {stale_after: 24h}\n"  # the hosts report only once
 FORMATS = "jsonl", "csv", "csv-raw", "rollback-jsonl", "kill-switch-log"
 FILTERS = ((), ("svc3",), ("-l", "site=s1,rack=r1"), ("svc1", "-l", "site=s2"), ("none",), ("no name",), ("--find", "H7"), ("--find", "rack=r3"),
            ("--find", "state=pending"), ("svc1", "--find", "svc2"), ("--find", "x" * 3000))
@@ -90,7 +91,7 @@ def check_exports(cluster):
 
 
 def test_node_writes_and_filters_an_export():
-    with Cluster(1, secure=False) as cluster:
+    with Cluster(1, PATIENT, secure=False) as cluster:
         node = cluster.nodes[0]
         add_decisions(cluster, "early")
         add_records(cluster, RECORDS)
@@ -118,7 +119,7 @@ def list_answers(env, program=BIN / "autonomy"):
 
 
 def test_node_counts_and_filters_hosts():
-    with Cluster(1, secure=False) as cluster:
+    with Cluster(1, PATIENT, secure=False) as cluster:
         node, env = cluster.nodes[0], cli_env(cluster)
         fill_fleet(cluster, HOSTS)
         before = count_reads(node, "/v1/hosts")
@@ -136,7 +137,7 @@ def test_node_counts_and_filters_hosts():
 
 
 def test_status_has_more_versions_than_a_node_counts():
-    with Cluster(1, secure=False) as cluster:
+    with Cluster(1, PATIENT, secure=False) as cluster:
         add_hosts(cluster, 340, artifacts=30, versions=340)
         assert ask(cluster.nodes[0], "/v1/fleet/status")["truncated"]
         status = json.loads(cli(cli_env(cluster), "fleet", "status", "--output", "json").stdout)
@@ -161,7 +162,7 @@ def check_host_pages(env):
 
 
 def test_assistant_gets_a_summary_and_a_page():
-    with Cluster(1, secure=False) as cluster:
+    with Cluster(1, PATIENT, secure=False) as cluster:
         env = cli_env(cluster)
         fill_fleet(cluster, HOSTS)
         for number in range(PLANS):
@@ -179,7 +180,7 @@ def test_assistant_gets_a_summary_and_a_page():
 
 
 def test_either_program_may_be_of_0_7():
-    cluster = Cluster(1, secure=False)
+    cluster = Cluster(1, PATIENT, secure=False)
     node = cluster.nodes[0]
     node.program, old = last_released("autonomyd", "0.7.0"), last_released("autonomy", "0.7.0")
     with cluster:
@@ -213,7 +214,7 @@ def restore_backup(cluster):
 
 
 def test_new_node_fetches_the_state():
-    with Cluster(1) as cluster:
+    with Cluster(1, PATIENT) as cluster:
         first = cluster.nodes[0]
         add_hosts(cluster, HOSTS)
         for number in range(PLANS):
@@ -255,7 +256,7 @@ def check_archive(cluster, archive):
 
 
 def test_release_checks_an_archive_without_writing_its_files():
-    with Cluster(1, secure=False) as cluster:
+    with Cluster(1, PATIENT, secure=False) as cluster:
         add_hosts(cluster, 1)
         for files, megabytes in (FILES, 0), (0, MEGABYTES):
             folder, archive = cluster.folder / f"service-{files}", cluster.folder / "web.tar.gz"
@@ -270,7 +271,7 @@ def test_release_checks_an_archive_without_writing_its_files():
 
 def test_release_reads_an_archive_at_most_three_times():
     """Once for its digest, once up to the manifest, and once for the check. A folder before the manifest may hold everything."""
-    with Cluster(1, secure=False) as cluster:
+    with Cluster(1, PATIENT, secure=False) as cluster:
         add_hosts(cluster, 1)
         archive, trace = cluster.folder / "web.tar", cluster.folder / "trace"
         env = {**os.environ, **cli_env(cluster, AUTONOMY_TIMEOUT="60s", ASAN_OPTIONS="detect_leaks=0")}
@@ -306,7 +307,7 @@ def test_files_that_are_not_written_still_count():
              ("where its venv was built", [*venv, ("bin", tarfile.SYMTYPE, "v/bin")], {"check": ["bin/app"]}),
              ("the archive has no a/c", [("a/b", script)], {"links": [{"from": "a/c", "to": "/opt/a"}]}),
              ("Nothing was changed", [("a/b", script), ("c", tarfile.SYMTYPE, "a/b")], {"links": [{"from": "c", "to": "/opt/a"}]})]
-    with Cluster(1, secure=False) as cluster, tempfile.TemporaryDirectory() as folder:
+    with Cluster(1, PATIENT, secure=False) as cluster, tempfile.TemporaryDirectory() as folder:
         add_hosts(cluster, 1)
         archive, key, env = pathlib.Path(folder, "web.tar"), f"{folder}/key", cli_env(cluster)
         for expected, entries, about in cases:

@@ -1,4 +1,4 @@
-/* Unpacks an archive into a temporary folder with the agent's code, to find its faults before a host does. Nothing in it is run. */
+/* Unpacks an archive's outline into a temporary folder with the agent's code, to find its faults before a host does. Nothing in it is run. */
 #pragma once
 
 #include "base/archive/artifact.h"
@@ -7,6 +7,7 @@
 struct archive_check {
     const char *path;
     const char *name, *version; /* of a single program; else NULL */
+    const char *top;            /* see struct tarball_bounds */
     struct json_t *
         warnings; /* an array that gets what may fail on hosts; NULL: programs and default limits aren't checked */
 };

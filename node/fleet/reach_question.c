@@ -60,8 +60,10 @@ void reach_question_run(struct operation *operation)
     canvass_init(&self->canvass, on_answer, operation);
     self->rows = json_array();
     operation->end = end_question;
-    for (const struct member_row *member = NULL;
-         (member = members_next(&service->members, member)) != NULL;) {
+    for (uint32_t i = 0; i < service->now.member_count; i++) { /* in the order of /v1/ha/status */
+        const struct member_row *member = members_find(&service->members, service->now.members[i].node_id);
+        if (member == NULL || member->removed)
+            continue;
         const uint32_t place = (uint32_t)json_array_size(self->rows);
         const struct client_request request = {
             .base = member->url, .path = path, .answer_bytes_max = ANSWER_BYTES_MAX, .timeout_ms = NODE_MS};

@@ -672,6 +672,18 @@ def use_staged_flags_and_pins(judge):
         ask("GET", f"/v1/retention{query}", status=status)
 
 
+def use_one_service(judge):
+    ask, reason = judge.ask, {"reason": "r"}
+    sample = {"process": "p", "seq": 1, "version": "1", "probe_ok": True}
+    report = {"agent_version": "0.8.0", "incarnation": "a", "artifacts": [{"name": "jobs", "version": "1", "sample": sample}]}
+    for host, action, body in ("runner", "runs/jobs", {"command": "manage", **reason}), ("idler", "stop/jobs", reason):
+        wait_for(f"{action} on {host}", lambda: ask("POST", f"/v1/hosts/{host}/sync?wait=0s", report, 200)
+                 and ask("POST", f"/v1/hosts/{host}/{action}", body).status < 300)
+    ask("POST", "/v1/hosts/runner/runs/jobs/cancel", reason, 200)
+    ask("POST", "/v1/hosts/idler/start/jobs", reason, 200)
+    ask("POST", "/v1/hosts/idler/runs/jobs/cancel", reason, 409)
+
+
 def use_settings(judge):
     """No host has the service, so a change ends without a restart."""
     path, reason = "/v1/settings/cart", {"reason": "r"}
@@ -739,6 +751,7 @@ def test_answers_and_refusals_are_as_the_document_says():
         use_files(judge)
         use_staged_flags_and_pins(judge)
         use_settings(judge)
+        use_one_service(judge)
         seen |= judge.seen
     with Cluster(3, "drills: on\n", secure=False) as cluster:
         judge = Judge(cluster.wait_leader(), document)

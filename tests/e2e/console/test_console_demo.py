@@ -26,7 +26,7 @@ def a_flag_is_changed_in_stages(browser: Browser, demo: Any) -> None:
     browser.go("flag/one-page-pay", "one-page-pay is false")
     browser.tap("Change…")
     browser.tap("Show what would happen")
-    browser.sheet("Change one-page-pay to true in stages?")
+    browser.sheet("Change one-page-pay to true, in stages?")
     browser.type("reason", "fewer clicks\n")
     browser.verdict("The change of flag one-page-pay")
     browser.sees("1 with the change")

@@ -19,9 +19,10 @@ include(cmake/build.cmake) # presets' switches, warnings, dependencies
 
 add_subdirectory(base)
 add_subdirectory(fsm)
+add_subdirectory(node/probe) # the command line needs it, too
 add_subdirectory(tools)
-add_subdirectory(chaos)
 if(NOT AUTONOMY_CLI_ONLY)
+  add_subdirectory(chaos)
   add_subdirectory(consensus)
   add_subdirectory(node)
   add_subdirectory(agent)

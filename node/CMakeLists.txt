@@ -10,7 +10,7 @@ add_library(autonomy_http STATIC ${http_sources} console_files.c requests/margin
 target_link_libraries(autonomy_http PUBLIC autonomy_evaluation autonomy_views autonomy_kv autonomy_detect autonomy_httpd)
 
 file(GLOB_RECURSE node_sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.c)
-list(FILTER node_sources EXCLUDE REGEX "/node/(http/.*|files/.*|flags/.*|api/.*|main|requests/margin|requests/outcome|requests/several|requests/voters|requests/warnings|fleet/bearings|fleet/offers_fit|fleet/report_fit|fleet/report_output|fleet/report_recall|fleet/lineage|fleet/stops|fleet/sync|fleet/sync_next)\\.c$")
+list(FILTER node_sources EXCLUDE REGEX "/node/(http/.*|files/.*|flags/.*|api/.*|probe/.*|main|requests/margin|requests/outcome|requests/several|requests/voters|requests/warnings|fleet/bearings|fleet/offers_fit|fleet/report_fit|fleet/report_output|fleet/report_recall|fleet/lineage|fleet/stops|fleet/sync|fleet/sync_next)\\.c$")
 add_library(autonomy_node STATIC ${node_sources})
 target_link_libraries(autonomy_node PUBLIC autonomy_flags autonomy_probe autonomy_consensus autonomy_wire autonomy_views autonomy_kv autonomy_worker autonomy_http
   autonomy_http_call PkgConfig::UV)

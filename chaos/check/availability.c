@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "chaos/check/report.h"
-#include "chaos/check/table.h"
+#include "node/probe/check/table.h"
 
 struct change {
     uint64_t invoke_ns, complete_ns;

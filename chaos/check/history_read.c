@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 
 #include "base/check.h"
-#include "chaos/check/history.h"
-#include "chaos/check/table.h"
+#include "chaos/check/history_file.h"
+#include "node/probe/check/table.h"
 
 #define PATH_BYTES_MAX 4096u
 

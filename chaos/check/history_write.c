@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "chaos/check/history.h"
+#include "chaos/check/history_file.h"
 
 static void set_text(json_t *object, const char *name, const char *text)
 {

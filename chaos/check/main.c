@@ -9,8 +9,9 @@
 
 #include "base/bytes.h"
 #include "base/check.h"
-#include "chaos/check/check.h"
+#include "chaos/check/history_file.h"
 #include "chaos/check/report.h"
+#include "node/probe/check/check.h"
 
 #define VIOLATION      1
 #define USAGE          2

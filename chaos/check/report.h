@@ -1,7 +1,7 @@
 /* What a person and a machine get to see of a history and its verdict. */
 #pragma once
 
-#include "chaos/check/check.h"
+#include "node/probe/check/check.h"
 
 struct json_t;
 

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "chaos/check/check_internal.h"
 #include "chaos/check/report.h"
+#include "node/probe/check/check_internal.h"
 
 static json_t *count_json(uint64_t count)
 {

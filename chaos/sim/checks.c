@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "base/kv/kv.h"
-#include "chaos/check/history.h"
 #include "chaos/sim/sim_internal.h"
 #include "fsm/fsm_internal.h"
 #include "fsm/result.h"
 #include "fsm/store.h"
 #include "fsm/trail/audit.h"
+#include "node/probe/check/history.h"
 
 /* Every key and value is the reference's. */
 static void same_store(struct sim *self, uint32_t node)

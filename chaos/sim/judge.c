@@ -5,10 +5,10 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "chaos/check/check.h"
 #include "chaos/sim/sim_internal.h"
 #include "fsm/result.h"
 #include "fsm/trail/audit.h"
+#include "node/probe/check/check.h"
 
 static void key_of(uint32_t target, char out[16])
 {

@@ -1,6 +1,6 @@
 /* What clients felt during one round of a drill, or during a probe, and whether that is good enough.
  *
- * chaos/probe measures it. Its times count from the start of the measurement. */
+ * node/probe measures it. Its times count from the start of the measurement. */
 #pragma once
 
 #include "base/schema/schema.h"

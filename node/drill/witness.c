@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "chaos/probe/probe.h"
 #include "node/drill/drills_internal.h"
+#include "node/probe/probe.h"
 #include "node/requests/status.h"
 
 #define SWITCH_AFTER_MS 300u   /* into the fault */

@@ -12,6 +12,7 @@ TABLE = {
     "node/membership/* node/split_brain/* node/state/* node/copier/* node/offline/*": "cluster",
     "agent/**": "agent fleet flags",
     "node/monitor/*": "rollout",
+    "node/probe/**": "drill chaos",
     "node/files/* base/archive/*": "rollout agent",
     "base/httpd/* node/http/* node/api/*": "api",
     "base/httpd/*": "access agent",

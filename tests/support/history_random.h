@@ -10,8 +10,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "chaos/check/history.h"
-#include "chaos/check/table.h"
+#include "node/probe/check/history.h"
+#include "node/probe/check/table.h"
 
 enum plant {
     PLANT_NOTHING,

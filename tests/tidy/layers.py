@@ -43,20 +43,21 @@ MAY_INCLUDE = {
     "chaos/": ["fsm/", "consensus/", "node/", "tools/load/response.h", "tools/load/options.h", "tools/load/channel.h",
                "agent/sync/node_choice.h", "agent/sync/patience.h", "agent/sync/sync_state.h", "agent/flags/flags_state.h",
                "agent/core/core.h", "agent/core/steps.h", "agent/sync/artifact_report.h", "agent/sync/second_state.h"],
-    "chaos/probe/": ["chaos/check/", "fsm/"],  # it is part of the product
     "consensus/": [],
     "tools/": ["fsm/trail/audit.h", "fsm/trail/audit_view.h", "fsm/trail/events.h", "fsm/trail/record_text.h", "fsm/fleet/host_list_view.h",
                "fsm/rollout/health/monitor_rule.h", "fsm/rollout/health/release_score.h", "fsm/rollout/gates/guard.h",
-               "fsm/rollout/record/plan.h", "fsm/rollout/policy/policy.h", "fsm/rollout/rollback/targets.h", "fsm/drill/", "chaos/probe/probe.h"],
+               "fsm/rollout/record/plan.h", "fsm/rollout/policy/policy.h", "fsm/rollout/rollback/targets.h", "fsm/drill/", "node/probe/probe.h"],
 
     "node/": ["fsm/", *CONSENSUS, "node/"],
     **{folder: ["fsm/", *CONSENSUS, "node/config.h", *NODE_ORDER[place:]] for place, folder in enumerate(NODE_ORDER)},
     # The server and the routes are one library, which sees the node only through its service.
     **{folder: ["fsm/", *CONSENSUS, *SERVICE, "node/api/", "node/http/", "node/files/", "node/flags/"] for folder in ("node/api/", "node/http/")},
-    "node/drill/": ["fsm/", *CONSENSUS, *NODE_ORDER[1:], "chaos/probe/probe.h"],
+    "node/drill/": ["fsm/", *CONSENSUS, *NODE_ORDER[1:], "node/probe/probe.h"],
     "node/files/": [],
     "node/flags/": ["fsm/"],
     "node/client/": [],
+    "node/probe/": ["fsm/", "node/probe/check/"],
+    "node/probe/check/": [],
 
     # Every subject may include the files of fsm/ itself. Of those, only five know the subjects.
     "fsm/": ["fsm/trail/audit.h", "generated/"],
@@ -82,7 +83,7 @@ OWNERS = {
     r"rocksdb/.*": ["base/kv/kv.c", "base/kv/kv_options.?", "base/kv/kv_purge.c"],
     r"msgpack.*": ["base/schema/*.c"],
     r"jansson\.h": ["base/schema/*.c", "base/document/*.c", "base/crypto/jwt*.c", "base/net/refusal.c", "base/evaluation/*", "fsm/*view.c",
-                    "fsm/flags/safe_value.c", "base/switch_reach.c",
+                    "fsm/flags/safe_value.c", "base/switch_reach.c", "node/probe/*",
                     "fsm/rollout/rollback/targets.c", "node/*.c", "node/http/*", "node/api/*", "agent/*.c", "tools/autonomy/*", "chaos/*"],
     r"raft\.h|raft/.*": ["consensus/engine*"],
     r"uv\.h": ["base/process/*.c", "base/httpd/loop.h", "consensus/wire.c", "consensus/wire_*", "node/*.c", "node/node_internal.h", "chaos/*"],
@@ -189,6 +190,8 @@ def self_test(files: dict[str, str]) -> list[str]:
         "node/state/x.c": '#include "node/requests/service.h"',
         "node/backup/x.c": '#include "node/node.h"',
         "node/client/x.c": '#include "node/config.h"',
+        "node/drill/x.c": '#include "chaos/check/report.h"',
+        "tools/autonomy/y.c": '#include "chaos/check/report.h"',
         "agent/x.c": '#include "fsm/rollout/record/plan.h"',
         "agent/relay/x.c": '#include "agent/agent.h"',
         "node/http/x.c": '#include "node/requests/mailbox.h"',

@@ -15,8 +15,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "chaos/check/check.h"
+#include "chaos/check/history_file.h"
 #include "chaos/check/report.h"
+#include "node/probe/check/check.h"
 #include "support/history_random.h"
 #include "support/texts.h"
 

@@ -9,7 +9,7 @@
 
 #include <string.h>
 
-#include "chaos/check/check.h"
+#include "node/probe/check/check.h"
 
 static struct history *history;
 static struct check_report report;

@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
-#include "chaos/check/model.h"
 #include "fsm/rollout/record/plan.h"
 #include "fsm/rollout/record/plan_table.h"
+#include "node/probe/check/model.h"
 
 static const struct {
     enum history_kind kind;

@@ -12,7 +12,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
-#include "chaos/check/check.h"
+#include "node/probe/check/check.h"
 #include "support/history_random.h"
 
 #define SEEDS 40u

@@ -11,8 +11,8 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "chaos/check/search.h"
-#include "chaos/check/table.h"
+#include "node/probe/check/search.h"
+#include "node/probe/check/table.h"
 
 #define CASES   60000u
 #define OPS_MAX 7u

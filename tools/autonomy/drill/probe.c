@@ -1,5 +1,5 @@
 /* `autonomy cluster probe`: a drill's measurement without its faults. It runs in this process, because any node may be the one that fails. */
-#include "chaos/probe/probe.h"
+#include "node/probe/probe.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
-#include "chaos/probe/probe_internal.h"
+#include "node/probe/probe_internal.h"
 
 #define READ_EVERY_MS 100u
 #define RETRY_MS      20u

@@ -17,13 +17,13 @@
  *   (4) A flag's version only grows: when an unplaced operation needs a lower one, this is a dead end.
  *   (5) An operation of unknown outcome that fits this version and no other goes before those that fit any,
  *       when both lead to the same state. */
-#include "chaos/check/search.h"
+#include "node/probe/check/search.h"
 
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "chaos/check/table.h"
+#include "node/probe/check/table.h"
 
 #define ANY_VERSION    UINT64_MAX
 #define MEMO_SLOTS_MIN 1024u

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "chaos/check/model.h"
+#include "node/probe/check/model.h"
 
 enum search_result { SEARCH_FOUND, SEARCH_NONE, SEARCH_BOUND };
 

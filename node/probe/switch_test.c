@@ -8,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "chaos/probe/probe_internal.h"
 #include "fsm/drill/messages.h"
+#include "node/probe/probe_internal.h"
 
 #define REACH_PATH  "/v1/ha/probes/reach"
 #define COUNTING_MS 200u  /* from the sample to the activation, for the nodes' answers */

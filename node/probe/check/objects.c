@@ -4,9 +4,9 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "chaos/check/check_internal.h"
-#include "chaos/check/search.h"
-#include "chaos/check/table.h"
+#include "node/probe/check/check_internal.h"
+#include "node/probe/check/search.h"
+#include "node/probe/check/table.h"
 
 #define SHRINK_CONFIGURATIONS_MAX 50000u
 

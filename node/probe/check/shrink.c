@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "chaos/check/check_internal.h"
-#include "chaos/check/search.h"
+#include "node/probe/check/check_internal.h"
+#include "node/probe/check/search.h"
 
 #define WORK_MAX                                                                                             \
     30000000u /* operations in all searches together; past it the example is as small as it is               \

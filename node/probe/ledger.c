@@ -1,4 +1,4 @@
-#include "chaos/probe/ledger.h"
+#include "node/probe/ledger.h"
 
 #include <stdio.h>
 

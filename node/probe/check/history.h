@@ -199,9 +199,3 @@ enum history_object history_kind_object(uint32_t kind);
 bool history_kind_reads(uint32_t kind);
 extern const char *const history_outcome_names[HISTORY_OUTCOME_COUNT];
 extern const char *const history_phase_names[HISTORY_PHASE_COUNT];
-
-/** Reads `<folder>/history.jsonl`, or the file itself.
- * @return ERROR_IO, ERROR_NOT_FOUND; ERROR_CORRUPT naming the line */
-enum error_code history_read(const char *path, struct history **out, struct error *error) MUST_USE;
-/** Writes the same form. */
-enum error_code history_write(const struct history *self, const char *path, struct error *error) MUST_USE;

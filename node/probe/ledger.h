@@ -5,8 +5,8 @@
 #pragma once
 
 #include "base/limits.h"
-#include "chaos/check/check.h"
 #include "fsm/drill/measurement.h"
+#include "node/probe/check/check.h"
 
 /** What had been acknowledged at some moment. */
 struct ledger_mark {

@@ -1,9 +1,9 @@
-#include "chaos/check/model.h"
+#include "node/probe/check/model.h"
 
 #include <string.h>
 
 #include "base/check.h"
-#include "chaos/check/table.h"
+#include "node/probe/check/table.h"
 
 #define SIZE(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -1,5 +1,5 @@
 /* Histories in memory. */
-#include "chaos/check/history.h"
+#include "node/probe/check/history.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "chaos/check/check.h"
+#include "node/probe/check/check.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,7 +8,7 @@
 #include "base/bytes.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "chaos/check/check_internal.h"
+#include "node/probe/check/check_internal.h"
 
 static const char *const names[CHECK_KIND_COUNT] = {
 #define NAME_ROW(check, name, text) [check] = name,

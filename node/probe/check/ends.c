@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "chaos/check/check_internal.h"
-#include "chaos/check/table.h"
+#include "node/probe/check/check_internal.h"
+#include "node/probe/check/table.h"
 
 /* --- bank --- */
 
@@ -214,7 +214,7 @@ void judge_damage(const struct judge *judge, struct check_result *result)
     const struct history *history = judge->history;
     for (size_t i = 0; i < history->damage_count; i++)
         if (history->damages[i].detected_ns == HISTORY_NEVER)
-            judge_violated(result, "nobody noticed %s (node %s)", history->damages[i].what,
+            judge_violated(result, "no node noticed %s (node %s)", history->damages[i].what,
                            history->damages[i].node);
     result->looked_at = result->objects = history->damage_count;
 }

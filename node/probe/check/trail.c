@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "chaos/check/check_internal.h"
-#include "chaos/check/table.h"
+#include "node/probe/check/check_internal.h"
+#include "node/probe/check/table.h"
 
 #define ORDER(a, b) ((a) < (b) ? -1 : (a) > (b))
 #define TEXT(text)  ((text) != NULL ? (text) : "")

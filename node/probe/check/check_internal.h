@@ -1,8 +1,8 @@
 /* What the checks share. */
 #pragma once
 
-#include "chaos/check/check.h"
-#include "chaos/check/model.h"
+#include "node/probe/check/check.h"
+#include "node/probe/check/model.h"
 
 #define DESCRIPTION_BYTES 256u
 

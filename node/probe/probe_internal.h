@@ -3,9 +3,9 @@
 
 #include <jansson.h>
 
-#include "chaos/probe/ledger.h"
-#include "chaos/probe/probe.h"
 #include "fsm/fsm.h"
+#include "node/probe/ledger.h"
+#include "node/probe/probe.h"
 
 /* The first three have one place for each node. */
 enum {

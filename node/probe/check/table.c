@@ -1,4 +1,4 @@
-#include "chaos/check/table.h"
+#include "node/probe/check/table.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "chaos/check/history.h"
+#include "node/probe/check/history.h"
 
 /** The value of a flag that nobody reads: all such sets are alike to the search. */
 #define MODEL_HIDDEN (INT64_MIN + 1)

@@ -5,7 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "chaos/check/history.h"
+#include "node/probe/check/history.h"
 
 #define CHECK_MESSAGE_BYTES      1024u
 #define CHECK_COUNTEREXAMPLE_MAX 32u

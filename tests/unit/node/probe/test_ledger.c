@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "chaos/probe/ledger.h"
+#include "node/probe/ledger.h"
 
 static struct ledger ledger;
 static uint64_t last_index;
